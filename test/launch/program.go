@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 
@@ -47,32 +46,37 @@ func (p Program) build(dir string) (string, error) {
 	if path := os.Getenv(binaryVariable); path != "" && p == Conclave {
 		return path, nil
 	}
-	unlock, err := lockCache()
+	cache, err := buildCache()
+	if err != nil {
+		return "", err
+	}
+	// Two go commands that build the same program write the same file of the cache, and
+	// starting it meanwhile fails with "text file busy".
+	unlock, err := lock(filepath.Join(cache, "conclave-tests.lock"))
 	if err != nil {
 		return "", fmt.Errorf("building %s: %w", p, err)
 	}
 	defer unlock()
-	var complaint strings.Builder
-	cmd := exec.Command("go", "tool", "-n", string(p))
-	cmd.Dir, cmd.Stderr = dir, &complaint
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("building %s: %w\n%s", p, err, complaint.String())
-	}
-	return strings.TrimSpace(string(out)), nil
+	return output(Go(dir, "tool", "-n", string(p)))
 }
 
-// lockCache waits until no other process of the tests builds a program. Two go commands
-// that have built the same one both write it to the same file of the cache, and who
-// starts it meanwhile is told "text file busy".
-func lockCache() (unlock func(), err error) {
-	out, err := exec.Command("go", "env", "GOCACHE").Output()
-	if err != nil {
+// Go returns a go command that runs in dir with the build settings of the shipped binary,
+// regardless of how the test was built. With -trimpath, identical packages in different
+// directories share their entries in the build cache.
+func Go(dir string, args ...string) *exec.Cmd {
+	cmd := exec.Command("go", args...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOFLAGS="+os.Getenv("GOFLAGS")+" -trimpath -buildvcs=false -race=false")
+	return cmd
+}
+
+// buildCache returns the directory of the go command's build cache.
+func buildCache() (string, error) { return output(exec.Command("go", "env", "GOCACHE")) }
+
+// lock acquires a lock that all test processes share.
+func lock(path string) (unlock func(), err error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 		return nil, err
 	}
-	cache := strings.TrimSpace(string(out))
-	if err := os.MkdirAll(cache, 0o777); err != nil {
-		return nil, err
-	}
-	return lockedfile.MutexAt(filepath.Join(cache, "conclave-tests.lock")).Lock()
+	return lockedfile.MutexAt(path).Lock()
 }

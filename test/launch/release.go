@@ -1,87 +1,107 @@
 package launch
 
 import (
-	"encoding/json"
+	"bytes"
+	_ "embed"
+	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
 
-// Checkout unpacks what a commit is built from into a directory of its own. root is that of
-// the repository.
-func Checkout(t testing.TB, root, commit string) string {
+//go:embed releases.txt
+var releases string
+
+// Releases returns the commits of all releases, oldest first.
+func Releases() []string { return strings.Fields(releases) }
+
+// Release returns the path of the static conclave binary of a release. The binary is built
+// once and cached for all test processes. The test is skipped as described at [Source].
+func Release(t testing.TB, commit string) string {
 	t.Helper()
-	dir := t.TempDir()
-	archive := filepath.Join(t.TempDir(), "release.tar")
-	run(t, root, "git", "archive", "-o", archive, commit, "--", "go.mod", "go.sum", ":(glob)**/*.go", ":(exclude)test", ":(exclude)benchmarks")
-	run(t, dir, "tar", "-xf", archive)
+	source := Source(t, commit)
+	name := strings.Join([]string{commit, runtime.Version(), runtime.GOARCH}, "-")
+	dir, err := cached(name, func(dir string) error {
+		_, err := output(Go(source, "build", "-ldflags=-s -w", "-o", dir, "./cmd/conclave"))
+		return err
+	})
+	if err != nil {
+		t.Fatalf("building release %s: %v", commit, err)
+	}
+	return filepath.Join(dir, "conclave")
+}
+
+// Source returns a directory with the source of a release. It is shared and must not be
+// modified. The test is skipped under -short. Without the git history it is skipped too,
+// unless the environment variable CI is set: then it fails.
+func Source(t testing.TB, commit string) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("needs a release from the git history")
+	}
+	gitDir, err := output(exec.Command("git", "rev-parse", "--absolute-git-dir"))
+	if err == nil {
+		_, err = output(exec.Command("git", "cat-file", "-e", commit+"^{commit}"))
+	}
+	if err != nil {
+		stop := t.Skipf
+		if os.Getenv("CI") != "" {
+			stop = t.Fatalf
+		}
+		stop("release %s needs a full clone (git fetch --unshallow): %v", commit, err)
+	}
+	dir, err := cached(commit, func(dir string) error {
+		archive := filepath.Join(t.TempDir(), "release.tar")
+		if _, err := output(exec.Command("git", "--git-dir", gitDir, "archive", "-o", archive, commit)); err != nil {
+			return err
+		}
+		_, err := output(exec.Command("tar", "-xf", archive, "-C", dir))
+		return err
+	})
+	if err != nil {
+		t.Fatalf("unpacking release %s: %v", commit, err)
+	}
 	return dir
 }
 
-// Release builds the last release of conclave, and returns where it is. It is for tests in
-// the directories beside test/released, which names the commit.
-//
-// The compiler sees the release's files in place of those of this checkout. In a directory of
-// its own, which has another name each time, nothing would be found in the go command's cache.
-func Release(t testing.TB) string {
-	t.Helper()
-	root, err := filepath.Abs("../..")
+// cached returns the named directory of the release cache. If it does not exist, fill
+// creates its content first.
+func cached(name string, fill func(dir string) error) (string, error) {
+	cache, err := buildCache()
 	if err != nil {
-		t.Fatal(err)
+		return "", err
 	}
-	commit, err := os.ReadFile(filepath.Join(root, "test", "released", "commit"))
+	dir := filepath.Join(cache, "conclave-releases", name)
+	unlock, err := lock(dir + ".lock")
 	if err != nil {
-		t.Fatal(err)
+		return "", err
 	}
-	replaced := map[string]string{} // "" for a file that the release has not
-	for _, name := range sources(t, root) {
-		replaced[filepath.Join(root, name)] = ""
+	defer unlock()
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return dir, err
 	}
-	release := Checkout(t, root, strings.TrimSpace(string(commit)))
-	for _, name := range sources(t, release) {
-		replaced[filepath.Join(root, name)] = filepath.Join(release, name)
+	partial := dir + ".partial" // an interrupted run may have left one
+	if err := errors.Join(os.RemoveAll(partial), os.Mkdir(partial, 0o777)); err != nil {
+		return "", err
 	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replaced})
-	if err != nil {
-		t.Fatal(err)
+	if err := fill(partial); err != nil {
+		return "", err
 	}
-	file, program := filepath.Join(release, "overlay.json"), filepath.Join(release, "conclave.program")
-	if err := os.WriteFile(file, overlay, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run(t, root, "go", "build", "-buildvcs=false", "-overlay", file, "-o", program, "./cmd/conclave")
-	return program
+	return dir, os.Rename(partial, dir)
 }
 
-// sources returns the files that the module in root is built from.
-func sources(t testing.TB, root string) (names []string) {
-	t.Helper()
-	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		name, _ := filepath.Rel(root, path)
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir() && (name == "test" || name == "benchmarks" || name == "tools" || name != "." && strings.HasPrefix(name, ".")):
-			return fs.SkipDir
-		case !entry.IsDir() && (filepath.Ext(name) == ".go" || name == "go.mod" || name == "go.sum"):
-			names = append(names, name)
-		}
-		return nil
-	})
+// output runs a command and returns its trimmed standard output.
+func output(cmd *exec.Cmd) (string, error) {
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
 	if err != nil {
-		t.Fatal(err)
+		return "", fmt.Errorf("%s: %w\n%s", cmd, err, &stderr)
 	}
-	return names
-}
-
-func run(t testing.TB, dir, name string, args ...string) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), name, args...)
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", cmd, err, out)
-	}
+	return strings.TrimSpace(string(out)), nil
 }

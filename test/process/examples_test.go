@@ -23,8 +23,7 @@ const exampleTTL = 4 * time.Second
 // alone.
 func TestExamples(t *testing.T) {
 	dir := t.TempDir()
-	build := exec.Command("go", "build", "-o", dir+string(filepath.Separator), "github.com/conclavehq/conclave/examples/...")
-	build.Env = launch.Environment()
+	build := launch.Go(".", "build", "-o", dir+string(filepath.Separator), "github.com/conclavehq/conclave/examples/...")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building the examples: %v\n%s", err, out)
 	}

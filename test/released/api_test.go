@@ -1,7 +1,6 @@
 package released
 
 import (
-	_ "embed"
 	"encoding/json"
 	"flag"
 	"os"
@@ -15,10 +14,7 @@ import (
 	"github.com/conclavehq/conclave/test/launch"
 )
 
-//go:embed commit
-var last string
-
-var commit = flag.String("commit", strings.TrimSpace(last), "the release that programs were written for")
+var commit = flag.String("commit", "8621430", "the release that programs were written for")
 
 // packages are what programs import, by their paths in the module.
 var packages = []string{"sdk", "embed", "conclavetest"}
@@ -30,7 +26,7 @@ func TestProgramsCompile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	program := programFor(t, launch.Checkout(t, root, *commit), root, packages)
+	program := programFor(t, launch.Source(t, *commit), root, packages)
 	if out, err := compile(t, root, program); err != nil {
 		t.Errorf("a program written for %s does not compile: %v\n%s", *commit, err, out)
 	}

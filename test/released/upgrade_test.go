@@ -113,7 +113,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 		t.Skip("building a release takes a minute")
 	}
 	t.Parallel()
-	u := &upgrade{T: t, old: launch.Release(t), dir: t.TempDir(), urls: launch.URLs(6)}
+	u := &upgrade{T: t, old: launch.Release(t, "8621430"), dir: t.TempDir(), urls: launch.URLs(6)}
 	now := launch.Conclave.Path(t)
 	for i := range u.nodes {
 		u.run(i, u.old)

@@ -26,7 +26,7 @@ type mixed struct {
 
 func newMixed(t *testing.T) *mixed {
 	t.Helper()
-	m := &mixed{T: t, old: launch.Release(t), dir: t.TempDir(), urls: launch.URLs(6)}
+	m := &mixed{T: t, old: launch.Release(t, "8621430"), dir: t.TempDir(), urls: launch.URLs(6)}
 	for i := range m.sites {
 		m.sites[i] = &site{t: t, url: m.urls[2*i], http: &http.Client{}, pipes: map[string]*pipe{}}
 		t.Cleanup(m.sites[i].http.CloseIdleConnections)
