@@ -4,7 +4,12 @@
 SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help build packages image run test fuzz compat faults race lint generate bench clean ci
+.PHONY: help build packages image run test fuzz compat faults-ci faults race lint generate bench clean ci
+
+# Everything is built like the shipped binary. Only `race` differs: each further set of flags
+# compiles all dependencies again.
+export CGO_ENABLED := 0
+export GOFLAGS     := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 
 # Packages in which several goroutines share state. The others gain nothing
 # from the race detector and cost minutes under it.
@@ -23,7 +28,7 @@ BUF  := tools/buf/node_modules/.bin/buf
 GOFILES = $$(find . -name '*.go' -not -path './proto/gen/*' -not -path '*/node_modules/*')
 
 help: ## List the verbs
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 # What `conclave version` says.
 VERSION ?= $(shell sed -n 's/^var Version = "\(.*\)"/\1/p' internal/version/version.go)
@@ -34,8 +39,12 @@ INFO     = github.com/conclavehq/conclave/internal/version
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 PROGRAM   ?= bin/
 
+# The binary that tests start.
+CONCLAVE_TEST_BINARY ?= $(CURDIR)/bin/conclave
+BINARY := "$(CONCLAVE_TEST_BINARY)"
+
 build: ## Build the static binary bin/conclave
-	CGO_ENABLED=0 go build -trimpath -o $(PROGRAM) \
+	go build -o $(PROGRAM) \
 		-ldflags='-s -w -X $(INFO).Version=$(VERSION) -X $(INFO).built=$(COMMIT)' ./cmd/conclave
 
 packages: build ## Build release archives, .deb and .rpm in dist/
@@ -66,8 +75,12 @@ compat: ## Run etcd's tools and clients against Conclave, and etcd beside it
 	go -C test/compat vet ./...
 	go -C test/compat test -p 2 -timeout 15m ./...
 
-faults: ## Run clusters under faults for some minutes and judge them; needs root
-	go run ./test/faults run --quiet --out $(FAULTS_OUT) \
+faults-ci: build ## Inject each fault once and replay the regression seeds; needs root
+	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
+		--spec "$$(find test/faults/specs/regress -name '*.yaml' | sort | paste -sd,)"
+
+faults: build ## Run all fault specs with minimum counts; needs root
+	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
 		--spec "$$(find test/faults/specs -name '*.yaml' | sort | paste -sd,)" \
 		--at-least-operations 250000 --at-least-injections 100
 
