@@ -35,8 +35,10 @@ func (c *Cluster) campaignAlone(ctx context.Context, s *shard) {
 // replicas returns the voting replicas of a shard, as far as this node's has applied the
 // log. known is false until it has applied something.
 func (c *Cluster) replicas(shard uint64) (replicas map[uint64]string, known bool) {
-	host := c.raft.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true})
-	if host == nil {
+	host, err := withHost(c.raft, func(nh *dragonboat.NodeHost) (*dragonboat.NodeHostInfo, error) {
+		return nh.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true}), nil
+	})
+	if err != nil {
 		return nil, false // stopping
 	}
 	for _, info := range host.ShardInfoList {

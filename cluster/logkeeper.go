@@ -119,14 +119,10 @@ func (k *logKeeper) sizeLocked(index uint64) int64 {
 // SnapshotBytes of them, and cuts the log, until ctx is done. Dragonboat's own snapshots would
 // cut the log whoever still needs it.
 func (s *shard) keepLog(ctx context.Context) {
-	log, err := s.raft.GetLogReader(s.id)
-	if err != nil {
-		return // stopping
-	}
 	behind := seldom(s.log)
 	durable := uint64(0)
 	for {
-		first, _ := log.GetRange()
+		first, _ := s.machine.raftLog.GetRange()
 		durable = max(durable, first-1) // the log was cut or replaced by others, too
 		if err := s.machine.awaitGrowth(ctx, durable+s.syncEvery); err != nil {
 			return // stopping
@@ -162,7 +158,11 @@ func (s *shard) cutOption(first uint64, behind *zerolog.Logger) dragonboat.Snaps
 func (s *shard) cutLog(ctx context.Context, option dragonboat.SnapshotOption) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, reclaimTimeout)
 	defer cancel()
-	index, err := s.raft.SyncRequestSnapshot(ctx, s.id, option)
+	var index uint64
+	err := s.raft.await(ctx, func(ctx context.Context, nh *dragonboat.NodeHost) (err error) {
+		index, err = nh.SyncRequestSnapshot(ctx, s.id, option)
+		return err
+	})
 	if err != nil {
 		s.log.Debug().Err(err).Msg("cannot cut the log yet")
 	}

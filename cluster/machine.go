@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/lni/dragonboat/v4"
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 	"github.com/rs/zerolog"
 
@@ -103,6 +104,9 @@ type hosted struct {
 	opened    chan struct{}
 	openIndex uint64
 	openErr   error
+	// raftLog is set by Open. Later it may be too late to ask for it: Dragonboat unloads a
+	// replica as soon as it replays its own removal.
+	raftLog dragonboat.ReadonlyLogReader
 	// mark is set before Open; it is nil if the replica was not started.
 	mark *appliedMark
 	// logged is the size of all entries applied since the start. grown gets a value whenever
@@ -139,6 +143,11 @@ func (h *hosted) awaitGrowth(ctx context.Context, index uint64) error {
 // reports the error and closes the NodeHost, which closes stop.
 func (h *hosted) Open(stop <-chan struct{}) (uint64, error) {
 	index, err := h.Machine.Open(stop)
+	if err == nil {
+		h.raftLog, err = withHost(h.shard.raft, func(nh *dragonboat.NodeHost) (dragonboat.ReadonlyLogReader, error) {
+			return nh.GetLogReader(h.shard.id)
+		})
+	}
 	h.openIndex, h.openErr = index, err
 	close(h.opened)
 	if err != nil {

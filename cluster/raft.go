@@ -99,7 +99,7 @@ func (c *Cluster) openRaft() (err error) {
 	if err != nil {
 		return err
 	}
-	c.raft, err = openHost(c.cfg.Dir, func() (*dragonboat.NodeHost, error) {
+	nodeHost, err := openHost(c.cfg.Dir, func() (*dragonboat.NodeHost, error) {
 		config := hostConfig(&c.cfg, &c.id, c.cfg.Dir)
 		config.RaftEventListener = leaderEvents{c.shards}
 		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = factory, c.registry
@@ -108,6 +108,7 @@ func (c *Cluster) openRaft() (err error) {
 	if err != nil {
 		return err
 	}
+	c.raft = newRaftHost(nodeHost)
 	for _, s := range c.shards {
 		s.raft = c.raft
 	}
@@ -163,9 +164,13 @@ func hostConfig(cfg *Config, id *identity, dir string) config.NodeHostConfig {
 // startReplica starts this node's replica of a shard, waits until its state is open and
 // checks its log.
 func (c *Cluster) startReplica(ctx context.Context, s *shard) error {
+	known, err := withHost(c.raft, func(nh *dragonboat.NodeHost) (bool, error) { return nh.HasNodeInfo(s.id, s.replica), nil })
+	if err != nil {
+		return err
+	}
 	var members map[uint64]string
 	join := false
-	switch known := c.raft.HasNodeInfo(s.id, s.replica); {
+	switch {
 	case known:
 	case c.id.Complete:
 		return c.id.lost(fmt.Sprintf("the Raft log in %s has no entries of shard %d", c.cfg.Dir, s.id))
@@ -182,16 +187,18 @@ func (c *Cluster) startReplica(ctx context.Context, s *shard) error {
 		return fmt.Errorf("cannot open the state of shard %d: %w", s.id, err)
 	}
 	s.machine.mark = mark
-	err = c.raft.StartOnDiskReplica(members, join,
-		func(uint64, uint64) dbsm.IOnDiskStateMachine { return s.machine },
-		config.Config{
-			ShardID: s.id, ReplicaID: s.replica, IsNonVoting: c.id.Learner,
-			CheckQuorum: true, PreVote: true, OrderedConfigChange: true,
-			HeartbeatRTT: c.cfg.HeartbeatTicks, ElectionRTT: c.cfg.ElectionTicks,
-			SnapshotEntries: 0, CompactionOverhead: c.cfg.CompactionOverhead, // keepLog cuts the log
-			SnapshotCompressionType: config.Snappy,
-			MaxInMemLogSize:         128 << 20,
-		})
+	err = c.raft.do(func(nh *dragonboat.NodeHost) error {
+		return nh.StartOnDiskReplica(members, join,
+			func(uint64, uint64) dbsm.IOnDiskStateMachine { return s.machine },
+			config.Config{
+				ShardID: s.id, ReplicaID: s.replica, IsNonVoting: c.id.Learner,
+				CheckQuorum: true, PreVote: true, OrderedConfigChange: true,
+				HeartbeatRTT: c.cfg.HeartbeatTicks, ElectionRTT: c.cfg.ElectionTicks,
+				SnapshotEntries: 0, CompactionOverhead: c.cfg.CompactionOverhead, // keepLog cuts the log
+				SnapshotCompressionType: config.Snappy,
+				MaxInMemLogSize:         128 << 20,
+			})
+	})
 	if err != nil {
 		return fmt.Errorf("cannot start shard %d: %w", s.id, err)
 	}
@@ -213,12 +220,8 @@ func (c *Cluster) startReplica(ctx context.Context, s *shard) error {
 // logged entries are applied, so a state or a mark that is ahead of the log proves the
 // loss (promise S2).
 func (c *Cluster) checkLog(s *shard) error {
-	reader, err := c.raft.GetLogReader(s.id)
-	if err != nil {
-		return fmt.Errorf("cannot read the Raft log of shard %d: %w", s.id, err)
-	}
 	applied := max(s.machine.openIndex, s.machine.mark.found)
-	if _, last := reader.GetRange(); last < applied {
+	if _, last := s.machine.raftLog.GetRange(); last < applied {
 		return c.id.lost(fmt.Sprintf("the Raft log in %s ends at entry %d of shard %d, whose state has come to entry %d",
 			c.cfg.Dir, last, s.id, applied))
 	}

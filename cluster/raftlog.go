@@ -3,6 +3,8 @@ package cluster
 import (
 	"time"
 
+	"github.com/lni/dragonboat/v4"
+
 	"github.com/conclavehq/conclave/cluster/leader"
 )
 
@@ -17,8 +19,9 @@ type raftLog struct {
 
 // Propose implements leader.Raft.
 func (l raftLog) Propose(entry []byte) (leader.Proposal, error) {
-	raft := l.shard.raft
-	state, err := raft.Propose(raft.GetNoOPSession(l.shard.id), entry, proposalTimeout)
+	state, err := withHost(l.shard.raft, func(nh *dragonboat.NodeHost) (*dragonboat.RequestState, error) {
+		return nh.Propose(nh.GetNoOPSession(l.shard.id), entry, proposalTimeout)
+	})
 	if err != nil {
 		return nil, err
 	}

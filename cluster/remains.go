@@ -44,7 +44,10 @@ func (r *remains) openLog(host *dragonboat.NodeHost, id *identity) error {
 	if !host.HasNodeInfo(r.shard, id.ReplicaID) {
 		return id.lost(fmt.Sprintf("the Raft log has no entries of shard %d", r.shard))
 	}
-	err := host.StartOnDiskReplica(nil, false, func(uint64, uint64) dbsm.IOnDiskStateMachine { return untouched{r} },
+	// The reader is taken during Open, for the reason given at hosted.raftLog.
+	var logErr error
+	machine := untouched{remains: r, onOpen: func() { r.log, logErr = host.GetLogReader(r.shard) }}
+	err := host.StartOnDiskReplica(nil, false, func(uint64, uint64) dbsm.IOnDiskStateMachine { return machine },
 		config.Config{
 			ShardID: r.shard, ReplicaID: id.ReplicaID, IsNonVoting: id.Learner, CheckQuorum: true, PreVote: true,
 			HeartbeatRTT: 100, ElectionRTT: 1_000_000, // it asks for no votes
@@ -53,16 +56,21 @@ func (r *remains) openLog(host *dragonboat.NodeHost, id *identity) error {
 	if err != nil {
 		return fmt.Errorf("cannot open the Raft log of shard %d: %w", r.shard, err)
 	}
-	r.log, err = host.GetLogReader(r.shard)
-	return err
+	return logErr
 }
 
 // untouched is a machine whose state stays as it is, except that it takes a snapshot that
 // had been received but not applied.
-type untouched struct{ *remains }
+type untouched struct {
+	*remains
+	onOpen func()
+}
 
 // Open returns the index of the state, which is open.
-func (u untouched) Open(<-chan struct{}) (uint64, error) { return u.Applied(), nil }
+func (u untouched) Open(<-chan struct{}) (uint64, error) {
+	u.onOpen()
+	return u.Applied(), nil
+}
 
 // Update does nothing.
 func (u untouched) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) { return entries, nil }

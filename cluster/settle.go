@@ -123,12 +123,14 @@ func (c *Cluster) enter(ctx context.Context, shard uint64, node *logv1.Node) err
 	if err != nil || has(members, node.GetReplicaId()) {
 		return err
 	}
-	request, as := c.raft.SyncRequestAddReplica, "with a vote"
+	request, as := (*dragonboat.NodeHost).SyncRequestAddReplica, "with a vote"
 	if node.GetJoinsAsLearner() {
-		request, as = c.raft.SyncRequestAddNonVoting, "without a vote"
+		request, as = (*dragonboat.NodeHost).SyncRequestAddNonVoting, "without a vote"
 	}
 	target := nodeHostID(c.id.ClusterID, node.GetName(), node.GetGeneration())
-	err = request(ctx, shard, node.GetReplicaId(), target, members.ConfigChangeID)
+	err = c.raft.await(ctx, func(ctx context.Context, nh *dragonboat.NodeHost) error {
+		return request(nh, ctx, shard, node.GetReplicaId(), target, members.ConfigChangeID)
+	})
 	return c.changed(err, shard, node.GetName(), "joined "+as)
 }
 
@@ -142,7 +144,9 @@ func (c *Cluster) promote(ctx context.Context, shard uint64, node *logv1.Node) e
 		return err
 	}
 	target := nodeHostID(c.id.ClusterID, node.GetName(), node.GetGeneration())
-	err = c.raft.SyncRequestAddReplica(ctx, shard, node.GetReplicaId(), target, members.ConfigChangeID)
+	err = c.raft.await(ctx, func(ctx context.Context, nh *dragonboat.NodeHost) error {
+		return nh.SyncRequestAddReplica(ctx, shard, node.GetReplicaId(), target, members.ConfigChangeID)
+	})
 	return c.changed(err, shard, node.GetName(), "votes")
 }
 
@@ -173,7 +177,9 @@ func (c *Cluster) remove(ctx context.Context, shard uint64, name string, replica
 			return err
 		}
 	}
-	err = c.raft.SyncRequestDeleteReplica(ctx, shard, replica, members.ConfigChangeID)
+	err = c.raft.await(ctx, func(ctx context.Context, nh *dragonboat.NodeHost) error {
+		return nh.SyncRequestDeleteReplica(ctx, shard, replica, members.ConfigChangeID)
+	})
 	return c.changed(err, shard, name, "left")
 }
 
@@ -198,7 +204,11 @@ func (c *Cluster) membership(ctx context.Context, shard uint64) (*dragonboat.Mem
 			case <-attempt.Done():
 			}
 		}()
-		members, err := c.raft.SyncGetShardMembership(attempt, shard)
+		var members *dragonboat.Membership
+		err := c.raft.await(attempt, func(ctx context.Context, nh *dragonboat.NodeHost) (err error) {
+			members, err = nh.SyncGetShardMembership(ctx, shard)
+			return err
+		})
 		cancel()
 		if err == nil {
 			return members, nil

@@ -43,7 +43,7 @@ type shard struct {
 	room    *room
 	// asLeader does the leader's work while this replica leads.
 	asLeader *leader.Leader
-	raft     *dragonboat.NodeHost
+	raft     *raftHost
 	// keeper decides how much of the log stays; syncEvery is the number of entries
 	// between two times that the state is made durable and the log is cut.
 	keeper    logKeeper
@@ -93,9 +93,9 @@ func (s *shard) run(ctx context.Context, wg *sync.WaitGroup) {
 // readIndex asks the leader for its commit index and waits until it is applied here. It
 // fails without a leader and right after an election.
 func (s *shard) readIndex(ctx context.Context, moved <-chan struct{}) bool {
-	state, err := s.raft.ReadIndex(s.id, readTimeout)
+	state, err := s.raft.readIndex(s.id)
 	if err != nil {
-		s.reads.over.Store(errors.Is(err, dragonboat.ErrShardNotFound) || errors.Is(err, dragonboat.ErrClosed))
+		s.reads.over.Store(errors.Is(err, dragonboat.ErrShardNotFound) || errors.Is(err, ErrStopped))
 		return false
 	}
 	select {

@@ -83,7 +83,7 @@ func (c *Cluster) close() {
 		_ = c.server.Close()
 	}
 	if c.raft != nil {
-		c.raft.Close()
+		c.raft.close()
 	}
 	for _, s := range c.shards {
 		if err := s.machine.Close(); err != nil {

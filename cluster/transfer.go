@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/raftio"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -107,7 +108,9 @@ func (c *Cluster) yield(ctx context.Context, s *shard, to *logv1.Node) error {
 			return ErrUnavailable
 		}
 	}
-	if err := s.raft.RequestLeaderTransfer(s.id, to.GetReplicaId()); err != nil {
+	if err := s.raft.do(func(nh *dragonboat.NodeHost) error {
+		return nh.RequestLeaderTransfer(s.id, to.GetReplicaId())
+	}); err != nil {
 		return err
 	}
 	for {

@@ -39,7 +39,7 @@ func (s *shard) works(ctx context.Context) error {
 // tryReadIndex reports whether Raft answered a ReadIndex at all, and whether this replica
 // has applied the index.
 func (s *shard) tryReadIndex(ctx context.Context) (answered, current bool) {
-	state, err := s.raft.ReadIndex(s.id, readTimeout)
+	state, err := s.raft.readIndex(s.id)
 	if err != nil {
 		return !errors.Is(err, dragonboat.ErrSystemBusy), false
 	}
