@@ -158,7 +158,7 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"conclavetest/...", "internal/testcluster/...", "internal/linear/...", "benchmarks/...", "test/compat/...", "test/faults/...", "test/launch"},
+		except: []string{"conclavetest/...", "internal/testcluster/...", "internal/linear/...", "benchmarks/...", "test/compat/...", "test/faults/...", "test/launch", "test/profile"},
 		not:    testOnly,
 		why:    "test libraries stay out of the binary",
 	},
