@@ -1,6 +1,9 @@
 package rpc
 
 import (
+	"context"
+	"crypto/tls"
+	"net"
 	"net/http"
 	"time"
 )
@@ -14,7 +17,8 @@ func HTTPServer(handler http.Handler) *http.Server {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	return &http.Server{
-		Handler:           patient(handler),
+		Handler:           restoreTLS(patient(handler)),
+		ConnContext:       rememberTLS,
 		Protocols:         protocols,
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       2 * time.Minute,
@@ -28,4 +32,25 @@ func HTTPServer(handler http.Handler) *http.Server {
 			MaxReceiveBufferPerStream:     1 << 20,
 		},
 	}
+}
+
+type tlsStateKey struct{}
+
+// rememberTLS records the TLS state of a connection that the etcd port has wrapped. net/http
+// takes such a connection for an unencrypted one.
+func rememberTLS(ctx context.Context, conn net.Conn) context.Context {
+	if wrapped, ok := conn.(interface{ TLSState() *tls.ConnectionState }); ok {
+		return context.WithValue(ctx, tlsStateKey{}, wrapped.TLSState())
+	}
+	return ctx
+}
+
+// restoreTLS gives requests the state that rememberTLS recorded.
+func restoreTLS(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if state, _ := r.Context().Value(tlsStateKey{}).(*tls.ConnectionState); state != nil {
+			r.TLS = state
+		}
+		next.ServeHTTP(w, r)
+	})
 }

@@ -40,7 +40,7 @@ func (s *Server) Mount(mux *http.ServeMux) {
 func (s *Server) Services() []string {
 	var names []string
 	for name := range s.native.GetServiceInfo() {
-		if !strings.HasPrefix(name, "grpc.") { // health and reflection are the port's own
+		if !strings.HasPrefix(name, "grpc.") && !strings.HasPrefix(name, nativePackage+".") { // these are the port's own
 			names = append(names, name)
 		}
 	}

@@ -56,6 +56,7 @@ func (s *Server) newNative() *grpc.Server {
 	pb.RegisterAuthServer(native, authServer{Server: s})
 	v3lockpb.RegisterLockServer(native, lockServer{Server: s})
 	v3electionpb.RegisterElectionServer(native, electionServer{Server: s})
+	s.registerBridge(native)
 
 	serving := health.NewServer()
 	serving.SetServingStatus("", healthpb.HealthCheckResponse_SERVING)

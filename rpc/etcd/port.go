@@ -31,6 +31,7 @@ const (
 // when the server, web or the listener ends, with the error of a failed listener.
 func (s *Server) Serve(l net.Listener, gate secure.Gate, web *http.Server) error {
 	s.served(l)
+	s.web.Store(web)
 	p := &port{Listener: l, gate: gate, undecided: lobby.New(maxUndecided)}
 	p.open, p.cancel = context.WithCancel(context.Background())
 	native, plain := &branch{port: p, conns: make(chan net.Conn)}, &branch{port: p, conns: make(chan net.Conn)}
@@ -50,8 +51,8 @@ func (s *Server) Serve(l net.Listener, gate secure.Gate, web *http.Server) error
 	return err
 }
 
-// port distributes the connections of a listener by their first bytes, or by what they
-// offer in their TLS handshake.
+// port distributes the connections of a listener by their first bytes or by what they
+// offer in their TLS handshake, and then by their first request; see routedConn.
 type port struct {
 	net.Listener
 	gate      secure.Gate
@@ -91,19 +92,15 @@ func (p *port) admit(conn net.Conn, native, plain *branch) {
 			return
 		}
 		leave()
-		to := plain
 		if grpc {
-			to = native
-		}
-		select {
-		case to.conns <- ready:
-		case <-p.open.Done():
-			_ = conn.Close()
+			native.deliver(&routedConn{Conn: ready, move: plain.deliver})
+		} else {
+			plain.deliver(ready)
 		}
 	})
 }
 
-// tell returns the connection to use, and whether it is for the gRPC server. Over TLS, that
+// tell returns the connection to use, and whether it begins at the gRPC server. Over TLS, that
 // serves who offers HTTP/2 alone, as gRPC's own libraries do. The HTTP server knows etcd's
 // API as well, so others, who offer HTTP/1.1 too, may use HTTP/2 for anything.
 func (p *port) tell(ctx context.Context, conn net.Conn) (_ net.Conn, grpc bool, err error) {
@@ -138,6 +135,15 @@ type branch struct {
 	conns chan net.Conn
 }
 
+// deliver passes a connection to Accept, or closes it if the port has ended.
+func (b *branch) deliver(conn net.Conn) {
+	select {
+	case b.conns <- conn:
+	case <-b.port.open.Done():
+		_ = conn.Close()
+	}
+}
+
 // Accept returns the next connection of this kind.
 func (b *branch) Accept() (net.Conn, error) {
 	select {
@@ -165,7 +171,11 @@ type accepted struct {
 
 // ServerHandshake returns a connection as it is, and its certificates.
 func (accepted) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	secured, ok := conn.(*tls.Conn)
+	routed, ok := conn.(*routedConn)
+	if !ok {
+		return conn, nil, nil
+	}
+	secured, ok := routed.Conn.(*tls.Conn)
 	if !ok {
 		return conn, nil, nil
 	}

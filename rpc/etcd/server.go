@@ -2,8 +2,10 @@ package etcd
 
 import (
 	"context"
+	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -54,6 +56,8 @@ type Server struct {
 	gateway  gateway
 	open     inProgress
 	ports    sync.Map // the numbers of the ports that Serve serves
+	// web is the server that Serve was given, which has the native API.
+	web atomic.Pointer[http.Server]
 }
 
 // New returns a server, which must be closed.
