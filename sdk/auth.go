@@ -5,6 +5,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/connection"
 )
 
 // AuthInfo says whether users are enabled, and who the client is.
@@ -46,13 +47,20 @@ type Permission struct {
 
 // Auth returns whether users are enabled, and who the client is.
 func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
-	logins := c.user.count()
 	res, err := read(ctx, c, procedures.GetAuth, &conclavev1.GetAuthRequest{})
-	if err == nil && res.GetEnabled() && res.GetUser() == "" && c.user != nil { // this call is not refused to nobody
-		if err = c.logIn(ctx, c.requestTimeout, c.endpoints.pick(), logins); err != nil {
-			return AuthInfo{}, withOp(fromWire(err), "log in")
-		}
-		res, err = read(ctx, c, procedures.GetAuth, &conclavev1.GetAuthRequest{})
+	if err == nil && res.GetEnabled() && res.GetUser() == "" && c.user != nil {
+		// A node never rejects this call, so the pipeline keeps its invalid token.
+		at := c.endpoints.pick()
+		err = c.authenticated(ctx, at, c.requestTimeout, func() (err error) {
+			res, err = connection.CallAlone(ctx, c.requestTimeout, at.quick, procedures.GetAuth, &conclavev1.GetAuthRequest{})
+			if err != nil {
+				return fromWire(err).from(at)
+			}
+			if res.GetEnabled() && res.GetUser() == "" {
+				return &Error{Reason: reasonUnauthenticated, Message: "the node does not accept the token"}
+			}
+			return nil
+		})
 	}
 	if err != nil {
 		return AuthInfo{}, withOp(err, "ask for the user")

@@ -67,6 +67,11 @@ const restoreBytes = 256 << 10
 func (c *Client) RestoreNamespace(ctx context.Context, in io.Reader, bump int64) (Revision, error) {
 	at, ctx, stop := c.endpoints.attach(ctx)
 	defer stop()
+	if c.user != nil { // in cannot be read twice, so the first attempt needs a valid token
+		if err := c.logIn(ctx, at, max(c.requestTimeout, minLoginTimeout), c.user.count()); err != nil {
+			return 0, withOp(err, "restore namespace %q", c.Namespace())
+		}
+	}
 	stream, err := at.long.RestoreNamespace(ctx)
 	if err != nil {
 		return 0, withOp(fromWire(err), "restore namespace %q", c.Namespace())

@@ -6,67 +6,182 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 )
 
-// credentials are the client's user and password. The client logs in when a node asks for it:
-// a cluster without users never does.
+const (
+	// minLoginTimeout leaves time for a costly password hash if the request timeout is short.
+	minLoginTimeout = 10 * time.Second
+	// maxRejections is how many tokens a node may reject in quick succession before the request
+	// fails: the nodes then disagree about keys or the time.
+	maxRejections = 5
+)
+
+// credentials are the client's user and password, and the state of its logins.
 type credentials struct {
 	name, password string
-	greeted        atomic.Bool
-
-	// logins counts the tokens that the client has had. mu is held while it gets one, which
-	// other calls must not wait for.
+	// greeted is set once requests need not wait for the first login.
+	greeted atomic.Bool
+	// logins counts the tokens that the client has had.
 	logins atomic.Int64
-	mu     sync.Mutex
+
+	mu sync.Mutex // protects the fields below; requests with a valid token never take it
+	// pending has the logins in progress. There is one per node, so that an unresponsive node
+	// does not delay the requests that have failed over.
+	pending map[*node]*login
+	// rejection is the error of the last login if the credentials were wrong. backoff then
+	// delays the next one.
+	rejection *Error
+	backoff   backoff
+}
+
+// login is one login request, shared by all requests that need a token.
+type login struct {
+	done chan struct{}
+	err  error // set before done is closed
 }
 
 // WithUser makes the client's calls those of a user. The client logs in when it has to, and
-// again when its login ends. A client with a certificate needs no user.
+// again when its token expires. A client with a certificate needs no user.
 func WithUser(name, password string) Option {
-	return optionFunc(func(cfg *config) { cfg.user = &credentials{name: name, password: password} })
+	return optionFunc(func(cfg *config) {
+		cfg.user = &credentials{name: name, password: password, pending: make(map[*node]*login)}
+	})
 }
 
 // count returns how often the client has logged in.
-func (u *credentials) count() int64 {
+func (u *credentials) count() int64 { return u.logins.Load() }
+
+// authenticated calls send, which sends one request to a node. If the node wants a new token,
+// it logs in, waiting for at most timeout, and calls send again. Every request of the client
+// goes through it.
+func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Duration, send func() error) error {
+	u := c.user
 	if u == nil {
-		return 0
+		return send()
 	}
-	return u.logins.Load()
-}
-
-// greet logs in before the client's first call, so that no node has to refuse that and put it on
-// record. If users are off, or no node answers, the call itself goes on.
-func (a *attempts) greet(ctx context.Context) error {
-	u := a.client.user
-	if u == nil || !u.greeted.CompareAndSwap(false, true) {
-		return nil
-	}
-	err := a.client.logIn(ctx, a.share(ctx), a.client.endpoints.pick(), 0)
-	if err == nil {
-		return nil
-	}
-	if e := fromWire(err); e.Reason == reasonUnauthenticated {
-		return e
-	}
-	return nil
-}
-
-// logIn gets a token for the client, unless another call has done so since the given login.
-func (c *Client) logIn(ctx context.Context, within time.Duration, at *node, since int64) error {
-	c.user.mu.Lock()
-	defer c.user.mu.Unlock()
-	if c.user.count() != since {
-		return nil
-	}
-	res, err := connection.Call(ctx, within, at.quick, procedures.Login, false,
-		&conclavev1.LoginRequest{Name: c.user.name, Password: c.user.password})
-	if err != nil {
+	if err := c.greet(ctx, at, timeout); err != nil {
 		return err
 	}
-	c.connections.SetToken(res.GetToken())
-	c.user.logins.Add(1)
+	for rejections := (backoff{}); ; {
+		logins, sent := u.count(), time.Now()
+		err := send()
+		if err == nil {
+			return nil
+		}
+		// Without a token, the node takes the client for the user in its certificate.
+		if e := fromWire(err); e.Reason != reasonUnauthenticated && (logins > 0 || e.Reason != reasonPermissionDenied) {
+			return err
+		}
+		if time.Since(sent) > backoffLast {
+			rejections.reset() // a wait, whose token was revoked later
+		}
+		if rejections.failures == maxRejections {
+			return err
+		}
+		c.log.Debug("logging in", "endpoint", at.url, "error", err)
+		if wait := rejections.next(1); wait > 0 && !pause.For(ctx, wait) {
+			return loginTimedOut()
+		}
+		if err := c.logIn(ctx, at, timeout, logins); err != nil {
+			return err
+		}
+	}
+}
+
+// greet logs in before the client's first requests, so that no node has to reject and audit
+// them. Unless the credentials are wrong, the request is sent even if the login fails: it may
+// need neither a token nor a quorum.
+func (c *Client) greet(ctx context.Context, at *node, timeout time.Duration) error {
+	if c.user.greeted.Load() {
+		return nil
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline)/2)
+	}
+	if err := c.logIn(ctx, at, timeout, 0); isReason(err, reasonUnauthenticated) {
+		return err
+	}
 	return nil
+}
+
+// logIn waits until the client has had more than since tokens, or a node responds that it issues
+// none. The login continues after ctx or timeout ends the wait, for the caller's next attempt.
+func (c *Client) logIn(ctx context.Context, at *node, timeout time.Duration, since int64) error {
+	if c.endpoints.find(at.url) == nil {
+		at = c.endpoints.pick() // the password goes only to the client's own endpoints
+	}
+	u := c.user
+	u.mu.Lock()
+	if u.count() != since {
+		u.mu.Unlock()
+		return nil
+	}
+	l, rejection := u.pending[at], u.rejection
+	if l == nil {
+		l = &login{done: make(chan struct{})}
+		var delay time.Duration
+		if rejection != nil {
+			delay = u.backoff.next(0)
+		}
+		if !c.start(func() { c.runLogin(at, l, delay) }) {
+			u.mu.Unlock()
+			return &Error{Reason: reasonClosed, Message: "the client is closed"}
+		}
+		u.pending[at] = l
+	}
+	u.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	select {
+	case <-l.done:
+		return l.err
+	case <-ctx.Done():
+	}
+	if rejection != nil && ctx.Err() == context.DeadlineExceeded {
+		return rejection
+	}
+	return loginTimedOut()
+}
+
+func loginTimedOut() error { return noAnswer("no response to the login in time", connection.ErrUnsent) }
+
+// runLogin sends a login after a delay, and publishes its result.
+func (c *Client) runLogin(at *node, l *login, delay time.Duration) {
+	u := c.user
+	pause.For(c.ctx, delay)
+	// A separate request, because a pipeline that it opened would have no valid token.
+	res, err := connection.CallAlone(c.ctx, max(c.requestTimeout, minLoginTimeout), at.quick, procedures.Login,
+		&conclavev1.LoginRequest{Name: u.name, Password: u.password})
+
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	defer close(l.done)
+	delete(u.pending, at)
+	u.rejection = nil
+	if err == nil {
+		c.connections.SetToken(res.GetToken())
+		u.logins.Add(1)
+		u.backoff.reset()
+		u.greeted.Store(true)
+		return
+	}
+	e := fromWire(err)
+	switch {
+	case e.Reason == reasonUnauthenticated:
+		u.rejection, l.err = e, e
+		return
+	case e.Reason == reasonAuthDisabled, e.unknownCall:
+	case e.hadNoEffect():
+		l.err = e
+	default: // whatever became of the login, the requests that wait for it were not sent
+		l.err = noAnswer("cannot log in: "+e.Error(), connection.ErrUnsent)
+	}
+	if !nodeUnreachable(err) {
+		u.greeted.Store(true)
+	}
 }

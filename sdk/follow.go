@@ -33,6 +33,7 @@ func follow[Req, Res any, S incoming[Res]](
 	ctx, stop := c.attached(ctx)
 	defer stop()
 	a := attempts{client: c, effect: reads, waits: true}
+	unable := make(map[*node]bool) // the nodes at which this stream cannot open
 	for {
 		if err := a.ended(ctx); err != nil {
 			return err
@@ -41,7 +42,9 @@ func follow[Req, Res any, S incoming[Res]](
 		if err := resolveNamespace(ctx, c, req); err != nil {
 			return err
 		}
+		opened := false
 		at, more, err := receive(ctx, c, method, req, func(res *Res) bool {
+			opened = true
 			a.client.answered()
 			a.backoff.reset()
 			a.last = nil
@@ -54,7 +57,15 @@ func follow[Req, Res any, S incoming[Res]](
 			// Streams never end by themselves, so the node has stopped.
 			err = &Error{Reason: reasonUnavailable, Message: "the stream ended"}
 		}
-		if err == errEvicted || isReason(err, reasonResync) {
+		if opened {
+			clear(unable)
+		} else if fromWire(err).unknownCall {
+			if unable[at] = true; len(unable) == len(c.endpoints.nodes) {
+				return err
+			}
+		}
+		revoked := opened && c.user != nil && isReason(err, reasonUnauthenticated) // the next attempt logs in
+		if err == errEvicted || revoked || isReason(err, reasonResync) {
 			pause.For(ctx, a.backoff.next(1)) // the next stream has what was missed
 			continue
 		}
@@ -74,20 +85,33 @@ func receive[Req, Res any, S incoming[Res]](
 ) (at *node, more bool, err error) {
 	at, ctx, stop := c.endpoints.attach(ctx)
 	defer stop() // ends the stream; Close would wait for the node
-	stream, err := method(at.long, ctx, req)
-	if err != nil {
-		return at, true, fromWire(err)
-	}
-	for stream.Receive() {
-		if !next(stream.Msg()) {
-			return at, false, nil
+	var (
+		stream   S
+		received bool
+	)
+	// A node rejects a token in place of the first message.
+	err = c.authenticated(ctx, at, c.requestTimeout, func() (err error) {
+		if stream, err = method(at.long, ctx, req); err != nil {
+			return err
 		}
+		if received = stream.Receive(); received {
+			return nil
+		}
+		return stream.Err()
+	})
+	if received {
+		for ; received; received = stream.Receive() {
+			if !next(stream.Msg()) {
+				return at, false, nil
+			}
+		}
+		err = stream.Err()
 	}
-	switch err := stream.Err(); {
+	switch {
 	case evicted(ctx):
 		return at, true, errEvicted
 	case err != nil:
-		return at, true, fromWire(err)
+		return at, true, fromWire(err).from(at)
 	}
 	return at, true, nil
 }

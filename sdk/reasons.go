@@ -32,6 +32,7 @@ const (
 
 	reasonPermissionDenied Reason = "PERMISSION_DENIED"
 	reasonUnauthenticated  Reason = "UNAUTHENTICATED"
+	reasonAuthDisabled     Reason = "AUTH_DISABLED"
 
 	// The SDK's own.
 	reasonUnavailable    Reason = "UNAVAILABLE"

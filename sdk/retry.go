@@ -61,10 +61,6 @@ type attempts struct {
 	waits  bool // whether an attempt may have no answer for long
 
 	backoff backoff
-	// logins is how often the client had logged in when the latest attempt began, and
-	// relogged whether this call has.
-	logins   int64
-	relogged bool
 
 	began   time.Time // of the latest attempt
 	last    *Error    // its error
@@ -79,10 +75,7 @@ func (a *attempts) ended(ctx context.Context) error {
 	case a.client.ctx.Err() != nil:
 		return context.Cause(a.client.ctx)
 	}
-	if err := a.greet(ctx); err != nil {
-		return err
-	}
-	a.logins, a.began = a.client.user.count(), time.Now()
+	a.began = time.Now()
 	return nil
 }
 
@@ -113,13 +106,6 @@ func (a *attempts) silence() time.Duration {
 // caller.
 func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	e := fromWire(err).from(at)
-	if e.Reason == reasonUnauthenticated && a.client.user != nil && !a.relogged {
-		a.relogged = true
-		if err = a.client.logIn(ctx, a.share(ctx), at, a.logins); err == nil {
-			return nil
-		}
-		e = fromWire(err).from(at)
-	}
 	full := e.Reason == reasonNoSpace
 	if !e.retryable() && !(full && a.unknown) { // an earlier attempt may have taken effect
 		a.client.answered()

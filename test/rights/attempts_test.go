@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
 
 // newGuarded returns a site whose only user is root.
@@ -43,8 +44,8 @@ func (s *site) expect(token, call, body, want string) answer {
 // until makes a call as root until its answer has a text.
 func (s *site) until(call, body, text string) {
 	s.t.Helper()
-	for !strings.Contains(s.asRoot(call, body).body, text) {
-		if s.t.Context().Err() != nil {
+	for began := time.Now(); !strings.Contains(s.asRoot(call, body).body, text); {
+		if time.Since(began) > patience {
 			s.t.Fatalf("%s never has %s", call, text)
 		}
 	}

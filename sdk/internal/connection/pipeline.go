@@ -3,6 +3,7 @@ package connection
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -60,8 +61,14 @@ type pipeline struct {
 	// wake holds a token when there may be something to send.
 	wake chan struct{}
 
+	// identity is that of the latest stream, and nil before the first. retired is set when
+	// another pipeline has replaced this one.
+	identity atomic.Pointer[identity]
+	retired  atomic.Bool
+
 	mu      sync.Mutex // protects the fields below
 	running bool
+	stop    context.CancelFunc // ends run
 	closed  bool
 	unary   time.Time // until when calls are separate requests
 	lastID  uint64
@@ -109,7 +116,9 @@ func (p *pipeline) enqueue(c *pipedCall) (own *conversation, ok bool) {
 		return nil, false
 	}
 	if !p.running {
-		if p.running = p.owner.start(p.run); !p.running {
+		ctx, stop := context.WithCancel(p.owner.ctx)
+		p.stop = stop
+		if p.running = p.owner.start(func() { p.run(ctx) }); !p.running {
 			p.mu.Unlock()
 			return nil, false
 		}
@@ -139,28 +148,26 @@ func (p *pipeline) signal() {
 	}
 }
 
-// run keeps a stream open while there are calls, until the pool closes.
-func (p *pipeline) run() {
+// run keeps a stream open while there are calls, until ctx is done.
+func (p *pipeline) run(ctx context.Context) {
 	for {
 		select {
 		case <-p.wake:
-		case <-p.owner.ctx.Done():
+		case <-ctx.Done():
 			p.mu.Lock()
 			p.closed = true
 			p.mu.Unlock()
-			p.fail(context.Cause(p.owner.ctx), context.Cause(p.owner.ctx))
+			p.fail(context.Cause(ctx), context.Cause(ctx))
 			return
 		}
-		p.converse()
+		p.converse(ctx)
 	}
 }
 
 // converse opens a stream and sends the queued calls until it breaks.
-func (p *pipeline) converse() {
-	p.owner.mu.Lock()
-	opened := p.owner.opened
-	p.owner.mu.Unlock()
-	ctx, cancel := context.WithCancel(opened)
+func (p *pipeline) converse(ctx context.Context) {
+	p.identity.Store(&identity{token: p.owner.token.Load()})
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	carrier, err := p.openCarrier(ctx)
 	if err != nil {

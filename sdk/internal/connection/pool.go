@@ -55,10 +55,7 @@ type Pool struct {
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelCauseFunc
-	mu     sync.Mutex // orders tasks.Go before tasks.Wait, and protects opened and hangUp
-	// opened is the context of shared streams of calls. hangUp cancels it.
-	opened context.Context
-	hangUp context.CancelFunc
+	mu     sync.Mutex // orders tasks.Go before tasks.Wait
 	tasks  sync.WaitGroup
 }
 
@@ -66,7 +63,6 @@ type Pool struct {
 func NewPool(cfg Config) *Pool {
 	p := &Pool{cfg: cfg}
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
-	p.opened, p.hangUp = context.WithCancel(p.ctx)
 	if cfg.HTTPClient != nil {
 		client := p.authorized(cfg.HTTPClient)
 		p.quick, p.bulk, p.long = client, client, client
@@ -118,8 +114,9 @@ func (p *Pool) newHTTP2() *http.Client {
 func (p *Pool) Quick(url string, led func(urls []string)) *Services {
 	s := newServices(p.quick, url)
 	if !p.cfg.Alone {
-		s.pipeline = p.pipeline(p.bulk, url)
-		s.pipeline.led = led
+		calls := p.pipeline(p.bulk, url)
+		calls.led = led
+		s.pipeline.Store(calls)
 	}
 	return s
 }
@@ -129,7 +126,7 @@ func (p *Pool) Quick(url string, led func(urls []string)) *Services {
 func (p *Pool) Long(url string) *Services {
 	s := newServices(p.long, url)
 	if !p.cfg.Alone {
-		s.pipeline = p.pipeline(p.long, url)
+		s.pipeline.Store(p.pipeline(p.long, url))
 	}
 	return s
 }

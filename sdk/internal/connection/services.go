@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -24,7 +25,7 @@ type Services struct {
 	watches
 	backups
 
-	pipeline *pipeline // for unary calls; nil if each is a separate request
+	pipeline atomic.Pointer[pipeline] // for unary calls; nil if each is a separate request
 
 	http  *http.Client
 	url   string
@@ -69,20 +70,26 @@ func newServices(client *http.Client, url string) *Services {
 
 // Queued returns the number of calls that wait to be sent.
 func (s *Services) Queued() int {
-	if s.pipeline == nil {
+	p := s.pipeline.Load()
+	if p == nil {
 		return 0
 	}
-	s.pipeline.mu.Lock()
-	defer s.pipeline.mu.Unlock()
-	return len(s.pipeline.queue)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.queue)
 }
 
 // Call makes one attempt of a unary call. repeats means that the call takes effect again if it is
 // sent again.
 func Call[Req, Res any](ctx context.Context, timeout time.Duration, s *Services, m procedures.Procedure[Req, Res], repeats bool, req *Req) (*Res, error) {
-	if s.pipeline != nil {
+	if s.pipeline.Load() != nil {
 		return piped(&boundedContext{Context: ctx, until: time.Now().Add(timeout)}, s, m, repeats, req)
 	}
+	return CallAlone(ctx, timeout, s, m, req)
+}
+
+// CallAlone makes one attempt of a unary call as a separate request.
+func CallAlone[Req, Res any](ctx context.Context, timeout time.Duration, s *Services, m procedures.Procedure[Req, Res], req *Req) (*Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return alone(ctx, s, m, req)
@@ -92,7 +99,14 @@ func Call[Req, Res any](ctx context.Context, timeout time.Duration, s *Services,
 // that does not work.
 func piped[Req, Res any](ctx context.Context, s *Services, m procedures.Procedure[Req, Res], repeats bool, req *Req) (*Res, error) {
 	res := new(Res)
-	err := s.pipeline.call(ctx, m.Number, repeats, any(req).(wire.Message), any(res).(response))
+	p := s.current()
+	err := p.call(ctx, m.Number, repeats, any(req).(wire.Message), any(res).(response))
+	p.closeIfDrained()
+	if unauthenticated(err) {
+		if p.reject(); s.current() != p { // the client already has a newer token
+			return piped(ctx, s, m, repeats, req)
+		}
+	}
 	if errors.Is(err, errAlone) {
 		ctx, cancel := watched(ctx)
 		defer cancel()

@@ -1,20 +1,9 @@
 package connection
 
-import (
-	"context"
-	"net/http"
-)
+import "net/http"
 
-// SetToken makes all requests and streams from now on come from a user, and opens the shared
-// streams of calls again, which were opened for somebody else.
-func (p *Pool) SetToken(token string) {
-	p.token.Store(&token)
-	p.mu.Lock()
-	hangUp := p.hangUp
-	p.opened, p.hangUp = context.WithCancel(p.ctx)
-	p.mu.Unlock()
-	hangUp()
-}
+// SetToken sets the token for all requests and streams that are opened from now on.
+func (p *Pool) SetToken(token string) { p.token.Store(&token) }
 
 // authorize adds the token to the header of a request.
 func (p *Pool) authorize(header http.Header) {

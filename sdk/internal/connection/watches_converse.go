@@ -15,6 +15,7 @@ import (
 func (p *Watches[News]) converse() {
 	ctx, cancel := context.WithCancel(p.owner.ctx)
 	defer cancel()
+	anonymous := p.owner.token.Load() == nil
 	stream, err := p.client.WatchMany(ctx)
 	if err == nil {
 		err = stream.Send(nil) // only the headers
@@ -25,7 +26,7 @@ func (p *Watches[News]) converse() {
 	}
 	greeted, over := make(chan struct{}), make(chan error, 1)
 	go func() {
-		over <- p.receive(stream, greeted)
+		over <- p.receive(stream, anonymous, greeted)
 		cancel() // ends transmit
 	}()
 	patience := time.NewTimer(p.owner.cfg.DialTimeout)
@@ -80,8 +81,8 @@ func (p *Watches[News]) transmit(ctx context.Context, stream *watchManyStream) {
 }
 
 // receive passes news to the watches until the stream ends. The first message is
-// the greeting.
-func (p *Watches[News]) receive(stream *watchManyStream, greeted chan<- struct{}) error {
+// the greeting. It ends a stream that needs another token; anonymous means that it has none.
+func (p *Watches[News]) receive(stream *watchManyStream, anonymous bool, greeted chan<- struct{}) error {
 	if _, err := stream.Receive(); err != nil {
 		return err
 	}
@@ -92,6 +93,14 @@ func (p *Watches[News]) receive(stream *watchManyStream, greeted chan<- struct{}
 			return err
 		}
 		for _, item := range response.GetNews() {
+			if item.GetError() != nil {
+				if err := refusal(item.GetError()); unauthenticated(err) {
+					return err
+				}
+				if anonymous && p.owner.token.Load() != nil {
+					return &Failure{Message: "the stream was opened before the login", Err: ErrUnsent}
+				}
+			}
 			if err := p.handOut(item); err != nil {
 				return err
 			}

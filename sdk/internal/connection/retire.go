@@ -1,0 +1,59 @@
+package connection
+
+import (
+	"errors"
+	"slices"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+)
+
+// A node authenticates a stream once, when it opens, so a stream outlives its token. A login
+// therefore leaves working streams alone. It replaces only those that a node has rejected, or
+// that were opened without a token, and their calls in flight still get their responses.
+
+// unauthenticated reports whether a node rejected the token of a shared stream.
+func unauthenticated(err error) bool {
+	refused, ok := errors.AsType[*Refusal](err)
+	return ok && refused.Info.GetReason() == conclavev1.ErrorReason_ERROR_REASON_UNAUTHENTICATED
+}
+
+// identity is what a stream was opened with.
+type identity struct {
+	token    *string
+	rejected bool
+}
+
+// current returns the pipeline for the next call.
+func (s *Services) current() *pipeline {
+	p := s.pipeline.Load()
+	id := p.identity.Load()
+	if id == nil || id.token != nil && !id.rejected || id.token == p.owner.token.Load() {
+		return p
+	}
+	next := newPipeline(p.client, p.owner)
+	next.upgrade, next.led = p.upgrade, p.led
+	if s.pipeline.CompareAndSwap(p, next) {
+		p.retired.Store(true)
+		p.closeIfDrained()
+	}
+	return s.pipeline.Load()
+}
+
+// reject records that the node does not accept the token of the pipeline's stream.
+func (p *pipeline) reject() {
+	id := p.identity.Load()
+	p.identity.CompareAndSwap(id, &identity{token: id.token, rejected: true})
+}
+
+// closeIfDrained stops a retired pipeline once it has no calls.
+func (p *pipeline) closeIfDrained() {
+	if !p.retired.Load() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+	if p.running && len(p.sent) == 0 && !slices.ContainsFunc(p.queue, func(c *pipedCall) bool { return c.state == callQueued }) {
+		p.stop()
+	}
+}
