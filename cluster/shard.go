@@ -80,6 +80,7 @@ func newShard(id, replica uint64, alone *atomic.Bool, room *room, cfg *Config, d
 	}), s, cfg.SnapshotBytes)
 	s.asLeader = leader.New(raftLog{s}, s.machine, leader.Config{
 		Node: cfg.Name, MaxOps: cfg.MaxQueuedOps, MaxBytes: cfg.MaxQueuedBytes, Now: cfg.Clock.Now, Log: s.log,
+		Floor: s.machine.Floor,
 	})
 	return s
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -11,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // keepUp tells when the node is ready, and does what the settings have it do from time to
@@ -66,10 +66,11 @@ func (n *Node) compact(ctx context.Context, keep retention) {
 				continue
 			}
 			cmd := &logv1.Command{NamespaceId: ns.GetId(), Body: &logv1.Command_Compact{Compact: &logv1.Compact{Revision: to}}}
-			if n.cluster.Floor(ns.GetShardId()) > 0 {
-				cmd.Rights = math.MaxUint64 // the node's own work
+			result, err := n.cluster.Propose(ctx, ns.GetShardId(), entry.Internal(cmd, n.cluster.Floor(ns.GetShardId())))
+			if r := result.GetRefusal(); r != nil && r.GetReason() != logv1.Reason_REASON_COMPACTED { // a client may have compacted further
+				err = &cluster.RefusedError{Refusal: r}
 			}
-			if _, err := n.cluster.Propose(ctx, ns.GetShardId(), cmd); err != nil && ctx.Err() == nil {
+			if err != nil && ctx.Err() == nil {
 				n.log.Warn().Err(err).Str("namespace", ns.GetName()).Msg("cannot compact the history; trying again later")
 			}
 		}
@@ -93,6 +94,9 @@ func (n *Node) compareStates(ctx context.Context) {
 		}
 		index, hashes, err := n.cluster.Hash(ctx, shard)
 		if err != nil {
+			if ctx.Err() == nil {
+				n.log.Warn().Err(err).Uint64("shard", shard).Msg("cannot compare the replicas; trying again later")
+			}
 			continue
 		}
 		if odd := minority(hashes); len(odd) > 0 {

@@ -2,7 +2,6 @@ package rights
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -100,7 +99,7 @@ func (t *table) cancels(namespace uint32, wait *queryv1.Wait) *logv1.Command {
 	if wait.GetOwner() == 0 {
 		return nil // of before there were users
 	}
-	asked, cancel := &logv1.Command{NamespaceId: namespace}, &logv1.Command{NamespaceId: namespace, Rights: math.MaxUint64}
+	asked, cancel := &logv1.Command{NamespaceId: namespace}, entry.Internal(&logv1.Command{NamespaceId: namespace}, t.GetFloor())
 	name, ticket, lease := wait.GetName(), wait.GetTicket(), wait.GetLeaseId()
 	switch wait.GetThing() {
 	case logv1.Thing_THING_MUTEX:

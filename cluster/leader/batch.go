@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"fmt"
 	"time"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -91,16 +90,6 @@ func (b *batch) outcome(slot int) (*logv1.Result, error) {
 		return nil, ErrNotApplied
 	}
 	return result, nil
-}
-
-// encodeCommand encodes a command. It panics on an error, which a valid message never
-// causes.
-func encodeCommand(command *logv1.Command) []byte {
-	data, err := command.MarshalVT()
-	if err != nil {
-		panic(fmt.Sprintf("leader: a command does not encode: %v", err))
-	}
-	return data
 }
 
 // countLive returns the number of commands that were not given up.

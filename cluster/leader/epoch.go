@@ -122,7 +122,7 @@ func (l *Leader) claimDecided(ctx context.Context, claim *batch, state Proposal,
 func (l *Leader) proposeClaim(epoch uint64) (*batch, Proposal) {
 	claim := newBatch()
 	claim.taken = true
-	claim.add(encodeCommand(&logv1.Command{Body: &logv1.Command_ClaimEpoch{
+	claim.add(l.encodeCommand(&logv1.Command{Body: &logv1.Command_ClaimEpoch{
 		ClaimEpoch: &logv1.ClaimEpoch{Epoch: epoch, Node: l.config.Node},
 	}}))
 	l.mu.Lock()

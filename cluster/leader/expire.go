@@ -19,6 +19,7 @@ const maxClockLag = 1000
 
 // expire proposes the expiry of timers as they come due, until the leadership ends.
 func (l *Leader) expire(ctx context.Context, moved <-chan struct{}) {
+	expiry := &duty{leader: l, name: "expire timers", moved: moved}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -35,7 +36,7 @@ func (l *Leader) expire(ctx context.Context, moved <-chan struct{}) {
 		case <-l.state.DueMoved():
 		case <-l.clock.skips:
 		case <-timer.C:
-			if !l.expireDue(ctx, moved) && !pause.Unless(ctx, moved, proposePause) {
+			if !l.expireDue(ctx, expiry) && !pause.Unless(ctx, moved, proposePause) {
 				return
 			}
 		}
@@ -45,7 +46,7 @@ func (l *Leader) expire(ctx context.Context, moved <-chan struct{}) {
 // expireDue proposes the expiry of due timers and waits until it is applied. If none is
 // due but the log's clock is behind, it proposes one anyway, which only moves the
 // clock. It returns false if nothing changed, so that the caller pauses.
-func (l *Leader) expireDue(ctx context.Context, moved <-chan struct{}) bool {
+func (l *Leader) expireDue(ctx context.Context, expiry *duty) bool {
 	now := l.clock.now()
 	namespaces := l.state.DueNamespaces(now)
 	idle := len(namespaces) == 0
@@ -59,30 +60,17 @@ func (l *Leader) expireDue(ctx context.Context, moved <-chan struct{}) bool {
 		}
 		namespaces = namespaces[:1]
 	}
-	var commands [][]byte
+	var commands []*logv1.Command
 	for _, namespace := range namespaces {
-		commands = append(commands, encodeCommand(&logv1.Command{
+		commands = append(commands, &logv1.Command{
 			NamespaceId: namespace,
 			Body:        &logv1.Command_ExpireTimers{ExpireTimers: &logv1.ExpireTimers{Limit: expireLimit}},
-		}))
-	}
-	places, err := l.Submit(nil, commands, nil)
-	if err != nil {
-		return false
+		})
 	}
 	fired := int32(0)
-	for _, p := range places {
-		select {
-		case <-p.Done():
-		case <-moved:
-			return false
-		case <-ctx.Done():
-			return false
-		}
-		if result, err := p.Outcome(); err == nil {
-			fired += result.GetExpireTimers().GetFired()
-			l.logExpired(result.GetExpireTimers().GetExpiredLeaseIds())
-		}
+	for _, result := range expiry.propose(ctx, commands) {
+		fired += result.GetExpireTimers().GetFired()
+		l.logExpired(result.GetExpireTimers().GetExpiredLeaseIds())
 	}
 	return fired > 0 || idle && l.state.Clock() >= now
 }

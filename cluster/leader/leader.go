@@ -73,7 +73,9 @@ type Config struct {
 	MaxOps, MaxBytes int
 	// Now returns the wall clock, by which schedules make jobs. Default: time.Now.
 	Now func() time.Time
-	Log zerolog.Logger
+	// Floor returns the shard's permission floor. Default: 0, as without authentication.
+	Floor func() uint64
+	Log   zerolog.Logger
 }
 
 // Leader is the part of a replica that works while the replica leads. It is safe for
@@ -121,6 +123,9 @@ type Leader struct {
 func New(raft Raft, state State, config Config) *Leader {
 	if config.Now == nil {
 		config.Now = time.Now
+	}
+	if config.Floor == nil {
+		config.Floor = func() uint64 { return 0 }
 	}
 	l := &Leader{
 		raft:      raft,

@@ -76,7 +76,7 @@ func (l *fakeLog) claimedBy(epoch uint64) {
 
 // numberedCommand returns a command that is identified by its namespace.
 func numberedCommand(n uint32, size int) []byte {
-	return encodeCommand(&logv1.Command{NamespaceId: n, Body: &logv1.Command_Put{
+	return New(nil, nil, Config{}).encodeCommand(&logv1.Command{NamespaceId: n, Body: &logv1.Command_Put{
 		Put: &logv1.Put{Value: make([]byte, size)},
 	}})
 }

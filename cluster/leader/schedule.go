@@ -19,6 +19,7 @@ const (
 // runSchedules makes the jobs of schedules when their times come by this node's wall clock, until
 // the leadership ends.
 func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
+	firing := &duty{leader: l, name: "fire schedules", moved: moved}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -33,7 +34,7 @@ func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
 		}
 		wait := time.Duration(-1)
 		if next, ok := l.state.NextWake(); ok {
-			if wait = time.UnixMilli(next).Sub(l.config.Now()); wait <= 0 && !l.fireSchedules(ctx, moved) {
+			if wait = time.UnixMilli(next).Sub(l.config.Now()); wait <= 0 && !l.fireSchedules(ctx, firing) {
 				wait = proposePause
 			}
 			wait = min(max(wait, 0), clockCheck)
@@ -46,33 +47,17 @@ func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
 
 // fireSchedules proposes the jobs that are due, and waits until they are decided. It returns false
 // if the caller is to wait before it tries again.
-func (l *Leader) fireSchedules(ctx context.Context, moved <-chan struct{}) bool {
+func (l *Leader) fireSchedules(ctx context.Context, firing *duty) bool {
 	now := l.config.Now()
 	due, err := l.state.DueSchedules(ctx, now.UnixMilli())
 	if err != nil || len(due) == 0 {
 		return false
 	}
-	commands := make([][]byte, len(due))
+	commands := make([]*logv1.Command, len(due))
 	for i, s := range due {
-		commands[i] = encodeCommand(l.fire(s, now))
+		commands[i] = l.fire(s, now)
 	}
-	places, err := l.Submit(nil, commands, nil)
-	if err != nil {
-		return false
-	}
-	done := true
-	for _, p := range places {
-		select {
-		case <-p.Done():
-		case <-moved:
-			return false
-		case <-ctx.Done():
-			return false
-		}
-		_, err := p.Outcome()
-		done = done && err == nil
-	}
-	return done
+	return len(firing.propose(ctx, commands)) == len(commands)
 }
 
 // fire returns the command for a schedule whose time has come.
