@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path"
@@ -38,9 +39,6 @@ var loadOnce = sync.OnceValues(load)
 
 func checkout(t *testing.T) *repo {
 	t.Helper()
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed, so there is no telling which files belong to the repository")
-	}
 	r, err := loadOnce()
 	if err != nil {
 		t.Fatal(err)
@@ -49,17 +47,17 @@ func checkout(t *testing.T) *repo {
 }
 
 func load() (*repo, error) {
-	root, err := output("git", "rev-parse", "--show-toplevel")
+	root, err := filepath.Abs("../..")
 	if err != nil {
 		return nil, err
 	}
-	r := &repo{root: strings.TrimSpace(string(root)), fset: token.NewFileSet()}
-	listed, err := output("git", "-C", r.root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+	r := &repo{root: root, fset: token.NewFileSet()}
+	listed, err := r.list()
 	if err != nil {
 		return nil, err
 	}
 	seen := make(map[string]bool)
-	for name := range strings.SplitSeq(string(listed), "\x00") {
+	for _, name := range listed {
 		if name == "" || seen[name] || !r.has(name) {
 			continue // the index also lists what was just deleted
 		}
@@ -70,6 +68,47 @@ func load() (*repo, error) {
 		}
 	}
 	return r, nil
+}
+
+// list returns the files of the repository. Where git cannot tell, as in a source archive,
+// these are all files that .gitignore does not match.
+func (r *repo) list() ([]string, error) {
+	if r.has(".git") {
+		if out, err := output("git", "-C", r.root, "ls-files", "-z", "--cached", "--others", "--exclude-standard"); err == nil {
+			return strings.Split(string(out), "\x00"), nil
+		}
+	}
+	patterns, err := r.read(".gitignore")
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	err = fs.WalkDir(os.DirFS(r.root), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch skip := name == ".git" || ignored(name, string(patterns)); {
+		case err != nil:
+			return err
+		case skip && entry.IsDir():
+			return fs.SkipDir
+		case !skip && !entry.IsDir():
+			names = append(names, name)
+		}
+		return nil
+	})
+	return names, err
+}
+
+// ignored reports whether a line of .gitignore matches a path from the root, or its last element.
+func ignored(name, patterns string) bool {
+	for line := range strings.Lines(patterns) {
+		pattern, subject := strings.TrimRight(line, "/\n"), path.Base(name)
+		if strings.HasPrefix(pattern, "/") {
+			subject = "/" + name
+		}
+		if match, err := path.Match(pattern, subject); err == nil && match {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *repo) parse(name string) error {
