@@ -2,11 +2,10 @@ package released
 
 import (
 	"encoding/json"
-	"flag"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,22 +13,43 @@ import (
 	"github.com/conclavehq/conclave/test/launch"
 )
 
-var commit = flag.String("commit", "8621430", "the release that programs were written for")
+// importable returns the packages that programs may import from a release, by their paths in
+// the module.
+func importable(t *testing.T, release string) (packages []string) {
+	t.Helper()
+	if release == firstRelease { // its other packages changed before the guarantee covered them
+		return []string{"sdk", "embed", "conclavetest"}
+	}
+	out, err := launch.Go(launch.Source(t, release), "list", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path := range strings.FieldsSeq(string(out)) {
+		if name := strings.TrimPrefix(path, module+"/"); !strings.HasPrefix(name, "test/") && !strings.Contains(path+"/", "/internal/") {
+			packages = append(packages, name)
+		}
+	}
+	if !slices.Contains(packages, "sdk") {
+		t.Fatalf("the release has the packages %v", packages)
+	}
+	return packages
+}
 
-// packages are what programs import, by their paths in the module.
-var packages = []string{"sdk", "embed", "conclavetest"}
-
-// Promise U1: a program that uses every exported name of the release compiles against
+// Promise U1: a program that uses every exported name of a release compiles against
 // the tree.
 func TestProgramsCompile(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	program := programFor(t, launch.Source(t, *commit), root, packages)
-	if out, err := compile(t, root, program); err != nil {
-		t.Errorf("a program written for %s does not compile: %v\n%s", *commit, err, out)
-	}
+	eachRelease(t, func(t *testing.T, release string) {
+		source, packages := launch.Source(t, release), importable(t, release)
+		program := programFor(t, source, root, packages)
+		t.Logf("%d packages, %d lines", len(packages), strings.Count(string(program), "\n"))
+		if out, err := compile(t, root, program); err != nil {
+			t.Errorf("a program written for %s does not compile: %v\n%s", release, err, out)
+		}
+	})
 }
 
 // The program finds what an incompatible change breaks.
@@ -107,8 +127,7 @@ func compile(t *testing.T, root string, program []byte) (complaint string, err e
 		t.Fatal(err)
 	}
 	writeFile(t, overlay, string(replaced))
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-gcflags=-e", "-overlay", overlay, "./written_for_the_release")
-	cmd.Dir = root
+	cmd := launch.Go(root, "build", "-gcflags=-e", "-overlay", overlay, "./written_for_the_release")
 	out, err := cmd.CombinedOutput()
 	return quoteLines(string(out), program), err
 }

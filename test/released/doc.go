@@ -1,3 +1,3 @@
-// Package released holds the tree to the last release: what was written for that
-// commit keeps compiling. The file commit names it.
+// Package released tests compatibility with every release in test/launch/releases.txt: the
+// exported API, old clients, data directories, backups, and clusters of mixed versions.
 package released

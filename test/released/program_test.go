@@ -9,6 +9,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 )
 
 // write returns a program that uses every exported name of some packages, with the type
@@ -134,6 +135,11 @@ func (p *program) source() ([]byte, error) {
 	return format.Source(out.Bytes())
 }
 
+// nameable reports whether a program outside the module can refer to a type by its name.
+func nameable(name *types.TypeName) bool {
+	return name.Pkg() == nil || name.Exported() && !strings.Contains(name.Pkg().Path()+"/", "/internal/")
+}
+
 // spelled reports whether other packages can write a type down.
 func spelled(t types.Type) bool {
 	switch t := t.(type) {
@@ -143,9 +149,9 @@ func spelled(t types.Type) bool {
 				return false
 			}
 		}
-		return t.Obj().Exported() || t.Obj().Pkg() == nil
+		return nameable(t.Obj())
 	case *types.Alias:
-		return t.Obj().Exported() || t.Obj().Pkg() == nil
+		return nameable(t.Obj())
 	case *types.Pointer:
 		return spelled(t.Elem())
 	case *types.Slice:

@@ -14,6 +14,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/conclavehq/conclave/test/launch"
 )
 
 const module = "github.com/conclavehq/conclave"
@@ -35,8 +37,7 @@ func read(dir, tree string, packages []string) (*release, error) {
 	for _, name := range packages {
 		args = append(args, "./"+name)
 	}
-	list := exec.Command("go", args...)
-	list.Dir = tree
+	list := launch.Go(tree, args...)
 	out, err := list.Output()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		return nil, fmt.Errorf("%s: %w\n%s", list, err, exit.Stderr)

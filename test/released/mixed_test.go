@@ -1,0 +1,66 @@
+package released
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/conclavehq/conclave/test/launch"
+)
+
+// Old and new nodes apply the same log to the same state, whichever version leads and whichever
+// receives the requests. A change to what apply stores that is not gated by a command format
+// fails here.
+//
+// Promises U1, S4.
+func TestMixedVersionsHaveEqualHashes(t *testing.T) {
+	eachRelease(t, func(t *testing.T, release string) {
+		t.Run("anonymous", func(t *testing.T) { mixVersions(t, release, false) })
+		if release != firstRelease {
+			t.Run("authenticated", func(t *testing.T) { mixVersions(t, release, true) })
+		}
+	})
+}
+
+func mixVersions(t *testing.T, release string, auth bool) {
+	t.Parallel()
+	old, now := launch.Release(t, release), launch.Conclave.Path(t)
+	c := startCluster(t, 3, old)
+	const credentials = `"name":"root","password":"secret"`
+	if auth {
+		c.client(0).ok("AuthService/AddUser", credentials)
+		c.client(0).ok("AuthService/EnableAuth", "")
+	}
+	upgraded := 0 // the nodes below this index run the new binary
+	check := func(leader, via int) {
+		stage := fmt.Sprintf("%d nodes upgraded, %s leads, requests to %s", upgraded, nodeName(leader), nodeName(via))
+		t.Log(stage)
+		client := c.client(via)
+		if auth {
+			client.token = client.ok("AuthService/Login", credentials).text("token")
+		}
+		client.ok("ClusterService/MoveLeader", `"to":%q`, nodeName(leader))
+		w := newWorkload(client)
+		w.run(release)
+		// A leader of f6274449 fires no schedules while authentication is enabled.
+		if release != firstRelease && leader == via && (!auth || leader < upgraded) {
+			w.fireSchedule()
+		}
+		client.compareHashes(stage)
+		w.revokeLeases()
+		client.compareHashes(stage + ", leases revoked")
+	}
+
+	const first, last = 0, 2
+	check(last, last)
+	for node := range c.nodes {
+		c.nodes[node].Kill() // so the new binary replays entries that the old one has applied
+		c.start(node, now)
+		upgraded++
+		check(first, first)
+		if node != last {
+			check(first, last)
+			check(last, first)
+			check(last, last)
+		}
+	}
+}
