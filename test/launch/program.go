@@ -1,10 +1,13 @@
 package launch
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -24,7 +27,7 @@ const binaryVariable = "CONCLAVE_TEST_BINARY"
 
 var programs sync.Map // of Program to func() (string, error)
 
-// Path builds the program, unless the go command has it in its cache, and returns
+// Path builds the program, unless it is up to date, and returns
 // where it is.
 func (p Program) Path(t testing.TB) string {
 	t.Helper()
@@ -50,14 +53,21 @@ func (p Program) build(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// Two go commands that build the same program write the same file of the cache, and
-	// starting it meanwhile fails with "text file busy".
-	unlock, err := lock(filepath.Join(cache, "conclave-tests.lock"))
+	module, err := output(Go(dir, "env", "GOMOD"))
+	if err != nil {
+		return "", err
+	}
+	// Each checkout has its own copy, which go build leaves alone while it is up to date.
+	// `go tool` would cache it too, but ignores -trimpath and so compiles all dependencies again.
+	id := sha256.Sum256([]byte(module + " " + string(p)))
+	binary := filepath.Join(cache, "conclave-programs", fmt.Sprintf("%x", id[:8]), path.Base(strings.TrimSuffix(string(p), "/v3")))
+	unlock, err := lock(binary + ".lock")
 	if err != nil {
 		return "", fmt.Errorf("building %s: %w", p, err)
 	}
 	defer unlock()
-	return output(Go(dir, "tool", "-n", string(p)))
+	_, err = output(Go(dir, "build", "-ldflags=-s -w", "-o", binary, string(p)))
+	return binary, err
 }
 
 // Go returns a go command that runs in dir with the build settings of the shipped binary,
