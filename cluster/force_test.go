@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -206,6 +207,7 @@ func TestLostNodesComeBack(t *testing.T) {
 
 // Whenever the process ends while it makes a new cluster, the next start goes on.
 func TestForceIsInterrupted(t *testing.T) {
+	testtier.Slow(t)
 	r := newRig(t, 2, func(c *cluster.Config) { c.DataShards = 1 })
 	a := r.nodes[0]
 	a.put("k", "v")

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
@@ -41,8 +42,17 @@ type node struct {
 	address string // where it listens unless config says otherwise
 }
 
-// newRig configures nodes named a, b, c … and starts them.
+// newRig is startRig, but marks a test with several nodes as slow.
 func newRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
+	t.Helper()
+	if size > 1 {
+		testtier.Slow(t)
+	}
+	return startRig(t, size, change...)
+}
+
+// startRig configures nodes named a, b, c … and starts them.
+func startRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 	t.Helper()
 	r := &rig{t: t}
 	var peers []cluster.Peer
@@ -96,6 +106,7 @@ func newRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 // join configures a node that joins the cluster, as `member add` says.
 func (r *rig) join(name string) *node {
 	r.t.Helper()
+	testtier.Slow(r.t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		r.t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -101,6 +102,7 @@ func (m reclaims) Reclaim(ctx context.Context, least int64) (int64, error) {
 // Tables are rewritten without regard to how much is deleted only while writes are refused: a disk
 // may be rather full for years.
 func TestTablesAreRewrittenForRoom(t *testing.T) {
+	testtier.Slow(t)
 	free, watch := watched("a")
 	asked := make(chan int64)
 	free["a"].Store(least + least/2)
@@ -173,6 +175,7 @@ func TestNoSpaceOfALostNode(t *testing.T) {
 // any node, also in a transaction. Small deletes still work, and with room all do.
 // Promise S5
 func TestNoSpaceForDeletes(t *testing.T) {
+	testtier.Slow(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch)
 	for i := range 4 {

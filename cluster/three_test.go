@@ -17,7 +17,7 @@ import (
 // Every node serves every request, and a read through any node sees what was
 // acknowledged through any other. Promise D2
 func TestAnyNodeServes(t *testing.T) {
-	r := newRig(t, 3)
+	r := startRig(t, 3) // the smoke test of make test
 	for i := range 30 {
 		r.nodes[i%3].put("k", fmt.Sprint(i))
 		r.nodes[(i+1)%3].wantValue("k", fmt.Sprint(i), cluster.ReadOptions{})

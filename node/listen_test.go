@@ -11,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/node"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -75,6 +76,7 @@ func TestUnixSocket(t *testing.T) {
 
 // With --socket-reuse-port another node takes over a port before the first one stops.
 func TestSocketReusePort(t *testing.T) {
+	testtier.Slow(t)
 	s := settings(t)
 	s.SocketReusePort = true
 	first := startWith(t, node.Options{Settings: s, Log: zerolog.Nop()})

@@ -16,12 +16,14 @@ import (
 	"github.com/rs/zerolog"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/node"
 )
 
 // An etcd client that asks for the members on the port for etcd's clients gets such ports,
 // and one that asks on the client port gets client ports. Each kind works.
 func TestMembersAreToldTheKindOfPortAsked(t *testing.T) {
+	testtier.Slow(t)
 	nodes := startThree(t)
 	var clientURLs, etcdURLs []string
 	for _, n := range nodes {

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/internal/version"
 	"github.com/conclavehq/conclave/node"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -119,6 +120,7 @@ func TestEtcdPages(t *testing.T) {
 // A port that somebody else has is one sentence, and nothing is left behind: the
 // same settings with another port start.
 func TestPortInUse(t *testing.T) {
+	testtier.Slow(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/node"
 )
 
@@ -121,6 +122,7 @@ func (g *guarded) login(name, password string) string {
 // Promises A1, A2 and A3: what is not granted is refused, what is taken away is gone for the
 // next call, and the audit log knows of both.
 func TestRights(t *testing.T) {
+	testtier.Slow(t)
 	g := startGuarded(t)
 	g.expect("", "KVService/Put", `{"key":"open","value":{"text":"1"}}`, "revision")
 	g.expect("", "AuthService/EnableAuth", `{}`, "there is no user")

@@ -1,10 +1,15 @@
 package node_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/conclavehq/conclave/internal/testtier"
+)
 
 // Promise A2: what one node has changed counts on the others with the next call, whether it was
 // given or taken away.
 func TestRightsOnAllNodes(t *testing.T) {
+	testtier.Slow(t)
 	var nodes []*guarded
 	members := startThree(t)
 	for _, n := range members {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/recipes/model"
 )
@@ -12,6 +13,7 @@ import (
 // A client that never acknowledges answers is refused at a limit, and can continue as
 // soon as it acknowledges them.
 func TestDedupeIsBoundedByNumber(t *testing.T) {
+	testtier.Slow(t)
 	state := model.New()
 	put := func(sequence, doneBelow uint64) *logv1.Result {
 		result, _ := state.Apply(&logv1.Command{

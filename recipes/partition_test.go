@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/recipes"
@@ -84,6 +85,7 @@ func (c *crew) check(released func(lease int64, partition uint32) bool) {
 // Guarantees V1 to V5: whatever happens, a partition changes hands only when its owner lets go,
 // with a greater token, and once all have yielded, everybody has the quota.
 func TestPartitionsStayWithTheirOwners(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := &crew{T: t, rand: rand.New(rand.NewPCG(seed, 1)), state: model.New()}

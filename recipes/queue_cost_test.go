@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/tidwall/btree"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/recipes/model"
@@ -97,6 +98,7 @@ func claimCosts(t *testing.T, jobs, workedOff int, grouped, anyOrder bool) (clai
 
 // Promise Q9
 func TestClaimCostsTheSameAtAnyDepth(t *testing.T) {
+	testtier.Slow(t)
 	for _, jobs := range []struct {
 		name              string
 		grouped, anyOrder bool

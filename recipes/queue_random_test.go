@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/recipes"
@@ -33,6 +34,7 @@ const worldQueue = "work"
 // Promises Q1 to Q8, Q10, Q12: for any operations in any order, the rules agree with
 // the simulation.
 func TestQueueAgreesWithObviousModel(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := &queueWorld{

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
 // TestRandomWalkOfBarriers has sessions enter, leave and die, with all policies.
 func TestRandomWalkOfBarriers(t *testing.T) {
+	testtier.Slow(t)
 	checkReach(t, walk(t, (*walker).barrierCommand), []string{"TICKET_OUTCOME_GRANTED", "TICKET_OUTCOME_TIMED_OUT", "TICKET_OUTCOME_CANCELED",
 		"TICKET_OUTCOME_SESSION_LOST", "lost broken", "missing", "round left", "REASON_ALREADY_HELD", "REASON_ALREADY_WAITING"})
 }

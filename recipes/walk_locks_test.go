@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
 // TestRandomWalkOfLocks mixes all ways to ask for a mutex.
 func TestRandomWalkOfLocks(t *testing.T) {
+	testtier.Slow(t)
 	checkReach(t, walk(t, (*walker).lockCommand), []string{"TICKET_OUTCOME_GRANTED", "TICKET_OUTCOME_TIMED_OUT", "TICKET_OUTCOME_CANCELED",
 		"TICKET_OUTCOME_SESSION_LOST", "lost broken", "lost session expired", "lost session closed",
 		"REASON_DEADLOCK", "REASON_LOCK_DELAY", "upgraded", "several at once", "kept"})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/recipes"
@@ -15,6 +16,7 @@ import (
 // TestRandomWalk runs random commands on few names and few sessions, and checks the
 // invariants after each. A failure prints its seed, which repeats the same walk.
 func TestRandomWalk(t *testing.T) {
+	testtier.Slow(t)
 	walk(t, (*walker).command, "TICKET_OUTCOME_GRANTED", "TICKET_OUTCOME_TIMED_OUT", "TICKET_OUTCOME_CANCELED",
 		"TICKET_OUTCOME_SESSION_LOST", "lost broken", "lost handed over", "lost session expired", "lost session closed")
 }

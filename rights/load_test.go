@@ -8,12 +8,14 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 // A node that reads what changed knows the same as one that reads everything.
 func TestLoadByChange(t *testing.T) {
+	testtier.Slow(t)
 	c := startAlone(t)
 	following := NewGuard(c, Config{Log: zerolog.Nop()})
 	enable(t, c)

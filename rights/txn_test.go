@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
@@ -154,6 +155,7 @@ func permits(permissions []*logv1.Permission, namespace uint32, all []asked) boo
 // Promise A1: a transaction needs the rights of all its operations, in both branches and at
 // any depth, of its comparisons, guards and previous values, and no others.
 func TestTransactionsAgainstBruteForce(t *testing.T) {
+	testtier.Slow(t)
 	r := &txns{Rand: rand.New(rand.NewPCG(3, 4))}
 	ctx := with(context.Background(), caller{name: "u"})
 	allowed, denied := 0, 0

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 )
@@ -320,6 +321,7 @@ func testPipelineStreams(t *testing.T, open func(*site) *pipe) {
 
 // A caller that does not read its answers holds up nobody but itself.
 func TestPipelineSlowReader(t *testing.T) {
+	testtier.Slow(t)
 	s := newSite(t)
 	large := &conclavev1.PutRequest{Key: "large", Value: &conclavev1.Value{Kind: &conclavev1.Value_Bytes{Bytes: make([]byte, 1<<20)}}}
 	if _, err := conclavev1connect.NewKVServiceClient(h2c(t), s.url).Put(within(t), large); err != nil {

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 )
@@ -33,6 +34,7 @@ func within(t *testing.T) context.Context {
 
 // One port answers every protocol.
 func TestProtocols(t *testing.T) {
+	testtier.Slow(t)
 	s := newSite(t)
 	for name, options := range map[string][]connect.ClientOption{
 		"connect":  nil,

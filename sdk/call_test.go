@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -195,6 +196,7 @@ var mute = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.C
 
 // A node that accepts requests and never answers leaves time to ask the others.
 func TestMuteNode(t *testing.T) {
+	testtier.Slow(t)
 	good := &fakeNode{put: func(*conclavev1.PutRequest) (*conclavev1.PutResponse, error) {
 		return &conclavev1.PutResponse{Revision: 7}, nil
 	}}

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 // Promise V7: members come, go and stop slowly, and no partition is ever worked on by two.
 func TestPartitionsNeverOverlap(t *testing.T) {
+	testtier.Slow(t)
 	const members, partitions = 5, 16
 	c := alone(t)
 	var working [partitions]atomic.Int32
@@ -66,6 +68,7 @@ func TestPartitionsNeverOverlap(t *testing.T) {
 
 // Promises V6 and V8
 func TestMembershipEnds(t *testing.T) {
+	testtier.Slow(t)
 	c := alone(t)
 	s, other := open(t, c), open(t, c)
 	failed := errors.New("stopped half way")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/conclavetest"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -106,6 +107,7 @@ func TestFailingJob(t *testing.T) {
 
 // A claim is extended as long as the worker lives.
 func TestClaimsExtendThemselves(t *testing.T) {
+	testtier.Slow(t)
 	c := alone(t)
 	ctx := t.Context()
 	for range 3 {

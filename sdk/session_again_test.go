@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 // A program goes on with a new session when its own is lost, and keeps what it returns.
 func TestWithSession(t *testing.T) {
+	testtier.Slow(t)
 	c := alone(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

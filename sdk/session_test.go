@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/conclavetest"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -71,6 +72,7 @@ func ended(t testing.TB, ctx context.Context) error {
 }
 
 func TestSessionRenewsItself(t *testing.T) {
+	testtier.Slow(t)
 	c := alone(t)
 	s := open(t, c, conclave.WithTTL(9*time.Second))
 	extended(t, func() time.Duration {
@@ -143,6 +145,7 @@ func TestSessionIsToldThatItIsLost(t *testing.T) {
 }
 
 func TestRevokedSession(t *testing.T) {
+	testtier.Slow(t)
 	c := alone(t)
 	s := open(t, c)
 	if _, err := c.RevokeLease(t.Context(), s.ID(), "maintenance"); err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -26,6 +27,7 @@ func (l *lines) Write(p []byte) (int, error) {
 
 // A wrong address is heard of without a logger, once, and with the reason.
 func TestWrongAddressIsHeardOf(t *testing.T) {
+	testtier.Slow(t)
 	before, heard := slog.Default(), &lines{}
 	slog.SetDefault(slog.New(slog.NewTextHandler(heard, nil)))
 	defer slog.SetDefault(before)

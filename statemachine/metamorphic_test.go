@@ -15,6 +15,7 @@ import (
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -24,6 +25,7 @@ var seeds = flag.Uint64("seeds", 3, "how many random logs to apply")
 // grouped into updates, and despite restarts, crashes and snapshots in between
 // (promises S1, T1, D5).
 func TestRegressionEtcd14571SameLogSameState(t *testing.T) {
+	testtier.Slow(t)
 	entries := 400
 	if testing.Short() {
 		entries = 120

@@ -12,6 +12,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -113,6 +114,7 @@ func (o *observer) read(history changes, compacted int64) (overtaken bool) {
 // Promise D4, guarantee K7: ordered, unique, gap-free, whole revisions, from any revision
 // that is not compacted, for fast and slow watchers, across snapshots.
 func TestWatchersMissNothing(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 3))

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble"
 	"github.com/cockroachdb/pebble/vfs"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // Only files of the Raft log are created with their full size.
@@ -60,6 +62,7 @@ func TestNoRoom(t *testing.T) {
 //
 // Promise D1.
 func TestKilledLogIsWhole(t *testing.T) {
+	testtier.Slow(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	dir := filepath.Join(t.TempDir(), logDir+"0")
 	db := open(t, dir)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -42,6 +43,7 @@ func TestChildReadsItsInput(t *testing.T) {
 
 // TestChildEndsWithWhatItRunsUnder: the processes that the command started end, too.
 func TestChildEndsWithWhatItRunsUnder(t *testing.T) {
+	testtier.Slow(t)
 	ctx, lose := context.WithCancel(t.Context())
 	defer lose()
 	read, write := io.Pipe()
@@ -61,6 +63,7 @@ func TestChildEndsWithWhatItRunsUnder(t *testing.T) {
 // TestChildEndsWithinItsGrace: processes that ignore SIGTERM end before the next holder can
 // begin, unless an administrator let it begin already.
 func TestChildEndsWithinItsGrace(t *testing.T) {
+	testtier.Slow(t)
 	for cause, least := range map[error]time.Duration{conclave.ErrSessionExpired: 0, conclave.ErrBroken: grace} {
 		ctx, lose := context.WithCancelCause(t.Context())
 		read, write := io.Pipe()
@@ -113,6 +116,7 @@ func TestChildIsStoppedWithUs(t *testing.T) {
 // TestChildHasItsTime: a command that is told to stop may take longer than one whose lock
 // is lost.
 func TestChildHasItsTime(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	signals := make(chan os.Signal, 1)
 	read, write := io.Pipe()

@@ -8,11 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/launch"
 )
 
 // Systemd hears when a node is ready, that it works, and when it stops.
 func TestSystemd(t *testing.T) {
+	testtier.Slow(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("systemd runs on Linux")
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // memory is a registry in memory. Others have registered before.
@@ -32,6 +34,7 @@ func (m *memory) register(_ context.Context, _, entry string) error {
 func (m *memory) members(context.Context) ([]member, error) { return m.all, nil }
 
 func TestRegister(t *testing.T) {
+	testtier.Slow(t)
 	two := []member{{"c=u3", 3}, {"b=u2", 2}}
 	for name, c := range map[string]struct {
 		registry *memory

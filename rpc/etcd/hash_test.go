@@ -6,11 +6,14 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // All members have the same hash of a revision, and say of which it is and what
 // was compacted.
 func TestHashKV(t *testing.T) {
+	testtier.Slow(t)
 	sites := newSites(t, 3)
 	var last = sites[0].put("a", "1")
 	for i := range 20 {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/rpc/etcd"
 )
 
@@ -30,6 +31,7 @@ func page(t *testing.T, method, url string) (code int, body string) {
 }
 
 func TestHealthPage(t *testing.T) {
+	testtier.Slow(t)
 	sites := newSites(t, 3)
 	alone := sites[0]
 	wantHealth := func(query string, code int, body string) {

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -62,6 +63,7 @@ func serveOver(t *testing.T, c etcd.Cluster) *grpc.ClientConn {
 // What happens to the key before, or to the own, and is compacted before the wait
 // has begun to watch, is not missed.
 func TestLockAfterCompaction(t *testing.T) {
+	testtier.Slow(t)
 	nothing := func() {}
 	t.Run("the holder's key is gone", func(t *testing.T) {
 		s := newSite(t)

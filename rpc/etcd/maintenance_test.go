@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/rpc/etcd"
 )
 
@@ -46,6 +47,7 @@ func TestVersion(t *testing.T) {
 
 // A node that knows no leader says so in its status, which it still gives.
 func TestStatusWithoutLeader(t *testing.T) {
+	testtier.Slow(t)
 	sites := newSites(t, 3)
 	alone := sites[0]
 	sites[1].stop()
@@ -120,6 +122,7 @@ func TestAlarmDefragmentDowngrade(t *testing.T) {
 // The leader hands the shard over; others refuse to, and so does the leader when
 // the target is nobody.
 func TestMoveLeader(t *testing.T) {
+	testtier.Slow(t)
 	sites := newSites(t, 3)
 	for range 2 {
 		leader, other := led(t, sites)

@@ -10,11 +10,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/testing/protocmp"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // Members have their names, their addresses and the ids that headers and statuses
 // tell; the header has no revision.
 func TestMemberList(t *testing.T) {
+	testtier.Slow(t)
 	sites := newSites(t, 3)
 	var want []*pb.Member
 	for _, s := range sites {

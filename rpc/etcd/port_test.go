@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
 )
@@ -108,6 +109,7 @@ func TestPortSpeaksBoth(t *testing.T) {
 // Connections that say nothing, however many, do not keep out who comes after
 // them, and those that begin HTTP/2 and go no further are cut off.
 func TestPortUnderSilence(t *testing.T) {
+	testtier.Slow(t)
 	p := servePort(t, newSite(t))
 	half := p.dial(t)
 	if _, err := half.Write([]byte("PRI * HTTP/2.0\r\n")); err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/testtier"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -86,6 +87,7 @@ func shown(keys []archive.Key) (lines []string) {
 // A snapshot has all keys and leases, is sent in parts, and looks to etcdctl like a
 // whole one: its size is 32 bytes above a multiple of 512.
 func TestSnapshot(t *testing.T) {
+	testtier.Slow(t)
 	s := newSite(t)
 	if file, messages, err := save(t, s.native); err != nil || len(file)%512 != sha256.Size || len(messages) < 2 {
 		t.Errorf("of nothing: %d bytes in %d messages, %v", len(file), len(messages), err)
@@ -159,6 +161,7 @@ func (b *busy) Query(ctx context.Context, shard uint64, read cluster.ReadOptions
 // What changes while a snapshot is made is not in it; what is compacted meanwhile
 // ends it.
 func TestSnapshotOfABusyNode(t *testing.T) {
+	testtier.Slow(t)
 	s := newSite(t)
 	for i := range 40 {
 		write(t, s.native, fmt.Sprintf("k%02d", i), strings.Repeat("before", 20<<10), 0)

@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/rpc/etcd"
 )
 
@@ -106,6 +107,7 @@ func collect(t *testing.T, conn *grpc.ClientConn, req *pb.WatchCreateRequest, la
 // While many write at once, each watch is told all of its changes, once, in
 // order, with the versions before. Promise D4
 func TestWatchBesideWriters(t *testing.T) {
+	testtier.Slow(t)
 	s := newSite(t)
 	running := writers(t, s.native, 4, 150)
 	type heard struct {
@@ -146,6 +148,7 @@ func TestWatchBesideWriters(t *testing.T) {
 
 // A client goes on where it was on another node, when the first one is gone.
 func TestWatchGoesOnElsewhere(t *testing.T) {
+	testtier.Slow(t)
 	sites := newSites(t, 3)
 	leader, other := led(t, sites)
 	running := writers(t, leader.native, 2, 100)
@@ -177,6 +180,7 @@ func TestWatchGoesOnElsewhere(t *testing.T) {
 
 // A client that does not read holds up nobody, and misses nothing.
 func TestSlowWatchHoldsNobodyUp(t *testing.T) {
+	testtier.Slow(t)
 	const changes, size = 200, 100 << 10
 	s := newSite(t)
 	var slow []*watching

@@ -15,6 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // onPorts runs a test over each of the ports, with a site of its own.
@@ -225,6 +227,7 @@ func TestWatchProgressRequest(t *testing.T) {
 // Changes that are too large for one response come in pieces, for those who want
 // that, and in one for the others.
 func TestWatchFragments(t *testing.T) {
+	testtier.Slow(t)
 	onPorts(t, func(t *testing.T, s *site, conn *grpc.ClientConn) {
 		const keys, size = 30, 100 << 10
 		w := openWatch(t, conn)
@@ -315,6 +318,7 @@ func TestWatchAsJSON(t *testing.T) {
 
 // A client that wants a leader is served while there is one.
 func TestWatchWithLeader(t *testing.T) {
+	testtier.Slow(t)
 	onPorts(t, func(t *testing.T, s *site, conn *grpc.ClientConn) {
 		ctx := metadata.AppendToOutgoingContext(within(t), rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 		w := openWatchIn(t, ctx, conn)

@@ -8,10 +8,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // Any node answers for the cluster.
 func TestThreeNodes(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	sites := newSites(t, 3)
 	t.Run("keys", func(t *testing.T) { keysAnywhere(t, sites) })

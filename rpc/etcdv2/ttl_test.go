@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -83,6 +84,7 @@ func TestExpirationIsSteady(t *testing.T) {
 
 // A watcher is told of an expiry, and of a delete of what had a TTL.
 func TestExpiry(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	s := newSite(t)
 	s.call("PUT", "/d", "dir=true")

@@ -10,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // busyFS calls creating before it creates a file.
@@ -105,6 +107,7 @@ func (l *logged) Write(line []byte) (int, error) {
 
 // The operator hears of a slow disk while it is slow.
 func TestSlowDiskIsLogged(t *testing.T) {
+	testtier.Slow(t)
 	log := &logged{text: "slow disk", seen: make(chan struct{})}
 	fs := busyFS{FS: vfs.NewMem(), creating: func(name string) {
 		if filepath.Ext(name) != ".sst" {

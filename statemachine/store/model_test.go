@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // model is a plain map that models a store.
@@ -190,6 +191,7 @@ func (h *harness) reopen() {
 // Promise S1: a batch is written completely, and changes that were rolled back leave no
 // trace, in memory or on disk, before or after a restart.
 func TestRandomOperationsMatchAPlainMap(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			h := &harness{t: t, rng: rand.New(rand.NewPCG(seed, 1)), fs: vfs.NewMem(), model: model{}}
