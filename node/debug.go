@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/accept"
+	"github.com/conclavehq/conclave/rpc"
 )
 
 // debugPort serves profiles to the operator. It is separate from the client port, so
@@ -24,7 +25,7 @@ func openDebug(ctx context.Context, opts Options) (debugPort, error) {
 	running, end := context.WithCancel(context.WithoutCancel(ctx))
 	d := debugPort{
 		http: &http.Server{
-			Handler:           opts.Debug,
+			Handler:           rpc.GuardBrowsers(opts.Debug, append(ownHosts(&opts.Settings), opts.Settings.AnsweredHosts()...)),
 			ReadHeaderTimeout: 5 * time.Second,
 			IdleTimeout:       2 * time.Minute,
 			MaxHeaderBytes:    64 << 10,

@@ -114,3 +114,8 @@ func served(sockets []socket) []string {
 	}
 	return urls
 }
+
+// ownHosts returns the host names by which browsers may reach the node.
+func ownHosts(s *config.Server) []string {
+	return config.Hosts(s.ListenClientURLs, s.AdvertiseClientURLs, s.ListenEtcdURLs, s.ListenMetricsURLs, s.ListenDebugURL)
+}

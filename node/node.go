@@ -170,7 +170,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Cluster:  n.rights.Guard,
 		Rights:   n.rights.Guard,
 		Clock:    opts.Clock,
-		Hosts:    config.Hosts(opts.Settings.ListenClientURLs, opts.Settings.AdvertiseClientURLs, opts.Settings.ListenEtcdURLs),
+		Hosts:    ownHosts(&opts.Settings),
 		Version:  version.Version,
 		Versions: etcd.Versions(),
 		Registry: registry,

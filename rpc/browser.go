@@ -29,14 +29,35 @@ func (b browsers) guard(next http.Handler) http.Handler {
 		if name, _, err := net.SplitHostPort(host); err == nil {
 			host = name
 		}
-		grpc := strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
-		page := r.Header.Get("Sec-Fetch-Site") != "" || r.Header.Get("Origin") != ""
-		if !grpc && len(b.answered) > 0 && !slices.Contains(b.answered, host) || page && !b.knows(host) {
+		grpc := r.Method == http.MethodPost && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
+		if !grpc && len(b.answered) > 0 && !slices.Contains(b.answered, host) || fromBrowser(r) && !b.knows(host) {
 			http.Error(w, "this node is not called "+host+": see --host-whitelist", http.StatusMisdirectedRequest)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// fromBrowser reports whether a browser sent a request.
+//
+// A same-origin GET over plain HTTP, as after DNS rebinding, has neither Origin nor Sec-Fetch-Site.
+// It does have Accept-Language, whose value a script can change but which it cannot remove, and by
+// default a User-Agent that mentions Gecko. Node.js sends Accept-Language too, but with
+// Sec-Fetch-Mode, which a script cannot set and a browser sends only with Sec-Fetch-Site.
+func fromBrowser(r *http.Request) bool {
+	if r.Header.Get("Sec-Fetch-Site") != "" || r.Header.Get("Origin") != "" {
+		return true
+	}
+	if r.TLS != nil || r.Method != http.MethodGet && r.Method != http.MethodHead || r.Header.Get("Sec-Fetch-Mode") != "" {
+		return false
+	}
+	return len(r.Header.Values("Accept-Language")) > 0 || strings.Contains(r.UserAgent(), "Gecko")
+}
+
+// GuardBrowsers protects a handler on another port from the pages of other sites. Browsers may
+// reach it by an address, as localhost, or by one of the host names.
+func GuardBrowsers(next http.Handler, hosts []string) http.Handler {
+	return browsers{hosts: hosts}.guard(next)
 }
 
 // cross answers pages of other sites if they are among the origins.

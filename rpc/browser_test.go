@@ -32,6 +32,7 @@ func TestPagesOfOtherSites(t *testing.T) {
 		{"a friend asks before", "OPTIONS", "127.0.0.1:7400", map[string]string{"Origin": "https://app.example", "Access-Control-Request-Method": "POST"}, friends, 204},
 		{"a page of nobody's friend", "POST", "127.0.0.1:7400", map[string]string{"Sec-Fetch-Site": "cross-site", "Origin": "https://other.example"}, friends, 403},
 		{"any page", "POST", "127.0.0.1:7400", map[string]string{"Sec-Fetch-Site": "cross-site", "Origin": "https://other.example"}, all, 200},
+		{"a GET that claims to be gRPC", "GET", "other.example:7400", map[string]string{"Content-Type": "application/grpc"}, closed, 421},
 		{"gRPC", "POST", "other.example:7400", map[string]string{"Content-Type": "application/grpc"}, closed, 200},
 	} {
 		r := httptest.NewRequestWithContext(t.Context(), test.method, "/v3/kv/put", nil)
