@@ -3,13 +3,15 @@ package rights
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// act describes a command that goes on record: what is done to others, or to everything. It is
-// empty for the others.
+// act describes a command for the audit log, and is empty if the command is not audited. A
+// command that requires admin is audited even if it has no wording of its own here.
 func act(cmd *logv1.Command) string {
 	switch body := cmd.GetBody().(type) {
 	case *logv1.Command_BreakMutex:
@@ -29,6 +31,9 @@ func act(cmd *logv1.Command) string {
 		if reason := body.RevokeLease.GetReason(); reason != "" && reason != "closed by its owner" {
 			return fmt.Sprintf("end session %d: %s", body.RevokeLease.GetLeaseId(), reason)
 		}
+	case *logv1.Command_BreakMembership:
+		b := body.BreakMembership
+		return fmt.Sprintf("break the membership of session %d in partition group %q: %s", b.GetLeaseId(), b.GetName(), b.GetReason())
 	case *logv1.Command_SetRate:
 		return fmt.Sprintf("set the rate of %q: %v", body.SetRate.GetName(), body.SetRate.GetRate())
 	case *logv1.Command_Compact:
@@ -37,8 +42,33 @@ func act(cmd *logv1.Command) string {
 		if body.ImportKeys.GetPart().GetFirst() {
 			return "import keys"
 		}
+		return "" // one record per import
 	}
-	return ""
+	return adminAct(cmd)
+}
+
+// adminAct describes a command that requires admin by its type, its resources and its reason. It
+// leaves out all other fields, which may contain values (guarantee A3).
+func adminAct(cmd *logv1.Command) string {
+	admin, names := false, ""
+	eachNeed(cmd, func(need entry.Need) {
+		if need.Right == logv1.Right_RIGHT_ADMIN {
+			admin = true
+			if len(need.Name) > 0 {
+				names += fmt.Sprintf(" %q", need.Name)
+			}
+		}
+	})
+	if !admin {
+		return ""
+	}
+	message := cmd.ProtoReflect()
+	field := message.WhichOneof(message.Descriptor().Oneofs().ByName("body"))
+	what := strings.ReplaceAll(string(field.Name()), "_", " ") + names
+	if body, ok := message.Get(field).Message().Interface().(interface{ GetReason() string }); ok && body.GetReason() != "" {
+		what += ": " + body.GetReason()
+	}
+	return what
 }
 
 // failure returns why a command did not do what it was to do.

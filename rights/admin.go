@@ -3,6 +3,7 @@ package rights
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 
@@ -124,10 +125,11 @@ func (g *Guard) UpdateMember(ctx context.Context, name, url string) error {
 
 // Hash makes all replicas of a shard hash their state.
 func (g *Guard) Hash(ctx context.Context, shard uint64) (index uint64, hashes []cluster.NodeHash, err error) {
-	if _, err := g.administrators(ctx); err != nil {
-		return 0, nil, err
-	}
-	return g.cluster.Hash(ctx, shard)
+	err = g.administer(ctx, fmt.Sprint("hash shard ", shard), func(ctx context.Context) error {
+		index, hashes, err = g.cluster.Hash(ctx, shard)
+		return err
+	})
+	return index, hashes, err
 }
 
 // Backup writes everything that the cluster has, to one who may administer it.

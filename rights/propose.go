@@ -80,6 +80,7 @@ func (p *proposal) deliver(outcomes []cluster.Outcome) {
 			p.late = append(p.late, o.Index)
 		default:
 			p.withhold(&o)
+			p.withholdCycle(&o)
 			kept = append(kept, o)
 			p.record(o)
 		}
@@ -141,6 +142,13 @@ func (p *proposal) admit(ctx context.Context, cmds []*logv1.Command, indexes []i
 			place = indexes[i]
 		}
 		by, refusal := p.guard.stamp(ctx, cmd)
+		if refusal == nil {
+			var err error
+			if refusal, err = p.checkRun(ctx, by, cmd); err != nil {
+				refused = append(refused, cluster.Outcome{Index: place, Err: err})
+				continue
+			}
+		}
 		if refusal != nil {
 			refused = append(refused, cluster.Outcome{Index: place, Result: &logv1.Result{Refusal: refusal}})
 			continue

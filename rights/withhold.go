@@ -1,6 +1,8 @@
 package rights
 
 import (
+	"fmt"
+
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
@@ -33,5 +35,36 @@ func (p *proposal) withhold(o *cluster.Outcome) {
 		Refusal: &logv1.Refusal{
 			Reason: refusal.GetReason(), Detail: refusal.GetDetail(), Revision: refusal.GetRevision(), RetryAfterMs: refusal.GetRetryAfterMs(),
 		},
+	}
+}
+
+// withholdCycle removes from a deadlock error the mutexes that the caller may not read, and
+// their holders. The first entry of the cycle is the caller's own request.
+func (p *proposal) withholdCycle(o *cluster.Outcome) {
+	if len(o.Result.GetRefusal().GetCircle()) == 0 {
+		return
+	}
+	t, namespace := p.guard.table.Load(), p.cmds[o.Index].GetNamespaceId()
+	o.Result = o.Result.CloneVT() // others may have the result, too
+	refusal := o.Result.GetRefusal()
+	own := refusal.GetCircle()[0]
+	hide := func(name *string) bool {
+		_, denied := t.allow(p.ctx, namespace, func(found func(entry.Need)) {
+			found(entry.Need{Right: logv1.Right_RIGHT_READ, Thing: logv1.Thing_THING_MUTEX, Name: []byte(*name)})
+		})
+		if denied == nil {
+			return false
+		}
+		if *name != own.GetHolds() && *name != own.GetWaitsFor() {
+			*name = ""
+		}
+		refusal.Detail = fmt.Sprintf("waiting for %q would complete a wait-for cycle; its details require read permission for its mutexes", own.GetWaitsFor())
+		return true
+	}
+	for _, other := range refusal.GetCircle()[1:] {
+		hide(&other.WaitsFor)
+		if hide(&other.Holds) {
+			other.Card, other.LeaseId = nil, 0
+		}
 	}
 }

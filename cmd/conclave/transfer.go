@@ -43,7 +43,13 @@ func (a *app) newProgress() *progress {
 // reached returns the client once the service has answered within --timeout, so that a
 // long operation does not start in vain.
 func (a *app) reached(ctx context.Context, what string) (*conclave.Client, error) {
-	if _, err := a.now(ctx, what, ""); err != nil {
+	err := a.answered(ctx, what, func(ctx context.Context, c *conclave.Client) error {
+		for _, err := range c.Mutexes(ctx, "conclave-probe") { // a list requires no permission
+			return err
+		}
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	return a.dial(ctx)
