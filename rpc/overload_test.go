@@ -3,15 +3,17 @@ package rpc_test
 import (
 	"fmt"
 	"net/http"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/logfile"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc"
+	"github.com/conclavehq/conclave/statemachine/store"
 )
 
 // What the clients of the test send, each as fast as it can: 400 MiB in all.
@@ -54,11 +56,9 @@ func (f *flood) note(reply *conclavev1.Reply, took time.Duration) {
 // is done soon, the rest is refused at once, with a reason and when to come again;
 // and afterwards all is as it was.
 func TestOverload(t *testing.T) {
+	testtier.Slow(t)
 	s := serveWithin(t, newSite(t).node, rpc.Limits{Calls: 256, Bytes: 4 << 20, Unary: 8})
-	runtime.GC()
-	before, stop := heap(), make(chan struct{})
-	peak := make(chan uint64)
-	go func() { peak <- highest(stop) }()
+	growth := watchHeap()
 
 	f := &flood{}
 	var clients sync.WaitGroup
@@ -67,8 +67,7 @@ func TestOverload(t *testing.T) {
 		clients.Go(func() { f.run(stream, client) })
 	}
 	clients.Wait()
-	close(stop)
-	grown := (int64(<-peak) - int64(before)) >> 20
+	grown := growth()
 
 	slices.Sort(f.accepted)
 	slices.Sort(f.refused)
@@ -77,10 +76,12 @@ func TestOverload(t *testing.T) {
 			len(f.accepted), f.late, len(f.refused), f.withoutRetry, f.lost, f.otherwise)
 	}
 	slowest, middle := f.accepted[len(f.accepted)*99/100], f.refused[len(f.refused)/2]
-	t.Logf("%d accepted, 99 of 100 in %v; %d late; %d refused, half of them in %v; the heap grew by %d MiB",
+	t.Logf("%d accepted, 99 of 100 in %v; %d late; %d refused, half of them in %v; the live heap grew by %+v MiB",
 		len(f.accepted), slowest, f.late, len(f.refused), middle, grown)
-	if grown > 200 {
-		t.Errorf("the heap grew by %d MiB", grown)
+	// With the default GOGC, 100 MiB of live objects take 200 MiB of heap. Storage has room for
+	// two memtables of the state and two of the Raft log, and the smaller ones before them.
+	if grown.other > 100 || grown.storage > 3*(store.DefaultMemTableBytes+logfile.BufferBytes)>>20 {
+		t.Errorf("the live heap grew by %+v MiB", grown)
 	}
 	// Clients and node share few processors here, and a call's time begins before
 	// it is sent. Under the race detector, which -short comes with, all is slow.
@@ -190,6 +191,7 @@ func TestUnaryCallsAreBounded(t *testing.T) {
 
 // What such calls hold is bounded, too, not their number alone.
 func TestRequestsOfUnaryCallsAreBounded(t *testing.T) {
+	testtier.Slow(t)
 	s := serveWithin(t, newSite(t).node, rpc.Limits{Bytes: 1000})
 	poll := make(chan int, 1)
 	go func() {
@@ -211,24 +213,4 @@ func TestRequestsOfUnaryCallsAreBounded(t *testing.T) {
 		t.Errorf("the poll: %d", code)
 	}
 	s.ok("KVService/Put", large)
-}
-
-func heap() uint64 {
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapInuse
-}
-
-// highest is the largest heap until stop.
-func highest(stop <-chan struct{}) (most uint64) {
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			most = max(most, heap())
-		case <-stop:
-			return most
-		}
-	}
 }
