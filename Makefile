@@ -4,7 +4,11 @@
 SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help build packages image run test fuzz compat faults-ci faults race lint generate bench clean ci
+.NOTPARALLEL:
+.PHONY: help build packages image run fuzz generate bench clean ci ci-full
+.PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
+.PHONY: test-harness test-packages compat faults-ci faults race race-build
+.PHONY: lint lint-windows check-generated check-breaking
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again.
@@ -21,6 +25,9 @@ FUZZTIME ?= 10m
 # What runs of clusters leave behind, on a real disk: a tmpfs can lose no power.
 FAULTS_OUT ?= runs
 
+MODULE  := github.com/conclavehq/conclave
+MODULES := . benchmarks deploy test/compat test/compat/gozero/program
+
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
 
@@ -33,7 +40,7 @@ help: ## List the verbs
 # What `conclave version` says.
 VERSION ?= $(shell sed -n 's/^var Version = "\(.*\)"/\1/p' internal/version/version.go)
 COMMIT   = $(shell git describe --always --abbrev=40 --dirty --exclude '*' 2>/dev/null)
-INFO     = github.com/conclavehq/conclave/internal/version
+INFO     = $(MODULE)/internal/version
 
 # The platforms of a release, and where to put the program.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
@@ -63,17 +70,65 @@ image: ## Build the container image conclave with docker
 run: ## Start a single node that keeps its data in ./default.conclave
 	go run ./cmd/conclave server
 
-# test/process mostly waits for other processes, so it begins first and the other
-# packages run beside it. Nothing is printed before it has ended.
-test: ## Run all tests
-	go test -p 2 -timeout 8m ./test/process ./...
+# Test tiers (docs/testing.md). The package lists are complements of each other, so a new
+# package is in a tier without an entry here. TestEveryTestRuns in internal/lint checks that.
+TESTED  = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
+PRODUCT = $(filter-out ./test/%,$(TESTED))
+PROCESS = ./test/process ./test/hostile
+HARNESS = $(filter ./test/faults% ./test/fuzz,$(TESTED))
+SYSTEM  = $(filter-out $(PRODUCT) $(PROCESS) $(HARNESS),$(TESTED))
+
+# Packages that link a server and have few fast tests are not worth building for `make test`.
+FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./internal/etcdsource ./internal/migrate,$(PRODUCT))
+
+# Tests of product packages that have wall-clock bounds, and those that download Debian's etcd.
+TIMED  := TestOverload|TestMuteNode|TestChildEndsWithinItsGrace|TestChildHasItsTime
+DEBIAN := TestSameAsEtcd|TestEtcdctl
+
+# CI replaces GOTEST to record timings. `make lint` runs go vet. The result cache is off where
+# tests start the binary, because it does not notice that the binary has changed.
+GOTEST ?= go test
+TEST    = CONCLAVE_TEST_BINARY=$(BINARY) $(GOTEST) -vet=off -count=1 -timeout=15m
+
+# go test reports packages in the order of its arguments, so the quickest come first.
+test: ## Run the fast tests; needs only Go
+	@echo 'Running the fast tests. `make help` lists the other tiers.'
+	@$(GOTEST) -vet=off -short -p=3 -skip='^TestScripts$$' $(filter ./internal/%,$(FAST)) $(filter-out ./internal/%,$(FAST))
+
+test-integration: test-product test-timed ## Run the product's packages in full: clusters, random walks, CLI scripts
+
+test-product: build
+	$(TEST) -p=3 -skip='^($(TIMED)|$(DEBIAN))$$' $(PRODUCT)
+
+test-timed: build
+	$(TEST) -p=1 -run='^($(TIMED))$$' ./rpc ./sdk ./cmd/conclave
+
+test-production: build ## Run the tests of the SDK, the CLI and the examples in the production profile
+	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 -skip='^($(TIMED))$$' ./sdk ./cmd/conclave ./examples/...
+
+test-e2e: test-system test-process ## Test real processes, permissions and old releases; needs the git history
+
+test-system: build
+	$(TEST) -p=2 $(SYSTEM)
+
+test-process: build
+	$(TEST) -p=1 $(PROCESS)
+
+test-harness: build ## Test the fault harness, the fuzz runner and the benchmarks; needs root
+	$(TEST) -p=2 $(HARNESS)
+	cd benchmarks && $(TEST) ./...
+
+test-packages: ## Install the packages and run the image for this platform; needs root and docker
+	cd deploy && $(TEST) ./...
+	$(MAKE) --no-print-directory packages PLATFORMS="linux/$$(go env GOARCH)"
+	deploy/check
 
 fuzz: ## Run each fuzz target for FUZZTIME (10m)
 	go run ./test/fuzz -time $(FUZZTIME) $(ARGS)
 
-compat: ## Run etcd's tools and clients against Conclave, and etcd beside it
-	go -C test/compat vet ./...
-	go -C test/compat test -p 2 -timeout 15m ./...
+compat: build ## Run etcd's tools and clients against Conclave, and etcd beside it
+	$(TEST) -run='^($(DEBIAN))$$' ./rpc/etcdv2
+	cd test/compat && $(TEST) -p=2 ./...
 
 faults-ci: build ## Inject each fault once and replay the regression seeds; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
@@ -85,16 +140,29 @@ faults: build ## Run all fault specs with minimum counts; needs root
 		--at-least-operations 250000 --at-least-injections 100
 
 race: ## Run the tests of the concurrent packages under the race detector
-	CGO_ENABLED=1 go test -race -short -p 2 -timeout 8m $$(for p in $(CONCURRENT); do [ ! -d "$${p%/...}" ] || echo "$$p"; done)
+	CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -p=2 -timeout=15m $(CONCURRENT)
+
+# Fills the build cache for `race`.
+race-build:
+	CGO_ENABLED=1 go list -race -test -export $(CONCURRENT) >/dev/null
 
 lint: $(BUF) ## Check format, protos, go vet, staticcheck and the rules in internal/lint
 	@unformatted=$$(gofmt -l $(GOFILES)); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
-	go vet ./...
-	GOOS=windows go vet ./sdk/... ./cmd/conclave
+	for module in $(MODULES); do go -C "$$module" vet ./...; done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
 	go test -count=1 ./internal/lint
+
+lint-windows: ## Vet the SDK and the CLI for Windows
+	GOOS=windows go vet ./sdk/... ./cmd/conclave
+
+check-generated: generate ## Check that the generated code is committed
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go); \
+		[ -z "$$changed" ] || { printf 'Commit the output of `make generate`:\n%s\n' "$$changed"; exit 1; }
+
+check-breaking: $(BUF) ## Check that the protos are compatible with every release
+	.ci/breaking
 
 generate: $(BUF) ## Generate the Go code that follows from proto/conclave
 	$(BUF) generate
@@ -109,8 +177,11 @@ bench: ## Measure against etcd on this machine; takes long (benchmarks/README.md
 clean: ## Remove what was built; data directories stay
 	rm -rf bin dist tools/buf/node_modules
 
-ci: ## Do what CI does
+ci: ## Run what CI runs; needs root on Debian
 	.ci/run
+
+ci-full: ## Run ci, and then everything else
+	.ci/run --full
 
 # npm carries buf as a prebuilt binary: no install script runs.
 $(BUF): tools/buf/package-lock.json
