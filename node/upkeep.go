@@ -54,14 +54,14 @@ func (n *Node) compact(ctx context.Context, keep retention) {
 		if err != nil {
 			continue // without a majority nobody compacts
 		}
-		now, led := time.Now(), n.led()
+		led := n.led()
 		for _, ns := range namespaces {
 			answer, err := n.cluster.Query(ctx, ns.GetShardId(), cluster.ReadOptions{Serializable: true},
 				&queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 			if err != nil || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
 				continue
 			}
-			to := keep.due(ns.GetId(), answer.GetRevision(), now)
+			to := keep.due(ns.GetId(), answer.GetRevision(), time.Now()) // after the query, or a stall would age the revision
 			if to == 0 || !led[ns.GetShardId()] {
 				continue
 			}
