@@ -132,7 +132,8 @@ compat: build ## Run etcd's tools and clients against Conclave, and etcd beside 
 
 faults-ci: build ## Inject each fault once and replay the regression seeds; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
-		--spec "$$(find test/faults/specs/regress -name '*.yaml' | sort | paste -sd,)"
+		--spec "test/faults/specs/once.yaml,$$(find test/faults/specs/regress -name '*.yaml' | sort | paste -sd,)" \
+		--at-least-injections 29
 
 faults: build ## Run all fault specs with minimum counts; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \

@@ -107,7 +107,7 @@ func TestScorecardIsMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	page, err := os.ReadFile(filepath.Join(home, pageFile))
-	if made.Reset(); err != nil || table(&made, home, nil) != nil || made.String() != string(page) || !strings.Contains(made.String(), "| F01 kill-one | 1 |") {
+	if made.Reset(); err != nil || table(&made, home, nil) != nil || made.String() != string(page) || !strings.Contains(made.String(), "| F01 kill-one | open | 0 | 1 |") {
 		t.Errorf("%v; what was recorded is\n%s", err, page)
 	}
 
@@ -120,7 +120,7 @@ func TestScorecardIsMade(t *testing.T) {
 	if err = recordTable(home, []string{other}, true); err != nil {
 		t.Fatal(err)
 	}
-	if made.Reset(); table(&made, home, nil) != nil || !strings.Contains(made.String(), "| F01 kill-one | 1 |") || !strings.Contains(made.String(), "| all | 1 |") {
+	if made.Reset(); table(&made, home, nil) != nil || !strings.Contains(made.String(), "| F01 kill-one | open | 0 | 1 |") || !strings.Contains(made.String(), "| all | open | 0 | 1 |") {
 		t.Errorf("with another run it is\n%s", &made)
 	}
 	if err = recordTable(home, []string{other}, true); err == nil {
@@ -137,7 +137,7 @@ func TestScorecardIsMade(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if made.Reset(); table(&made, home, nil) != nil || !strings.Contains(made.String(), "| F01 kill-one | 1 |") ||
+	if made.Reset(); table(&made, home, nil) != nil || !strings.Contains(made.String(), "| F01 kill-one | open | 0 | 1 |") ||
 		!strings.Contains(made.String(), "new bug") || strings.Contains(made.String(), "old bug") {
 		t.Errorf("with a search it is\n%s", &made)
 	}
@@ -210,6 +210,18 @@ func TestSpecsOfCI(t *testing.T) {
 	}
 	if sum < 110 {
 		t.Errorf("%d turns are hardly the 100 injections that `make faults` asks for", sum)
+	}
+}
+
+// No spec leaves out a workload or the production profile, and once.yaml has every fault.
+func TestSpecsCoverEverything(t *testing.T) {
+	for _, s := range append(specsIn(t, "specs/*.yaml"), specsIn(t, "specs/*/*.yaml")...) {
+		if len(s.Workloads) > 0 || s.Profile != spec.Production {
+			t.Errorf("%s: workloads %v in the profile %q", s.Fault, s.Workloads, s.Profile)
+		}
+	}
+	if s := specsIn(t, "specs/once.yaml")[0]; s.Fault != "all" || len(s.Schedule()) != len(fault.All) {
+		t.Errorf("once.yaml has %d turns of %q, want one of each fault", len(s.Schedule()), s.Fault)
 	}
 }
 

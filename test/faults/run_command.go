@@ -42,6 +42,7 @@ func runCommand() *cobra.Command {
 	var s spec.Spec
 	var files []string
 	var each bool
+	var seeds int
 	var least totals
 	cmd := &cobra.Command{
 		Use:   "run",
@@ -55,7 +56,10 @@ func runCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return doAll(cmd.Context(), specs, flags, least, do)
+			if seeds < 1 || seeds > maxSeeds {
+				return fmt.Errorf("--seeds must be between 1 and %d", maxSeeds)
+			}
+			return doAll(cmd.Context(), withSeeds(specs, seeds), flags, least, do)
 		},
 	}
 	flags.register(cmd)
@@ -65,6 +69,8 @@ func runCommand() *cobra.Command {
 	cmd.Flags().StringVar(&s.Fault, "fault", "all", "ids, names or families of faults, with commas; all; none")
 	cmd.Flags().BoolVar(&each, "each", false, "one run for each fault, not one in which they take turns")
 	cmd.Flags().Uint64Var(&s.Seed, "seed", uint64(time.Now().Unix()), "decides the schedule, the targets and what clients do")
+	cmd.Flags().IntVar(&seeds, "seeds", 1, "repeat each run with this many consecutive seeds")
+	cmd.Flags().StringVar(&s.Profile, "profile", spec.Production, "production, or open: without TLS, authentication and auto-compaction")
 	cmd.Flags().IntVar(&s.Nodes, "nodes", 3, "1 to 7")
 	cmd.Flags().DurationVar(&s.Duration, "duration", 30*time.Second, "how long there are faults")
 	cmd.Flags().IntVar(&s.Injections, "injections", 0, "end earlier, after so many")
@@ -73,6 +79,20 @@ func runCommand() *cobra.Command {
 	cmd.Flags().DurationVar(&s.Every, "every", 0, "time between injections (default: the fault's own)")
 	cmd.Flags().DurationVar(&s.Hold, "hold", 0, "how long an injection lasts (default: the fault's own)")
 	return cmd
+}
+
+const maxSeeds = 10_000
+
+// withSeeds repeats the specs with consecutive seeds. A history is checked in memory, so a
+// long test is a series of short runs.
+func withSeeds(specs []spec.Spec, seeds int) (all []spec.Spec) {
+	for i := range uint64(seeds) {
+		for _, s := range specs {
+			s.Seed += i
+			all = append(all, s)
+		}
+	}
+	return all
 }
 
 // specsOf are the runs that the flags ask for.

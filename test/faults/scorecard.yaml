@@ -18,276 +18,344 @@ control:
     guarded_updates: 88036
 rows:
     - fault: F01
+      profile: open
+      workloads: 12
       runs: 4
       passed: 4
       injections: 435
       recovery: 1.08s
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F01 --seed 6 --nodes 3 --duration 7m0s --every 200ms --hold 300ms
+      again: go run ./test/faults run --fault F01 --seed 6 --nodes 3 --duration 7m0s --profile open --every 200ms --hold 300ms
       operations: {compactions: 32513, counters: 63614, elections: 40328, guarded: 16591, leases: 54802, lists: 60495, mutexes: 10213, namespaces: 55079, queues: 110454, registers: 304916, registry: 35168, watches: 1199918}
     - fault: F02
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 82
       recovery: 2.04s
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F02 --seed 6 --nodes 3 --duration 1m0s --every 200ms
+      again: go run ./test/faults run --fault F02 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms
       operations: {compactions: 3827, counters: 8097, elections: 4281, guarded: 1685, leases: 11190, lists: 7493, mutexes: 854, namespaces: 6074, queues: 14811, registers: 36727, registry: 5258, watches: 184676}
     - fault: F03
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 80
       recovery: 1.141s
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F03 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.2s
+      again: go run ./test/faults run --fault F03 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.2s
       operations: {compactions: 8001, counters: 16632, elections: 9271, guarded: 5715, leases: 17964, lists: 18321, mutexes: 3658, namespaces: 10963, queues: 28801, registers: 95947, registry: 7049, watches: 354876}
     - fault: F04
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 94
       recovery: 3.355s
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F04 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1s
+      again: go run ./test/faults run --fault F04 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1s
       operations: {compactions: 3265, counters: 6103, elections: 4505, guarded: 1967, leases: 9871, lists: 5265, mutexes: 1159, namespaces: 4561, queues: 9957, registers: 27111, registry: 4477, watches: 130150}
     - fault: F05
+      profile: open
+      workloads: 12
       runs: 5
       passed: 5
       injections: 97
       recovery: 349ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536, 9a69d8b158]
-      again: go run ./test/faults run --fault F05 --seed 6 --nodes 3 --duration 1m0s --every 200ms
+      again: go run ./test/faults run --fault F05 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms
       operations: {compactions: 23362, counters: 44235, elections: 35844, guarded: 18376, leases: 41750, lists: 43992, mutexes: 13481, namespaces: 34306, queues: 74601, registers: 219612, registry: 22673, watches: 804637}
     - fault: F06
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 74
       recovery: 1.185s
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F06 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.2s
+      again: go run ./test/faults run --fault F06 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.2s
       operations: {compactions: 6782, counters: 14744, elections: 7770, guarded: 5248, leases: 18750, lists: 18037, mutexes: 3421, namespaces: 6126, queues: 25439, registers: 94658, registry: 5740, watches: 367427}
     - fault: F06,F07,F08,F09,F10
+      profile: open
+      workloads: 12
       runs: 2
       passed: 2
       injections: 20
       recovery: 74ms
       commits: [8154733ba8, 9a69d8b158]
-      again: go run ./test/faults run --fault F06,F07,F08,F09,F10 --seed 1 --nodes 3 --duration 1m0s --injections 10 --every 300ms --hold 1.5s
+      again: go run ./test/faults run --fault F06,F07,F08,F09,F10 --seed 1 --nodes 3 --duration 1m0s --profile open --injections 10 --every 300ms --hold 1.5s
       operations: {compactions: 3667, counters: 7784, elections: 4401, guarded: 3548, leases: 10625, lists: 9404, mutexes: 2487, namespaces: 3726, queues: 13049, registers: 48494, registry: 2770, watches: 150715}
     - fault: F07
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 61
       recovery: 244ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F07 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.2s
+      again: go run ./test/faults run --fault F07 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.2s
       operations: {compactions: 9394, counters: 19673, elections: 11252, guarded: 8912, leases: 22971, lists: 25120, mutexes: 5991, namespaces: 9496, queues: 32447, registers: 135346, registry: 6411, watches: 477353}
     - fault: F08
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 99
       recovery: 267ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F08 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.2s
+      again: go run ./test/faults run --fault F08 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.2s
       operations: {compactions: 19556, counters: 40793, elections: 28104, guarded: 18688, leases: 37993, lists: 45052, mutexes: 13136, namespaces: 24251, queues: 69936, registers: 233099, registry: 14478, watches: 827637}
     - fault: F09
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 75
       recovery: 1.704s
       commits: [90b3f89b58, 8154733ba8+, 3f21fa2536]
-      again: go run ./test/faults run --fault F09 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.2s
+      again: go run ./test/faults run --fault F09 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.2s
       operations: {compactions: 6020, counters: 13096, elections: 6213, guarded: 4078, leases: 14916, lists: 14493, mutexes: 2370, namespaces: 5634, queues: 23450, registers: 73915, registry: 5120, watches: 308074}
     - fault: F10
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 99
       recovery: 3.268s
       commits: [90b3f89b58, 8154733ba8+, 3f21fa2536]
-      again: go run ./test/faults run --fault F10 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 900ms
+      again: go run ./test/faults run --fault F10 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 900ms
       operations: {compactions: 5037, counters: 9837, elections: 5793, guarded: 3204, leases: 13171, lists: 11335, mutexes: 2119, namespaces: 6135, queues: 15648, registers: 55812, registry: 4704, watches: 179459}
     - fault: F11
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 81
       recovery: 269ms
       commits: [90b3f89b58, 8154733ba8+, 3f21fa2536]
-      again: go run ./test/faults run --fault F11 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.2s
+      again: go run ./test/faults run --fault F11 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.2s
       operations: {compactions: 9401, counters: 17926, elections: 15659, guarded: 7670, leases: 17500, lists: 15408, mutexes: 6631, namespaces: 16828, queues: 30768, registers: 75524, registry: 11159, watches: 318304}
     - fault: F12
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 85
       recovery: 176ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F12 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.2s
+      again: go run ./test/faults run --fault F12 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.2s
       operations: {compactions: 10267, counters: 20462, elections: 17094, guarded: 8421, leases: 19206, lists: 18365, mutexes: 6818, namespaces: 16640, queues: 37428, registers: 92157, registry: 10757, watches: 392060}
     - fault: F13
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 193
       recovery: 286ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F13 --seed 6 --nodes 3 --duration 1m0s --every 200ms
+      again: go run ./test/faults run --fault F13 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms
       operations: {compactions: 20577, counters: 40354, elections: 37235, guarded: 19352, leases: 33562, lists: 36981, mutexes: 15665, namespaces: 39304, queues: 68810, registers: 179633, registry: 21870, watches: 729106}
     - fault: F14
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 267
       recovery: 204ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F14 --seed 6 --nodes 3 --duration 5m30s --every 200ms --hold 300ms
+      again: go run ./test/faults run --fault F14 --seed 6 --nodes 3 --duration 5m30s --profile open --every 200ms --hold 300ms
       operations: {compactions: 25260, counters: 50134, elections: 33323, guarded: 15137, leases: 40585, lists: 45817, mutexes: 9009, namespaces: 38235, queues: 87642, registers: 222925, registry: 25760, watches: 863255}
     - fault: F15
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 207
       recovery: 172ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F15 --seed 6 --nodes 3 --duration 4m0s --every 200ms
+      again: go run ./test/faults run --fault F15 --seed 6 --nodes 3 --duration 4m0s --profile open --every 200ms
       operations: {compactions: 8043, counters: 15896, elections: 7724, guarded: 1937, leases: 16244, lists: 13639, mutexes: 1238, namespaces: 12611, queues: 26995, registers: 65719, registry: 12016, watches: 301725}
     - fault: F16
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 47
       recovery: 144ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F16 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 800ms
+      again: go run ./test/faults run --fault F16 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 800ms
       operations: {compactions: 10089, counters: 19332, elections: 16469, guarded: 7460, leases: 18719, lists: 16691, mutexes: 6238, namespaces: 18673, queues: 33890, registers: 85030, registry: 10909, watches: 350576}
     - fault: F17
+      profile: open
+      workloads: 12
       runs: 5
       passed: 5
       injections: 132
       recovery: 9.574s
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536, 1072c86684]
-      again: go run ./test/faults run --fault F17 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.2s
+      again: go run ./test/faults run --fault F17 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.2s
       operations: {compactions: 27532, counters: 25461, elections: 23388, guarded: 11451, leases: 38966, lists: 45375, mutexes: 21420, namespaces: 11048, queues: 34987, registers: 212603, registry: 16583, watches: 142649}
     - fault: F18
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 83
       recovery: 167ms
       commits: [90b3f89b58, 596b000de8, 3f21fa2536]
-      again: go run ./test/faults run --fault F18 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.2s
+      again: go run ./test/faults run --fault F18 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.2s
       operations: {compactions: 7230, counters: 15727, elections: 12133, guarded: 6636, leases: 16116, lists: 14547, mutexes: 3842, namespaces: 12771, queues: 29863, registers: 70260, registry: 7935, watches: 301063}
     - fault: F19
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 81
       recovery: 1.061s
       commits: [90b3f89b58, 2ba1d2d93e, 3f21fa2536]
-      again: go run ./test/faults run --fault F19 --seed 6 --nodes 3 --duration 1m0s --every 200ms
+      again: go run ./test/faults run --fault F19 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms
       operations: {compactions: 18306, counters: 35063, elections: 27114, guarded: 16956, leases: 36347, lists: 42624, mutexes: 11843, namespaces: 19244, queues: 58517, registers: 213279, registry: 14331, watches: 654251}
     - fault: F20
+      profile: open
+      workloads: 12
       runs: 5
       passed: 5
       injections: 49
       recovery: 109ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536, 9a69d8b158]
-      again: go run ./test/faults run --fault F20 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 800ms
+      again: go run ./test/faults run --fault F20 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 800ms
       operations: {compactions: 16967, counters: 33861, elections: 27802, guarded: 14909, leases: 33224, lists: 33225, mutexes: 11251, namespaces: 22842, queues: 59239, registers: 168908, registry: 14281, watches: 655226}
     - fault: F21
+      profile: open
+      workloads: 12
       runs: 5
       passed: 5
       injections: 93
       recovery: 279ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536, 9a69d8b158]
-      again: go run ./test/faults run --fault F21 --seed 6 --nodes 3 --duration 1m0s --every 200ms
+      again: go run ./test/faults run --fault F21 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms
       operations: {compactions: 20610, counters: 39804, elections: 31477, guarded: 18912, leases: 42658, lists: 47599, mutexes: 12842, namespaces: 20860, queues: 66094, registers: 237634, registry: 15963, watches: 778742}
     - fault: F22
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 45
       recovery: 200ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F22 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.5s
+      again: go run ./test/faults run --fault F22 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.5s
       operations: {compactions: 12608, counters: 24167, elections: 19795, guarded: 11562, leases: 23616, lists: 25616, mutexes: 8013, namespaces: 15379, queues: 40944, registers: 127691, registry: 11674, watches: 430993}
     - fault: F23
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 94
       recovery: 207ms
       commits: [e6ffb53701, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F23 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 900ms
+      again: go run ./test/faults run --fault F23 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 900ms
       operations: {compactions: 13220, counters: 26088, elections: 21923, guarded: 10793, leases: 22952, lists: 23496, mutexes: 8066, namespaces: 23218, queues: 44919, registers: 118155, registry: 13516, watches: 469723}
     - fault: F24
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 221
       recovery: 202ms
       commits: [90b3f89b58, 1978fc4ab4, 3f21fa2536]
-      again: go run ./test/faults run --fault F24 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 900ms
+      again: go run ./test/faults run --fault F24 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 900ms
       operations: {compactions: 26678, counters: 54871, elections: 48791, guarded: 26722, leases: 43061, lists: 50249, mutexes: 21750, namespaces: 50724, queues: 95214, registers: 252701, registry: 28553, watches: 1104853}
     - fault: F25
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 180
       recovery: 233ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F25 --seed 6 --nodes 3 --duration 1m0s --every 200ms
+      again: go run ./test/faults run --fault F25 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms
       operations: {compactions: 28293, counters: 55672, elections: 51398, guarded: 26323, leases: 43271, lists: 50154, mutexes: 21864, namespaces: 54378, queues: 94293, registers: 253584, registry: 29543, watches: 1081666}
     - fault: F26
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 66
       recovery: 116ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F26 --seed 6 --nodes 3 --duration 1m0s --every 200ms
+      again: go run ./test/faults run --fault F26 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms
       operations: {compactions: 20037, counters: 38378, elections: 31101, guarded: 16955, leases: 36259, lists: 42047, mutexes: 11761, namespaces: 26570, queues: 64568, registers: 207279, registry: 18512, watches: 716305}
     - fault: F27
+      profile: open
+      workloads: 12
       runs: 5
       passed: 5
       injections: 111
       recovery: 769ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536, 1072c86684, 7ba0e04fbc]
-      again: go run ./test/faults run --fault F27 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 1.5s
+      again: go run ./test/faults run --fault F27 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 1.5s
       operations: {compactions: 14648, counters: 28056, elections: 23447, guarded: 11625, leases: 30630, lists: 27271, mutexes: 7880, namespaces: 21487, queues: 48352, registers: 142667, registry: 15500, watches: 596987}
     - fault: F28
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 129
       recovery: 684ms
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
-      again: go run ./test/faults run --fault F28 --seed 6 --nodes 3 --duration 1m0s --every 200ms --hold 900ms
+      again: go run ./test/faults run --fault F28 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 900ms
       operations: {compactions: 8895, counters: 16523, elections: 11840, guarded: 5965, leases: 18793, lists: 15938, mutexes: 3635, namespaces: 12128, queues: 28814, registers: 79022, registry: 8256, watches: 305288}
     - fault: all
+      profile: open
+      workloads: 18
       runs: 1
       passed: 1
       injections: 217
       recovery: 1.873s
       commits: [15bb7906eb]
-      again: go run ./test/faults run --fault all --seed 31 --nodes 3 --duration 20m0s
+      again: go run ./test/faults run --fault all --seed 31 --nodes 3 --duration 20m0s --profile open
       operations: {compactions: 31771, counters: 59699, elections: 48680, guarded: 23672, leases: 47767, lists: 46291, locks: 28406, meetings: 15989, mutexes: 18848, namespaces: 37175, numbers: 31731, partitions: 19893, queues: 87090, rates: 28510, registers: 230753, registry: 45615, schedules: 6459, watches: 982015}
     - fault: clock,load,mixed
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 71
       recovery: 488ms
       commits: [8154733ba8, 9a69d8b158]
-      again: go run ./test/faults run --fault clock,load,mixed --seed 7 --nodes 5 --duration 1m0s --every 200ms --hold 600ms
+      again: go run ./test/faults run --fault clock,load,mixed --seed 7 --nodes 5 --duration 1m0s --profile open --every 200ms --hold 600ms
       operations: {compactions: 7119, counters: 13306, elections: 11597, guarded: 5695, leases: 13589, lists: 11969, mutexes: 4587, namespaces: 12700, queues: 23488, registers: 58330, registry: 7680, watches: 226239}
     - fault: disk
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 44
       recovery: 199ms
       commits: [8154733ba8, 9a69d8b158]
-      again: go run ./test/faults run --fault disk --seed 7 --nodes 5 --duration 1m0s --every 200ms --hold 600ms
+      again: go run ./test/faults run --fault disk --seed 7 --nodes 5 --duration 1m0s --profile open --every 200ms --hold 600ms
       operations: {compactions: 7038, counters: 12666, elections: 10300, guarded: 4984, leases: 14247, lists: 12172, mutexes: 4385, namespaces: 10618, queues: 22284, registers: 59329, registry: 6817, watches: 222752}
     - fault: network
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 163
       recovery: 1.212s
       commits: [8154733ba8, 9a69d8b158]
-      again: go run ./test/faults run --fault network --seed 7 --nodes 5 --duration 1m0s --every 200ms --hold 600ms
+      again: go run ./test/faults run --fault network --seed 7 --nodes 5 --duration 1m0s --profile open --every 200ms --hold 600ms
       operations: {compactions: 5642, counters: 11206, elections: 8000, guarded: 4092, leases: 12346, lists: 9668, mutexes: 3169, namespaces: 11109, queues: 20349, registers: 49600, registry: 6430, watches: 217351}
     - fault: process
+      profile: open
+      workloads: 12
       runs: 3
       passed: 3
       injections: 63
       recovery: 195ms
       commits: [8154733ba8, 9a69d8b158]
-      again: go run ./test/faults run --fault process --seed 7 --nodes 5 --duration 1m0s --every 200ms --hold 600ms
+      again: go run ./test/faults run --fault process --seed 7 --nodes 5 --duration 1m0s --profile open --every 200ms --hold 600ms
       operations: {compactions: 6346, counters: 12307, elections: 9251, guarded: 4814, leases: 13956, lists: 11700, mutexes: 2819, namespaces: 10684, queues: 22514, registers: 57354, registry: 6975, watches: 224508}
 planted:
     - tag: mutant_01

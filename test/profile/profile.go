@@ -83,10 +83,14 @@ func New(dir string) (*Profile, error) {
 	return p, nil
 }
 
+func (p *Profile) sign(template *x509.Certificate) (authority.Pair, error) {
+	template.NotBefore = time.Now().Add(-validity)
+	return p.ca.Issue(template)
+}
+
 // issue signs a certificate and saves it under its common name.
 func (p *Profile) issue(template *x509.Certificate) (authority.Pair, error) {
-	template.NotBefore = time.Now().Add(-validity)
-	pair, err := p.ca.Issue(template)
+	pair, err := p.sign(template)
 	if err != nil {
 		return pair, err
 	}
@@ -124,6 +128,18 @@ func (p *Profile) ClientFiles() (ca, cert, key string) {
 
 // TLS returns a client's TLS configuration. It authenticates no user.
 func (p *Profile) TLS() *tls.Config { return p.tls.Clone() }
+
+// UserTLS returns a TLS configuration whose certificate authenticates the user. It is for
+// raw clients that cannot log in again; all others use passwords.
+func (p *Profile) UserTLS(u User) (*tls.Config, error) {
+	pair, err := p.sign(authority.Client(u.Name, validity))
+	if err != nil {
+		return nil, err
+	}
+	cfg := p.TLS()
+	cfg.Certificates, cfg.GetClientCertificate = []tls.Certificate{pair.TLS()}, nil
+	return cfg, nil
+}
 
 // DialOptions returns the options of an SDK client that logs in as the user.
 func (p *Profile) DialOptions(u User) []conclave.Option {

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,9 +14,12 @@ type book struct {
 	records []history.Record
 	opt     Options
 
-	last     time.Duration // when the history ends
-	spaces   []*space      // by first appearance
-	watchers []*watcher
+	last      time.Duration // when the history ends
+	retention time.Duration // of auto-compaction; 0: it is off
+	harmed    time.Duration // when the first fault began; 0: never
+	skewed    time.Duration // when a wall clock first jumped; 0: never
+	spaces    []*space      // by first appearance
+	watchers  []*watcher
 }
 
 // space is what happened in one namespace.
@@ -57,12 +61,18 @@ func open(records []history.Record, opt Options) *book {
 		r := &records[i]
 		b.last = max(b.last, r.Return)
 		switch r.Kind {
+		case history.AutoCompaction:
+			b.retention = r.TTL
+		case history.ClockMoved:
+			b.skewed = cmp.Or(b.skewed, r.Call)
 		case history.Created:
 		case history.Dropped:
 			if s := at(r.Key); r.Outcome != history.Refused {
 				s.drops = append(s.drops, i)
 			}
-		case history.FaultBegun, history.FaultEnded, history.ReplicaHash, history.LeaderGone, history.Healthy, history.Complaint:
+		case history.FaultBegun:
+			b.harmed = cmp.Or(b.harmed, r.Call)
+		case history.FaultEnded, history.ReplicaHash, history.LeaderGone, history.Healthy, history.Complaint:
 		default:
 			s := at(r.Namespace)
 			s.add(i, r)

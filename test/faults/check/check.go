@@ -104,6 +104,7 @@ var checkers = []checker{
 	{"schedule", checkSchedules},
 	{"meeting", checkMeetings},
 	{"partition", checkPartitions},
+	{"grant", checkGrants},
 	{"namespaces", checkNamespaces},
 	{"compactions", checkCompactions},
 	{"refusals", checkRefusals},

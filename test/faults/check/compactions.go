@@ -14,11 +14,12 @@ import (
 // future only if nobody knew its revision before, and not answered unless it was
 // there; and the same of requests to compact: one that was answered is not above all
 // that anybody ever knew. What is answered is right by linear.
+// Auto-compaction counts as a request for any revision that is older than the retention.
 // A local read may be behind: that it is answered, or does not know the revision
 // yet, is not judged.
 func checkCompactions(b *book, t *tally) {
 	for _, s := range b.spaces {
-		c := &compactor{book: b, tally: t}
+		c := &compactor{book: b, tally: t, space: s}
 		c.collect(s)
 		for _, i := range c.past {
 			c.read(i)
@@ -30,10 +31,22 @@ func checkCompactions(b *book, t *tally) {
 	}
 }
 
+// autoCompacted reports whether auto-compaction may have reached a revision at a moment.
+// It has not if that revision, or an earlier one, was written within the retention.
+func (b *book) autoCompacted(s *space, revision int64, moment time.Duration) bool {
+	log := b.chronicle(s)
+	if b.retention == 0 || moment < b.retention || log == nil || revision > log.reach {
+		return false
+	}
+	retained := b.calledAfter(s, moment-b.retention)
+	return retained < 0 || revision < log.entries[retained].revision
+}
+
 // compactor checks one namespace.
 type compactor struct {
 	*book
 	*tally
+	space    *space
 	reach    int64 // the greatest revision that anybody was told
 	requests []int // to compact, with any outcome
 	past     []int // reads of a revision, answered or refused
@@ -84,6 +97,9 @@ func (c *compactor) collect(s *space) {
 // before is whether somebody may have compacted above a revision before an answer,
 // and whether at the revision that the answer tells, if it does.
 func (c *compactor) before(above int64, r *history.Record, told int64) bool {
+	if c.autoCompacted(c.space, max(above+1, told), r.Return) {
+		return true
+	}
 	for _, a := range c.asked {
 		request := &c.book.records[a]
 		if request.Call > r.Return {

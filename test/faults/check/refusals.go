@@ -92,6 +92,7 @@ var mayBeRefused = map[history.Kind][]string{
 
 	history.MembershipEnded:  {"BROKEN", "NOT_HELD", LeaseNotFound, noSpace}, // NOT_HELD: it was broken before it could tell
 	history.MembershipBroken: {"NOT_HELD"},
+	history.GrantBroken:      {"NOT_HELD", "STALE_TOKEN", "NO_LEADER", jobNotFound, noSpace},
 }
 
 func (f *refuser) judge(i int, r *history.Record) {

@@ -22,7 +22,7 @@ import (
 func checkSchedules(b *book, t *tally) {
 	schedules := make(map[name]*schedule)
 	var order []*schedule
-	clocks := false
+	clocks := b.skewed > 0
 	for i := range b.records {
 		r := &b.records[i]
 		clocks = clocks || r.Kind == history.FaultBegun && r.Key == "F13"

@@ -116,6 +116,9 @@ func (v *viewer) previous(proof []int, at, e int, told *history.Event) {
 
 // gone tells whether a revision may have been compacted when a record was made.
 func (v *viewer) gone(revision int64, i int) bool {
+	if v.autoCompacted(v.watcher.space, revision, v.book.records[i].Return) {
+		return true
+	}
 	return slices.ContainsFunc(v.watcher.space.compacts, func(c int) bool {
 		request := &v.book.records[c]
 		return request.Outcome != history.Refused && request.Revision >= revision && request.Call <= v.book.records[i].Return
@@ -154,6 +157,9 @@ func (v *viewer) end(i int, r *history.Record) {
 	proof := []int{i, v.watcher.opened}
 	switch {
 	case slices.Contains(endings, r.Reason), slices.Contains(noDecision, r.Reason):
+	case r.Reason == "UNAUTHENTICATED" && r.Via == history.Etcd && v.harmed > 0 && v.harmed < r.Return:
+		// etcd's client logs in before it opens a stream, and does not retry. Its token
+		// can expire in between, during a fault or by a clock that a fault left skewed.
 	case r.Reason == NamespaceNotFound:
 		if !v.mayBeDropped(v.watcher.space, r.Return) {
 			v.violation(proof, "ended because there is no namespace %q, which nobody had dropped", v.watcher.space.name)

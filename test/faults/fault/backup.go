@@ -112,7 +112,7 @@ func revisionOf(out string) (conclave.Revision, error) {
 
 // restored reads a namespace.
 func (s *Scene) restored(ctx context.Context, name string) (map[string]string, error) {
-	client, err := conclave.Dial(ctx, s.Client.Endpoints(), conclave.WithNamespace(name), conclave.WithoutPipeline())
+	client, err := s.Cluster.Dial(ctx, conclave.WithNamespace(name), conclave.WithoutPipeline())
 	if err != nil {
 		return nil, err
 	}
@@ -148,9 +148,15 @@ func contents(all func(func(conclave.KV, error) bool)) (map[string]string, error
 	return keys, nil
 }
 
-// conclave runs the command line against all nodes.
+// conclave runs the command line against all nodes, on either port.
 func (s *Scene) conclave(ctx context.Context, args ...string) (string, error) {
-	args = append(args, "--endpoints", strings.Join(s.Client.Endpoints(), ","), "--timeout", "30s")
-	out, err := exec.CommandContext(ctx, s.Binary, args...).CombinedOutput()
+	endpoints := s.Cluster.Endpoints()
+	if s.Rand.IntN(2) == 0 {
+		endpoints = s.Cluster.EtcdEndpoints()
+	}
+	args = append(args, "--endpoints", strings.Join(endpoints, ","), "--timeout", "30s")
+	cmd := exec.CommandContext(ctx, s.Binary, args...)
+	cmd.Env = s.Cluster.CLIEnv()
+	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

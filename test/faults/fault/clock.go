@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/test/faults/history"
 	"github.com/conclavehq/conclave/test/faults/rig"
 	"github.com/conclavehq/conclave/test/faults/wallclock"
 )
@@ -41,6 +42,8 @@ func wallClock(ctx context.Context, s *Scene) error {
 			hands = append(hands, *h)
 		}
 	}
+	now := s.History.Now()
+	s.History.Add(history.Record{Kind: history.ClockMoved, Call: now, Return: now})
 	if err := s.moveHands(ctx, hands); err != nil {
 		return err
 	}

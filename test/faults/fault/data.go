@@ -64,7 +64,7 @@ func wound(rng *rand.Rand, dir string) (damage.Wound, error) {
 func (s *Scene) othersGoOn(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	noise, err := conclave.Dial(ctx, s.Client.Endpoints(), conclave.WithNamespace(Aside), conclave.WithoutPipeline())
+	noise, err := s.Cluster.Dial(ctx, conclave.WithNamespace(Aside), conclave.WithoutPipeline())
 	if err != nil {
 		return err
 	}

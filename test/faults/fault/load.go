@@ -119,7 +119,7 @@ const Aside = "aside"
 
 // aside dials a client of the namespace Aside; it connects with its first call.
 func (s *Scene) aside(ctx context.Context, more ...conclave.Option) (*conclave.Client, error) {
-	return conclave.Dial(ctx, s.Client.Endpoints(), append(more, conclave.WithNamespace(Aside), conclave.WithRequestTimeout(time.Second))...)
+	return s.Cluster.Dial(ctx, append(more, conclave.WithNamespace(Aside), conclave.WithRequestTimeout(time.Second))...)
 }
 
 // slowProcessor gives one node a tenth of a processor.

@@ -60,7 +60,8 @@
 //	               is when it was asked for, Return when it was surely open.
 //	WatchEvent     Watcher, Revision, Events: all of one revision in one record
 //	WatchProgress  Watcher, Revision
-//	WatchEnded     Watcher, Reason, Revision (compacted at, when that is why)
+//	WatchEnded     Watcher, Reason, Revision (compacted at, when that is why),
+//	               Value (the error)
 //
 // A revision is recorded when a later one or progress proved that it is whole. What
 // was told of the newest one when a stream ended is not recorded. One that goes on
@@ -224,6 +225,7 @@
 //	ScheduleSeen   Key, Times. Due is 0 while it is paused
 //	ScheduledJob   Key, Job, Times (Due): a job of it was claimed, or found in the end
 //	ScheduledDone  Key, Job: its worker finished it, or tried to
+//	ScheduleFired  Value: a new schedule of this name has made its first job
 //
 // Meetings: barriers for three, whose rounds break when one is lost.
 //
@@ -243,11 +245,23 @@
 //	GroupRested       Key: all faults were healed, and as long as members came or went, or
 //	                  partitions were on their way, there was time for that to end
 //
+// Breaks and Shutdowns: each round has a new name.
+//
+//	GrantHeld      Grant, Lease, TTL. Call is when the SDK returned the hold. Succeeded:
+//	               its context was seen to be live, last at or after Return. Otherwise
+//	               Return is Call. Reason is why the context ended, if it did
+//	GrantBroken    Grant: an administrator broke it
+//	GuardedWrite   Grant (the guard), instead of Key and Token
+//	ClientClosed   Value (the recipe): a client was closed while its sessions waited, and
+//	               all waits returned
+//
 // Of the harness itself (Workload 0):
 //
 //	FaultBegun, FaultEnded   Key (fault), Value (target), Node
 //	ReplicaHash    Node, Key (shard), Revision (index), Value (hash)
 //	LeaderGone     Node: the moment a leader was stopped, for the outage
+//	ClockMoved     a node's wall clock is about to jump
+//	AutoCompaction TTL: nodes compact history that is older
 //	Healthy        all nodes answer again
 //	Complaint      Key (fault), Reason: what the harness itself saw and must not be
 package history

@@ -6,7 +6,7 @@ var workloadNames = [...]string{
 	Mutexes: "mutexes", Guarded: "guarded", Elections: "elections", Queues: "queues",
 	Counters: "counters", Registry: "registry", Namespaces: "namespaces", Compactions: "compactions",
 	Rates: "rates", Locks: "locks", Numbers: "numbers", Schedules: "schedules", Meetings: "meetings",
-	Partitions: "partitions",
+	Partitions: "partitions", Breaks: "breaks", Shutdowns: "shutdowns",
 }
 
 // String is the workload's name.

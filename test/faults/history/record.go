@@ -26,6 +26,8 @@ const (
 	Schedules
 	Meetings
 	Partitions
+	Breaks
+	Shutdowns
 )
 
 // Parties is how many a round of a barrier has in [Meetings].
@@ -36,7 +38,8 @@ const PartitionsOf = 16
 
 // Workloads are all of them, in the order of the scorecard.
 var Workloads = []Workload{Registers, Lists, Watches, Leases, Mutexes, Guarded,
-	Elections, Queues, Counters, Registry, Namespaces, Compactions, Rates, Locks, Numbers, Schedules, Meetings, Partitions}
+	Elections, Queues, Counters, Registry, Namespaces, Compactions, Rates, Locks, Numbers, Schedules, Meetings, Partitions,
+	Breaks, Shutdowns}
 
 // Kind says what happened; doc.go lists the fields that each has.
 type Kind uint8
@@ -109,6 +112,12 @@ const (
 	MembershipEnded
 	MembershipBroken
 	GroupRested
+	GrantHeld
+	GrantBroken
+	ClientClosed
+	ScheduleFired
+	AutoCompaction
+	ClockMoved
 )
 
 // Outcome is what a client knows of its call in the end.
@@ -139,6 +148,7 @@ type Record struct {
 	Kind      Kind
 	Outcome   Outcome
 	Via       Via
+	EtcdPort  bool          // the client uses the etcd port instead of the client port
 	Call      time.Duration // when it was asked, since the run began
 	Return    time.Duration // when it was answered or given up, likewise
 	Node      string        // of records of the harness: a node's name; "" = none
@@ -180,6 +190,16 @@ type Record struct {
 
 	Weight     int64 // of a member of a group
 	Partitions []Partition
+
+	Grant *Grant
+}
+
+// Grant is a hold of any recipe: a lock, a term, a barrier round, a partition or a claim.
+type Grant struct {
+	Recipe    string
+	Name      string
+	Token     int64
+	Exclusive bool // it excludes all other grants of the name
 }
 
 // Partition is one of the partitions of a group in the hands of a member.

@@ -25,6 +25,8 @@ var kindNames = [...]string{
 	ScheduledJob: "scheduled job", ScheduledDone: "scheduled done",
 	RoundEntered: "round entered", RoundLeft: "round left",
 	PartitionsWorked: "partitions worked", MembershipEnded: "membership ended", MembershipBroken: "membership broken", GroupRested: "group rested",
+	GrantHeld: "grant held", GrantBroken: "grant broken", ClientClosed: "client closed", ScheduleFired: "schedule fired",
+	AutoCompaction: "AUTO-COMPACTION", ClockMoved: "CLOCK MOVED",
 }
 
 // String is the kind's name.

@@ -48,12 +48,16 @@ type Outage struct {
 	Never int `yaml:"never,omitempty"`
 }
 
-// Row is all runs of one fault, or of several faults that took turns.
+// Row is all runs of one fault, or of several faults that took turns, with the same
+// profile and workloads.
 type Row struct {
-	Fault      string `yaml:"fault"`
-	Runs       int    `yaml:"runs"`
-	Passed     int    `yaml:"passed"`
-	Injections int    `yaml:"injections"`
+	Fault   string `yaml:"fault"`
+	Profile string `yaml:"profile"`
+	// Workloads is how many ran in each run.
+	Workloads  int `yaml:"workloads"`
+	Runs       int `yaml:"runs"`
+	Passed     int `yaml:"passed"`
+	Injections int `yaml:"injections"`
 	// Recovery is the greatest p99 of the runs, Never the number of injections after
 	// which no write was acknowledged.
 	Recovery time.Duration `yaml:"recovery"`
@@ -67,10 +71,18 @@ type Row struct {
 	Inconclusive map[string]int   `yaml:"inconclusive,flow,omitempty"`
 }
 
+// rowKey is what the runs of a row have in common.
+type rowKey struct {
+	fault, profile string
+	workloads      int
+}
+
+func (row *Row) key() rowKey { return rowKey{row.Fault, row.Profile, row.Workloads} }
+
 // Sum makes a card of runs and of searches for planted bugs.
 func Sum(results []*Result, searches []*Search) *Card {
 	c := &Card{Runs: len(results), Planted: searches}
-	rows := map[string]*Row{}
+	rows := map[rowKey]*Row{}
 	harm := map[string]int{}
 	var took time.Duration
 	var outages []int64
@@ -78,13 +90,14 @@ func Sum(results []*Result, searches []*Search) *Card {
 		if r.Unjudged != "" {
 			continue
 		}
-		row := rows[r.Spec.Fault]
+		key := rowKey{r.Spec.Fault, cmp.Or(r.Spec.Profile, spec.Open), r.workloads()} // older results name no profile
+		row := rows[key]
 		if row == nil {
 			row = &Row{
-				Fault: r.Spec.Fault, Again: r.Spec.Command(),
+				Fault: key.fault, Profile: key.profile, Workloads: key.workloads, Again: r.Spec.Command(),
 				Operations: map[string]int64{}, Violations: map[string]int{}, Inconclusive: map[string]int{},
 			}
-			rows[row.Fault], c.Rows = row, append(c.Rows, row)
+			rows[key], c.Rows = row, append(c.Rows, row)
 		}
 		row.add(r)
 		took += r.Took
@@ -96,7 +109,7 @@ func Sum(results []*Result, searches []*Search) *Card {
 		}
 		c.Control.add(r.Notes)
 	}
-	slices.SortFunc(c.Rows, func(a, b *Row) int { return cmp.Compare(a.Fault, b.Fault) })
+	slices.SortStableFunc(c.Rows, func(a, b *Row) int { return cmp.Compare(a.Fault, b.Fault) })
 	for _, row := range c.Rows {
 		c.Passed += row.Passed
 	}
@@ -121,7 +134,7 @@ func (c *Card) Renew(searches []*Search) {
 // was summed up cannot be told apart any more.
 func (c *Card) Join(more *Card) error {
 	for _, row := range more.Rows {
-		if slices.ContainsFunc(c.Rows, func(old *Row) bool { return old.Fault == row.Fault }) {
+		if slices.ContainsFunc(c.Rows, func(old *Row) bool { return old.key() == row.key() }) {
 			return fmt.Errorf("the scorecard already has runs of %s: record all of its runs again", row.Fault)
 		}
 	}
@@ -135,7 +148,7 @@ func (c *Card) Join(more *Card) error {
 	c.Control.Lost, c.Control.Updates = c.Control.Lost+more.Control.Lost, c.Control.Updates+more.Control.Updates
 	c.Control.GuardedLost, c.Control.GuardedUpdates = c.Control.GuardedLost+more.Control.GuardedLost, c.Control.GuardedUpdates+more.Control.GuardedUpdates
 	c.Rows = append(c.Rows, more.Rows...)
-	slices.SortFunc(c.Rows, func(a, b *Row) int { return cmp.Compare(a.Fault, b.Fault) })
+	slices.SortStableFunc(c.Rows, func(a, b *Row) int { return cmp.Compare(a.Fault, b.Fault) })
 	return nil
 }
 

@@ -7,11 +7,12 @@ import (
 
 	"github.com/conclavehq/conclave/test/faults/fault"
 	"github.com/conclavehq/conclave/test/faults/history"
+	"github.com/conclavehq/conclave/test/faults/spec"
 )
 
 const preface = `# Scorecard
 
-What clients saw of clusters under faults: real processes and disks, and all workloads at
+What clients saw of clusters under faults: real processes and disks, and many workloads at
 once ([how it works](../../docs/fault-testing.md)). ` + "`go run ./test/faults grid --record RUN...`" + `
 writes this page and [scorecard.yaml](scorecard.yaml), which has the exact numbers, the
 commits that ran and the command that repeats each row.
@@ -54,11 +55,24 @@ func (c *Card) totals(w *strings.Builder) {
 	_, _ = fmt.Fprintf(w, "| %d | %d | %.1f | %d of %d | %s | %s | %d | %d | %d | %d | %d | %d |\n",
 		c.Runs, c.Passed, c.Hours, len(c.Faults), len(fault.All), thousands(int64(injections)), thousands(operations), violations, inconclusive,
 		c.KillsOfOne, c.KillsOfAll, c.PowerLossesOfOne, c.PowerLossesOfAll)
+	c.production(w)
 	if o := c.Outage; o.Times > 0 {
 		_, _ = fmt.Fprintf(w, "\nFrom SIGKILL of the leader to the next write, %d times: p50 %s, p99 %s, max %s; %d times none until the end.\n",
 			o.Times, outage(o.P50), outage(o.P99), outage(o.Max), o.Never)
 	}
 	c.Control.write(w)
+}
+
+// production writes the share of the runs in the production profile with all workloads.
+func (c *Card) production(w *strings.Builder) {
+	var runs, injections, operations int64
+	for _, r := range c.Rows {
+		if r.Profile == spec.Production && r.Workloads == len(history.Workloads) {
+			runs, injections, operations = runs+int64(r.Runs), injections+int64(r.Injections), operations+sum(r.Operations)
+		}
+	}
+	_, _ = fmt.Fprintf(w, "\nIn the production profile with all %d workloads: %d runs, %s injections, %s operations.\n",
+		len(history.Workloads), runs, thousands(injections), thousands(operations))
 }
 
 // matrix writes a row for each fault and a column for each workload.
@@ -71,13 +85,13 @@ func (c *Card) matrix(w *strings.Builder) {
 			break
 		}
 	}
-	w.WriteString("| fault | runs | injections | recovery |")
+	w.WriteString("| fault | profile | workloads | runs | injections | recovery |")
 	for _, workload := range columns {
 		_, _ = fmt.Fprintf(w, " %s |", workload)
 	}
-	w.WriteString("\n|---|---:|---:|---:|" + strings.Repeat("---:|", len(columns)) + "\n")
+	w.WriteString("\n|---|---|---:|---:|---:|---:|" + strings.Repeat("---:|", len(columns)) + "\n")
 	for _, r := range c.Rows {
-		_, _ = fmt.Fprintf(w, "| %s | %s | %d | %s |", title(r.Fault), r.runs(), r.Injections, r.recovered())
+		_, _ = fmt.Fprintf(w, "| %s | %s | %d | %s | %d | %s |", title(r.Fault), r.Profile, r.Workloads, r.runs(), r.Injections, r.recovered())
 		for _, workload := range columns {
 			_, _ = fmt.Fprintf(w, " %s |", r.cell(workload.String()))
 		}

@@ -2,10 +2,12 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"time"
 
+	"github.com/conclavehq/conclave/test/faults/history"
 	"github.com/conclavehq/conclave/test/faults/spec"
 )
 
@@ -97,6 +99,16 @@ func (r *Result) Operations() (n int64) {
 		n += c.Operations
 	}
 	return n
+}
+
+// workloads returns how many workloads ran.
+func (r *Result) workloads() (n int) {
+	for _, c := range r.Cells {
+		if c.Workload != history.Harness.String() {
+			n++
+		}
+	}
+	return cmp.Or(len(r.Spec.Workloads), n)
 }
 
 // Write writes the result to a file.

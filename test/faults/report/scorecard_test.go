@@ -79,7 +79,7 @@ func TestScorecard(t *testing.T) {
 	}
 	text := page(t, card)
 	for _, want := range []string{
-		"| F01 kill-one | 2, **0 passed** | 40 | 80ms | 2,469k, **4 wrong** | – |",
+		"| F01 kill-one | open | 2 | 2, **0 passed** | 40 | 80ms | 2,469k, **4 wrong** | – |",
 		"| 2 | 0 | 0.0 | 2 of 29 | 40 | 2,469,144 | 4 | 0 | 40 | 14 | 0 | 0 |",
 		"8 times: p50 1100 ms, p99 never, max never; 2 times none until the end",
 		"6 of 800 updates were lost",
@@ -122,7 +122,7 @@ func TestScorecardOfWhatNeverEnds(t *testing.T) {
 	text := page(t, Sum([]*Result{bad, &good}, nil))
 	for _, want := range []string{
 		"| 2 | 1 | 0.0 | 1 of 29 |",
-		"| disk | 2, **1 passed** | 0 | 10ms, **2 never** |",
+		"| disk | open | 1 | 2, **1 passed** | 0 | 10ms, **2 never** |",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("there is no %q in\n%s", want, text)

@@ -5,6 +5,7 @@ package rig
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -28,9 +29,9 @@ const (
 // asker puts questions to nodes, each on a connection of its own.
 type asker struct{ client *http.Client }
 
-func newAsker() *asker {
+func newAsker(root *tls.Config) *asker {
 	dialer := net.Dialer{Timeout: quickAnswer}
-	return &asker{&http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}}
+	return &asker{&http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: root, DisableKeepAlives: true}}}
 }
 
 // call makes one call of the API.

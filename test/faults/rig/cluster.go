@@ -4,6 +4,7 @@ package rig
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/conclavehq/conclave/test/faults/disk"
 	"github.com/conclavehq/conclave/test/faults/rig/link"
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // Ports that each node has on its address.
@@ -31,6 +33,8 @@ type Cluster struct {
 	network *link.Network
 	nodes   []*Node
 	ask     *asker
+	profile *profile.Profile // nil without TLS and authentication
+	root    *tls.Config      // authenticates the harness; nil without a profile
 
 	log   sync.Mutex // orders lines
 	lines io.Writer
@@ -46,7 +50,7 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.start(ctx); err != nil {
+	if err := c.start(ctx, cfg.Users); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
@@ -73,7 +77,7 @@ func prepare(cfg Config) (*Cluster, error) {
 		return nil, err
 	}
 	sweepGroups()
-	c := &Cluster{network: network, ask: newAsker(), lines: cfg.Log}
+	c := &Cluster{network: network, ask: newAsker(nil), profile: cfg.Profile, lines: cfg.Log}
 	if c.lines == nil {
 		c.lines = io.Discard
 	}
@@ -83,6 +87,9 @@ func prepare(cfg Config) (*Cluster, error) {
 			dir: filepath.Join(dir, name), logPath: filepath.Join(dir, "logs", name+".log"), extra: cfg.Flags, group: newGroup(name)}
 		members = append(members, name+"="+n.url(peerPort))
 		c.nodes = append(c.nodes, n)
+	}
+	if err := c.applyProfile(); err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
 	for _, n := range c.nodes {
 		n.members = strings.Join(members, ",")
@@ -97,7 +104,7 @@ func prepare(cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-func (c *Cluster) start(ctx context.Context) error {
+func (c *Cluster) start(ctx context.Context, users []profile.User) error {
 	for _, n := range c.nodes {
 		if err := n.Start(ctx); err != nil {
 			return err
@@ -108,7 +115,12 @@ func (c *Cluster) start(ctx context.Context) error {
 			return fmt.Errorf("%w; %s", err, n.lastLog(10))
 		}
 	}
-	return nil
+	if c.profile == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return c.profile.EnableAuth(ctx, c.Endpoints(), users...)
 }
 
 // Nodes are all nodes, n1 first.
@@ -177,4 +189,9 @@ func (c *Cluster) note(format string, args ...any) {
 }
 
 // url is where a node listens.
-func (n *Node) url(port string) string { return "http://" + net.JoinHostPort(n.host, port) }
+func (n *Node) url(port string) string {
+	if n.cluster.profile != nil {
+		return "https://" + net.JoinHostPort(n.host, port)
+	}
+	return "http://" + net.JoinHostPort(n.host, port)
+}

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/conclavehq/conclave/test/faults/rig/link"
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // Config of a Cluster.
@@ -17,6 +18,10 @@ type Config struct {
 	Dir string
 	// Nodes is how many there are.
 	Nodes int
+	// Profile turns on the production profile; nil is a cluster without TLS and
+	// authentication. Users are created in addition to root.
+	Profile *profile.Profile
+	Users   []profile.User
 	// Flags are given to `conclave server` besides those that make the cluster, and
 	// win over them.
 	Flags []string

@@ -17,9 +17,17 @@ func (r *run) harm(ctx context.Context) error {
 		return sleep(ctx, r.spec.Duration)
 	}
 	taken := fault.NewTaken((r.spec.Nodes - 1) / 2)
+	checked := time.Now()
 	for i, injection := range r.opt.Schedule {
 		if time.Now().Add(injection.After).After(until) {
 			break
+		}
+		if paused := time.Now(); paused.Sub(checked) > progressEvery {
+			if err := r.checkProgress(ctx); err != nil {
+				return err
+			}
+			checked = time.Now()
+			until = until.Add(checked.Sub(paused)) // the check is not time under faults
 		}
 		if err := sleep(ctx, injection.After); err != nil {
 			return err

@@ -24,6 +24,7 @@ import (
 	"github.com/conclavehq/conclave/test/faults/rig"
 	"github.com/conclavehq/conclave/test/faults/spec"
 	"github.com/conclavehq/conclave/test/faults/workload"
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 const (
@@ -31,6 +32,10 @@ const (
 	warmUp = 2 * time.Second
 	// rest is how long the cluster may take to be whole, and the clients to finish.
 	rest = 90 * time.Second
+	// progressEvery is how often a run interrupts the faults to check for progress, and
+	// progressTimeout how long a workload may make none in a healthy cluster.
+	progressEvery   = time.Minute
+	progressTimeout = 30 * time.Second
 )
 
 // Options say where a run happens and with what.
@@ -143,14 +148,17 @@ func (r *run) all(ctx context.Context) (failed error) {
 }
 
 func (r *run) start(ctx context.Context) (err error) {
-	if r.cluster, err = rig.Start(ctx, r.rig()); err != nil {
+	cfg := r.rig()
+	if r.spec.Profile == spec.Production {
+		if cfg.Profile, err = profile.New(filepath.Join(r.opt.Work, "certs")); err != nil {
+			return err
+		}
+		cfg.Users = workload.Users()
+	}
+	if r.cluster, err = rig.Start(ctx, cfg); err != nil {
 		return err
 	}
-	var endpoints, etcd []string
-	for _, n := range r.cluster.Nodes() {
-		endpoints, etcd = append(endpoints, n.ClientURL()), append(etcd, n.EtcdURL())
-	}
-	if r.client, err = conclave.Dial(ctx, endpoints, conclave.WithoutPipeline()); err != nil {
+	if r.client, err = r.cluster.Dial(ctx, conclave.WithoutPipeline()); err != nil {
 		return err
 	}
 	if _, err = r.client.CreateNamespace(ctx, fault.Aside); err != nil {
@@ -159,12 +167,15 @@ func (r *run) start(ctx context.Context) (err error) {
 	if r.history, err = history.Create(filepath.Join(r.opt.Out, HistoryFile)); err != nil {
 		return err
 	}
+	if cfg.Profile != nil {
+		r.history.Add(history.Record{Kind: history.AutoCompaction, TTL: profile.Retention})
+	}
 	only, err := r.spec.Only()
 	if err != nil {
 		return err
 	}
 	r.load, err = workload.Start(ctx, workload.Config{
-		Endpoints: endpoints, EtcdEndpoints: etcd, History: r.history,
+		Endpoints: r.cluster.Endpoints(), EtcdEndpoints: r.cluster.EtcdEndpoints(), Profile: cfg.Profile, History: r.history,
 		Seed: r.spec.Seed, Only: only, Rate: r.spec.Rate,
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/conclavehq/conclave/test/faults/history"
 	"github.com/conclavehq/conclave/test/faults/rig"
@@ -13,8 +14,23 @@ import (
 
 // settle heals everything, and has the clients and the replicas come to one end.
 func (r *run) settle(ctx context.Context) error {
+	if err := r.checkProgress(ctx); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, rest)
 	defer cancel()
+	if err := stop(ctx, r.load); err != nil {
+		return err
+	}
+	if err := r.load.Finish(ctx); err != nil {
+		return rig.Unwell{Err: fmt.Errorf("the clients cannot finish: %w", err)}
+	}
+	return r.hashes(ctx)
+}
+
+// checkProgress waits until the cluster is healthy, and then until every workload has made
+// progress. Those that make none are violations in the history.
+func (r *run) checkProgress(ctx context.Context) error {
 	if err := r.cluster.Network().Clear(); err != nil {
 		return err
 	}
@@ -23,13 +39,10 @@ func (r *run) settle(ctx context.Context) error {
 	}
 	now := r.history.Now()
 	r.history.Add(history.Record{Kind: history.Healthy, Call: now, Return: now})
-	if err := stop(ctx, r.load); err != nil {
-		return err
-	}
-	if err := r.load.Finish(ctx); err != nil {
-		return rig.Unwell{Err: fmt.Errorf("the clients cannot finish: %w", err)}
-	}
-	return r.hashes(ctx)
+	err := r.load.RequireProgress(ctx, progressTimeout)
+	_, _ = fmt.Fprintf(r.opt.Log, "%8s  progress check, %v\n", time.Since(r.began).Round(100*time.Millisecond),
+		(r.history.Now() - now).Round(10*time.Millisecond))
+	return err
 }
 
 // clients are those of a load.

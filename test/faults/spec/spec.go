@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/test/faults/fault"
 	"github.com/conclavehq/conclave/test/faults/history"
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // Spec is a run, as its YAML file says it. Zero fields have the defaults below.
@@ -17,6 +18,8 @@ type Spec struct {
 	// Fault is one or several (with commas) ids, names or families of the catalogue,
 	// or "all", or "none". Several take turns, in an order that the seed decides.
 	Fault string `yaml:"fault"`
+	// Profile is [Production], the default, or [Open].
+	Profile string `yaml:"profile,omitempty"`
 	// Nodes is 1 to 7; 3 by default. Faults that take a minority need 3 or more.
 	Nodes int `yaml:"nodes,omitempty"`
 	// Seed decides the schedule, the targets and what clients do.
@@ -42,8 +45,11 @@ type Spec struct {
 
 // Complete puts the defaults in, or says what is wrong.
 func (s Spec) Complete() (Spec, error) {
+	if s.Profile == "" {
+		s.Profile = Production
+	}
 	if s.Nodes == 0 {
-		s.Nodes = 3
+		s.Nodes = profile.Nodes
 	}
 	if s.Duration == 0 {
 		s.Duration = 30 * time.Second
@@ -75,6 +81,9 @@ func (s Spec) Check() error {
 		return fmt.Errorf("a seed is 1 at least, and no number of injections and no time is negative: not %d, %d, %v and %v",
 			s.Seed, s.Injections, s.Every, s.Hold)
 	}
+	if s.Profile != Production && s.Profile != Open {
+		return fmt.Errorf("there is no profile %q; use %s or %s", s.Profile, Production, Open)
+	}
 	_, err := s.Only()
 	return err
 }
@@ -83,6 +92,9 @@ func (s Spec) Check() error {
 // in a file, so it leaves them out.
 func (s Spec) Command() string {
 	text := fmt.Sprintf("go run ./test/faults run --fault %s --seed %d --nodes %d --duration %v", s.Fault, s.Seed, s.Nodes, s.Duration)
+	if s.Profile == Open {
+		text += " --profile " + Open
+	}
 	if s.Injections != 0 {
 		text += fmt.Sprintf(" --injections %d", s.Injections)
 	}
@@ -100,6 +112,14 @@ func (s Spec) Command() string {
 	}
 	return text
 }
+
+// The profiles in which a cluster can run.
+const (
+	// Production is defined by package profile.
+	Production = profile.Name
+	// Open has no TLS, authentication or auto-compaction.
+	Open = "open"
+)
 
 // None is the fault of a run without any.
 const None = "none"

@@ -14,6 +14,7 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // client makes one call at a time. It belongs to one goroutine.
@@ -22,6 +23,7 @@ type client struct {
 	workload  history.Workload
 	number    int32
 	via       history.Via
+	etcdPort  bool
 	node      string // the address that is asked; "" is any
 	namespace string
 	rand      *rand.Rand
@@ -36,22 +38,36 @@ type client struct {
 // dial makes a client. node counts the endpoints, everyNode is all of them. It is
 // an SDK client where etcd's is not served. The namespace is as in the history.
 func (l *Load) dial(w history.Workload, via history.Via, node int, namespace string, rng *rand.Rand) (*client, error) {
+	if len(l.cfg.EtcdEndpoints) == 0 {
+		via = history.SDK
+	}
 	c := &client{load: l, workload: w, via: via, namespace: namespace, rand: rng, number: l.numbers.Add(1)}
-	name, _, _ := strings.Cut(namespace, "#")
-	where := lane{w, node, name}
-	endpoints := l.cfg.Endpoints
+	c.etcdPort = l.pool.nextPort(clientGroup{w, via})
+	where := c.laneAs(userOf(w, via))
+	if where.node = node; node != everyNode {
+		c.node = l.pool.endpoints(where)[0]
+	}
 	var err error
-	if via == history.Etcd && len(l.cfg.EtcdEndpoints) > 0 {
-		endpoints = l.cfg.EtcdEndpoints
+	if via == history.Etcd {
 		c.etcd, err = l.pool.etcdClient(where)
 	} else {
-		c.via = history.SDK
 		c.sdk, err = l.pool.sdkClient(where)
 	}
-	if node != everyNode {
-		c.node = endpoints[node]
+	if err != nil {
+		c.complain("a client cannot be created: %v", err)
 	}
 	return c, err
+}
+
+// laneAs returns the lane of a user to all nodes, with the client's port and namespace.
+func (c *client) laneAs(u profile.User) lane {
+	name, _, _ := strings.Cut(c.namespace, "#")
+	return lane{workload: c.workload, node: everyNode, namespace: name, etcdPort: c.etcdPort, user: u.Name}
+}
+
+// as returns a shared SDK client of another user, for a task outside of the client's role.
+func (c *client) as(u profile.User) (*conclave.Client, error) {
+	return c.load.pool.sdkClient(c.laneAs(u))
 }
 
 // mix is what clients a workload has.
@@ -87,16 +103,19 @@ func (l *Load) hire(w history.Workload, m mix) []*client {
 		}
 		c, err := l.dial(w, via, node, "default", l.rng(w, i))
 		if err != nil {
-			continue // pool.check has dialed the same endpoints
+			continue // pool.open has dialed the same endpoints
 		}
-		c.pace = newPace(m.rate * l.cfg.Rate / float64(m.clients))
+		c.pace = newPace(max(m.rate*l.cfg.Rate/float64(m.clients), slowestPace))
 		clients = append(clients, c)
 	}
 	return clients
 }
 
 // next waits until it is time for the next step. It is false after Stop.
-func (c *client) next() bool { return c.pace.wait(c.load.stopping, c.pause()) }
+func (c *client) next() bool {
+	<-c.load.started
+	return c.pace.wait(c.load.stopping, max(c.pause(), c.yield()))
+}
 
 // pause is how long to leave the service alone after failures.
 func (c *client) pause() time.Duration {
@@ -131,7 +150,7 @@ func (c *client) deadline() (context.Context, context.CancelFunc) {
 func (c *client) begin(kind history.Kind) history.Record {
 	return history.Record{
 		Client: c.number, Workload: c.workload, Kind: kind, Via: c.via, Node: c.node, Namespace: c.namespace,
-		Call: c.load.history.Now(),
+		EtcdPort: c.etcdPort, Call: c.load.history.Now(),
 	}
 }
 

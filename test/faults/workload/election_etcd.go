@@ -37,11 +37,10 @@ func (k *foreignCandidate) turn() {
 	if k.past != nil && k.chance(4) {
 		k.proclaimStale()
 	}
-	term := k.campaign()
+	term, tenure := k.campaign()
 	if term == nil {
 		return
 	}
-	tenure := k.watch(k.session.Ctx(), k.loss(term))
 	k.past = term
 	for range k.rand.IntN(electionProclaims + 1) {
 		k.rest(k.between(0, electionBetween))
@@ -70,7 +69,7 @@ func (k *foreignCandidate) loss(term *foreignTerm) history.Record {
 
 // campaign stands in line, sometimes not for long. It returns nil when there is no
 // term.
-func (k *foreignCandidate) campaign() *foreignTerm {
+func (k *foreignCandidate) campaign() (_ *foreignTerm, tenure *vigil) {
 	ctx, cancel := context.WithTimeout(k.load.stopping, electionPatience)
 	defer cancel()
 	stand := k.stand
@@ -86,7 +85,7 @@ func (k *foreignCandidate) campaign() *foreignTerm {
 	r.Key, r.Value, r.Lease, r.TTL = electionForeign, k.load.value(), int64(k.session.Lease()), foreignTTL
 	term, err := stand(ctx, r.Value)
 	if err == nil {
-		r.Token = term.number
+		r.Token, tenure = term.number, k.watch(k.session.Ctx(), k.loss(term))
 	}
 	outcome, reason := askedEtcd(err)
 	k.settle(&r, outcome, reason, err)
@@ -96,7 +95,7 @@ func (k *foreignCandidate) campaign() *foreignTerm {
 	if outcome == history.Unknown {
 		k.leave() // what is left of the attempt goes with the session
 	}
-	return term
+	return term, tenure
 }
 
 func (k *foreignCandidate) stand(ctx context.Context, value string) (*foreignTerm, error) {

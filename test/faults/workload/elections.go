@@ -34,7 +34,7 @@ func elections(l *Load) finish {
 	for i := range electionNames {
 		names = append(names, fmt.Sprintf("election/%d", i))
 	}
-	singles := l.pool.singles()
+	singles := l.pool.singles(history.Elections)
 	for _, c := range l.hire(history.Elections, mix{clients: electionClients, etcd: 4, rate: electionTurns}) {
 		turn, leave := func() {}, func() {}
 		if c.etcd != nil {
@@ -94,12 +94,11 @@ func (k *candidate) turn() {
 	if k.past != 0 && k.chance(4) {
 		k.proclaim(k.pastName, k.past)
 	}
-	term := k.campaign(name)
+	term, tenure := k.campaign(name)
 	if term == nil {
 		return
 	}
 	number := int64(term.Number())
-	tenure := k.watch(term.Context(), k.loss(name, number))
 	for range k.rand.IntN(electionProclaims + 1) {
 		k.rest(k.between(0, electionBetween))
 		k.proclaim(name, number)
@@ -123,7 +122,7 @@ func (k *candidate) loss(name string, term int64) history.Record {
 
 // campaign stands in line, sometimes not for long. It returns nil when there is no
 // term.
-func (k *candidate) campaign(name string) *conclave.Term {
+func (k *candidate) campaign(name string) (_ *conclave.Term, tenure *vigil) {
 	ctx, cancel := context.WithTimeout(k.load.stopping, electionPatience)
 	defer cancel()
 	var opts []conclave.CampaignOption
@@ -142,17 +141,18 @@ func (k *candidate) campaign(name string) *conclave.Term {
 	term, err := k.session.Election(name).Campaign(ctx, r.Value, opts...)
 	if err == nil {
 		r.Token = int64(term.Number())
+		tenure = k.watch(term.Context(), k.loss(name, r.Token))
 	}
 	outcome, reason := asked(err)
 	k.settle(&r, outcome, reason, err)
 	if cut(ctx, outcome, reason) {
-		return nil // the SDK gives the place up
+		return nil, nil // the SDK gives the place up
 	}
 	k.count(err)
 	if outcome == history.Unknown {
 		k.leave()
 	}
-	return term
+	return term, tenure
 }
 
 // proclaim changes the leader's value; for a term that is over it must be refused.
@@ -182,7 +182,7 @@ func (k *candidate) resign(name string, term *conclave.Term, tenure *vigil) {
 	err := term.Resign(ctx)
 	outcome, reason := asked(err)
 	if losses[reason] {
-		k.lost(k.loss(name, r.Token), reason) // just now: nothing was sent
+		k.lostSince(r.Call, k.loss(name, r.Token), reason)
 		return
 	}
 	k.settle(&r, outcome, reason, err)

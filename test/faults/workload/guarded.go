@@ -57,11 +57,10 @@ func (g *guard) turn() {
 			g.write(name, token)
 		}
 	}
-	hold := g.acquire(name)
+	hold, tenure := g.acquire(name)
 	if hold == nil {
 		return
 	}
-	tenure := g.holding(hold)
 	token := int64(hold.Token())
 	for range 1 + g.rand.IntN(guardedWrites) {
 		g.write(name, token)
@@ -143,12 +142,11 @@ func (g *foreignGuard) turn() {
 	if g.last != nil && g.chance(2) {
 		g.write(name, g.last)
 	}
-	hold := g.acquire(name)
+	hold, tenure := g.acquire(name)
 	if hold == nil {
 		return
 	}
 	g.last = hold
-	tenure := g.watch(g.session.Ctx(), g.loss(name, hold))
 	for range 1 + g.rand.IntN(guardedWrites) {
 		g.write(name, hold)
 	}

@@ -27,7 +27,7 @@ const (
 // pauses that some do not survive, and then revoke them or go. Observers look for
 // the leases and their keys all the time.
 func leases(l *Load) finish {
-	rig := &leaseRig{load: l, singles: l.pool.singles()}
+	rig := &leaseRig{load: l, singles: l.pool.singles(history.Leases)}
 	for _, c := range l.hire(history.Leases, mix{clients: leaseOwners, etcd: 4, rate: leaseOwners}) {
 		owner := &leaseOwner{client: c, rig: rig}
 		l.clients.Go(func() {

@@ -128,7 +128,7 @@ func elements(value string) []int64 {
 // tellList records the steps of a call that was recorded as a transaction.
 func (c *client) tellList(r *history.Record, micro []history.Micro) {
 	told := history.Record{
-		Client: r.Client, Workload: r.Workload, Kind: history.List, Outcome: r.Outcome, Via: r.Via, Call: r.Call,
+		Client: r.Client, Workload: r.Workload, Kind: history.List, Outcome: r.Outcome, Via: r.Via, EtcdPort: r.EtcdPort, Call: r.Call,
 		Return: r.Return, Node: r.Node, Namespace: r.Namespace, Reason: r.Reason, Revision: r.Revision, Micro: micro,
 	}
 	if r.Outcome != history.OK {

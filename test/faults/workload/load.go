@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/test/faults/history"
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // Config says what to load, and how.
@@ -19,6 +20,9 @@ type Config struct {
 	// ports for etcd's clients, in the same order. Without the latter there are no
 	// etcd clients.
 	Endpoints, EtcdEndpoints []string
+	// Profile is that of the cluster, which must have [Users]; nil without TLS and
+	// authentication.
+	Profile *profile.Profile
 	// History gets the records. It stays open.
 	History *history.Writer
 	// Seed decides what clients do, but not how their calls interleave.
@@ -39,8 +43,9 @@ type finish func(ctx context.Context) error
 // Load is a set of running clients.
 type Load struct {
 	cfg     Config
-	history *history.Writer
+	history *recorder
 
+	started  chan struct{}   // closed when all clients exist: their first logins precede the load
 	stopping context.Context // ends with Stop: no further calls
 	stop     context.CancelFunc
 	life     context.Context // ends with Close: all calls and watches
@@ -56,8 +61,9 @@ type Load struct {
 	slots    []*slot   // of watchers that come and go
 	finishes []finish
 
-	numbers   atomic.Int32 // of clients
-	streams   atomic.Int32 // of watchers
+	awaited   atomic.Uint64 // a bit for each workload that RequireProgress waits for
+	numbers   atomic.Int32  // of clients
+	streams   atomic.Int32  // of watchers
 	values    atomic.Int64
 	lastWrite atomic.Int64
 	head      atomic.Int64 // the greatest revision of "default" that was told
@@ -77,12 +83,13 @@ func Start(ctx context.Context, cfg Config) (*Load, error) {
 	if cfg.Rate <= 0 {
 		cfg.Rate = 1
 	}
-	l := &Load{cfg: cfg, history: cfg.History,
+	l := &Load{cfg: cfg, started: make(chan struct{}), history: newRecorder(cfg.History),
 		keys: &registerKeys{seen: make(map[string]history.KV)}}
+	defer close(l.started)
 	l.stopping, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	l.life, l.kill = context.WithCancel(context.WithoutCancel(ctx))
 	l.pool = newPool(l.life, cfg)
-	if err := l.pool.check(); err != nil {
+	if err := l.pool.open(); err != nil {
 		l.Close()
 		return nil, err
 	}

@@ -165,8 +165,11 @@ func (k *locker) acquire(ctx context.Context, patience time.Duration, wish []his
 		mutexes = append(mutexes, k.mutex(lock, opts[:len(opts):len(opts)]))
 	}
 	holds, err := k.lock(ctx, mutexes, try)
+	var h *lockHolds
 	if err == nil {
 		r.Locks = locksOf(wish, holds)
+		h = &lockHolds{holds: holds, locks: r.Locks}
+		k.guardOver(h)
 	}
 	outcome, reason := asked(err)
 	k.settle(&r, outcome, reason, err)
@@ -177,11 +180,6 @@ func (k *locker) acquire(ctx context.Context, patience time.Duration, wish []his
 	if outcome == history.Unknown {
 		k.leave()
 	}
-	if err != nil {
-		return nil
-	}
-	h := &lockHolds{holds: holds, locks: r.Locks}
-	k.guardOver(h)
 	return h
 }
 

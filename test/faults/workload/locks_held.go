@@ -40,7 +40,7 @@ func (k *locker) nest(h *lockHolds) {
 
 // change makes a reader the writer, or a writer a reader.
 func (k *locker) change(h *lockHolds) {
-	if len(h.holds) > 1 || !h.tenure.end() {
+	if len(h.holds) > 1 || !h.holds[0].Held() {
 		return
 	}
 	before := h.locks[0]
@@ -61,26 +61,30 @@ func (k *locker) change(h *lockHolds) {
 	}
 	outcome, reason := asked(err)
 	if losses[reason] {
-		k.settle(&r, history.Unknown, reason, err) // the session may have ended after it was sent
-		k.lost(k.loss(h), reason)
+		outcome = history.Unknown // the session may have ended after it was sent
+	}
+	if outcome != history.Refused {
+		h.tenure.stop() // the record of the change ends the old hold
+	}
+	if outcome == history.OK {
+		h.locks = r.Locks[1:]
+		k.guardOver(h)
+	}
+	k.settle(&r, outcome, reason, err)
+	if losses[reason] {
+		k.lostSince(r.Return, k.loss(h), reason)
 		h.holds = nil
 		return
 	}
-	k.settle(&r, outcome, reason, err)
 	if !cut(ctx, outcome, reason) {
 		k.count(err)
 	}
-	switch outcome {
-	case history.OK:
-		h.locks = r.Locks[1:]
-	case history.Unknown:
+	if outcome == history.Unknown {
 		if k.unlock(h) != nil {
 			k.leave()
 		}
 		h.holds = nil
-		return
 	}
-	k.guardOver(h)
 }
 
 // unlock gives holds back by the call for one or by that for several.
@@ -103,7 +107,7 @@ func (k *locker) release(h *lockHolds) {
 	err := k.unlock(h)
 	outcome, reason := asked(err)
 	if losses[reason] {
-		k.lost(k.loss(h), reason) // just now: nothing was sent
+		k.lostSince(r.Call, k.loss(h), reason)
 		return
 	}
 	k.settle(&r, outcome, reason, err)

@@ -75,31 +75,34 @@ func cut(ctx context.Context, outcome history.Outcome, reason string) bool {
 	return outcome == history.Unknown && reason == "CANCELED" && ctx.Err() != nil
 }
 
-// vigil records when something that is held is lost.
+// vigil records when something that is held is lost. It belongs to the holder's goroutine.
 type vigil struct {
-	stop func() bool
-	told chan struct{}
+	client *client
+	ctx    context.Context
+	loss   history.Record
+	stop   func() bool        // nil after the end
+	lostAt chan time.Duration // receives the time at which ctx ended
 }
 
-// watch begins a vigil: loss is added when ctx ends before the vigil.
+// watch begins a vigil. Call it before adding the grant to the history: adding can block
+// on the disk, and a loss during that time would be dated after the next holder's grant.
 func (c *client) watch(ctx context.Context, loss history.Record) *vigil {
-	v := &vigil{told: make(chan struct{})}
-	v.stop = context.AfterFunc(ctx, func() {
-		defer close(v.told)
-		loss.Call = c.load.history.Now()
-		loss.Return = loss.Call
-		loss.Reason = whyLost(ctx)
-		c.load.history.Add(loss)
-	})
+	v := &vigil{client: c, ctx: ctx, loss: loss, lostAt: make(chan time.Duration, 1)}
+	v.stop = context.AfterFunc(ctx, func() { v.lostAt <- c.load.history.Now() })
 	return v
 }
 
-// end ends the vigil and reports whether nothing was lost before.
+// end ends the vigil and reports whether nothing was lost before. Otherwise it adds the
+// loss, which therefore follows its grant in the history. Further calls return false.
 func (v *vigil) end() bool {
-	if v.stop() {
+	stop := v.stop
+	if v.stop = nil; stop == nil {
+		return false
+	}
+	if v.ctx.Err() == nil && stop() {
 		return true
 	}
-	<-v.told
+	v.client.lostSince(<-v.lostAt, v.loss, whyLost(v.ctx))
 	return false
 }
 
@@ -113,8 +116,12 @@ func whyLost(ctx context.Context) string {
 
 // lost adds the record of a loss now.
 func (c *client) lost(loss history.Record, reason string) {
-	loss.Call = c.load.history.Now()
-	loss.Return = loss.Call
-	loss.Reason = reason
+	c.lostSince(c.load.history.Now(), loss, reason)
+}
+
+// lostSince adds the record of an earlier loss. A loss that a release reports is dated at the
+// start of that call, where the holder stopped relying on its hold.
+func (c *client) lostSince(at time.Duration, loss history.Record, reason string) {
+	loss.Call, loss.Return, loss.Reason = at, at, reason
 	c.load.history.Add(loss)
 }

@@ -92,11 +92,10 @@ func (h *foreignHolder) turn() {
 		return
 	}
 	name := h.rig.names[h.rand.IntN(len(h.rig.names))]
-	hold := h.acquire(name)
+	hold, tenure := h.acquire(name)
 	if hold == nil {
 		return
 	}
-	tenure := h.watch(h.session.Ctx(), h.loss(name, hold))
 	if h.chance(mutexSloppy) {
 		h.oversleep(name, hold, tenure)
 		return
@@ -112,7 +111,7 @@ func (h *foreignHolder) loss(name string, hold *foreignHold) history.Record {
 }
 
 // acquire asks for a mutex in line, in line but not for long, or without waiting.
-func (h *foreignHolder) acquire(name string) *foreignHold {
+func (h *foreignHolder) acquire(name string) (_ *foreignHold, tenure *vigil) {
 	ctx, cancel := context.WithTimeout(h.load.stopping, mutexPatience)
 	defer cancel()
 	lock := h.lock
@@ -130,7 +129,7 @@ func (h *foreignHolder) acquire(name string) *foreignHold {
 	r.Key, r.Lease, r.TTL = name, int64(h.session.Lease()), foreignTTL
 	hold, err := lock(ctx, name)
 	if err == nil {
-		r.Token = hold.token
+		r.Token, tenure = hold.token, h.watch(h.session.Ctx(), h.loss(name, hold))
 	}
 	outcome, reason := askedEtcd(err)
 	h.settle(&r, outcome, reason, err)
@@ -140,7 +139,7 @@ func (h *foreignHolder) acquire(name string) *foreignHold {
 	if outcome == history.Unknown {
 		h.leave() // what is left of the attempt goes with the session
 	}
-	return hold
+	return hold, tenure
 }
 
 func (h *foreignHolder) lock(ctx context.Context, name string) (*foreignHold, error) {

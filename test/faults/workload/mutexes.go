@@ -105,11 +105,10 @@ func (h *holder) turn() {
 	if h.chance(16) {
 		h.releaseStale(name)
 	}
-	hold := h.acquire(name)
+	hold, tenure := h.acquire(name)
 	if hold == nil {
 		return
 	}
-	tenure := h.holding(hold)
 	if h.chance(mutexSloppy) {
 		h.oversleep(hold, tenure)
 		return
@@ -121,7 +120,7 @@ func (h *holder) turn() {
 // acquire asks for a mutex in one of four ways: in line, in line but not for long,
 // with a bound that the service keeps, and without waiting. It returns nil when
 // there is no hold.
-func (h *holder) acquire(name string) *conclave.Hold {
+func (h *holder) acquire(name string) (_ *conclave.Hold, tenure *vigil) {
 	ctx, cancel := context.WithTimeout(h.load.stopping, mutexPatience)
 	defer cancel()
 	var opts []conclave.MutexOption
@@ -140,18 +139,18 @@ func (h *holder) acquire(name string) *conclave.Hold {
 	r.Key, r.Lease, r.TTL = name, int64(h.session.ID()), h.session.TTL()
 	hold, err := lock(h.session.Mutex(name, opts...), ctx)
 	if err == nil {
-		r.Token = int64(hold.Token())
+		r.Token, tenure = int64(hold.Token()), h.holding(hold)
 	}
 	outcome, reason := asked(err)
 	h.settle(&r, outcome, reason, err)
 	if cut(ctx, outcome, reason) {
-		return nil // the SDK gives the place up
+		return nil, nil // the SDK gives the place up
 	}
 	h.count(err)
 	if outcome == history.Unknown {
 		h.leave()
 	}
-	return hold
+	return hold, tenure
 }
 
 // holding watches for the loss of a hold.
@@ -177,7 +176,7 @@ func (h *holder) release(hold *conclave.Hold, tenure *vigil) {
 	err := hold.Unlock(ctx)
 	outcome, reason := asked(err)
 	if losses[reason] {
-		h.lost(h.loss(hold), reason) // just now: nothing was sent
+		h.lostSince(r.Call, h.loss(hold), reason)
 		return
 	}
 	h.settle(&r, outcome, reason, err)

@@ -23,7 +23,7 @@ func namespaces(l *Load) finish {
 	for i := range namespaceOwners {
 		owner, err := l.dial(history.Namespaces, history.SDK, everyNode, "default", l.rng(history.Namespaces, i))
 		if err != nil {
-			continue // pool.check has dialed the same endpoints
+			continue // pool.open has dialed the same endpoints
 		}
 		o := &namespaceOwner{client: owner, index: i}
 		l.clients.Go(o.run)

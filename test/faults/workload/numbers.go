@@ -21,7 +21,7 @@ const (
 // numbers: clients add to counters that have bounds, and go as far as these allow or not at
 // all; they take IDs of others, try to set those back, and wait for what they will reach.
 func numbers(l *Load) finish {
-	singles := l.pool.singles()
+	singles := l.pool.singles(history.Numbers)
 	for _, c := range l.hire(history.Numbers, mix{clients: numberClients, rate: numberCalls}) {
 		n := &numberClient{member: member{client: c}, singles: singles}
 		l.clients.Go(func() {

@@ -56,7 +56,7 @@ func (l *Load) gate() func(ctx context.Context, c *client) error {
 	for i := range gateWaiters {
 		c, err := l.dial(history.Numbers, history.SDK, everyNode, "default", l.rng(history.Numbers, -3-i))
 		if err != nil {
-			continue // pool.check has dialed the same endpoints
+			continue // pool.open has dialed the same endpoints
 		}
 		waiting.Add(1)
 		l.watchers.Go(func() {

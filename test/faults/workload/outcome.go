@@ -74,10 +74,14 @@ func judgeEtcd(err error) (history.Outcome, string) {
 
 // alarming reports whether an error is one that nobody may be told, whatever goes wrong
 // around the service: that it failed inside, that it has lost data, or that it does not
-// know a call. Of etcd's client, what the transport calls internal is not meant.
+// know a call. Each client also has the permissions that the manual names for its task.
+// Of etcd's client, what the transport calls internal is not meant.
 func alarming(err error) bool {
 	if e, ok := errors.AsType[*conclave.Error](err); ok {
-		return e.Reason == "INTERNAL" || e.Reason == "UNIMPLEMENTED"
+		return e.Reason == "INTERNAL" || e.Reason == "UNIMPLEMENTED" || e.Reason == "PERMISSION_DENIED"
+	}
+	if errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
+		return true
 	}
 	told, ok := status.FromError(err)
 	switch {

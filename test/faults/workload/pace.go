@@ -15,6 +15,10 @@ type pace struct {
 	due   time.Time
 }
 
+// slowestPace is the lowest rate of a client, in steps per second. It lets every workload show
+// progress however low Config.Rate is.
+const slowestPace = 0.3
+
 func newPace(perSecond float64) pace {
 	return pace{every: time.Duration(float64(time.Second) / perSecond), due: time.Now()}
 }

@@ -91,7 +91,7 @@ func (s *sharer) work(ctx context.Context, r history.Record) {
 	}
 	s.past = &r
 	sloppy := s.chance(partitionSloppy)
-	for ctx.Err() == nil && s.next() {
+	for ctx.Err() == nil && s.pace.wait(s.load.stopping, s.pause()) {
 		s.write(&r)
 		if sloppy && s.chance(4) {
 			s.desert()
@@ -144,6 +144,10 @@ func (s *sharer) write(share *history.Record) string {
 
 // oust takes somebody out of a group.
 func (s *sharer) oust(group string) {
+	admin, err := s.as(administrator)
+	if err != nil {
+		return // pool.open has dialed the same endpoints
+	}
 	ctx, cancel := s.deadline()
 	defer cancel()
 	info, err := s.sdk.Group(group).Info(ctx)
@@ -154,5 +158,5 @@ func (s *sharer) oust(group string) {
 	victim := info.Members[s.rand.IntN(len(info.Members))].Lease
 	r := s.begin(history.MembershipBroken)
 	r.Key, r.Lease = group, int64(victim)
-	s.changed(&r, s.sdk.Group(group).Break(ctx, victim, "somebody else has its turn", "the load"))
+	s.changed(&r, admin.Group(group).Break(ctx, victim, "somebody else has its turn", "the load"))
 }

@@ -2,7 +2,7 @@ package workload
 
 import (
 	"context"
-	"errors"
+	"crypto/tls"
 	"log/slog"
 	"net"
 	"net/http"
@@ -15,6 +15,7 @@ import (
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // everyNode stands for all endpoints instead of one.
@@ -25,40 +26,111 @@ type lane struct {
 	workload  history.Workload
 	node      int // or everyNode
 	namespace string
+	etcdPort  bool
+	user      string
+}
+
+// clientGroup is the clients of one kind in one workload.
+type clientGroup struct {
+	workload history.Workload
+	via      history.Via
 }
 
 // pool dials each lane once.
 type pool struct {
-	cfg       Config
-	life      context.Context // of etcd's clients, some of whose calls end with it alone
-	transport *http.Transport // of single attempts, and of the SDK when Config.Dial is set
+	cfg   Config
+	life  context.Context // of etcd's clients, some of whose calls end with it alone
+	users map[string]profile.User
+	// transport is that of the SDK when Config.Dial is set.
+	transport *http.Transport
+	// raw has the transports of single attempts.
+	raw map[history.Workload]*http.Transport
 
-	mu   sync.Mutex // protects what follows, and orders dialing
-	sdk  map[lane]*conclave.Client
-	etcd map[lane]*clientv3.Client
+	mu     sync.Mutex // protects what follows, and orders dialing
+	sdk    map[lane]*conclave.Client
+	etcd   map[lane]*clientv3.Client
+	dialed map[clientGroup]int
 }
 
 func newPool(life context.Context, cfg Config) *pool {
-	var protocols http.Protocols
-	protocols.SetUnencryptedHTTP2(true)
-	return &pool{
-		cfg:  cfg,
-		life: life,
-		transport: &http.Transport{DialContext: cfg.Dial, Protocols: &protocols, DisableCompression: true,
-			HTTP2: &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 5 * time.Second, WriteByteTimeout: 5 * time.Second}},
-		sdk:  make(map[lane]*conclave.Client),
-		etcd: make(map[lane]*clientv3.Client),
+	p := &pool{
+		cfg:    cfg,
+		life:   life,
+		users:  usersByName(),
+		raw:    make(map[history.Workload]*http.Transport),
+		sdk:    make(map[lane]*conclave.Client),
+		etcd:   make(map[lane]*clientv3.Client),
+		dialed: make(map[clientGroup]int),
 	}
+	p.transport = p.newTransport()
+	return p
 }
 
-// check dials all nodes once, so that nonsense is told by Start.
-func (p *pool) check() error {
-	_, err := p.sdkClient(lane{history.Harness, everyNode, "default"})
-	if len(p.cfg.EtcdEndpoints) > 0 {
-		_, failed := p.etcdClient(lane{history.Harness, everyNode, "default"})
-		err = errors.Join(err, failed)
+func (p *pool) newTransport() *http.Transport {
+	var protocols http.Protocols
+	protocols.SetHTTP2(true)
+	protocols.SetUnencryptedHTTP2(true)
+	t := &http.Transport{DialContext: p.cfg.Dial, Protocols: &protocols, DisableCompression: true,
+		TLSHandshakeTimeout: handshakeTimeout, MaxConnsPerHost: 2,
+		HTTP2: &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 5 * time.Second, WriteByteTimeout: 5 * time.Second}}
+	if t.DialContext == nil {
+		t.DialContext = (&net.Dialer{Timeout: time.Second}).DialContext
 	}
+	if p.cfg.Profile != nil {
+		t.TLSClientConfig = cheap(p.cfg.Profile.TLS())
+	}
+	return t
+}
+
+// handshakeTimeout bounds connecting with TLS. After a fault, hundreds of clients connect at
+// once on the machine of the nodes. If they abandon their handshakes, they never finish.
+const handshakeTimeout = 3 * time.Second
+
+// cheap selects the key exchange that needs the least CPU time, for the same reason.
+func cheap(cfg *tls.Config) *tls.Config {
+	cfg.CurvePreferences = []tls.CurveID{tls.CurveP256}
+	return cfg
+}
+
+// open prepares the transports and dials all nodes once, so that Start reports bad settings.
+func (p *pool) open() (err error) {
+	for _, w := range history.Workloads {
+		p.raw[w] = p.newTransport()
+		if p.cfg.Profile == nil {
+			continue
+		}
+		// A single attempt cannot log in and retry, so it uses a certificate.
+		if p.raw[w].TLSClientConfig, err = p.cfg.Profile.UserTLS(userOf(w, history.SDK)); err != nil {
+			return err
+		}
+	}
+	where := lane{node: everyNode, namespace: "default", user: keyUser.Name}
+	if _, err := p.sdkClient(where); err != nil || len(p.cfg.EtcdEndpoints) == 0 {
+		return err
+	}
+	where.etcdPort = true
+	_, err = p.etcdClient(where)
 	return err
+}
+
+// nextPort reports whether the next client of a group uses the etcd port. They alternate.
+func (p *pool) nextPort(g clientGroup) (etcdPort bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dialed[g]++
+	return len(p.cfg.EtcdEndpoints) > 0 && p.dialed[g]%2 == 0
+}
+
+// endpoints returns the URLs that the clients of a lane use.
+func (p *pool) endpoints(where lane) []string {
+	all := p.cfg.Endpoints
+	if where.etcdPort {
+		all = p.cfg.EtcdEndpoints
+	}
+	if where.node == everyNode {
+		return all
+	}
+	return all[where.node : where.node+1]
 }
 
 // sdkClient is the SDK client of a lane. Nothing is connected before it is used.
@@ -68,7 +140,7 @@ func (p *pool) sdkClient(where lane) (*conclave.Client, error) {
 	if c := p.sdk[where]; c != nil {
 		return c, nil
 	}
-	c, err := p.ownSDK(where)
+	c, err := p.ownSDK(where, p.endpoints(where))
 	if err == nil {
 		p.sdk[where] = c
 	}
@@ -77,17 +149,17 @@ func (p *pool) sdkClient(where lane) (*conclave.Client, error) {
 
 // ownSDK dials a client that is shared with nobody: for one that vanishes together
 // with its connections. Who asks for it closes it.
-func (p *pool) ownSDK(where lane) (*conclave.Client, error) {
-	endpoints := p.cfg.Endpoints
-	if where.node != everyNode {
-		endpoints = endpoints[where.node : where.node+1]
-	}
+func (p *pool) ownSDK(where lane, endpoints []string, more ...conclave.Option) (*conclave.Client, error) {
 	opts := []conclave.Option{conclave.WithNamespace(where.namespace), conclave.WithLogger(slog.New(slog.DiscardHandler)),
 		conclave.WithDialTimeout(500 * time.Millisecond), conclave.WithRequestTimeout(time.Second)}
+	if p.cfg.Profile != nil {
+		opts = append(opts, p.cfg.Profile.DialOptions(p.users[where.user])...)
+		opts = append(opts, conclave.WithTLS(cheap(p.cfg.Profile.TLS())), conclave.WithDialTimeout(handshakeTimeout))
+	}
 	if p.cfg.Dial != nil {
 		opts = append(opts, conclave.WithHTTPClient(&http.Client{Transport: p.transport}))
 	}
-	return conclave.Dial(context.Background(), endpoints, opts...)
+	return conclave.Dial(context.Background(), endpoints, append(opts, more...)...)
 }
 
 // etcdClient is etcd's client of a lane, which knows no namespaces.
@@ -97,12 +169,12 @@ func (p *pool) etcdClient(where lane) (*clientv3.Client, error) {
 	if c := p.etcd[where]; c != nil {
 		return c, nil
 	}
-	endpoints := p.cfg.EtcdEndpoints
-	if where.node != everyNode {
-		endpoints = endpoints[where.node : where.node+1]
-	}
-	cfg := clientv3.Config{Endpoints: endpoints, Context: p.life, DialTimeout: time.Second, Logger: zap.NewNop(),
+	cfg := clientv3.Config{Endpoints: p.endpoints(where), Context: p.life, DialTimeout: time.Second, Logger: zap.NewNop(),
 		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 2 * time.Second}
+	if p.cfg.Profile != nil {
+		cfg.TLS, cfg.Username, cfg.Password = cheap(p.cfg.Profile.TLS()), where.user, p.users[where.user].Password
+		cfg.DialTimeout = patience // it includes the first login
+	}
 	if p.cfg.Dial != nil {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			return p.cfg.Dial(ctx, "tcp", addr)
@@ -135,6 +207,9 @@ func (p *pool) close() {
 	}
 	for _, c := range p.etcd {
 		_ = c.Close()
+	}
+	for _, t := range p.raw {
+		t.CloseIdleConnections()
 	}
 	p.transport.CloseIdleConnections()
 }

@@ -20,7 +20,6 @@ func (w *queueWorker) turnRaw(name string) {
 	if !ok {
 		return
 	}
-	held.tenure = w.watch(w.session.Context(), w.record(history.ClaimLost, held))
 	if w.chance(10) {
 		w.plan([]claim{held}, lasts+w.between(0, 300*time.Millisecond))
 		return
@@ -60,6 +59,7 @@ func (w *queueWorker) claimRaw(at single, name string, lasts time.Duration) (cla
 		job := jobs[0]
 		held.body, held.job, held.receipt = textOf(job.GetBody()), conclave.JobID(job.GetJobId()), conclave.Token(job.GetReceipt())
 		r.Value, r.Job, r.Token, r.Attempt = held.body, job.GetJobId(), job.GetReceipt(), job.GetAttempt()
+		held.tenure = w.watch(w.session.Context(), w.record(history.ClaimLost, held))
 	}
 	w.changed(&r, err)
 	if r.Outcome == history.Unknown {

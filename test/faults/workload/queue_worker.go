@@ -54,9 +54,10 @@ func (w *queueWorker) turn() {
 
 // redial gives the worker a client of its own.
 func (w *queueWorker) redial() bool {
-	sdk, err := w.load.pool.ownSDK(lane{history.Queues, everyNode, w.namespace})
+	where := w.laneAs(userOf(history.Queues, history.SDK))
+	sdk, err := w.load.pool.ownSDK(where, w.load.pool.endpoints(where))
 	if err != nil {
-		return false // pool.check has dialed the same endpoints
+		return false // pool.open has dialed the same endpoints
 	}
 	w.sdk, w.node, w.own = sdk, "", true
 	return true
@@ -87,9 +88,6 @@ func (w *queueWorker) turnSDK(name string) {
 	claims, ok := w.claim(name)
 	if !ok {
 		return
-	}
-	for i := range claims {
-		claims[i].tenure = w.watch(claims[i].claimed.Context(), w.record(history.ClaimLost, claims[i]))
 	}
 	switch w.rand.IntN(150) {
 	case 0:
@@ -137,9 +135,13 @@ func (w *queueWorker) claim(name string) ([]claim, bool) {
 	r.Return = w.load.history.Now()
 	var claims []claim
 	for _, job := range jobs {
+		held := claim{queue: name, body: string(job.Body), job: job.ID, receipt: job.Receipt, lasts: r.TTL, claimed: job}
+		held.tenure = w.watch(job.Context(), w.record(history.ClaimLost, held))
+		claims = append(claims, held)
+	}
+	for _, job := range jobs {
 		r.Value, r.Job, r.Token, r.Attempt = string(job.Body), uint64(job.ID), int64(job.Receipt), int32(job.Attempt)
 		w.load.history.Add(r)
-		claims = append(claims, claim{queue: name, body: r.Value, job: job.ID, receipt: job.Receipt, lasts: r.TTL, claimed: job})
 	}
 	return claims, len(claims) > 0
 }
@@ -200,7 +202,7 @@ func (w *queueWorker) finished(r history.Record, held claim, call func() error) 
 	err := call()
 	outcome, reason := asked(err)
 	if losses[reason] {
-		w.lost(w.record(history.ClaimLost, held), reason) // just now: nothing was sent
+		w.lostSince(r.Call, w.record(history.ClaimLost, held), reason)
 		r.Outcome = history.Refused
 		return r
 	}

@@ -27,7 +27,7 @@ const (
 // queues: producers add jobs of all kinds; workers claim them and finish them, give
 // them back, vanish, or come too late. In the end the queues are drained.
 func queues(l *Load) finish {
-	rig := &queueRig{singles: l.pool.singles()}
+	rig := &queueRig{singles: l.pool.singles(history.Queues)}
 	for i := range queueNames {
 		rig.names = append(rig.names, fmt.Sprintf("queue/%d", i))
 	}
@@ -159,6 +159,9 @@ func (g *queueRig) drain(l *Load) finish {
 	return func(ctx context.Context) error {
 		c, err := l.dial(history.Queues, history.SDK, everyNode, "default", l.rng(history.Queues, -1))
 		if err != nil {
+			return err
+		}
+		if c.sdk, err = c.as(administrator); err != nil { // it kicks dead jobs
 			return err
 		}
 		session, err := c.sdk.NewSession(ctx, conclave.WithTTL(30*time.Second))

@@ -25,7 +25,7 @@ const (
 // sessions that renew themselves, the other under leases whose renewals are on
 // record. Discoverers read and watch.
 func registry(l *Load) finish {
-	rig := &registryRig{leases: &leaseRig{load: l, singles: l.pool.singles()}}
+	rig := &registryRig{leases: &leaseRig{load: l, singles: l.pool.singles(history.Registry)}}
 	for i := range registryServices {
 		rig.services = append(rig.services, fmt.Sprintf("service-%d", i))
 	}

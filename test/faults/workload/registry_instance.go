@@ -102,11 +102,11 @@ func (i *instance) turnLeased() {
 			return
 		}
 	}
-	if i.chance(2) {
+	if admin, err := i.as(administrator); err == nil && i.chance(2) {
 		end := i.begin(history.Deregistered)
 		end.Key, end.Value = r.Key, r.Value
 		ctx, cancel := i.deadline()
 		defer cancel()
-		i.changed(&end, i.sdk.DeregisterInstance(ctx, r.Key, r.Value))
+		i.changed(&end, admin.DeregisterInstance(ctx, r.Key, r.Value))
 	}
 }

@@ -30,8 +30,9 @@ var plans = []plan{
 
 // schedules: each schedule has a time in every second. Nobody works on the jobs of the first
 // one until the end, somebody is slow with those of the second, and the third one is paused
-// now and then.
+// now and then. Other clients check that new schedules fire.
 func schedules(l *Load) finish {
+	newSchedules(l)
 	for i, c := range l.hire(history.Schedules, mix{clients: len(plans), rate: scheduleTurns}) {
 		s := &scheduler{member: member{client: c}, plan: plans[i]}
 		l.clients.Go(func() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -12,6 +13,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/faults/history"
 )
 
 // single makes calls of the native API that are sent once. The SDK repeats a call
@@ -28,11 +30,12 @@ type single struct {
 	counters  conclavev1connect.CounterServiceClient
 }
 
-// singles are one for each node.
-func (p *pool) singles() []single {
-	all := make([]single, len(p.cfg.Endpoints))
-	for i, url := range p.cfg.Endpoints {
-		caller := &http.Client{Transport: p.transport}
+// singles are one for each client port, followed by one for each etcd port.
+func (p *pool) singles(w history.Workload) []single {
+	urls := slices.Concat(p.cfg.Endpoints, p.cfg.EtcdEndpoints)
+	all := make([]single, len(urls))
+	for i, url := range urls {
+		caller := &http.Client{Transport: p.raw[w]}
 		all[i] = single{
 			url:       url,
 			leases:    conclavev1connect.NewLeaseServiceClient(caller, url),
@@ -79,8 +82,14 @@ func reasonOf(err error) conclave.Reason {
 	return ""
 }
 
-// choose picks one of them.
-func (c *client) choose(singles []single) single { return singles[c.rand.IntN(len(singles))] }
+// choose picks one of those on the client's port.
+func (c *client) choose(singles []single) single {
+	nodes := len(c.load.cfg.Endpoints)
+	if c.etcdPort {
+		singles = singles[nodes:]
+	}
+	return singles[c.rand.IntN(nodes)]
+}
 
 // renew asks one node for one renewal.
 func (s single) renew(ctx context.Context, namespace string, lease int64) error {

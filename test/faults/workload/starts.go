@@ -23,4 +23,6 @@ var starts = map[history.Workload]func(l *Load) finish{
 	history.Schedules:   schedules,
 	history.Meetings:    meetings,
 	history.Partitions:  partitions,
+	history.Breaks:      breaks,
+	history.Shutdowns:   shutdowns,
 }

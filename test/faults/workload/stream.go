@@ -4,8 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
+	"strings"
 	"sync/atomic"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
@@ -65,6 +69,11 @@ func (s *stream) closed(err error) {
 	if s.ctx.Err() == nil {
 		_, r.Reason = judge(err)
 		r.Reason = cmp.Or(r.Reason, "ENDED")
+		// etcd's client passes on the reason for a canceled watch as text.
+		if err != nil && strings.Contains(err.Error(), rpctypes.ErrInvalidAuthToken.Error()) {
+			r.Reason = "UNAUTHENTICATED"
+		}
+		r.Value = fmt.Sprint(err)
 	}
 	if e, ok := errors.AsType[*conclave.Error](err); ok && r.Reason == "COMPACTED" {
 		r.Revision = int64(e.Revision)
@@ -76,7 +85,7 @@ func (s *stream) add(kind history.Kind, r history.Record) {
 	now := s.client.load.history.Now()
 	c := s.client
 	r.Client, r.Workload, r.Kind, r.Via, r.Node, r.Namespace = c.number, history.Watches, kind, c.via, c.node, c.namespace
-	r.Watcher, r.Return = s.watcher, now
+	r.Watcher, r.Return, r.EtcdPort = s.watcher, now, c.etcdPort
 	if kind != history.WatchOpened {
 		r.Call = now
 	}

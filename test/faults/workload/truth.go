@@ -31,7 +31,7 @@ type truth struct {
 func (l *Load) truth(namespace string, from int64, deletes *deletions) *truth {
 	c, err := l.dial(history.Watches, history.SDK, everyNode, namespace, l.rng(history.Watches, -1))
 	if err != nil {
-		return nil // pool.check has dialed the same endpoints
+		return nil // pool.open has dialed the same endpoints
 	}
 	t := &truth{stream: c.stream(l.life), client: c, ended: make(chan struct{})}
 	t.last.Store(from - 1)
@@ -116,9 +116,13 @@ func (ts *truths) reachHead(ctx context.Context, l *Load) error {
 
 // mark writes a key whose revision is the head.
 func (c *client) mark(ctx context.Context) (int64, error) {
+	writer, err := c.as(keyUser)
+	if err != nil {
+		return 0, err
+	}
 	r := c.begin(history.Txn)
 	r.Then = []history.Op{{Type: history.Put, Key: "marker", Value: c.load.value()}}
-	revision, err := c.sdk.Put(ctx, r.Then[0].Key, r.Then[0].Value)
+	revision, err := writer.Put(ctx, r.Then[0].Key, r.Then[0].Value)
 	r.Succeeded, r.Revision = err == nil, int64(revision)
 	c.changed(&r, err)
 	return int64(revision), err

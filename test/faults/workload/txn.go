@@ -86,5 +86,5 @@ func (c *client) doRead(r *history.Record) bool {
 func (c *client) stamp(r *history.Record, kind history.Kind) {
 	now := c.begin(kind)
 	r.Client, r.Workload, r.Kind, r.Via, r.Node, r.Namespace = now.Client, now.Workload, now.Kind, now.Via, now.Node, now.Namespace
-	r.Call = now.Call
+	r.Call, r.EtcdPort = now.Call, now.EtcdPort
 }

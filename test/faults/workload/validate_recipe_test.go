@@ -12,7 +12,7 @@ import (
 // did something else.
 func isNews(r *history.Record) bool {
 	return r.Watcher > 0 || r.Kind == history.HoldLost || r.Kind == history.TermLost || r.Kind == history.ClaimLost ||
-		r.Kind == history.LocksLost || r.Kind == history.PartitionsWorked
+		r.Kind == history.LocksLost || r.Kind == history.PartitionsWorked || r.Kind == history.GrantHeld
 }
 
 // isLook reports whether a record is of a question about a recipe.
@@ -31,7 +31,7 @@ func (v *validator) recipe(r *history.Record) {
 	case history.Acquired, history.Elected:
 		v.has(r, true, r.Key != "" && r.Lease != 0 && r.TTL > 0 && ok == (r.Token > 0))
 	case history.Released, history.HoldLost, history.Resigned, history.TermLost, history.Proclaimed, history.GuardedWrite:
-		v.has(r, len(r.Locks) == 0 && len(r.Partitions) == 0, r.Key != "" && r.Token > 0)
+		v.has(r, len(r.Locks) == 0 && len(r.Partitions) == 0 && r.Grant == nil, r.Key != "" && r.Token > 0)
 		v.has(r, isNews(r), r.Reason != "" && r.Call == r.Return)
 		v.has(r, r.Kind == history.Proclaimed && ok, r.Revision > r.Token)
 	case history.OutsideWrite:

@@ -38,7 +38,7 @@ func watches(l *Load) finish {
 		}
 		c, err := l.dial(history.Watches, via, node, "default", l.rng(history.Watches, i))
 		if err != nil {
-			continue // pool.check has dialed the same endpoints
+			continue // pool.open has dialed the same endpoints
 		}
 		s := &slot{client: c}
 		l.slots = append(l.slots, s)

@@ -18,6 +18,9 @@ func (l *Load) drainWatches(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if c.sdk, err = c.as(keyUser); err != nil {
+		return err
+	}
 	counter, err := l.patient(history.Counters)
 	if err != nil {
 		return err

@@ -1,0 +1,115 @@
+package check
+
+import (
+	"slices"
+	"time"
+
+	"github.com/conclavehq/conclave/test/faults/history"
+)
+
+// checkGrants proves for the holds of all recipes, when administrators break them and
+// clients shut down:
+//
+//   - every hold has a valid token, and the service accepts it as a guard while its holder
+//     believes in it, unless it was broken;
+//   - nobody gets a hold during a conflicting one, unless one of them was broken;
+//   - a guarded write that starts after a break was acknowledged is rejected;
+//   - no holder believes in a hold one TTL after its break was acknowledged, even if the
+//     grant's response arrived after the break.
+//
+// There is no tolerance: a hold counts only until its context was last seen to be live.
+// That a connected holder learns of a break much sooner is not checked.
+func checkGrants(b *book, t *tally) {
+	names := make(map[string]*contest)
+	var order []*contest
+	for i := range b.records {
+		r := &b.records[i]
+		if r.Grant == nil {
+			continue
+		}
+		c := names[r.Grant.Name]
+		if c == nil {
+			c = &contest{tally: t}
+			names[r.Grant.Name], order = c, append(order, c)
+		}
+		switch {
+		case r.Kind == history.GrantHeld:
+			c.holds = append(c.holds, i)
+		case r.Kind == history.GuardedWrite:
+			c.writes = append(c.writes, i)
+		case r.Kind == history.GrantBroken && r.Outcome != history.Refused:
+			c.breaks = append(c.breaks, i)
+		}
+	}
+	for _, c := range order {
+		for _, i := range c.holds {
+			c.hold(i)
+		}
+		for _, i := range c.breaks {
+			c.afterBreak(i)
+		}
+	}
+}
+
+// contest has the records of one name.
+type contest struct {
+	*tally
+	holds, writes []int
+	breaks        []int // that took effect, or may have
+}
+
+// mayBeBroken reports whether a break of a hold had been requested by a moment.
+func (c *contest) mayBeBroken(hold *history.Record, by time.Duration) bool {
+	return slices.ContainsFunc(c.breaks, func(i int) bool {
+		return c.records[i].Grant.Token == hold.Grant.Token && c.records[i].Call <= by
+	})
+}
+
+func (c *contest) hold(i int) {
+	c.checked(i)
+	r := &c.records[i]
+	g := r.Grant
+	if g.Token <= 0 || g.Token >= tokenLimit {
+		c.violation([]int{i}, "the %s %q was held with the token %d", g.Recipe, g.Name, g.Token)
+		return
+	}
+	if !r.Succeeded {
+		return
+	}
+	for _, w := range c.writes {
+		write := &c.records[w]
+		c.checked(w)
+		if write.Grant.Token == g.Token && write.Reason == GuardFailed && r.Call <= write.Call && write.Return <= r.Return && !c.mayBeBroken(r, write.Return) {
+			c.violation([]int{i, w}, "the %s %q was held without a grant: its token %d was rejected", g.Recipe, g.Name, g.Token)
+		}
+	}
+	for _, o := range c.holds {
+		other := &c.records[o]
+		switch {
+		case o == i, !g.Exclusive && !other.Grant.Exclusive, other.Call < r.Call, other.Call > r.Return:
+		case !other.Succeeded && other.Grant.Token < g.Token: // a late response, already known to be lost
+		case !c.mayBeBroken(r, other.Call) && !c.mayBeBroken(other, other.Call):
+			c.violation([]int{o, i}, "the %s %q had two holders without a break, with the tokens %d and %d", g.Recipe, g.Name, g.Token, other.Grant.Token)
+		}
+	}
+}
+
+func (c *contest) afterBreak(i int) {
+	r := &c.records[i]
+	if r.Outcome != history.OK {
+		return
+	}
+	c.checked(i)
+	g := r.Grant
+	for _, w := range c.writes {
+		c.checked(w)
+		if write := &c.records[w]; write.Grant.Token == g.Token && write.Outcome == history.OK && write.Call > r.Return {
+			c.violation([]int{w, i}, "a write guarded by the %s %q was accepted after the break", g.Recipe, g.Name)
+		}
+	}
+	for _, h := range c.holds {
+		if hold := &c.records[h]; hold.Grant.Token == g.Token && hold.Succeeded && hold.Return-r.Return >= hold.TTL {
+			c.violation([]int{h, i}, "the %s %q was still held %v after its break, with a TTL of %v", g.Recipe, g.Name, hold.Return-r.Return, hold.TTL)
+		}
+	}
+}

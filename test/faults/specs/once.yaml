@@ -1,0 +1,7 @@
+fault: all
+seed: 1
+injections: 29
+duration: 10m
+every: 300ms
+hold: 600ms
+why: each fault once, for make faults-ci

@@ -1,0 +1,63 @@
+package workload
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/conclavehq/conclave/test/faults/history"
+	"github.com/conclavehq/conclave/test/profile"
+)
+
+var (
+	keyUser = profile.UserFor(profile.ReadKeys, profile.WriteKeys)
+	// administrator breaks holds, tries their tokens as guards, and cleans up after others.
+	administrator = profile.NamedUser("administrator", profile.WriteKeys, profile.AdminServices,
+		profile.AdminMutexes, profile.AdminElections, profile.AdminBarriers, profile.AdminPartitions, profile.AdminQueues)
+)
+
+// users has the smallest role for the SDK clients of each workload. The holders and waiters
+// of Breaks and Shutdowns have the role of their recipe.
+var users = map[history.Workload]profile.User{
+	history.Registers:   keyUser,
+	history.Lists:       keyUser,
+	history.Watches:     profile.UserFor(profile.ReadKeys),
+	history.Leases:      keyUser,
+	history.Mutexes:     profile.UserFor(profile.Lock),
+	history.Guarded:     profile.UserFor(profile.Lock, profile.ReadMutexes, profile.ReadKeys, profile.WriteKeys),
+	history.Elections:   profile.UserFor(profile.Campaign, profile.ReadElections),
+	history.Queues:      profile.UserFor(profile.Work, profile.WriteKeys),
+	history.Counters:    keyUser,
+	history.Registry:    profile.UserFor(profile.Register, profile.ReadServices),
+	history.Namespaces:  profile.UserFor(profile.AdminCluster, profile.ReadKeys, profile.WriteKeys),
+	history.Compactions: profile.UserFor(profile.AdminKeys),
+	history.Rates:       profile.UserFor(profile.TakeTokens),
+	history.Locks:       profile.UserFor(profile.Lock, profile.ReadMutexes, profile.ReadKeys, profile.WriteKeys),
+	history.Numbers:     profile.UserFor(profile.Count, profile.ReadCounters),
+	history.Schedules:   profile.UserFor(profile.Schedule, profile.Work),
+	history.Meetings:    profile.UserFor(profile.EnterBarriers),
+	history.Partitions:  profile.UserFor(profile.JoinPartitions, profile.ReadPartitions, profile.ReadKeys, profile.WriteKeys),
+	history.Breaks:      administrator,
+	history.Shutdowns:   administrator,
+}
+
+// userOf returns the user of a workload's clients.
+func userOf(w history.Workload, via history.Via) profile.User {
+	if via == history.Etcd && (w == history.Mutexes || w == history.Guarded || w == history.Elections) {
+		return keyUser // etcd's recipes consist of keys
+	}
+	return users[w]
+}
+
+func usersByName() map[string]profile.User {
+	all := make(map[string]profile.User)
+	for _, u := range users {
+		all[u.Name] = u
+	}
+	for _, r := range recipes {
+		all[r.user.Name] = r.user
+	}
+	return all
+}
+
+// Users returns the users that the workloads need in the production profile.
+func Users() []profile.User { return slices.Collect(maps.Values(usersByName())) }
