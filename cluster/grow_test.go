@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -103,6 +104,7 @@ func (l *load) use(nodes []*node) {
 // A cluster grows from one node to five and shrinks to one while clients write through all of
 // its nodes. No acknowledged write is lost, and none is applied twice. Promises D1, D5
 func TestFromOneNodeToFiveAndBack(t *testing.T) {
+	testtier.Slow(t)
 	r := newRig(t, 1)
 	l := r.write(4)
 	for _, name := range []string{"b", "c", "d", "e"} {
@@ -155,6 +157,7 @@ func TestFromOneNodeToFiveAndBack(t *testing.T) {
 // A read through the first node of a grown cluster sees what was written through others, also
 // when the node is cut off. Promise D2
 func TestFirstNodeIsNotAloneAnyMore(t *testing.T) {
+	testtier.Slow(t)
 	w := newNetwork()
 	r := newRig(t, 1, w.configure)
 	first := r.nodes[0]
@@ -265,6 +268,7 @@ func TestUnsafeChangesOfMembers(t *testing.T) {
 // A learner has all data and no vote. It gets one when it is promoted, and keeps it through
 // restarts, with and without a snapshot in between. Promise D1
 func TestLearnerIsPromoted(t *testing.T) {
+	testtier.Slow(t)
 	r := newRig(t, 1, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 50, 10 })
 	a := r.nodes[0]
 	b := r.join("b")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testtier"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -23,6 +24,7 @@ func (m slowNamespaces) Query(ctx context.Context, query *queryv1.Query) (*query
 // A node that is ready knows that its own program is not an old one, also if it finds the default
 // namespace sooner than its own record. Otherwise it refuses what is new.
 func TestReadyNodeKnowsItsProgram(t *testing.T) {
+	testtier.Slow(t)
 	r := newRig(t, 1, func(c *cluster.Config) {
 		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine { return slowNamespaces{newMachine(c)} }
 	})

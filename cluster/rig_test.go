@@ -106,7 +106,6 @@ func startRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 // join configures a node that joins the cluster, as `member add` says.
 func (r *rig) join(name string) *node {
 	r.t.Helper()
-	testtier.Slow(r.t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		r.t.Fatal(err)
