@@ -2,6 +2,8 @@ package rpc_test
 
 import (
 	"math"
+	"os"
+	"os/exec"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -14,6 +16,25 @@ import (
 // are counted apart from the memory that requests hold.
 type heapUse struct{ storage, other int }
 
+// withExactCollector runs a test in a process whose garbage collector stops the world. The
+// concurrent collector treats everything that is allocated while it marks as live.
+func withExactCollector(test func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) {
+		const setting = "gcstoptheworld=1"
+		if os.Getenv("GODEBUG") == setting {
+			test(t)
+			return
+		}
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=5m", "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
+		cmd.Env = append(os.Environ(), "GODEBUG="+setting)
+		out, err := cmd.CombinedOutput()
+		t.Logf("%s", out)
+		if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+			t.Errorf("the test process did not pass: %v", err)
+		}
+	}
+}
+
 // watchHeap samples the live heap until growth is called, which returns the peak increase.
 func watchHeap() (growth func() heapUse) {
 	percent := debug.SetGCPercent(25) // each collection yields one sample
@@ -21,7 +42,7 @@ func watchHeap() (growth func() heapUse) {
 	before, stop, result := liveHeap(), make(chan struct{}), make(chan heapUse)
 	go func() {
 		var peak heapUse
-		for tick, stopped := time.Tick(10*time.Millisecond), false; !stopped; {
+		for tick, stopped := time.Tick(20*time.Millisecond), false; !stopped; {
 			select {
 			case <-tick:
 			case <-stop:

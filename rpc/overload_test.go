@@ -57,9 +57,36 @@ func (f *flood) note(reply *conclavev1.Reply, took time.Duration) {
 // and afterwards all is as it was.
 func TestOverload(t *testing.T) {
 	testtier.Slow(t)
-	s := serveWithin(t, newSite(t).node, rpc.Limits{Calls: 256, Bytes: 4 << 20, Unary: 8})
-	growth := watchHeap()
+	limits := rpc.Limits{Calls: 256, Bytes: 4 << 20, Unary: 8}
+	t.Run("latency", func(t *testing.T) {
+		f := serveWithin(t, newSite(t).node, limits).flood()
+		slowest, middle := f.accepted[len(f.accepted)*99/100], f.refused[len(f.refused)/2]
+		t.Logf("%d accepted, 99 of 100 in %v; %d late; %d refused, half of them in %v",
+			len(f.accepted), slowest, f.late, len(f.refused), middle)
+		// Clients and node share few processors here, and a call's time begins before
+		// it is sent. Under the race detector, which -short comes with, all is slow.
+		if !testing.Short() && (f.late > 0 || slowest > 3*time.Second || middle > 500*time.Millisecond) {
+			t.Error("that is late")
+		}
+	})
+	t.Run("memory", withExactCollector(func(t *testing.T) { // separately, because the measurement slows the node
+		s := serveWithin(t, newSite(t).node, limits)
+		growth := sync.OnceValue(watchHeap())
+		defer growth()
+		s.flood()
+		grown := growth()
+		t.Logf("the live heap grew by %+v MiB", grown)
+		// With the default GOGC, 100 MiB of live objects take 200 MiB of heap. Storage has room for
+		// two memtables of the state and two of the Raft log, and the smaller ones before them.
+		if grown.other > 100 || grown.storage > 3*(store.DefaultMemTableBytes+logfile.BufferBytes)>>20 {
+			t.Error("that exceeds the limit")
+		}
+	}))
+}
 
+// flood overloads the node, and checks that every call gets a response and that the node recovers.
+func (s *site) flood() *flood {
+	s.t.Helper()
 	f := &flood{}
 	var clients sync.WaitGroup
 	for client := range floodClients {
@@ -67,28 +94,15 @@ func TestOverload(t *testing.T) {
 		clients.Go(func() { f.run(stream, client) })
 	}
 	clients.Wait()
-	grown := growth()
 
 	slices.Sort(f.accepted)
 	slices.Sort(f.refused)
 	if len(f.accepted) <= f.late || len(f.refused) == 0 || len(f.otherwise) > 0 || f.lost > 0 || f.withoutRetry > 0 {
-		t.Fatalf("%d accepted, %d late, %d refused, %d of them without a time, %d lost, others %v",
+		s.t.Fatalf("%d accepted, %d late, %d refused, %d of them without a time, %d lost, others %v",
 			len(f.accepted), f.late, len(f.refused), f.withoutRetry, f.lost, f.otherwise)
 	}
-	slowest, middle := f.accepted[len(f.accepted)*99/100], f.refused[len(f.refused)/2]
-	t.Logf("%d accepted, 99 of 100 in %v; %d late; %d refused, half of them in %v; the live heap grew by %+v MiB",
-		len(f.accepted), slowest, f.late, len(f.refused), middle, grown)
-	// With the default GOGC, 100 MiB of live objects take 200 MiB of heap. Storage has room for
-	// two memtables of the state and two of the Raft log, and the smaller ones before them.
-	if grown.other > 100 || grown.storage > 3*(store.DefaultMemTableBytes+logfile.BufferBytes)>>20 {
-		t.Errorf("the live heap grew by %+v MiB", grown)
-	}
-	// Clients and node share few processors here, and a call's time begins before
-	// it is sent. Under the race detector, which -short comes with, all is slow.
-	if !testing.Short() && (f.late > 0 || slowest > 3*time.Second || middle > 500*time.Millisecond) {
-		t.Error("that is late")
-	}
 	s.hasAllRoom(256)
+	return f
 }
 
 // hasAllRoom sends as many calls as may be in progress at a time, until all are
