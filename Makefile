@@ -72,7 +72,9 @@ run: ## Start a single node that keeps its data in ./default.conclave
 
 # Test tiers (docs/testing.md). The package lists are complements of each other, so a new
 # package is in a tier without an entry here. TestEveryTestRuns in internal/lint checks that.
-TESTED  = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
+# TESTED is computed once, on first use.
+LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
+TESTED  = $(eval TESTED := $(LIST))$(TESTED)
 PRODUCT = $(filter-out ./test/%,$(TESTED))
 PROCESS = ./test/process ./test/hostile
 HARNESS = $(filter ./test/faults% ./test/fuzz,$(TESTED))
