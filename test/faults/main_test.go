@@ -107,7 +107,7 @@ func TestScorecardIsMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	page, err := os.ReadFile(filepath.Join(home, pageFile))
-	if made.Reset(); err != nil || table(&made, home, nil) != nil || made.String() != string(page) || !strings.Contains(made.String(), "| F01 kill-one | open | 0 | 1 |") {
+	if made.Reset(); err != nil || table(&made, home, nil) != nil || made.String() != string(page) || !strings.Contains(made.String(), "| F01 kill-one | open | 1 | 1 |") {
 		t.Errorf("%v; what was recorded is\n%s", err, page)
 	}
 
@@ -120,7 +120,7 @@ func TestScorecardIsMade(t *testing.T) {
 	if err = recordTable(home, []string{other}, true); err != nil {
 		t.Fatal(err)
 	}
-	if made.Reset(); table(&made, home, nil) != nil || !strings.Contains(made.String(), "| F01 kill-one | open | 0 | 1 |") || !strings.Contains(made.String(), "| all | open | 0 | 1 |") {
+	if made.Reset(); table(&made, home, nil) != nil || !strings.Contains(made.String(), "| F01 kill-one | open | 1 | 1 |") || !strings.Contains(made.String(), "| all | open | 1 | 1 |") {
 		t.Errorf("with another run it is\n%s", &made)
 	}
 	if err = recordTable(home, []string{other}, true); err == nil {
@@ -137,7 +137,7 @@ func TestScorecardIsMade(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if made.Reset(); table(&made, home, nil) != nil || !strings.Contains(made.String(), "| F01 kill-one | open | 0 | 1 |") ||
+	if made.Reset(); table(&made, home, nil) != nil || !strings.Contains(made.String(), "| F01 kill-one | open | 1 | 1 |") ||
 		!strings.Contains(made.String(), "new bug") || strings.Contains(made.String(), "old bug") {
 		t.Errorf("with a search it is\n%s", &made)
 	}
