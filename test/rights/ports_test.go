@@ -20,6 +20,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -29,9 +30,7 @@ import (
 // slow skips a test under -short, runs it in parallel otherwise, and returns its context.
 func slow(t *testing.T) context.Context {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	testtier.Slow(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
