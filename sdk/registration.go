@@ -38,7 +38,8 @@ func (r *Registration) Instance() Instance {
 
 // Context is done when the instance is deregistered, by anybody, or the session
 // ends; context.Cause returns the reason. The first call opens a stream to watch
-// for that.
+// for that. Without read permission for the service, it checks once per renewal
+// interval instead.
 func (r *Registration) Context() context.Context {
 	r.watching.Do(func() {
 		if !r.session.start(r.watch) {
@@ -95,10 +96,28 @@ func (r *Registration) watch() {
 			}
 			return true
 		})
+		if isReason(err, reasonPermissionDenied) {
+			err = r.poll(own)
+		}
 		if err != nil && r.ctx.Err() == nil {
 			r.session.client.log.Warn("registry: watching an instance failed", "service", own.Service, "instance", own.ID, "error", err)
 		}
 	}
+}
+
+// poll replaces the stream for a user who may only write the service. An empty update changes
+// nothing, and fails unless the session still has the instance.
+func (r *Registration) poll(own Instance) error {
+	for pause.For(r.ctx, r.session.ttl/3) {
+		now, err := r.session.client.updateInstance(r.ctx, own.Service, own.ID, r.session.id, nil)
+		switch {
+		case isReason(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS"), err == nil && now.Created != own.Created:
+			r.cancel(&Error{Reason: reasonLost, Message: "somebody deregistered it"})
+		case err != nil:
+			return err
+		}
+	}
+	return nil
 }
 
 // lossIn returns the loss of the instance, or nil if res shows none.

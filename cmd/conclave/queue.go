@@ -125,6 +125,10 @@ func (a *app) enqueue(ctx context.Context, q *conclave.Queue, body, dedup string
 		return q.Enqueue(ctx, []byte(body), options...)
 	}
 	id, existing, err := q.EnqueueUnique(ctx, dedup, []byte(body), options...)
+	if id != 0 && errors.Is(err, conclave.ErrPermissionDenied) { // a duplicate, whose state requires read
+		data["duplicate"] = true
+		return id, nil
+	}
 	if err != nil || existing == nil {
 		return id, err
 	}

@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
+
+// registerEvery is how often a user who may not watch the service tries to register again.
+const registerEvery = 500 * time.Millisecond
 
 // registerInTurn registers an instance. While another session has its ID, it waits.
 func (a *app) registerInTurn(ctx context.Context, s *conclave.Session, instance conclave.Instance, wait waitFlag) (*conclave.Registration, error) {
@@ -16,6 +21,7 @@ func (a *app) registerInTurn(ctx context.Context, s *conclave.Session, instance 
 	}
 	defer cancel()
 	defer context.AfterFunc(s.Context(), cancel)()
+	mayWatch := true
 	for noted := false; ; noted = true {
 		var registered *conclave.Registration
 		err := a.call(ctx, func(ctx context.Context, _ *conclave.Client) (err error) {
@@ -30,9 +36,17 @@ func (a *app) registerInTurn(ctx context.Context, s *conclave.Session, instance 
 			return nil, wait.over(fmt.Sprintf("instance %q of service %q", instance.ID, instance.Service), taken.Holder)
 		}
 		if !noted {
-			a.note("instance %q of %q is registered by %s; waiting until that session ends", instance.ID, instance.Service, taken.Holder)
+			holder := "another session"
+			if taken.Holder != nil {
+				holder = taken.Holder.String()
+			}
+			a.note("instance %q of %q is registered by %s; waiting until that session ends", instance.ID, instance.Service, holder)
 		}
-		if err := a.awaitRemoval(waiting, instance); err != nil && waiting.Err() == nil {
+		if !mayWatch {
+			pause.For(waiting, registerEvery)
+		} else if err := a.awaitRemoval(waiting, instance); errors.Is(err, conclave.ErrPermissionDenied) {
+			mayWatch = false
+		} else if err != nil && waiting.Err() == nil {
 			return nil, err
 		}
 	}
