@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"flag"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -13,20 +15,41 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"conclave": main})
+	if profile.Selected() { // the other tests would only repeat the default run
+		if err := flag.Set("test.run", "^TestScripts$"); err != nil {
+			panic(err)
+		}
+	}
+	testscript.Main(m, map[string]func(){"conclave": scriptMain})
 }
+
+const scriptDir = "testdata/script"
 
 // patience bounds everything that a script waits for.
 const patience = 30 * time.Second
 
 // TestScripts runs the real program against real server processes. The scripts' own
-// commands are below and in node_test.go.
+// commands are below and in node_test.go; profile_test.go describes the production profile.
 func TestScripts(t *testing.T) {
-	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata/script",
+	if profile.Selected() {
+		runInProfile(t)
+		return
+	}
+	params := scriptParams()
+	if testing.Short() {
+		params.Dir, params.Files = "", []string{scriptDir + "/values.txt", scriptDir + "/complete.txt"}
+	}
+	testscript.Run(t, params)
+}
+
+func scriptParams() testscript.Params {
+	return testscript.Params{
+		Dir:                 scriptDir,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
@@ -34,17 +57,24 @@ func TestScripts(t *testing.T) {
 			env.Setenv("USER", "tester")
 			return nil
 		},
-		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
-			"node":      startNodes,
-			"kill-node": stopNode,
-			"address":   address,
-			"fails":     fails,
-			"await":     await,
-			"retry":     retry,
-			"capture":   capture,
-			"fetch":     fetch,
+		Condition: func(name string) (bool, error) {
+			if name != "profile" {
+				return false, fmt.Errorf("unknown condition %q", name)
+			}
+			return profile.Selected(), nil
 		},
-	})
+		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
+			"node":       startNodes,
+			"plain-node": startNodes, // outside the profile
+			"kill-node":  stopNode,
+			"address":    address,
+			"fails":      fails,
+			"await":      await,
+			"retry":      retry,
+			"capture":    capture,
+			"fetch":      fetch,
+		},
+	}
 }
 
 // fails is `fails CODE COMMAND...`: it checks the exit code, and that standard error has
