@@ -7,7 +7,7 @@ SHELL       := bash
 .NOTPARALLEL:
 .PHONY: help build packages image run fuzz generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
-.PHONY: test-harness test-packages compat faults-ci faults race race-build
+.PHONY: test-hostile test-harness test-packages compat faults-ci faults race race-build
 .PHONY: lint lint-windows check-generated check-breaking
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
@@ -76,9 +76,8 @@ run: ## Start a single node that keeps its data in ./default.conclave
 LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 TESTED  = $(eval TESTED := $(LIST))$(TESTED)
 PRODUCT = $(filter-out ./test/%,$(TESTED))
-PROCESS = ./test/process ./test/hostile
 HARNESS = $(filter ./test/faults% ./test/fuzz,$(TESTED))
-SYSTEM  = $(filter-out $(PRODUCT) $(PROCESS) $(HARNESS),$(TESTED))
+SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/process ./test/hostile,$(TESTED))
 
 # Packages that link a server and have few fast tests are not worth building for `make test`.
 FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./internal/etcdsource ./internal/migrate,$(PRODUCT))
@@ -108,13 +107,16 @@ test-timed: build
 test-production: build ## Run the tests of the SDK, the CLI and the examples in the production profile
 	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 -skip='^($(TIMED))$$' ./sdk ./cmd/conclave ./examples/...
 
-test-e2e: test-system test-process ## Test real processes, permissions and old releases; needs the git history
+test-e2e: test-system test-process test-hostile ## Test real processes, permissions and old releases; needs the git history
 
 test-system: build
 	$(TEST) -p=2 $(SYSTEM)
 
 test-process: build
-	$(TEST) -p=1 $(PROCESS)
+	$(TEST) ./test/process
+
+test-hostile: build
+	$(TEST) ./test/hostile
 
 test-harness: build ## Test the fault harness, the fuzz runner and the benchmarks; needs root
 	$(TEST) -p=2 $(HARNESS)

@@ -17,7 +17,7 @@ import (
 // the module.
 func importable(t *testing.T, release string) (packages []string) {
 	t.Helper()
-	if release == firstRelease { // its other packages changed before the guarantee covered them
+	if release == firstRelease { // the guarantee covers only these of its packages
 		return []string{"sdk", "embed", "conclavetest"}
 	}
 	out, err := launch.Go(launch.Source(t, release), "list", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...").Output()
