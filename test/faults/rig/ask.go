@@ -21,7 +21,8 @@ import (
 // How long one question may take, and how often it is put again to a node that
 // cannot call back.
 const (
-	quickAnswer = time.Second
+	dialTimeout = time.Second
+	quickAnswer = 3 * time.Second // includes a TLS handshake with a saturated node
 	slowAnswer  = 30 * time.Second
 	askEvery    = 20 * time.Millisecond
 )
@@ -30,7 +31,7 @@ const (
 type asker struct{ client *http.Client }
 
 func newAsker(root *tls.Config) *asker {
-	dialer := net.Dialer{Timeout: quickAnswer}
+	dialer := net.Dialer{Timeout: dialTimeout}
 	return &asker{&http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: root, DisableKeepAlives: true}}}
 }
 
@@ -93,7 +94,7 @@ func (a *asker) status(ctx context.Context, n *Node) (*conclavev1.GetStatusRespo
 // read makes a node do a linearizable read.
 func (a *asker) read(ctx context.Context, n *Node) error {
 	key := &conclavev1.Span{Key: "rig"}
-	return a.call(ctx, n, 2*quickAnswer, "KVService/Range", &conclavev1.RangeRequest{Span: key, CountOnly: true}, &conclavev1.RangeResponse{})
+	return a.call(ctx, n, quickAnswer, "KVService/Range", &conclavev1.RangeRequest{Span: key, CountOnly: true}, &conclavev1.RangeResponse{})
 }
 
 // until puts a question again and again until it is answered without an error, and

@@ -31,7 +31,7 @@ func leases(l *Load) finish {
 	for _, c := range l.hire(history.Leases, mix{clients: leaseOwners, etcd: 4, rate: leaseOwners}) {
 		owner := &leaseOwner{client: c, rig: rig}
 		l.clients.Go(func() {
-			for c.rest(c.between(0, 100*time.Millisecond) + c.pause()) {
+			for c.rest(c.between(0, 100*time.Millisecond) + c.pause() + c.yield()) {
 				owner.live()
 			}
 		})

@@ -53,6 +53,7 @@ type Load struct {
 	clients  sync.WaitGroup // end with stopping
 	watchers sync.WaitGroup // end with life
 
+	throttle throttle
 	pool     *pool
 	keys     *registerKeys // of registers; others read them, too
 	truths   truths
@@ -93,6 +94,7 @@ func Start(ctx context.Context, cfg Config) (*Load, error) {
 		l.Close()
 		return nil, err
 	}
+	l.watchers.Go(func() { l.throttle.measure(l.life) })
 	l.log = l.truth("default", 1, &l.deletes)
 	for _, w := range history.Workloads {
 		if start := starts[w]; start != nil && l.runs(w) {

@@ -91,7 +91,7 @@ func (s *sharer) work(ctx context.Context, r history.Record) {
 	}
 	s.past = &r
 	sloppy := s.chance(partitionSloppy)
-	for ctx.Err() == nil && s.pace.wait(s.load.stopping, s.pause()) {
+	for ctx.Err() == nil && s.pace.wait(s.load.stopping, max(s.pause(), s.load.throttle.pause(s.rand.Float64()))) {
 		s.write(&r)
 		if sloppy && s.chance(4) {
 			s.desert()

@@ -115,13 +115,13 @@ func (l *Load) RequireProgress(ctx context.Context, timeout time.Duration) error
 	return nil
 }
 
-// yield is how long a client pauses while RequireProgress waits for other workloads. The load
-// can saturate a small machine, and a lack of CPU time must not look like a stuck workload.
+// yield is how long a client pauses to leave CPU time to others, above all to the workloads that
+// RequireProgress waits for: a lack of CPU time must not look like a stuck workload.
 func (c *client) yield() time.Duration {
 	if awaited := c.load.awaited.Load(); awaited != 0 && awaited&(1<<c.workload) == 0 {
 		return c.between(time.Second, 3*time.Second)
 	}
-	return 0
+	return c.load.throttle.pause(c.rand.Float64())
 }
 
 // recorder writes the history and remembers when each milestone was last reached.

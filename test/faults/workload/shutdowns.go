@@ -32,7 +32,7 @@ func (t *contest) shutDown() error {
 		return err
 	}
 	where := t.laneAs(t.recipe.user)
-	sdk, err := t.load.pool.ownSDK(where, t.load.pool.endpoints(where))
+	sdk, err := t.load.pool.ownSDK(where, t.load.pool.endpoints(where), conclave.WithRequestTimeout(handshakeTimeout))
 	if err != nil {
 		return err
 	}
