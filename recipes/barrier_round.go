@@ -147,10 +147,10 @@ func (b *barrier) end(tx Tx, r *storagev1.BarrierRound, reason, actor string) {
 	b.eachParty(tx, r.GetRound(), func(leaseID int64, _ *storagev1.BarrierPartyRecord) { parties = append(parties, leaseID) })
 	for _, leaseID := range parties {
 		b.dismiss(tx, r, leaseID)
-		tx.Emit(&queryv1.Event{Body: &queryv1.Event_Lost{Lost: &queryv1.LostEvent{
+		emitLost(tx, &queryv1.LostEvent{
 			Kind: queryv1.LostEvent_KIND_BARRIER, Name: b.name, Token: r.GetRound(), LeaseId: leaseID,
 			Cause: "broken", Reason: reason, Actor: actor,
-		}}})
+		})
 	}
 	r.Inside, r.Leaving, r.Missing = 0, 0, nil
 }

@@ -16,6 +16,8 @@ import (
 // own sessions.
 type Caller struct {
 	User uint64 // 0: without users, or the cluster itself
+	// Name is the user's name, in commands that take a grant from its holder.
+	Name string
 	// Others allows to act on what others hold, Sessions to use their sessions.
 	Others, Sessions bool
 	// Writes are the keys that the user may write, if that matters.
@@ -24,7 +26,7 @@ type Caller struct {
 
 // CallerOf returns the caller of a command.
 func CallerOf(cmd *logv1.Command) Caller {
-	return Caller{User: cmd.GetUser(), Others: cmd.GetOthers(), Sessions: cmd.GetSessions(), Writes: cmd.GetWrites()}
+	return Caller{User: cmd.GetUser(), Name: cmd.GetUserName(), Others: cmd.GetOthers(), Sessions: cmd.GetSessions(), Writes: cmd.GetWrites()}
 }
 
 // mayWriteAll reports whether a session has nothing but keys that the caller may write. One

@@ -166,6 +166,9 @@ func recordHandOver(tx Tx, name string, e *storagev1.ElectionRecord, cmd *logv1.
 	}
 	e.HandOverReason, e.HandOverActor = cmd.GetReason(), cmd.GetActor()
 	e.HandOverForgetMs = int64(tx.Clock() + handOverMemory)
+	if user := tx.Caller().Name; user != "" {
+		e.HandOverUser, e.HandOverUserForgetMs = user, e.HandOverForgetMs
+	}
 	setTimer(tx, Clock(e.HandOverForgetMs), timerHandOver, nameColumn(name))
 }
 

@@ -59,7 +59,16 @@ func electionInfo(r Reader, name string, e *storagev1.ElectionRecord) *queryv1.E
 		Waiting:            e.Waiting,
 		LastHandOverReason: e.HandOverReason,
 		LastHandOverActor:  e.HandOverActor,
+		LastHandOverUser:   handOverUser(e),
 	}
+}
+
+// handOverUser returns the authenticated user of the last hand-over, if it had one.
+func handOverUser(e *storagev1.ElectionRecord) string {
+	if e.HandOverUserForgetMs != e.HandOverForgetMs {
+		return ""
+	}
+	return e.HandOverUser
 }
 
 // leaderOf returns the leader, nil if there is none.
@@ -87,7 +96,7 @@ func emitElection(tx Tx, name string, e *storagev1.ElectionRecord) {
 
 // emitLostTerm notifies a leader that it has lost its term.
 func emitLostTerm(tx Tx, name string, e *storagev1.ElectionRecord, cause, reason, actor string) {
-	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Lost{Lost: &queryv1.LostEvent{
+	emitLost(tx, &queryv1.LostEvent{
 		Kind:    queryv1.LostEvent_KIND_ELECTION,
 		Name:    name,
 		Token:   e.Term,
@@ -95,5 +104,5 @@ func emitLostTerm(tx Tx, name string, e *storagev1.ElectionRecord, cause, reason
 		Cause:   cause,
 		Reason:  reason,
 		Actor:   actor,
-	}}})
+	})
 }

@@ -154,11 +154,17 @@ func GetLease(r Reader, q *queryv1.GetLease) (*queryv1.GetLeaseResult, *logv1.Re
 	if !leaseExists(r, q.GetLeaseId()) {
 		return nil, noLease(q.GetLeaseId())
 	}
-	info := leaseInfo(r, q.GetLeaseId())
-	if q.GetKeys() {
-		info.Keys = attachedKeys(r, q.GetLeaseId())
+	result := &queryv1.GetLeaseResult{
+		Lease: leaseInfo(r, q.GetLeaseId(), len(q.GetCheck()) == 0),
+		Lost:  lostGrants(r, q.GetLeaseId(), q.GetCheck()),
 	}
-	return &queryv1.GetLeaseResult{Lease: info}, nil
+	if q.GetKeys() {
+		result.Lease.Keys = attachedKeys(r, q.GetLeaseId())
+	}
+	if q.GetGrants() {
+		result.Grants, result.NextGrants = listGrants(r, q.GetLeaseId(), q.GetGrantsFrom())
+	}
+	return result, nil
 }
 
 // ListLeases returns the leases of a namespace, by ID.
@@ -179,13 +185,13 @@ func ListLeases(r Reader, q *queryv1.ListLeases) (*queryv1.ListLeasesResult, *lo
 			return false
 		}
 		leaseID, _, _ := keys.ReadI64(key[len(prefix):])
-		result.Leases = append(result.Leases, leaseInfo(r, leaseID))
+		result.Leases = append(result.Leases, leaseInfo(r, leaseID, true))
 		return true
 	})
 	return result, nil
 }
 
-func leaseInfo(r Reader, leaseID int64) *queryv1.LeaseInfo {
+func leaseInfo(r Reader, leaseID int64, owns bool) *queryv1.LeaseInfo {
 	var rec storagev1.LeaseRecord
 	load(r, leaseKey(r, leaseID), &rec)
 	info := &queryv1.LeaseInfo{
@@ -194,6 +200,9 @@ func leaseInfo(r Reader, leaseID int64) *queryv1.LeaseInfo {
 		RemainingMs: expiresIn(r, leaseID),
 		Card:        rec.GetCard(),
 		Owner:       rec.GetOwner(),
+	}
+	if !owns {
+		return info
 	}
 	for _, entry := range ownedBy(r, leaseID, ownsShown) {
 		info.Owns = append(info.Owns, describePossession(entry))

@@ -228,6 +228,7 @@ func recordBreak(tx Tx, name string, m *storagev1.MutexRecord, cmd *logv1.BreakM
 	m.LastBreak = &logv1.MutexBreak{
 		Token:  token,
 		Actor:  cmd.GetActor(),
+		User:   tx.Caller().Name,
 		Reason: cmd.GetReason(),
 		AtMs:   tx.WallMS(),
 		Holder: victim,

@@ -143,7 +143,7 @@ func emitHold(tx Tx, name string, hold *queryv1.MutexHold) {
 
 // emitLostMutex notifies a holder that it has lost its hold.
 func emitLostMutex(tx Tx, name string, hold *queryv1.MutexHold, cause, reason, actor string) {
-	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Lost{Lost: &queryv1.LostEvent{
+	emitLost(tx, &queryv1.LostEvent{
 		Kind:    queryv1.LostEvent_KIND_MUTEX,
 		Name:    name,
 		Token:   hold.Token,
@@ -152,7 +152,7 @@ func emitLostMutex(tx Tx, name string, hold *queryv1.MutexHold, cause, reason, a
 		Cause:   cause,
 		Reason:  reason,
 		Actor:   actor,
-	}}})
+	})
 }
 
 // scanNames visits the records of a table keyed by name whose names start with prefix

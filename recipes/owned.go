@@ -34,18 +34,19 @@ var ownedKinds = [...]struct {
 	called string // a format of name, job, id and kind of place
 	drop   func(tx Tx, name string, ticket int64, outcome logv1.TicketOutcome, detail string)
 	lose   func(tx Tx, p possession, end sessionEnd)
+	grant  logv1.Thing // the resource type, if the possession is a grant
 }{
-	ownedMutex:     {called: "mutex/%[1]s", lose: loseMutex},
-	ownedTerm:      {called: "election/%[1]s", lose: loseTerm},
-	ownedClaim:     {column: jobColumn, called: "queue/%[1]s/job/%[2]d", lose: loseClaim},
+	ownedMutex:     {called: "mutex/%[1]s", lose: loseMutex, grant: logv1.Thing_THING_MUTEX},
+	ownedTerm:      {called: "election/%[1]s", lose: loseTerm, grant: logv1.Thing_THING_ELECTION},
+	ownedClaim:     {column: jobColumn, called: "queue/%[1]s/job/%[2]d", lose: loseClaim, grant: logv1.Thing_THING_QUEUE},
 	ownedMutexWait: {column: ticketColumn, called: "waits for mutex/%[1]s", drop: dropMutexWaiter},
 	ownedCandidacy: {column: ticketColumn, called: "waits for election/%[1]s", drop: dropCandidate},
 	ownedQueueWait: {column: ticketColumn, called: "waits for queue/%[1]s", drop: dropQueueWaiter},
 	ownedWait:      {column: placeColumn, called: "waits for %[4]s/%[1]s", drop: dropPlace},
-	ownedParty:     {column: ticketColumn, called: "barrier/%[1]s", lose: loseParty},
+	ownedParty:     {column: ticketColumn, called: "barrier/%[1]s", lose: loseParty, grant: logv1.Thing_THING_BARRIER},
 	ownedInstance:  {column: idColumn, called: "service/%[1]s/%[3]s", lose: loseInstance},
-	ownedMember:    {called: "member of partitions/%[1]s", lose: loseMembership},
-	ownedShare:     {column: askColumn, called: "shares mutex/%[1]s", lose: loseShare},
+	ownedMember:    {called: "member of partitions/%[1]s", lose: loseMembership, grant: logv1.Thing_THING_PARTITION},
+	ownedShare:     {column: askColumn, called: "shares mutex/%[1]s", lose: loseShare, grant: logv1.Thing_THING_MUTEX},
 	ownedAsk:       {column: askColumn, called: "waits for mutex/%[1]s", drop: dropMutexWaiter},
 }
 

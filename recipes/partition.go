@@ -199,5 +199,5 @@ func (g *group) remove(tx Tx, leaseID int64) {
 // emitShare tells a member that its share is another one now, or none.
 func emitShare(tx Tx, lost *queryv1.LostEvent) {
 	lost.Kind = queryv1.LostEvent_KIND_PARTITIONS
-	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Lost{Lost: lost}})
+	emitLost(tx, lost)
 }

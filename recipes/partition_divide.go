@@ -28,7 +28,7 @@ func (m *groupMember) surplus() int64 { return max(0, int64(len(m.has))-m.GetQuo
 // divide gives what is free to those who have the least of their quota, and asks those who have
 // more than theirs to let go of the rest. Nobody else's partitions change.
 func (g *group) divide(tx Tx) {
-	all, free := g.read(tx)
+	all, free := g.read(tx, 0)
 	members := slices.DeleteFunc(all, func(m *groupMember) bool {
 		return m.GetTicket() > g.GetSettled() || !leaseExists(tx, m.leaseID)
 	})
@@ -67,7 +67,7 @@ func (m *groupMember) give(tx Tx, g *group, quota int64, partitions []uint32) {
 		m.AskedMs = tx.WallMS()
 	}
 	if changed {
-		emitShare(tx, &queryv1.LostEvent{Name: g.name, LeaseId: m.leaseID, Token: m.GetChangedRevision(), Cause: "changed"})
+		emitShare(tx, &queryv1.LostEvent{Name: g.name, LeaseId: m.leaseID, Token: m.GetChangedRevision(), Cause: causeChanged})
 		m.ChangedRevision = int64(tx.NextRevision())
 	}
 	if changed || quota != before {
@@ -100,11 +100,15 @@ func quotasOf(n int64, members []*groupMember) []int64 {
 }
 
 // read returns the members of a group, in the order in which they joined, and the partitions
-// that belong to nobody.
-func (g *group) read(r Reader) (members []*groupMember, free []uint32) {
+// that belong to none of them. If only is not 0, it reads that member alone.
+func (g *group) read(r Reader, only int64) (members []*groupMember, free []uint32) {
 	byLease := make(map[int64]*groupMember)
 	prefix := keys.Name(keys.Prefix(r.Namespace(), keys.GroupMember), g.name)
-	r.Scan(prefix, keys.After(prefix), func(key, value []byte) bool {
+	from := prefix
+	if only != 0 {
+		from = g.memberKey(r, only)
+	}
+	r.Scan(from, keys.After(from), func(key, value []byte) bool {
 		m := &groupMember{}
 		m.leaseID, _, _ = keys.ReadI64(key[len(prefix):])
 		decode(key, value, &m.GroupMemberRecord)

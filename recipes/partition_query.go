@@ -13,11 +13,8 @@ func GetGroup(r Reader, q *queryv1.GetGroup) (*queryv1.GetGroupResult, *logv1.Re
 		return nil, noMember(q.GetLeaseId())
 	}
 	info := g.info()
-	members, _ := g.read(r)
+	members, _ := g.read(r, q.GetLeaseId())
 	for _, m := range members {
-		if q.GetLeaseId() != 0 && m.leaseID != q.GetLeaseId() {
-			continue
-		}
 		keeps := int64(len(m.has)) - m.surplus()
 		member := &queryv1.GroupMember{
 			LeaseId: m.leaseID, Weight: m.GetWeight(), Quota: m.GetQuota(), ChangedRevision: m.GetChangedRevision(), Card: m.GetCard(),
@@ -28,7 +25,11 @@ func GetGroup(r Reader, q *queryv1.GetGroup) (*queryv1.GetGroupResult, *logv1.Re
 		}
 		info.Members = append(info.Members, member)
 	}
-	return &queryv1.GetGroupResult{Group: info}, nil
+	result := &queryv1.GetGroupResult{Group: info}
+	if q.GetLeaseId() != 0 {
+		result.Owner = leaseInfo(r, q.GetLeaseId(), false).GetOwner()
+	}
+	return result, nil
 }
 
 // ListGroups returns the groups that have members, by name.

@@ -204,7 +204,7 @@ func (j *job) backoff() int64 {
 // emitLostClaim notifies a worker that it has lost its claim.
 func emitLostClaim(tx Tx, queue string, j *job, cause, reason string) {
 	tx.NextRevision()
-	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Lost{Lost: &queryv1.LostEvent{
+	emitLost(tx, &queryv1.LostEvent{
 		Kind:    queryv1.LostEvent_KIND_CLAIM,
 		Name:    queue,
 		Token:   j.rec.Receipt,
@@ -212,5 +212,5 @@ func emitLostClaim(tx Tx, queue string, j *job, cause, reason string) {
 		Cause:   cause,
 		Reason:  reason,
 		JobId:   j.id,
-	}}})
+	})
 }

@@ -130,7 +130,7 @@ func (p *proposal) giveUp(err error) {
 func (p *proposal) admit(ctx context.Context, cmds []*logv1.Command, indexes []int) ([]*logv1.Command, []int) {
 	if t := p.guard.table.Load(); !t.GetEnabled() {
 		for _, cmd := range cmds {
-			cmd.User, cmd.Rights, cmd.Others, cmd.Sessions, cmd.Writes = 0, 0, false, false, nil
+			clearStamp(cmd)
 		}
 		return cmds, indexes
 	}
@@ -167,9 +167,14 @@ func (p *proposal) admit(ctx context.Context, cmds []*logv1.Command, indexes []i
 // encodings are buffers for commands whose needs are looked up.
 var encodings = sync.Pool{New: func() any { return new([]byte) }}
 
+// clearStamp removes what stamp has added to a command.
+func clearStamp(cmd *logv1.Command) {
+	cmd.User, cmd.UserName, cmd.Rights, cmd.Others, cmd.Sessions, cmd.Writes = 0, "", 0, false, false, nil
+}
+
 // stamp marks a command with its user and the rights by which it is let in.
 func (g *Guard) stamp(ctx context.Context, cmd *logv1.Command) (by *user, refusal *logv1.Refusal) {
-	cmd.User, cmd.Rights, cmd.Others, cmd.Sessions, cmd.Writes = 0, 0, false, false, nil
+	clearStamp(cmd)
 	buffer := encodings.Get().(*[]byte)
 	defer encodings.Put(buffer) // nobody keeps the names in it
 	*buffer = slices.Grow((*buffer)[:0], cmd.SizeVT())
@@ -186,6 +191,9 @@ func (g *Guard) stamp(ctx context.Context, cmd *logv1.Command) (by *user, refusa
 		return by, refusal
 	}
 	cmd.User, cmd.Rights = by.GetId(), t.GetRevision()
+	if takesGrant(cmd) {
+		cmd.UserName = by.GetName()
+	}
 	if !by.administers {
 		return by, nil
 	}

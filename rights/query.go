@@ -84,6 +84,11 @@ func (g *Guard) ask(ctx context.Context, shard uint64, read cluster.ReadOptions,
 					entry.NeedsOfQuery(q, found)
 				}
 			})
+			if refusal != nil && asksForShare(q) {
+				if member, denied := t.allow(ctx, q.GetNamespaceId(), needsOfMember(q)); denied == nil {
+					by, refusal = member, nil // visible checks whose share it is
+				}
+			}
 			return refusal
 		})
 		if refusal != nil {

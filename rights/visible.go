@@ -67,7 +67,12 @@ func (u *user) visible(q *queryv1.Query, answer *queryv1.Answer) *queryv1.Answer
 		}
 	case *queryv1.Answer_GetMutex:
 		u.hideMutexes(ns, body.GetMutex.GetMutex())
+	case *queryv1.Answer_GetGroup:
+		if refusal := u.checkShare(q, body.GetGroup); refusal != nil {
+			return &queryv1.Answer{Refusal: refusal}
+		}
 	case *queryv1.Answer_GetLease:
+		u.hideBreaks(ns, body.GetLease.GetLost())
 		lease := body.GetLease.GetLease()
 		if !u.seesLease(ns, lease) {
 			return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_NOT_OWNER, Detail: "the session is that of another user"}}

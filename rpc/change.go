@@ -9,6 +9,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/pipeline"
 	"github.com/conclavehq/conclave/rpc/translate"
 )
 
@@ -20,6 +21,9 @@ type change[Res any] struct {
 	command *logv1.Command
 	// respond is not called for refused commands.
 	respond func(*logv1.Result) *Res
+	// followUp, if set, replaces respond: the response comes from a read of this node's state,
+	// once that includes the command.
+	followUp func(*logv1.Result) question[Res]
 
 	// Set for calls that may wait in line: the ticket in a result, 0 for none, and the
 	// response once it is granted.
@@ -36,6 +40,14 @@ func mutate[Req, Res any](ctx context.Context, s *core, req *Req, plan func(*Req
 	result, where, err := s.propose(ctx, c.of, c.command)
 	if err != nil {
 		return nil, err
+	}
+	if c.followUp != nil {
+		q := c.followUp(result)
+		answer, err := s.ask(ctx, where, cluster.ReadOptions{Serializable: true, MinIndex: result.GetIndex()}, q.query)
+		if err != nil {
+			return nil, err
+		}
+		return q.respond(answer), nil
 	}
 	ticket := c.Place(result)
 	if ticket == 0 {
@@ -103,6 +115,13 @@ func (c change[Res]) Place(result *logv1.Result) int64 {
 		return 0
 	}
 	return c.ticket(result)
+}
+
+func (c change[Res]) FollowUp(result *logv1.Result) pipeline.Question {
+	if c.followUp == nil {
+		return nil
+	}
+	return c.followUp(result)
 }
 
 func (c change[Res]) Response(result *logv1.Result) proto.Message {

@@ -95,6 +95,7 @@ func losses(events []*queryv1.Event) (lost []*conclavev1.Lost, ended bool) {
 				Cause:  body.Lost.GetCause(),
 				Reason: body.Lost.GetReason(),
 				Actor:  body.Lost.GetActor(),
+				User:   body.Lost.GetUser(),
 			})
 		case *queryv1.Event_Lease:
 			ended = true

@@ -11,6 +11,8 @@ const (
 	maxParts = 16
 	// maxKeeps is how many holds a caller can keep while it waits.
 	maxKeeps = 64
+	// maxChecked is how many grants one request can check.
+	maxChecked = 1000
 	// maxUnits is how many units of a mutex can be in use.
 	maxUnits = 10_000
 )
@@ -86,4 +88,22 @@ func (c *check) changeLock(req *conclavev1.ChangeLockRequest) {
 		c.ask(req.GetAsk())
 	}
 	c.keeps(req.GetKeeps())
+}
+
+// grants accepts the grants that a session asks to check.
+func (c *check) grants(grants []*conclavev1.Grant) {
+	if len(grants) > maxChecked {
+		c.tooLarge("check", "has %d grants; check at most %d in one request", len(grants), maxChecked)
+		return
+	}
+	for i, grant := range grants {
+		c.within(fmt.Sprintf("check[%d].", i), func() {
+			if grant.GetKind() == conclavev1.Lost_KIND_UNSPECIFIED {
+				c.invalid("kind", "is required, for example KIND_MUTEX")
+			}
+			known(c, "kind", grant.GetKind(), conclavev1.Lost_Kind_name)
+			c.name("name", grant.GetName())
+			c.token("token", grant.GetToken())
+		})
+	}
 }

@@ -32,6 +32,8 @@ type group struct {
 	calls    []openCall
 	commands []*logv1.Command
 	queries  []*queryv1.Query
+	// minIndex is the log entry that this node must have applied before it runs the queries.
+	minIndex uint64
 }
 
 // groupKey identifies the group of a call. Changes that can be retried are kept apart from
@@ -189,6 +191,8 @@ func (p *pipe) propose(ctx context.Context, began time.Time, g *group) {
 	p.Cluster.ProposeAll(ctx, g.key.shard, g.commands, func(outcomes []cluster.Outcome) {
 		answers := p.answers(began, len(outcomes))
 		answers.leader = p.Cluster.LeaderURLs(g.key.shard)
+		var reads []*group
+		applied := uint64(0)
 		for _, o := range outcomes {
 			call := &g.calls[o.Index]
 			result, err := apierror.Decided(ctx, o.Result, o.Err)
@@ -196,11 +200,19 @@ func (p *pipe) propose(ctx context.Context, began time.Time, g *group) {
 				answers.fail(call.procedure, call.id, call.size, err)
 			} else if ticket := call.change.Place(result); ticket != 0 {
 				p.stand(began, *call, ticket, result)
+			} else if question := followUp(call.change, result); question != nil {
+				read := *call
+				read.change, read.question = nil, question
+				reads, applied = join(reads, read, len(outcomes)), max(applied, result.GetIndex())
 			} else {
 				answers.add(call.procedure, call.id, call.size, call.change.Response(result))
 			}
 		}
 		p.put(answers)
+		for _, read := range reads {
+			read.minIndex = applied
+			p.work.Go(func() { p.run(began, read) })
+		}
 	})
 }
 
@@ -233,7 +245,7 @@ func (p *pipe) ask(ctx context.Context, began time.Time, g *group) {
 		}
 	}
 	next := 0
-	err := p.Cluster.QueryAll(ctx, g.key.shard, cluster.ReadOptions{Serializable: g.key.local}, g.queries, func(i int, answer *queryv1.Answer) {
+	err := p.Cluster.QueryAll(ctx, g.key.shard, cluster.ReadOptions{Serializable: g.key.local, MinIndex: g.minIndex}, g.queries, func(i int, answer *queryv1.Answer) {
 		next = i + 1
 		settle(i, answer, nil)
 	})

@@ -48,6 +48,20 @@ type Change interface {
 	Granted(result *logv1.Result, end *queryv1.TicketEvent) proto.Message
 }
 
+// Followed is a Change whose response may need a read after the commit.
+type Followed interface {
+	// FollowUp returns that read, or nil. It sees at least the state after the command.
+	FollowUp(result *logv1.Result) Question
+}
+
+// followUp returns the read that a change needs after its commit, or nil.
+func followUp(change Change, result *logv1.Result) Question {
+	if followed, ok := change.(Followed); ok {
+		return followed.FollowUp(result)
+	}
+	return nil
+}
+
 // Question is a read with a valid request.
 type Question interface {
 	Namespace() string

@@ -44,5 +44,6 @@ func Election(e *queryv1.ElectionInfo) *conclavev1.Election {
 		Waiting:            e.GetWaiting(),
 		LastHandOverReason: e.GetLastHandOverReason(),
 		LastHandOverActor:  e.GetLastHandOverActor(),
+		LastHandOverUser:   e.GetLastHandOverUser(),
 	}
 }

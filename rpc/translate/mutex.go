@@ -27,6 +27,7 @@ func Mutex(m *queryv1.MutexInfo) *conclavev1.Mutex {
 		out.LastBreak = &conclavev1.MutexBreak{
 			Token:  broken.GetToken(),
 			Actor:  broken.GetActor(),
+			User:   broken.GetUser(),
 			Reason: broken.GetReason(),
 			At:     Timestamp(broken.GetAtMs()),
 			Holder: Card(broken.GetHolder()),

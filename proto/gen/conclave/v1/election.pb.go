@@ -880,8 +880,10 @@ type Election struct {
 	Waiting            int64        `protobuf:"varint,4,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	LastHandOverReason string       `protobuf:"bytes,5,opt,name=last_hand_over_reason,json=lastHandOverReason,proto3" json:"last_hand_over_reason,omitempty"`
 	LastHandOverActor  string       `protobuf:"bytes,6,opt,name=last_hand_over_actor,json=lastHandOverActor,proto3" json:"last_hand_over_actor,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The authenticated user who handed over; empty without authentication.
+	LastHandOverUser string `protobuf:"bytes,7,opt,name=last_hand_over_user,json=lastHandOverUser,proto3" json:"last_hand_over_user,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Election) Reset() {
@@ -952,6 +954,13 @@ func (x *Election) GetLastHandOverReason() string {
 func (x *Election) GetLastHandOverActor() string {
 	if x != nil {
 		return x.LastHandOverActor
+	}
+	return ""
+}
+
+func (x *Election) GetLastHandOverUser() string {
+	if x != nil {
+		return x.LastHandOverUser
 	}
 	return ""
 }
@@ -1392,7 +1401,7 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\x12\x1a\n" +
 	"\bpriority\x18\x04 \x01(\x05R\bpriority\x12(\n" +
 	"\x05value\x18\x05 \x01(\v2\x12.conclave.v1.ValueR\x05value\x12%\n" +
-	"\x04card\x18\x06 \x01(\v2\x11.conclave.v1.CardR\x04card\"\x81\x02\n" +
+	"\x04card\x18\x06 \x01(\v2\x11.conclave.v1.CardR\x04card\"\xb0\x02\n" +
 	"\bElection\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06leader\x18\x02 \x01(\v2\x13.conclave.v1.LeaderR\x06leader\x126\n" +
@@ -1401,7 +1410,8 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"candidates\x12\x18\n" +
 	"\awaiting\x18\x04 \x01(\x03R\awaiting\x121\n" +
 	"\x15last_hand_over_reason\x18\x05 \x01(\tR\x12lastHandOverReason\x12/\n" +
-	"\x14last_hand_over_actor\x18\x06 \x01(\tR\x11lastHandOverActor\"\xbc\x01\n" +
+	"\x14last_hand_over_actor\x18\x06 \x01(\tR\x11lastHandOverActor\x12-\n" +
+	"\x13last_hand_over_user\x18\a \x01(\tR\x10lastHandOverUser\"\xbc\x01\n" +
 	"\x12GetElectionRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +

@@ -284,9 +284,11 @@ func (x *RevokeLeaseResponse) GetReleased() int64 {
 }
 
 type RenewLeaseRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	LeaseId       int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	LeaseId   int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// The grants that the caller believes the session holds; at most 1000.
+	Check         []*Grant `protobuf:"bytes,3,rep,name=check,proto3" json:"check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -335,10 +337,21 @@ func (x *RenewLeaseRequest) GetLeaseId() int64 {
 	return 0
 }
 
+func (x *RenewLeaseRequest) GetCheck() []*Grant {
+	if x != nil {
+		return x.Check
+	}
+	return nil
+}
+
 type RenewLeaseResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ttl           *durationpb.Duration   `protobuf:"bytes,1,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	ClusterId     uint64                 `protobuf:"varint,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Ttl       *durationpb.Duration   `protobuf:"bytes,1,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	ClusterId uint64                 `protobuf:"varint,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The result of check, read after the renewal was committed.
+	Checked *GrantCheck `protobuf:"bytes,3,opt,name=checked,proto3" json:"checked,omitempty"`
+	// The namespace's revision at the renewal. A higher token was granted after it.
+	Revision      int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -387,6 +400,68 @@ func (x *RenewLeaseResponse) GetClusterId() uint64 {
 	return 0
 }
 
+func (x *RenewLeaseResponse) GetChecked() *GrantCheck {
+	if x != nil {
+		return x.Checked
+	}
+	return nil
+}
+
+func (x *RenewLeaseResponse) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+// GrantCheck is the result of checking grants. It is absent if the request named none, or if
+// the node's version cannot check them. An absent result confirms nothing.
+type GrantCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The grants that the session does not hold. It holds all others. The cause is empty if
+	// the service has no record of it.
+	Lost          []*Lost `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantCheck) Reset() {
+	*x = GrantCheck{}
+	mi := &file_conclave_v1_lease_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantCheck) ProtoMessage() {}
+
+func (x *GrantCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_lease_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantCheck.ProtoReflect.Descriptor instead.
+func (*GrantCheck) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *GrantCheck) GetLost() []*Lost {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
 // Lease describes a lease to people.
 type Lease struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -403,7 +478,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_v1_lease_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -415,7 +490,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_v1_lease_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -428,7 +503,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{6}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Lease) GetLeaseId() int64 {
@@ -474,17 +549,24 @@ func (x *Lease) GetOwns() []string {
 }
 
 type GetLeaseRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	LeaseId       int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	Keys          bool                   `protobuf:"varint,3,opt,name=keys,proto3" json:"keys,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	LeaseId   int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Keys      bool                   `protobuf:"varint,3,opt,name=keys,proto3" json:"keys,omitempty"`
+	// Grants to check as RenewLease does, without a commit; at most 1000. Lease.owns is then
+	// omitted.
+	Check []*Grant `protobuf:"bytes,4,rep,name=check,proto3" json:"check,omitempty"`
+	// Also list the session's grants, up to 10,000 in one response.
+	Grants bool `protobuf:"varint,5,opt,name=grants,proto3" json:"grants,omitempty"`
+	// next_grants of the previous response.
+	GrantsFrom    []byte `protobuf:"bytes,6,opt,name=grants_from,json=grantsFrom,proto3" json:"grants_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetLeaseRequest) Reset() {
 	*x = GetLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_v1_lease_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -496,7 +578,7 @@ func (x *GetLeaseRequest) String() string {
 func (*GetLeaseRequest) ProtoMessage() {}
 
 func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_v1_lease_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -509,7 +591,7 @@ func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseRequest.ProtoReflect.Descriptor instead.
 func (*GetLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{7}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetLeaseRequest) GetNamespace() string {
@@ -533,16 +615,41 @@ func (x *GetLeaseRequest) GetKeys() bool {
 	return false
 }
 
+func (x *GetLeaseRequest) GetCheck() []*Grant {
+	if x != nil {
+		return x.Check
+	}
+	return nil
+}
+
+func (x *GetLeaseRequest) GetGrants() bool {
+	if x != nil {
+		return x.Grants
+	}
+	return false
+}
+
+func (x *GetLeaseRequest) GetGrantsFrom() []byte {
+	if x != nil {
+		return x.GrantsFrom
+	}
+	return nil
+}
+
 type GetLeaseResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Lease         *Lease                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Lease   *Lease                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	Checked *GrantCheck            `protobuf:"bytes,2,opt,name=checked,proto3" json:"checked,omitempty"`
+	Grants  []*Grant               `protobuf:"bytes,3,rep,name=grants,proto3" json:"grants,omitempty"`
+	// Where the list of grants continues; empty if it is complete.
+	NextGrants    []byte `protobuf:"bytes,4,opt,name=next_grants,json=nextGrants,proto3" json:"next_grants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetLeaseResponse) Reset() {
 	*x = GetLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[8]
+	mi := &file_conclave_v1_lease_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +661,7 @@ func (x *GetLeaseResponse) String() string {
 func (*GetLeaseResponse) ProtoMessage() {}
 
 func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[8]
+	mi := &file_conclave_v1_lease_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,12 +674,33 @@ func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseResponse.ProtoReflect.Descriptor instead.
 func (*GetLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{8}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetLeaseResponse) GetLease() *Lease {
 	if x != nil {
 		return x.Lease
+	}
+	return nil
+}
+
+func (x *GetLeaseResponse) GetChecked() *GrantCheck {
+	if x != nil {
+		return x.Checked
+	}
+	return nil
+}
+
+func (x *GetLeaseResponse) GetGrants() []*Grant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *GetLeaseResponse) GetNextGrants() []byte {
+	if x != nil {
+		return x.NextGrants
 	}
 	return nil
 }
@@ -590,7 +718,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[9]
+	mi := &file_conclave_v1_lease_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +730,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[9]
+	mi := &file_conclave_v1_lease_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +743,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{9}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListLeasesRequest) GetNamespace() string {
@@ -649,7 +777,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[10]
+	mi := &file_conclave_v1_lease_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -661,7 +789,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[10]
+	mi := &file_conclave_v1_lease_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -674,7 +802,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{10}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -701,7 +829,7 @@ type WatchLeaseRequest struct {
 
 func (x *WatchLeaseRequest) Reset() {
 	*x = WatchLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[11]
+	mi := &file_conclave_v1_lease_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +841,7 @@ func (x *WatchLeaseRequest) String() string {
 func (*WatchLeaseRequest) ProtoMessage() {}
 
 func (x *WatchLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[11]
+	mi := &file_conclave_v1_lease_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +854,7 @@ func (x *WatchLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLeaseRequest.ProtoReflect.Descriptor instead.
 func (*WatchLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{11}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WatchLeaseRequest) GetNamespace() string {
@@ -752,7 +880,7 @@ type WatchLeaseResponse struct {
 
 func (x *WatchLeaseResponse) Reset() {
 	*x = WatchLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[12]
+	mi := &file_conclave_v1_lease_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +892,7 @@ func (x *WatchLeaseResponse) String() string {
 func (*WatchLeaseResponse) ProtoMessage() {}
 
 func (x *WatchLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[12]
+	mi := &file_conclave_v1_lease_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +905,7 @@ func (x *WatchLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLeaseResponse.ProtoReflect.Descriptor instead.
 func (*WatchLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{12}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WatchLeaseResponse) GetLost() []*Lost {
@@ -812,27 +940,41 @@ const file_conclave_v1_lease_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\"M\n" +
 	"\x13RevokeLeaseResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1a\n" +
-	"\breleased\x18\x02 \x01(\x03R\breleased\"L\n" +
+	"\breleased\x18\x02 \x01(\x03R\breleased\"v\n" +
 	"\x11RenewLeaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
-	"\blease_id\x18\x02 \x01(\x03R\aleaseId\"`\n" +
+	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12(\n" +
+	"\x05check\x18\x03 \x03(\v2\x12.conclave.v1.GrantR\x05check\"\xaf\x01\n" +
 	"\x12RenewLeaseResponse\x12+\n" +
 	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x02 \x01(\x04R\tclusterId\"\xd7\x01\n" +
+	"cluster_id\x18\x02 \x01(\x04R\tclusterId\x121\n" +
+	"\achecked\x18\x03 \x01(\v2\x17.conclave.v1.GrantCheckR\achecked\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\x03R\brevision\"3\n" +
+	"\n" +
+	"GrantCheck\x12%\n" +
+	"\x04lost\x18\x01 \x03(\v2\x11.conclave.v1.LostR\x04lost\"\xd7\x01\n" +
 	"\x05Lease\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x127\n" +
 	"\tremaining\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tremaining\x12%\n" +
 	"\x04card\x18\x04 \x01(\v2\x11.conclave.v1.CardR\x04card\x12\x12\n" +
 	"\x04keys\x18\x05 \x03(\tR\x04keys\x12\x12\n" +
-	"\x04owns\x18\x06 \x03(\tR\x04owns\"^\n" +
+	"\x04owns\x18\x06 \x03(\tR\x04owns\"\xc1\x01\n" +
 	"\x0fGetLeaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x12\n" +
-	"\x04keys\x18\x03 \x01(\bR\x04keys\"<\n" +
+	"\x04keys\x18\x03 \x01(\bR\x04keys\x12(\n" +
+	"\x05check\x18\x04 \x03(\v2\x12.conclave.v1.GrantR\x05check\x12\x16\n" +
+	"\x06grants\x18\x05 \x01(\bR\x06grants\x12\x1f\n" +
+	"\vgrants_from\x18\x06 \x01(\fR\n" +
+	"grantsFrom\"\xbc\x01\n" +
 	"\x10GetLeaseResponse\x12(\n" +
-	"\x05lease\x18\x01 \x01(\v2\x12.conclave.v1.LeaseR\x05lease\"m\n" +
+	"\x05lease\x18\x01 \x01(\v2\x12.conclave.v1.LeaseR\x05lease\x121\n" +
+	"\achecked\x18\x02 \x01(\v2\x17.conclave.v1.GrantCheckR\achecked\x12*\n" +
+	"\x06grants\x18\x03 \x03(\v2\x12.conclave.v1.GrantR\x06grants\x12\x1f\n" +
+	"\vnext_grants\x18\x04 \x01(\fR\n" +
+	"nextGrants\"m\n" +
 	"\x11ListLeasesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12$\n" +
 	"\x0eafter_lease_id\x18\x02 \x01(\x03R\fafterLeaseId\x12\x14\n" +
@@ -871,7 +1013,7 @@ func file_conclave_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_lease_proto_rawDescData
 }
 
-var file_conclave_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_conclave_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_conclave_v1_lease_proto_goTypes = []any{
 	(*GrantLeaseRequest)(nil),   // 0: conclave.v1.GrantLeaseRequest
 	(*GrantLeaseResponse)(nil),  // 1: conclave.v1.GrantLeaseResponse
@@ -879,48 +1021,56 @@ var file_conclave_v1_lease_proto_goTypes = []any{
 	(*RevokeLeaseResponse)(nil), // 3: conclave.v1.RevokeLeaseResponse
 	(*RenewLeaseRequest)(nil),   // 4: conclave.v1.RenewLeaseRequest
 	(*RenewLeaseResponse)(nil),  // 5: conclave.v1.RenewLeaseResponse
-	(*Lease)(nil),               // 6: conclave.v1.Lease
-	(*GetLeaseRequest)(nil),     // 7: conclave.v1.GetLeaseRequest
-	(*GetLeaseResponse)(nil),    // 8: conclave.v1.GetLeaseResponse
-	(*ListLeasesRequest)(nil),   // 9: conclave.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),  // 10: conclave.v1.ListLeasesResponse
-	(*WatchLeaseRequest)(nil),   // 11: conclave.v1.WatchLeaseRequest
-	(*WatchLeaseResponse)(nil),  // 12: conclave.v1.WatchLeaseResponse
-	(*RequestId)(nil),           // 13: conclave.v1.RequestId
-	(*durationpb.Duration)(nil), // 14: google.protobuf.Duration
-	(*Card)(nil),                // 15: conclave.v1.Card
-	(*Lost)(nil),                // 16: conclave.v1.Lost
+	(*GrantCheck)(nil),          // 6: conclave.v1.GrantCheck
+	(*Lease)(nil),               // 7: conclave.v1.Lease
+	(*GetLeaseRequest)(nil),     // 8: conclave.v1.GetLeaseRequest
+	(*GetLeaseResponse)(nil),    // 9: conclave.v1.GetLeaseResponse
+	(*ListLeasesRequest)(nil),   // 10: conclave.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),  // 11: conclave.v1.ListLeasesResponse
+	(*WatchLeaseRequest)(nil),   // 12: conclave.v1.WatchLeaseRequest
+	(*WatchLeaseResponse)(nil),  // 13: conclave.v1.WatchLeaseResponse
+	(*RequestId)(nil),           // 14: conclave.v1.RequestId
+	(*durationpb.Duration)(nil), // 15: google.protobuf.Duration
+	(*Card)(nil),                // 16: conclave.v1.Card
+	(*Grant)(nil),               // 17: conclave.v1.Grant
+	(*Lost)(nil),                // 18: conclave.v1.Lost
 }
 var file_conclave_v1_lease_proto_depIdxs = []int32{
-	13, // 0: conclave.v1.GrantLeaseRequest.request_id:type_name -> conclave.v1.RequestId
-	14, // 1: conclave.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
-	15, // 2: conclave.v1.GrantLeaseRequest.card:type_name -> conclave.v1.Card
-	14, // 3: conclave.v1.GrantLeaseResponse.ttl:type_name -> google.protobuf.Duration
-	13, // 4: conclave.v1.RevokeLeaseRequest.request_id:type_name -> conclave.v1.RequestId
-	14, // 5: conclave.v1.RenewLeaseResponse.ttl:type_name -> google.protobuf.Duration
-	14, // 6: conclave.v1.Lease.ttl:type_name -> google.protobuf.Duration
-	14, // 7: conclave.v1.Lease.remaining:type_name -> google.protobuf.Duration
-	15, // 8: conclave.v1.Lease.card:type_name -> conclave.v1.Card
-	6,  // 9: conclave.v1.GetLeaseResponse.lease:type_name -> conclave.v1.Lease
-	6,  // 10: conclave.v1.ListLeasesResponse.leases:type_name -> conclave.v1.Lease
-	16, // 11: conclave.v1.WatchLeaseResponse.lost:type_name -> conclave.v1.Lost
-	0,  // 12: conclave.v1.LeaseService.GrantLease:input_type -> conclave.v1.GrantLeaseRequest
-	2,  // 13: conclave.v1.LeaseService.RevokeLease:input_type -> conclave.v1.RevokeLeaseRequest
-	4,  // 14: conclave.v1.LeaseService.RenewLease:input_type -> conclave.v1.RenewLeaseRequest
-	7,  // 15: conclave.v1.LeaseService.GetLease:input_type -> conclave.v1.GetLeaseRequest
-	9,  // 16: conclave.v1.LeaseService.ListLeases:input_type -> conclave.v1.ListLeasesRequest
-	11, // 17: conclave.v1.LeaseService.WatchLease:input_type -> conclave.v1.WatchLeaseRequest
-	1,  // 18: conclave.v1.LeaseService.GrantLease:output_type -> conclave.v1.GrantLeaseResponse
-	3,  // 19: conclave.v1.LeaseService.RevokeLease:output_type -> conclave.v1.RevokeLeaseResponse
-	5,  // 20: conclave.v1.LeaseService.RenewLease:output_type -> conclave.v1.RenewLeaseResponse
-	8,  // 21: conclave.v1.LeaseService.GetLease:output_type -> conclave.v1.GetLeaseResponse
-	10, // 22: conclave.v1.LeaseService.ListLeases:output_type -> conclave.v1.ListLeasesResponse
-	12, // 23: conclave.v1.LeaseService.WatchLease:output_type -> conclave.v1.WatchLeaseResponse
-	18, // [18:24] is the sub-list for method output_type
-	12, // [12:18] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	14, // 0: conclave.v1.GrantLeaseRequest.request_id:type_name -> conclave.v1.RequestId
+	15, // 1: conclave.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
+	16, // 2: conclave.v1.GrantLeaseRequest.card:type_name -> conclave.v1.Card
+	15, // 3: conclave.v1.GrantLeaseResponse.ttl:type_name -> google.protobuf.Duration
+	14, // 4: conclave.v1.RevokeLeaseRequest.request_id:type_name -> conclave.v1.RequestId
+	17, // 5: conclave.v1.RenewLeaseRequest.check:type_name -> conclave.v1.Grant
+	15, // 6: conclave.v1.RenewLeaseResponse.ttl:type_name -> google.protobuf.Duration
+	6,  // 7: conclave.v1.RenewLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
+	18, // 8: conclave.v1.GrantCheck.lost:type_name -> conclave.v1.Lost
+	15, // 9: conclave.v1.Lease.ttl:type_name -> google.protobuf.Duration
+	15, // 10: conclave.v1.Lease.remaining:type_name -> google.protobuf.Duration
+	16, // 11: conclave.v1.Lease.card:type_name -> conclave.v1.Card
+	17, // 12: conclave.v1.GetLeaseRequest.check:type_name -> conclave.v1.Grant
+	7,  // 13: conclave.v1.GetLeaseResponse.lease:type_name -> conclave.v1.Lease
+	6,  // 14: conclave.v1.GetLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
+	17, // 15: conclave.v1.GetLeaseResponse.grants:type_name -> conclave.v1.Grant
+	7,  // 16: conclave.v1.ListLeasesResponse.leases:type_name -> conclave.v1.Lease
+	18, // 17: conclave.v1.WatchLeaseResponse.lost:type_name -> conclave.v1.Lost
+	0,  // 18: conclave.v1.LeaseService.GrantLease:input_type -> conclave.v1.GrantLeaseRequest
+	2,  // 19: conclave.v1.LeaseService.RevokeLease:input_type -> conclave.v1.RevokeLeaseRequest
+	4,  // 20: conclave.v1.LeaseService.RenewLease:input_type -> conclave.v1.RenewLeaseRequest
+	8,  // 21: conclave.v1.LeaseService.GetLease:input_type -> conclave.v1.GetLeaseRequest
+	10, // 22: conclave.v1.LeaseService.ListLeases:input_type -> conclave.v1.ListLeasesRequest
+	12, // 23: conclave.v1.LeaseService.WatchLease:input_type -> conclave.v1.WatchLeaseRequest
+	1,  // 24: conclave.v1.LeaseService.GrantLease:output_type -> conclave.v1.GrantLeaseResponse
+	3,  // 25: conclave.v1.LeaseService.RevokeLease:output_type -> conclave.v1.RevokeLeaseResponse
+	5,  // 26: conclave.v1.LeaseService.RenewLease:output_type -> conclave.v1.RenewLeaseResponse
+	9,  // 27: conclave.v1.LeaseService.GetLease:output_type -> conclave.v1.GetLeaseResponse
+	11, // 28: conclave.v1.LeaseService.ListLeases:output_type -> conclave.v1.ListLeasesResponse
+	13, // 29: conclave.v1.LeaseService.WatchLease:output_type -> conclave.v1.WatchLeaseResponse
+	24, // [24:30] is the sub-list for method output_type
+	18, // [18:24] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_lease_proto_init() }
@@ -935,7 +1085,7 @@ func file_conclave_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_lease_proto_rawDesc), len(file_conclave_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -791,12 +791,14 @@ func (x *MutexWaiter) GetParts() []*LockPart {
 
 // MutexBreak is the record of a forced break.
 type MutexBreak struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         int64                  `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
-	Actor         string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	At            *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`
-	Holder        *Card                  `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Token  int64                  `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	Actor  string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
+	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	At     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`
+	Holder *Card                  `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`
+	// The authenticated user who broke it; empty without authentication.
+	User          string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -864,6 +866,13 @@ func (x *MutexBreak) GetHolder() *Card {
 		return x.Holder
 	}
 	return nil
+}
+
+func (x *MutexBreak) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
 }
 
 // Mutex describes a mutex to people.
@@ -2052,14 +2061,15 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\x12%\n" +
 	"\x04card\x18\x04 \x01(\v2\x11.conclave.v1.CardR\x04card\x12+\n" +
-	"\x05parts\x18\x05 \x03(\v2\x15.conclave.v1.LockPartR\x05parts\"\xa7\x01\n" +
+	"\x05parts\x18\x05 \x03(\v2\x15.conclave.v1.LockPartR\x05parts\"\xbb\x01\n" +
 	"\n" +
 	"MutexBreak\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12*\n" +
 	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12)\n" +
-	"\x06holder\x18\x05 \x01(\v2\x11.conclave.v1.CardR\x06holder\"\xf4\x02\n" +
+	"\x06holder\x18\x05 \x01(\v2\x11.conclave.v1.CardR\x06holder\x12\x12\n" +
+	"\x04user\x18\x06 \x01(\tR\x04user\"\xf4\x02\n" +
 	"\x05Mutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x04hold\x18\x02 \x01(\v2\x16.conclave.v1.MutexHoldR\x04hold\x122\n" +

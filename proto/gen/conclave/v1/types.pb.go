@@ -841,7 +841,10 @@ type Lost struct {
 	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	Actor  string `protobuf:"bytes,7,opt,name=actor,proto3" json:"actor,omitempty"`
 	// KIND_MUTEX: that of a hold that shared the mutex.
-	Slot          uint32 `protobuf:"varint,8,opt,name=slot,proto3" json:"slot,omitempty"`
+	Slot uint32 `protobuf:"varint,8,opt,name=slot,proto3" json:"slot,omitempty"`
+	// The authenticated user who ended it; empty without authentication. Unlike actor, the
+	// caller cannot choose it.
+	User          string `protobuf:"bytes,9,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -932,6 +935,94 @@ func (x *Lost) GetSlot() uint32 {
 	return 0
 }
 
+func (x *Lost) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+// Grant identifies something that a session holds.
+type Grant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  Lost_Kind              `protobuf:"varint,1,opt,name=kind,proto3,enum=conclave.v1.Lost_Kind" json:"kind,omitempty"`
+	// The mutex, election, queue, barrier or partition group.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The token, term, receipt or round. For partitions, the revision of the member's share.
+	Token int64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
+	// KIND_CLAIM only.
+	JobId uint64 `protobuf:"varint,4,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	// KIND_MUTEX only: the slot of a shared hold.
+	Slot          uint32 `protobuf:"varint,5,opt,name=slot,proto3" json:"slot,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Grant) Reset() {
+	*x = Grant{}
+	mi := &file_conclave_v1_types_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Grant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Grant) ProtoMessage() {}
+
+func (x *Grant) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_types_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Grant.ProtoReflect.Descriptor instead.
+func (*Grant) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_types_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Grant) GetKind() Lost_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return Lost_KIND_UNSPECIFIED
+}
+
+func (x *Grant) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Grant) GetToken() int64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *Grant) GetJobId() uint64 {
+	if x != nil {
+		return x.JobId
+	}
+	return 0
+}
+
+func (x *Grant) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
 // Backoff is how long a failed job waits before its next attempt.
 type Backoff struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -945,7 +1036,7 @@ type Backoff struct {
 
 func (x *Backoff) Reset() {
 	*x = Backoff{}
-	mi := &file_conclave_v1_types_proto_msgTypes[11]
+	mi := &file_conclave_v1_types_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1048,7 @@ func (x *Backoff) String() string {
 func (*Backoff) ProtoMessage() {}
 
 func (x *Backoff) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_types_proto_msgTypes[11]
+	mi := &file_conclave_v1_types_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1061,7 @@ func (x *Backoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backoff.ProtoReflect.Descriptor instead.
 func (*Backoff) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_types_proto_rawDescGZIP(), []int{11}
+	return file_conclave_v1_types_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Backoff) GetInitial() *durationpb.Duration {
@@ -1043,7 +1134,7 @@ const file_conclave_v1_types_proto_rawDesc = "" +
 	"\x0ePartitionGuard\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x03R\x05token\"\xc3\x02\n" +
+	"\x05token\x18\x03 \x01(\x03R\x05token\"\xd7\x02\n" +
 	"\x04Lost\x12*\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x16.conclave.v1.Lost.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1052,7 +1143,8 @@ const file_conclave_v1_types_proto_rawDesc = "" +
 	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\a \x01(\tR\x05actor\x12\x12\n" +
-	"\x04slot\x18\b \x01(\rR\x04slot\"v\n" +
+	"\x04slot\x18\b \x01(\rR\x04slot\x12\x12\n" +
+	"\x04user\x18\t \x01(\tR\x04user\"v\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -1061,7 +1153,13 @@ const file_conclave_v1_types_proto_rawDesc = "" +
 	"\n" +
 	"KIND_CLAIM\x10\x03\x12\x10\n" +
 	"\fKIND_BARRIER\x10\x04\x12\x13\n" +
-	"\x0fKIND_PARTITIONS\x10\x05\"k\n" +
+	"\x0fKIND_PARTITIONS\x10\x05\"\x88\x01\n" +
+	"\x05Grant\x12*\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x16.conclave.v1.Lost.KindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05token\x18\x03 \x01(\x03R\x05token\x12\x15\n" +
+	"\x06job_id\x18\x04 \x01(\x04R\x05jobId\x12\x12\n" +
+	"\x04slot\x18\x05 \x01(\rR\x04slot\"k\n" +
 	"\aBackoff\x123\n" +
 	"\ainitial\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\ainitial\x12+\n" +
 	"\x03max\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03maxB\xab\x01\n" +
@@ -1081,7 +1179,7 @@ func file_conclave_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_conclave_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_conclave_v1_types_proto_goTypes = []any{
 	(Lost_Kind)(0),                // 0: conclave.v1.Lost.Kind
 	(*Value)(nil),                 // 1: conclave.v1.Value
@@ -1095,29 +1193,31 @@ var file_conclave_v1_types_proto_goTypes = []any{
 	(*ClaimGuard)(nil),            // 9: conclave.v1.ClaimGuard
 	(*PartitionGuard)(nil),        // 10: conclave.v1.PartitionGuard
 	(*Lost)(nil),                  // 11: conclave.v1.Lost
-	(*Backoff)(nil),               // 12: conclave.v1.Backoff
-	nil,                           // 13: conclave.v1.Card.LabelsEntry
-	(*structpb.Value)(nil),        // 14: google.protobuf.Value
-	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
+	(*Grant)(nil),                 // 12: conclave.v1.Grant
+	(*Backoff)(nil),               // 13: conclave.v1.Backoff
+	nil,                           // 14: conclave.v1.Card.LabelsEntry
+	(*structpb.Value)(nil),        // 15: google.protobuf.Value
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
 }
 var file_conclave_v1_types_proto_depIdxs = []int32{
-	14, // 0: conclave.v1.Value.json:type_name -> google.protobuf.Value
-	15, // 1: conclave.v1.Card.since:type_name -> google.protobuf.Timestamp
-	13, // 2: conclave.v1.Card.labels:type_name -> conclave.v1.Card.LabelsEntry
+	15, // 0: conclave.v1.Value.json:type_name -> google.protobuf.Value
+	16, // 1: conclave.v1.Card.since:type_name -> google.protobuf.Timestamp
+	14, // 2: conclave.v1.Card.labels:type_name -> conclave.v1.Card.LabelsEntry
 	5,  // 3: conclave.v1.Guard.mutex:type_name -> conclave.v1.MutexGuard
 	8,  // 4: conclave.v1.Guard.election:type_name -> conclave.v1.ElectionGuard
 	9,  // 5: conclave.v1.Guard.claim:type_name -> conclave.v1.ClaimGuard
 	10, // 6: conclave.v1.Guard.partition:type_name -> conclave.v1.PartitionGuard
 	3,  // 7: conclave.v1.Blocked.card:type_name -> conclave.v1.Card
 	0,  // 8: conclave.v1.Lost.kind:type_name -> conclave.v1.Lost.Kind
-	16, // 9: conclave.v1.Backoff.initial:type_name -> google.protobuf.Duration
-	16, // 10: conclave.v1.Backoff.max:type_name -> google.protobuf.Duration
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	0,  // 9: conclave.v1.Grant.kind:type_name -> conclave.v1.Lost.Kind
+	17, // 10: conclave.v1.Backoff.initial:type_name -> google.protobuf.Duration
+	17, // 11: conclave.v1.Backoff.max:type_name -> google.protobuf.Duration
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_types_proto_init() }
@@ -1142,7 +1242,7 @@ func file_conclave_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_types_proto_rawDesc), len(file_conclave_v1_types_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -548,12 +548,14 @@ func (x *BreakMutexResult) GetNextToken() int64 {
 
 // MutexBreak is the record of a forced break (promise R6).
 type MutexBreak struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         int64                  `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
-	Actor         string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	AtMs          int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	Holder        *Card                  `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Token  int64                  `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	Actor  string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
+	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	AtMs   int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	Holder *Card                  `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`
+	// Command.user_name.
+	User          string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -621,6 +623,13 @@ func (x *MutexBreak) GetHolder() *Card {
 		return x.Holder
 	}
 	return nil
+}
+
+func (x *MutexBreak) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
 }
 
 // LockPart says how much of a mutex is wanted.
@@ -1395,14 +1404,15 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\fbroken_token\x18\x01 \x01(\x03R\vbrokenToken\x12-\n" +
 	"\x06holder\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x06holder\x12\x1d\n" +
 	"\n" +
-	"next_token\x18\x03 \x01(\x03R\tnextToken\"\x94\x01\n" +
+	"next_token\x18\x03 \x01(\x03R\tnextToken\"\xa8\x01\n" +
 	"\n" +
 	"MutexBreak\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x13\n" +
 	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12-\n" +
-	"\x06holder\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x06holder\"h\n" +
+	"\x06holder\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x06holder\x12\x12\n" +
+	"\x04user\x18\x06 \x01(\tR\x04user\"h\n" +
 	"\bLockPart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05units\x18\x02 \x01(\x03R\x05units\x12\x12\n" +

@@ -211,8 +211,10 @@ type ElectionInfo struct {
 	// The last administrator's hand-over, if there was one.
 	LastHandOverReason string `protobuf:"bytes,5,opt,name=last_hand_over_reason,json=lastHandOverReason,proto3" json:"last_hand_over_reason,omitempty"`
 	LastHandOverActor  string `protobuf:"bytes,6,opt,name=last_hand_over_actor,json=lastHandOverActor,proto3" json:"last_hand_over_actor,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The authenticated user who handed over; empty without authentication.
+	LastHandOverUser string `protobuf:"bytes,7,opt,name=last_hand_over_user,json=lastHandOverUser,proto3" json:"last_hand_over_user,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ElectionInfo) Reset() {
@@ -283,6 +285,13 @@ func (x *ElectionInfo) GetLastHandOverReason() string {
 func (x *ElectionInfo) GetLastHandOverActor() string {
 	if x != nil {
 		return x.LastHandOverActor
+	}
+	return ""
+}
+
+func (x *ElectionInfo) GetLastHandOverUser() string {
+	if x != nil {
+		return x.LastHandOverUser
 	}
 	return ""
 }
@@ -523,7 +532,7 @@ const file_conclave_query_v1_election_proto_rawDesc = "" +
 	"\bpriority\x18\x03 \x01(\x05R\bpriority\x12\x14\n" +
 	"\x05value\x18\x04 \x01(\fR\x05value\x12)\n" +
 	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1a\n" +
-	"\bposition\x18\x06 \x01(\x03R\bposition\"\x91\x02\n" +
+	"\bposition\x18\x06 \x01(\x03R\bposition\"\xc0\x02\n" +
 	"\fElectionInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x06leader\x18\x02 \x01(\v2\x19.conclave.query.v1.LeaderR\x06leader\x12<\n" +
@@ -532,7 +541,8 @@ const file_conclave_query_v1_election_proto_rawDesc = "" +
 	"candidates\x12\x18\n" +
 	"\awaiting\x18\x04 \x01(\x03R\awaiting\x121\n" +
 	"\x15last_hand_over_reason\x18\x05 \x01(\tR\x12lastHandOverReason\x12/\n" +
-	"\x14last_hand_over_actor\x18\x06 \x01(\tR\x11lastHandOverActor\"A\n" +
+	"\x14last_hand_over_actor\x18\x06 \x01(\tR\x11lastHandOverActor\x12-\n" +
+	"\x13last_hand_over_user\x18\a \x01(\tR\x10lastHandOverUser\"A\n" +
 	"\vGetElection\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +

@@ -27,7 +27,12 @@ type GetLease struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// Also list the keys that are attached to it.
-	Keys          bool `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
+	Keys bool `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
+	// Grants to check. LeaseInfo.owns is then omitted.
+	Check []*Grant `protobuf:"bytes,3,rep,name=check,proto3" json:"check,omitempty"`
+	// Also list the session's grants, from next_grants of the previous page.
+	Grants        bool   `protobuf:"varint,4,opt,name=grants,proto3" json:"grants,omitempty"`
+	GrantsFrom    []byte `protobuf:"bytes,5,opt,name=grants_from,json=grantsFrom,proto3" json:"grants_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -76,9 +81,34 @@ func (x *GetLease) GetKeys() bool {
 	return false
 }
 
+func (x *GetLease) GetCheck() []*Grant {
+	if x != nil {
+		return x.Check
+	}
+	return nil
+}
+
+func (x *GetLease) GetGrants() bool {
+	if x != nil {
+		return x.Grants
+	}
+	return false
+}
+
+func (x *GetLease) GetGrantsFrom() []byte {
+	if x != nil {
+		return x.GrantsFrom
+	}
+	return nil
+}
+
 type GetLeaseResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Lease         *LeaseInfo             `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Lease *LeaseInfo             `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	// The checked grants that the session does not hold.
+	Lost          []*LostGrant `protobuf:"bytes,2,rep,name=lost,proto3" json:"lost,omitempty"`
+	Grants        []*Grant     `protobuf:"bytes,3,rep,name=grants,proto3" json:"grants,omitempty"`
+	NextGrants    []byte       `protobuf:"bytes,4,opt,name=next_grants,json=nextGrants,proto3" json:"next_grants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -120,6 +150,182 @@ func (x *GetLeaseResult) GetLease() *LeaseInfo {
 	return nil
 }
 
+func (x *GetLeaseResult) GetLost() []*LostGrant {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+func (x *GetLeaseResult) GetGrants() []*Grant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *GetLeaseResult) GetNextGrants() []byte {
+	if x != nil {
+		return x.NextGrants
+	}
+	return nil
+}
+
+// Grant identifies a hold, a term, a claim, a round of a barrier or a share of partitions.
+type Grant struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Thing         v1.Thing               `protobuf:"varint,1,opt,name=thing,proto3,enum=conclave.log.v1.Thing" json:"thing,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Token         int64                  `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
+	JobId         uint64                 `protobuf:"varint,4,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Slot          uint32                 `protobuf:"varint,5,opt,name=slot,proto3" json:"slot,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Grant) Reset() {
+	*x = Grant{}
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Grant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Grant) ProtoMessage() {}
+
+func (x *Grant) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Grant.ProtoReflect.Descriptor instead.
+func (*Grant) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Grant) GetThing() v1.Thing {
+	if x != nil {
+		return x.Thing
+	}
+	return v1.Thing(0)
+}
+
+func (x *Grant) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Grant) GetToken() int64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *Grant) GetJobId() uint64 {
+	if x != nil {
+		return x.JobId
+	}
+	return 0
+}
+
+func (x *Grant) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+// LostGrant is a grant that its session does not hold. The other fields are as in LostEvent,
+// and empty if the state has no record of the loss.
+type LostGrant struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Grant         *Grant                 `protobuf:"bytes,1,opt,name=grant,proto3" json:"grant,omitempty"`
+	Cause         string                 `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor         string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
+	User          string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LostGrant) Reset() {
+	*x = LostGrant{}
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LostGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LostGrant) ProtoMessage() {}
+
+func (x *LostGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LostGrant.ProtoReflect.Descriptor instead.
+func (*LostGrant) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *LostGrant) GetGrant() *Grant {
+	if x != nil {
+		return x.Grant
+	}
+	return nil
+}
+
+func (x *LostGrant) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *LostGrant) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *LostGrant) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *LostGrant) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
 // LeaseInfo describes a lease to people.
 type LeaseInfo struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -139,7 +345,7 @@ type LeaseInfo struct {
 
 func (x *LeaseInfo) Reset() {
 	*x = LeaseInfo{}
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[2]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -151,7 +357,7 @@ func (x *LeaseInfo) String() string {
 func (*LeaseInfo) ProtoMessage() {}
 
 func (x *LeaseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[2]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -164,7 +370,7 @@ func (x *LeaseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseInfo.ProtoReflect.Descriptor instead.
 func (*LeaseInfo) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{2}
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LeaseInfo) GetLeaseId() int64 {
@@ -229,7 +435,7 @@ type ListLeases struct {
 
 func (x *ListLeases) Reset() {
 	*x = ListLeases{}
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[3]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -241,7 +447,7 @@ func (x *ListLeases) String() string {
 func (*ListLeases) ProtoMessage() {}
 
 func (x *ListLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[3]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -254,7 +460,7 @@ func (x *ListLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeases.ProtoReflect.Descriptor instead.
 func (*ListLeases) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{3}
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListLeases) GetAfterLeaseId() int64 {
@@ -288,7 +494,7 @@ type ListLeasesResult struct {
 
 func (x *ListLeasesResult) Reset() {
 	*x = ListLeasesResult{}
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[4]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -300,7 +506,7 @@ func (x *ListLeasesResult) String() string {
 func (*ListLeasesResult) ProtoMessage() {}
 
 func (x *ListLeasesResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[4]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -313,7 +519,7 @@ func (x *ListLeasesResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResult.ProtoReflect.Descriptor instead.
 func (*ListLeasesResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{4}
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListLeasesResult) GetLeases() []*LeaseInfo {
@@ -341,7 +547,7 @@ type ListWaits struct {
 
 func (x *ListWaits) Reset() {
 	*x = ListWaits{}
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[5]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -353,7 +559,7 @@ func (x *ListWaits) String() string {
 func (*ListWaits) ProtoMessage() {}
 
 func (x *ListWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[5]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -366,7 +572,7 @@ func (x *ListWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaits.ProtoReflect.Descriptor instead.
 func (*ListWaits) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{5}
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListWaits) GetFrom() []byte {
@@ -388,7 +594,7 @@ type ListWaitsResult struct {
 
 func (x *ListWaitsResult) Reset() {
 	*x = ListWaitsResult{}
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -400,7 +606,7 @@ func (x *ListWaitsResult) String() string {
 func (*ListWaitsResult) ProtoMessage() {}
 
 func (x *ListWaitsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -413,7 +619,7 @@ func (x *ListWaitsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaitsResult.ProtoReflect.Descriptor instead.
 func (*ListWaitsResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{6}
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListWaitsResult) GetWaits() []*Wait {
@@ -448,7 +654,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -460,7 +666,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -473,7 +679,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{7}
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Wait) GetThing() v1.Thing {
@@ -529,12 +735,32 @@ var File_conclave_query_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/lease.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"9\n" +
+	"\x1dconclave/query/v1/lease.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xa2\x01\n" +
 	"\bGetLease\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x12\n" +
-	"\x04keys\x18\x02 \x01(\bR\x04keys\"D\n" +
+	"\x04keys\x18\x02 \x01(\bR\x04keys\x12.\n" +
+	"\x05check\x18\x03 \x03(\v2\x18.conclave.query.v1.GrantR\x05check\x12\x16\n" +
+	"\x06grants\x18\x04 \x01(\bR\x06grants\x12\x1f\n" +
+	"\vgrants_from\x18\x05 \x01(\fR\n" +
+	"grantsFrom\"\xc9\x01\n" +
 	"\x0eGetLeaseResult\x122\n" +
-	"\x05lease\x18\x01 \x01(\v2\x1c.conclave.query.v1.LeaseInfoR\x05lease\"\xc9\x01\n" +
+	"\x05lease\x18\x01 \x01(\v2\x1c.conclave.query.v1.LeaseInfoR\x05lease\x120\n" +
+	"\x04lost\x18\x02 \x03(\v2\x1c.conclave.query.v1.LostGrantR\x04lost\x120\n" +
+	"\x06grants\x18\x03 \x03(\v2\x18.conclave.query.v1.GrantR\x06grants\x12\x1f\n" +
+	"\vnext_grants\x18\x04 \x01(\fR\n" +
+	"nextGrants\"\x8a\x01\n" +
+	"\x05Grant\x12,\n" +
+	"\x05thing\x18\x01 \x01(\x0e2\x16.conclave.log.v1.ThingR\x05thing\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05token\x18\x03 \x01(\x03R\x05token\x12\x15\n" +
+	"\x06job_id\x18\x04 \x01(\x04R\x05jobId\x12\x12\n" +
+	"\x04slot\x18\x05 \x01(\rR\x04slot\"\x93\x01\n" +
+	"\tLostGrant\x12.\n" +
+	"\x05grant\x18\x01 \x01(\v2\x18.conclave.query.v1.GrantR\x05grant\x12\x14\n" +
+	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x12\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\"\xc9\x01\n" +
 	"\tLeaseInfo\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12!\n" +
@@ -579,30 +805,37 @@ func file_conclave_query_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_lease_proto_rawDescData
 }
 
-var file_conclave_query_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_conclave_query_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_conclave_query_v1_lease_proto_goTypes = []any{
 	(*GetLease)(nil),         // 0: conclave.query.v1.GetLease
 	(*GetLeaseResult)(nil),   // 1: conclave.query.v1.GetLeaseResult
-	(*LeaseInfo)(nil),        // 2: conclave.query.v1.LeaseInfo
-	(*ListLeases)(nil),       // 3: conclave.query.v1.ListLeases
-	(*ListLeasesResult)(nil), // 4: conclave.query.v1.ListLeasesResult
-	(*ListWaits)(nil),        // 5: conclave.query.v1.ListWaits
-	(*ListWaitsResult)(nil),  // 6: conclave.query.v1.ListWaitsResult
-	(*Wait)(nil),             // 7: conclave.query.v1.Wait
-	(*v1.Card)(nil),          // 8: conclave.log.v1.Card
-	(v1.Thing)(0),            // 9: conclave.log.v1.Thing
+	(*Grant)(nil),            // 2: conclave.query.v1.Grant
+	(*LostGrant)(nil),        // 3: conclave.query.v1.LostGrant
+	(*LeaseInfo)(nil),        // 4: conclave.query.v1.LeaseInfo
+	(*ListLeases)(nil),       // 5: conclave.query.v1.ListLeases
+	(*ListLeasesResult)(nil), // 6: conclave.query.v1.ListLeasesResult
+	(*ListWaits)(nil),        // 7: conclave.query.v1.ListWaits
+	(*ListWaitsResult)(nil),  // 8: conclave.query.v1.ListWaitsResult
+	(*Wait)(nil),             // 9: conclave.query.v1.Wait
+	(v1.Thing)(0),            // 10: conclave.log.v1.Thing
+	(*v1.Card)(nil),          // 11: conclave.log.v1.Card
 }
 var file_conclave_query_v1_lease_proto_depIdxs = []int32{
-	2, // 0: conclave.query.v1.GetLeaseResult.lease:type_name -> conclave.query.v1.LeaseInfo
-	8, // 1: conclave.query.v1.LeaseInfo.card:type_name -> conclave.log.v1.Card
-	2, // 2: conclave.query.v1.ListLeasesResult.leases:type_name -> conclave.query.v1.LeaseInfo
-	7, // 3: conclave.query.v1.ListWaitsResult.waits:type_name -> conclave.query.v1.Wait
-	9, // 4: conclave.query.v1.Wait.thing:type_name -> conclave.log.v1.Thing
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	2,  // 0: conclave.query.v1.GetLease.check:type_name -> conclave.query.v1.Grant
+	4,  // 1: conclave.query.v1.GetLeaseResult.lease:type_name -> conclave.query.v1.LeaseInfo
+	3,  // 2: conclave.query.v1.GetLeaseResult.lost:type_name -> conclave.query.v1.LostGrant
+	2,  // 3: conclave.query.v1.GetLeaseResult.grants:type_name -> conclave.query.v1.Grant
+	10, // 4: conclave.query.v1.Grant.thing:type_name -> conclave.log.v1.Thing
+	2,  // 5: conclave.query.v1.LostGrant.grant:type_name -> conclave.query.v1.Grant
+	11, // 6: conclave.query.v1.LeaseInfo.card:type_name -> conclave.log.v1.Card
+	4,  // 7: conclave.query.v1.ListLeasesResult.leases:type_name -> conclave.query.v1.LeaseInfo
+	9,  // 8: conclave.query.v1.ListWaitsResult.waits:type_name -> conclave.query.v1.Wait
+	10, // 9: conclave.query.v1.Wait.thing:type_name -> conclave.log.v1.Thing
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_lease_proto_init() }
@@ -616,7 +849,7 @@ func file_conclave_query_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_lease_proto_rawDesc), len(file_conclave_query_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -251,8 +251,10 @@ func (x *GetGroup) GetLeaseId() int64 {
 }
 
 type GetGroupResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         *GroupInfo             `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group *GroupInfo             `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// For one member: the user whose session it is.
+	Owner         uint64 `protobuf:"varint,2,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -292,6 +294,13 @@ func (x *GetGroupResult) GetGroup() *GroupInfo {
 		return x.Group
 	}
 	return nil
+}
+
+func (x *GetGroupResult) GetOwner() uint64 {
+	if x != nil {
+		return x.Owner
+	}
+	return 0
 }
 
 // ListGroups is a query for the groups with members, by name.
@@ -439,9 +448,10 @@ const file_conclave_query_v1_partition_proto_rawDesc = "" +
 	"\basked_ms\x18\b \x01(\x03R\aaskedMs\"9\n" +
 	"\bGetGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blease_id\x18\x02 \x01(\x03R\aleaseId\"D\n" +
+	"\blease_id\x18\x02 \x01(\x03R\aleaseId\"Z\n" +
 	"\x0eGetGroupResult\x122\n" +
-	"\x05group\x18\x01 \x01(\v2\x1c.conclave.query.v1.GroupInfoR\x05group\"\x86\x01\n" +
+	"\x05group\x18\x01 \x01(\v2\x1c.conclave.query.v1.GroupInfoR\x05group\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\x04R\x05owner\"\x86\x01\n" +
 	"\n" +
 	"ListGroups\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +

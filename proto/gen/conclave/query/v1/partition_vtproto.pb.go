@@ -129,6 +129,9 @@ func (m *GetGroupResult) SizeVT() (n int) {
 		l = m.Group.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Owner != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Owner))
+	}
 	n += len(m.unknownFields)
 	return n
 }

@@ -1678,7 +1678,9 @@ type LostEvent struct {
 	// KIND_CLAIM only.
 	JobId uint64 `protobuf:"varint,8,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
 	// KIND_MUTEX: that of a hold that shared it.
-	Slot          uint32 `protobuf:"varint,9,opt,name=slot,proto3" json:"slot,omitempty"`
+	Slot uint32 `protobuf:"varint,9,opt,name=slot,proto3" json:"slot,omitempty"`
+	// The authenticated user who ended it.
+	User          string `protobuf:"bytes,10,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1774,6 +1776,13 @@ func (x *LostEvent) GetSlot() uint32 {
 		return x.Slot
 	}
 	return 0
+}
+
+func (x *LostEvent) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
 }
 
 // ElectionEvent has the new leader of an election, absent if nobody leads.
@@ -2207,7 +2216,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\x05lease\x18\x0f \x01(\v2\x1d.conclave.query.v1.LeaseEventH\x00R\x05lease\x125\n" +
 	"\x05mutex\x18\x10 \x01(\v2\x1d.conclave.query.v1.MutexEventH\x00R\x05mutex\x128\n" +
 	"\x06system\x18\x11 \x01(\v2\x1e.conclave.query.v1.SystemEventH\x00R\x06systemB\x06\n" +
-	"\x04body\"\xee\x02\n" +
+	"\x04body\"\x82\x03\n" +
 	"\tLostEvent\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.conclave.query.v1.LostEvent.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -2217,7 +2226,9 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\a \x01(\tR\x05actor\x12\x15\n" +
 	"\x06job_id\x18\b \x01(\x04R\x05jobId\x12\x12\n" +
-	"\x04slot\x18\t \x01(\rR\x04slot\"v\n" +
+	"\x04slot\x18\t \x01(\rR\x04slot\x12\x12\n" +
+	"\x04user\x18\n" +
+	" \x01(\tR\x04user\"v\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +

@@ -43,8 +43,13 @@ type ElectionRecord struct {
 	HandOverReason   string `protobuf:"bytes,9,opt,name=hand_over_reason,json=handOverReason,proto3" json:"hand_over_reason,omitempty"`
 	HandOverActor    string `protobuf:"bytes,10,opt,name=hand_over_actor,json=handOverActor,proto3" json:"hand_over_actor,omitempty"`
 	HandOverForgetMs int64  `protobuf:"varint,11,opt,name=hand_over_forget_ms,json=handOverForgetMs,proto3" json:"hand_over_forget_ms,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The last hand-over that had a Command.user_name. It is the one above if the two times
+	// are equal. Only commands of format 6 write these fields, so a restored record stays
+	// identical on replicas that do not know them.
+	HandOverUser         string `protobuf:"bytes,12,opt,name=hand_over_user,json=handOverUser,proto3" json:"hand_over_user,omitempty"`
+	HandOverUserForgetMs int64  `protobuf:"varint,13,opt,name=hand_over_user_forget_ms,json=handOverUserForgetMs,proto3" json:"hand_over_user_forget_ms,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *ElectionRecord) Reset() {
@@ -154,6 +159,20 @@ func (x *ElectionRecord) GetHandOverForgetMs() int64 {
 	return 0
 }
 
+func (x *ElectionRecord) GetHandOverUser() string {
+	if x != nil {
+		return x.HandOverUser
+	}
+	return ""
+}
+
+func (x *ElectionRecord) GetHandOverUserForgetMs() int64 {
+	if x != nil {
+		return x.HandOverUserForgetMs
+	}
+	return 0
+}
+
 // CandidateRecord is one place in the line of an election.
 type CandidateRecord struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -228,7 +247,7 @@ var File_conclave_storage_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_election_proto_rawDesc = "" +
 	"\n" +
-	"\"conclave/storage/v1/election.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\xfa\x02\n" +
+	"\"conclave/storage/v1/election.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\xd8\x03\n" +
 	"\x0eElectionRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x03R\x04term\x12\x14\n" +
@@ -241,7 +260,9 @@ const file_conclave_storage_v1_election_proto_rawDesc = "" +
 	"\x10hand_over_reason\x18\t \x01(\tR\x0ehandOverReason\x12&\n" +
 	"\x0fhand_over_actor\x18\n" +
 	" \x01(\tR\rhandOverActor\x12-\n" +
-	"\x13hand_over_forget_ms\x18\v \x01(\x03R\x10handOverForgetMs\"\x88\x01\n" +
+	"\x13hand_over_forget_ms\x18\v \x01(\x03R\x10handOverForgetMs\x12$\n" +
+	"\x0ehand_over_user\x18\f \x01(\tR\fhandOverUser\x126\n" +
+	"\x18hand_over_user_forget_ms\x18\r \x01(\x03R\x14handOverUserForgetMs\"\x88\x01\n" +
 	"\x0fCandidateRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12)\n" +

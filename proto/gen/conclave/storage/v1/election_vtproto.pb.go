@@ -35,6 +35,8 @@ func (m *ElectionRecord) CloneVT() *ElectionRecord {
 	r.HandOverReason = m.HandOverReason
 	r.HandOverActor = m.HandOverActor
 	r.HandOverForgetMs = m.HandOverForgetMs
+	r.HandOverUser = m.HandOverUser
+	r.HandOverUserForgetMs = m.HandOverUserForgetMs
 	if rhs := m.Value; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -131,6 +133,12 @@ func (this *ElectionRecord) EqualVT(that *ElectionRecord) bool {
 	if this.HandOverForgetMs != that.HandOverForgetMs {
 		return false
 	}
+	if this.HandOverUser != that.HandOverUser {
+		return false
+	}
+	if this.HandOverUserForgetMs != that.HandOverUserForgetMs {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -202,6 +210,18 @@ func (m *ElectionRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.HandOverUserForgetMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.HandOverUserForgetMs))
+		i--
+		dAtA[i] = 0x68
+	}
+	if len(m.HandOverUser) > 0 {
+		i -= len(m.HandOverUser)
+		copy(dAtA[i:], m.HandOverUser)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.HandOverUser)))
+		i--
+		dAtA[i] = 0x62
 	}
 	if m.HandOverForgetMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.HandOverForgetMs))
@@ -404,6 +424,13 @@ func (m *ElectionRecord) SizeVT() (n int) {
 	}
 	if m.HandOverForgetMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.HandOverForgetMs))
+	}
+	l = len(m.HandOverUser)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.HandOverUserForgetMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.HandOverUserForgetMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -739,6 +766,57 @@ func (m *ElectionRecord) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.HandOverForgetMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 12:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HandOverUser", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.HandOverUser = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 13:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HandOverUserForgetMs", wireType)
+			}
+			m.HandOverUserForgetMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.HandOverUserForgetMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -1237,6 +1315,61 @@ func (m *ElectionRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.HandOverForgetMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 12:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HandOverUser", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			var stringValue string
+			if intStringLen > 0 {
+				stringValue = unsafe.String(&dAtA[iNdEx], intStringLen)
+			}
+			m.HandOverUser = stringValue
+			iNdEx = postIndex
+		case 13:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HandOverUserForgetMs", wireType)
+			}
+			m.HandOverUserForgetMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.HandOverUserForgetMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

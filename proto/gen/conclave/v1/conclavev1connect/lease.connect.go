@@ -54,14 +54,17 @@ type LeaseServiceClient interface {
 	GrantLease(context.Context, *v1.GrantLeaseRequest) (*v1.GrantLeaseResponse, error)
 	// RevokeLease ends a lease and releases everything it owns, in one commit.
 	RevokeLease(context.Context, *v1.RevokeLeaseRequest) (*v1.RevokeLeaseResponse, error)
-	// RenewLease resets a lease to its full TTL.
+	// RenewLease resets a lease to its full TTL, and reports which of the given grants the
+	// session has lost.
 	RenewLease(context.Context, *v1.RenewLeaseRequest) (*v1.RenewLeaseResponse, error)
-	// GetLease returns one lease.
+	// GetLease returns one lease. It can also list or check the session's grants. The user who
+	// opened the session needs no permission.
 	GetLease(context.Context, *v1.GetLeaseRequest) (*v1.GetLeaseResponse, error)
 	// ListLeases lists the leases of a namespace.
 	ListLeases(context.Context, *v1.ListLeasesRequest) (*v1.ListLeasesResponse, error)
 	// WatchLease streams what a session loses: holds that are broken, handed over or
-	// canceled, and finally the session itself, which ends the stream.
+	// canceled, and finally the session itself, which ends the stream. It only makes the
+	// report faster: a holder must check its grants with RenewLease.
 	WatchLease(context.Context, *v1.WatchLeaseRequest) (*connect.ServerStreamForClient[v1.WatchLeaseResponse], error)
 }
 
@@ -183,14 +186,17 @@ type LeaseServiceHandler interface {
 	GrantLease(context.Context, *v1.GrantLeaseRequest) (*v1.GrantLeaseResponse, error)
 	// RevokeLease ends a lease and releases everything it owns, in one commit.
 	RevokeLease(context.Context, *v1.RevokeLeaseRequest) (*v1.RevokeLeaseResponse, error)
-	// RenewLease resets a lease to its full TTL.
+	// RenewLease resets a lease to its full TTL, and reports which of the given grants the
+	// session has lost.
 	RenewLease(context.Context, *v1.RenewLeaseRequest) (*v1.RenewLeaseResponse, error)
-	// GetLease returns one lease.
+	// GetLease returns one lease. It can also list or check the session's grants. The user who
+	// opened the session needs no permission.
 	GetLease(context.Context, *v1.GetLeaseRequest) (*v1.GetLeaseResponse, error)
 	// ListLeases lists the leases of a namespace.
 	ListLeases(context.Context, *v1.ListLeasesRequest) (*v1.ListLeasesResponse, error)
 	// WatchLease streams what a session loses: holds that are broken, handed over or
-	// canceled, and finally the session itself, which ends the stream.
+	// canceled, and finally the session itself, which ends the stream. It only makes the
+	// report faster: a holder must check its grants with RenewLease.
 	WatchLease(context.Context, *v1.WatchLeaseRequest, *connect.ServerStream[v1.WatchLeaseResponse]) error
 }
 
