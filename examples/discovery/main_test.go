@@ -7,14 +7,20 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // The client finds the service, and the service leaves in order.
 func TestRunAlone(t *testing.T) {
+	profile.Run(t, []profile.Task{profile.Register, profile.ReadServices}, testRun)
+}
+
+func testRun(t *testing.T, endpoints string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var out bytes.Buffer
-	if err := run(ctx, []string{"-requests", "3", "-every", "10ms"}, &out); err != nil || ctx.Err() != nil {
+	if err := run(ctx, []string{"-endpoints", endpoints, "-requests", "3", "-every", "10ms"}, &out); err != nil || ctx.Err() != nil {
 		t.Fatal(err, ctx.Err())
 	}
 	if answers := strings.Count(out.String(), "client: hello from greeter\n"); answers != 3 || !strings.HasSuffix(out.String(), "greeter drains\n") {

@@ -8,19 +8,27 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // Promises R2 and T5, as a user meets them: everybody's increments count once,
 // and what a worker writes after it lost the mutex does not.
 func TestRunAlone(t *testing.T) {
+	profile.Run(t, []profile.Task{profile.Lock}, testRun)
+}
+
+func testRun(t *testing.T, endpoints string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var out bytes.Buffer
-	if err := run(ctx, []string{"-workers", "3", "-increments", "4", "-ttl", "500ms"}, &out); err != nil {
+	if err := run(ctx, []string{"-endpoints", endpoints, "-workers", "3", "-increments", "4", "-ttl", "500ms"}, &out); err != nil {
 		t.Fatal(err)
 	}
+	if own := regexp.MustCompile(`(?m)^no -endpoints given: started a node at http://127\.0\.0\.1:\d+$`).Match(out.Bytes()); own != (endpoints == "") {
+		t.Errorf("started its own node: %t", own)
+	}
 	for _, want := range []string{
-		`(?m)^no -endpoints given: started a node at http://127\.0\.0\.1:\d+$`,
 		`(?m)^worker-1 stalls while it holds token \d+$`,
 		`(?m)^worker-1 wakes up and writes with token \d+: refused by the file: it has seen token \d+$`,
 		`(?m)^worker-[123] holds token \d+ and counts to 12$`,

@@ -6,14 +6,20 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // Each time has its report, written once.
 func TestRunAlone(t *testing.T) {
+	profile.Run(t, []profile.Task{profile.Schedule, profile.Work, profile.WriteKeys}, testRun)
+}
+
+func testRun(t *testing.T, endpoints string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var out bytes.Buffer
-	if err := run(ctx, []string{"-runs", "2"}, &out); err != nil || ctx.Err() != nil {
+	if err := run(ctx, []string{"-endpoints", endpoints, "-runs", "2"}, &out); err != nil || ctx.Err() != nil {
 		t.Fatal(err, ctx.Err())
 	}
 	var written []time.Time

@@ -6,14 +6,20 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // Each mail is sent once.
 func TestRunAlone(t *testing.T) {
+	profile.Run(t, []profile.Task{profile.Work}, testRun)
+}
+
+func testRun(t *testing.T, endpoints string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var out bytes.Buffer
-	if err := run(ctx, []string{"-mails", "30"}, &out); err != nil || ctx.Err() != nil {
+	if err := run(ctx, []string{"-endpoints", endpoints, "-mails", "30"}, &out); err != nil || ctx.Err() != nil {
 		t.Fatal(err, ctx.Err())
 	}
 	sent := map[string]int{}

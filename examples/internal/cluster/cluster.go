@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log"
@@ -23,16 +24,19 @@ const patience = 5 * time.Second
 // stops the node.
 func Connect(ctx context.Context, endpoints string, out *log.Logger) (client *conclave.Client, leave func(), err error) {
 	stop := func() {}
+	opts := []conclave.Option{conclave.WaitForAnswer()}
 	urls := strings.Split(endpoints, ",")
 	if endpoints == "" {
 		if urls, stop, err = ownNode(ctx); err != nil {
 			return nil, nil, err
 		}
 		out.Printf("no -endpoints given: started a node at %s", urls[0])
+	} else {
+		opts = append(opts, credentials()...)
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if client, err = conclave.Dial(ctx, urls, conclave.WaitForAnswer()); err != nil {
+	if client, err = conclave.Dial(ctx, urls, opts...); err != nil {
 		stop()
 		return nil, nil, fmt.Errorf("no cluster at %s: %w", strings.Join(urls, ","), err)
 	}
@@ -40,6 +44,17 @@ func Connect(ctx context.Context, endpoints string, out *log.Logger) (client *co
 		_ = client.Close()
 		stop()
 	}, nil
+}
+
+// credentials returns the TLS files and the user that the CLI's environment variables name.
+func credentials() (opts []conclave.Option) {
+	if ca, cert := os.Getenv("CONCLAVE_CACERT"), os.Getenv("CONCLAVE_CERT"); ca != "" || cert != "" {
+		opts = append(opts, conclave.WithTLSFiles(ca, cert, os.Getenv("CONCLAVE_KEY")))
+	}
+	if name, password, _ := strings.Cut(os.Getenv("CONCLAVE_USER"), ":"); name != "" {
+		opts = append(opts, conclave.WithUser(name, cmp.Or(password, os.Getenv("CONCLAVE_PASSWORD"))))
+	}
+	return opts
 }
 
 func ownNode(ctx context.Context) (urls []string, stop func(), err error) {
