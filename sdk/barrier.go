@@ -73,12 +73,11 @@ func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 			_, _ = mutate(ctx, s.client, procedures.LeaveBarrier, req, &req.RequestId)
 		},
 	}
-	res, err := enter.do(ctx)
+	t, err := enter.tenure(ctx, (*conclavev1.EnterBarrierResponse).GetRound)
 	if err != nil {
 		return nil, withOp(err, "enter barrier %q", b.name)
 	}
-	number := Token(res.GetRound())
-	return &Round{s.begin(grantKey{kind: conclavev1.Lost_KIND_BARRIER, name: b.name, token: number}), b, number}, nil
+	return &Round{t, b, t.grant.key.token}, nil
 }
 
 // Do runs fn in a round, and then waits until all others have left it. The context passed to
@@ -118,6 +117,7 @@ func (r *Round) Leave(ctx context.Context) error {
 			return
 		}
 		s := b.session
+		defer s.grants.intend(r.grant, finishing)()
 		req := b.leaving(r.number)
 		req.WaitForever = true
 		leave := standing[conclavev1.LeaveBarrierRequest, conclavev1.LeaveBarrierResponse]{

@@ -93,21 +93,3 @@ func barrierFrom(b *conclavev1.Barrier) *BarrierInfo {
 		}
 	})}
 }
-
-// lossOfRound returns why a session is not in a round any more, or nil if it is.
-func lossOfRound(b *conclavev1.Barrier, round Token, session LeaseID) *Error {
-	for _, r := range b.GetRounds() {
-		if r.GetRound() != int64(round) {
-			continue
-		}
-		for _, p := range r.GetWho() {
-			if p.GetLeaseId() == int64(session) {
-				return nil
-			}
-		}
-		if len(r.GetWho()) < int(r.GetInside()+r.GetLeaving()) {
-			return nil // it may be one of those that are not shown
-		}
-	}
-	return &Error{Reason: reasonLost, Message: "it was broken while the connection was down"}
-}

@@ -129,7 +129,7 @@ func (k *claimKeeper) extendNow(j *Job) bool {
 	case err == nil:
 		k.due[j] = time.Now().Add(j.extendIn())
 	default:
-		k.session.client.log.Warn("job: extending a claim failed", "queue", j.worker.name, "job", j.ID, "error", err)
+		k.session.client.sessionLog.Warn("job: extending a claim failed", "queue", j.worker.name, "job", j.ID, "error", err)
 	}
 	return err == nil
 }

@@ -10,15 +10,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclavehq/conclave/sdk/internal/asynclog"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 )
 
 // Client is a client of one cluster. It is safe for concurrent use and its calls
 // share connections, so one per process is enough.
 type Client struct {
-	space          *incarnation
-	log            *slog.Logger
-	warnings       *slog.Logger
+	space    *incarnation
+	log      *slog.Logger
+	warnings *slog.Logger
+	// sessionLog writes to log through logs, so that a blocked writer delays no renewal and no loss.
+	sessionLog     *slog.Logger
+	logs           asynclog.Queue
 	requestTimeout time.Duration
 
 	user        *credentials // nil without WithUser
@@ -31,7 +35,8 @@ type Client struct {
 	quickIDs *requestIDs
 	waitIDs  *requestIDs
 
-	lapsed lapsed
+	lapsed   lapsed
+	suspends suspendWatch
 
 	// heard is when a node last answered, and silent since when calls have failed without an
 	// answer from any node, both in Unix nanoseconds. silent is 0 if the last one was answered.
@@ -89,6 +94,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		quickIDs: newRequestIDs(""),
 		waitIDs:  newRequestIDs("w"),
 	}
+	c.sessionLog = c.logs.Logger(c.log)
 	c.endpoints = newEndpoints(urls, c.node)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	if cfg.answer {
@@ -108,17 +114,22 @@ func (c *Client) waitForAnswer(ctx context.Context) error {
 	return err
 }
 
+// flushTimeout is how long Close waits for a blocked logger.
+const flushTimeout = time.Second
+
 // Close ends all waits, iterators and sessions of the client and returns when
 // their goroutines have ended. It does not revoke open sessions, whose holds stay
 // taken until the TTL expires, so close sessions first. Closing twice does
 // nothing. Calls on a closed client fail with ErrClosed.
 func (c *Client) Close() error {
+	// Cancel first: when start fails, its caller reports the cause of a context.
+	c.cancel(&Error{Reason: reasonClosed, Message: "the client is closed"})
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
-	c.cancel(&Error{Reason: reasonClosed, Message: "the client is closed"})
 	c.tasks.Wait()
 	c.connections.Close(ErrClosed)
+	c.logs.Flush(flushTimeout)
 	return nil
 }
 

@@ -18,7 +18,7 @@ func margin(ttl, grace time.Duration) time.Duration {
 // packet arrives, and the context's Err method checks the clock, in case this
 // process was stopped and the timer has not fired yet.
 type deadline struct {
-	expired func() error // returns the cause
+	expired func() error // returns the cause; it must not block
 	cancel  context.CancelCauseFunc
 	grace   time.Duration // see margin
 

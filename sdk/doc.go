@@ -48,12 +48,18 @@
 // and at most a second, unless WithGrace sets a longer one. The service counts the TTL from the commit of the
 // renewal, which is later than its sending, so hold-until comes first even if
 // the two clocks run apart by a few percent. When a stopped or suspended process
-// resumes, its contexts are already done, because their Err method checks the
-// clock.
+// resumes, Held and the Err method of this package's contexts report the loss
+// immediately, because they check the clock. Done, and contexts that the
+// application derived, follow within 50 ms.
 //
 // Session.Context ends with the session. The contexts of holds, terms and jobs
 // derive from it, and also end when an administrator breaks or hands over the
 // grant. context.Cause returns the reason: an *Error that matches ErrLost.
+//
+// A break does not wait for the holder. Every renewal checks the session's grants,
+// and counts only if that succeeds, so the holder's context ends at its next
+// renewal, and within one TTL if it reaches no node. A stream usually reports the
+// break much sooner. Until then, only a Guard or the token protects a write.
 //
 // # Things with names
 //

@@ -30,6 +30,8 @@ type Error struct {
 	Leader string
 	// Actor is the administrator who broke or handed over what was lost.
 	Actor string
+	// User is the authenticated user who did so; empty without authentication.
+	User string
 
 	cause        error // e.g. the error of the caller's context, or of the network
 	notConclave  bool  // the response is not from a Conclave node, or from one that lacks the call

@@ -156,7 +156,12 @@ func (f *fakeNode) RenewLease(context.Context, *conclavev1.RenewLeaseRequest) (*
 			return nil, err
 		}
 	}
-	return &conclavev1.RenewLeaseResponse{Ttl: optional(ttlDefault)}, nil
+	return &conclavev1.RenewLeaseResponse{Ttl: optional(ttlDefault), Checked: &conclavev1.GrantCheck{}}, nil
+}
+
+// GetLease confirms every grant.
+func (f *fakeNode) GetLease(context.Context, *conclavev1.GetLeaseRequest) (*conclavev1.GetLeaseResponse, error) {
+	return &conclavev1.GetLeaseResponse{Checked: &conclavev1.GrantCheck{}}, nil
 }
 
 func (f *fakeNode) RevokeLease(context.Context, *conclavev1.RevokeLeaseRequest) (*conclavev1.RevokeLeaseResponse, error) {

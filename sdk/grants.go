@@ -2,7 +2,6 @@ package conclave
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 
@@ -28,6 +27,31 @@ type grant struct {
 	key    grantKey // that of a hold changes, see rename
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+	// pending counts the owner's requests in flight that may end or replace the token. It is
+	// protected by grants.mu.
+	pending [intents]int
+}
+
+// intent is what a request of its owner does to a grant.
+type intent int
+
+const (
+	// finishing ends the grant after the owner's work is done: an ack, or leaving a round.
+	finishing intent = iota
+	// upgrading replaces the token, while the owner continues to rely on the hold.
+	upgrading
+	intents
+)
+
+// belief is an open grant, with the key that it had when a check began.
+type belief struct {
+	grant *grant
+	key   grantKey
+}
+
+func (b belief) proto() *conclavev1.Grant {
+	k := b.key
+	return &conclavev1.Grant{Kind: k.kind, Name: k.name, Token: int64(k.token), JobId: uint64(k.job), Slot: k.slot}
 }
 
 // grants are those of a session.
@@ -130,11 +154,53 @@ func (g *grants) has(kind conclavev1.Lost_Kind, name string) bool {
 	return false
 }
 
-// keys returns the keys of all grants.
-func (g *grants) keys() []grantKey {
+// beliefs returns all open grants.
+func (g *grants) beliefs() []belief {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.Collect(maps.Keys(g.open))
+	all := make([]belief, 0, len(g.open))
+	for key, same := range g.open {
+		for _, open := range same {
+			all = append(all, belief{open, key})
+		}
+	}
+	return all
+}
+
+// intend announces a request, so that a check does not mistake its effect for a loss. The caller
+// calls done after it has recorded the outcome; further calls do nothing.
+func (g *grants) intend(of *grant, what intent) (done func()) {
+	count := func(n int) {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		of.pending[what] += n
+	}
+	count(1)
+	return sync.OnceFunc(func() { count(-1) })
+}
+
+// finding is what it means for a grant that the service no longer has its key.
+type finding int
+
+const (
+	refuted      finding = iota // it is lost
+	irrelevant                  // its owner no longer relies on that key
+	inconclusive                // it is either lost or upgraded
+)
+
+// refute ends a grant that the service no longer has, unless its owner may be the reason.
+func (g *grants) refute(b belief, cause error) finding {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case !slices.Contains(g.open[b.key], b.grant), b.grant.pending[finishing] > 0:
+		return irrelevant
+	case b.grant.pending[upgrading] > 0:
+		return inconclusive
+	}
+	g.drop(b.grant)
+	b.grant.cancel(cause)
+	return refuted
 }
 
 // err returns the reason why the grant ended, or nil if it has not.

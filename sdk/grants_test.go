@@ -59,7 +59,7 @@ func TestReleasedGrantIsForgotten(t *testing.T) {
 		t.Errorf("the context ended because of %v", context.Cause(one.ctx))
 	}
 	g.remove(two, ErrReleased)
-	if g.has(conclavev1.Lost_KIND_MUTEX, "a") || len(g.keys()) != 0 {
+	if g.has(conclavev1.Lost_KIND_MUTEX, "a") || len(g.beliefs()) != 0 {
 		t.Error("it is still there")
 	}
 }

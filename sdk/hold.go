@@ -15,20 +15,22 @@ type Hold struct {
 	tenure
 	mutex *Mutex
 	ctx   context.Context
-	// shares: a change let others share the mutex, however it was locked.
+	// shares reports whether others may share the mutex now.
 	shares atomic.Bool
 }
 
 // held returns the hold that the session got.
-func (m *Mutex) held(token Token, slot uint32) *Hold {
-	h := &Hold{mutex: m, tenure: m.session.begin(grantKey{kind: conclavev1.Lost_KIND_MUTEX, name: m.name, token: token, slot: slot})}
+func (m *Mutex) held(t tenure) *Hold {
+	h := &Hold{mutex: m, tenure: t}
+	h.shares.Store(m.units > 0)
 	h.ctx = h.keptBy(h.tenure.Context())
 	return h
 }
 
 // Context is done when the hold is released, lost or broken, or its session ends;
 // context.Cause returns the reason. It ends before another session can get the
-// mutex, unless an administrator broke the hold: then when the news arrives.
+// mutex, unless an administrator broke the hold: then within one renewal
+// interval if the service is reachable, and within the TTL in any case.
 //
 // A program that locks another mutex with this context says that it keeps this
 // one meanwhile, so a deadlock is found; see ErrDeadlock.
@@ -106,16 +108,28 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 	if req.WaitForever = alone && h.mutex.wait == 0; alone && h.mutex.wait > 0 {
 		req.Wait = durationpb.New(h.mutex.wait)
 	}
+	shared, settled := h.shares.Load(), func() {}
+	if alone {
+		settled = s.grants.intend(h.grant, upgrading)
+	}
 	change := standing[conclavev1.ChangeLockRequest, conclavev1.ChangeLockResponse]{
 		session: s,
-		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: h.mutex.name, ask: req.Ask},
+		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: h.mutex.name, hold: h},
 		method:  procedures.ChangeLock,
 		req:     req,
 		slot:    &req.RequestId,
+		settled: settled,
+		accept: func(ctx context.Context, res *conclavev1.ChangeLockResponse, from origin) error {
+			if err := h.changed(res, alone); err != nil {
+				return err
+			}
+			settled()
+			return s.confirmLate(ctx, from, []*grant{h.grant})
+		},
 		giveBack: func(ctx context.Context, res *conclavev1.ChangeLockResponse) {
-			h.changed(res, alone)
-			if alone && h.Held() {
-				_ = h.change(ctx, false)
+			if h.changed(res, alone) == nil && alone && shared && h.Held() {
+				settled()
+				h.undoUpgrade(ctx)
 			}
 		},
 	}
@@ -126,17 +140,31 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 			return err
 		}
 	}
-	res, err := change.do(ctx)
-	if err != nil {
+	if _, err := change.do(ctx); err != nil {
+		if isReason(err, reasonWaitCanceled, reasonNotHeld, reasonStaleToken) {
+			s.keeper.check() // the hold may have been broken
+		}
 		return err
 	}
-	h.changed(res, alone)
 	return h.grant.err()
+}
+
+// undoUpgrade shares the mutex again after an upgrade whose caller has left.
+func (h *Hold) undoUpgrade(ctx context.Context) {
+	c := h.session.client
+	req := &conclavev1.ChangeLockRequest{Namespace: c.namespaceAddress(), Hold: h.Ref().proto()}
+	h.shares.Store(true)
+	if _, err := mutate(ctx, c, procedures.ChangeLock, req, &req.RequestId); err != nil && h.Held() {
+		c.sessionLog.Warn("mutex: undoing a canceled upgrade failed; the hold stays exclusive", "name", h.mutex.name, "error", err)
+	}
 }
 
 // changed records the token that the hold has now; with a new one, its slot is 0. A hold that
 // the program has released meanwhile is released again, by its new name.
-func (h *Hold) changed(res *conclavev1.ChangeLockResponse, alone bool) {
+func (h *Hold) changed(res *conclavev1.ChangeLockResponse, alone bool) error {
+	if res.GetToken() <= 0 {
+		return noToken()
+	}
 	s := h.session
 	h.shares.Store(!alone)
 	key := s.grants.keyOf(h.grant)
@@ -144,11 +172,12 @@ func (h *Hold) changed(res *conclavev1.ChangeLockResponse, alone bool) {
 		key.token, key.slot = token, 0
 	}
 	if s.grants.rename(h.grant, key) {
-		return
+		return nil
 	}
 	s.start(func() {
 		_ = s.client.ReleaseHold(s.ctx, HoldRef{Name: key.name, Slot: int(key.slot), Token: key.token})
 	})
+	return nil
 }
 
 // HoldRef names a hold of a mutex. Holds that one commit granted have the same

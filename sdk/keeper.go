@@ -66,20 +66,23 @@ func (k *keeper) run(ctx context.Context) {
 				first = false
 			}
 			timer.Reset(k.interval())
-		case ctx.Err() != nil:
-			return
-		case isReason(err, reasonLeaseNotFound, reasonNoNamespace):
-			k.deadline.stop(&Error{
-				Reason:  reasonSessionLost,
-				Message: "the service has ended the session",
-				cause:   err,
-			})
+		case ctx.Err() != nil, k.endIfGone(err):
 			return
 		default:
 			k.log.Warn("session: a renewal failed", "error", err, "left", k.deadline.left())
 			timer.Reset(min(failures.next(1), k.ttl/10))
 		}
 	}
+}
+
+// endIfGone ends the session if err says that its lease no longer exists, and reports whether it
+// does.
+func (k *keeper) endIfGone(err error) bool {
+	gone := isReason(err, reasonLeaseNotFound, reasonNoNamespace)
+	if gone {
+		k.deadline.stop(&Error{Reason: reasonSessionLost, Message: "the service has ended the session", cause: err})
+	}
+	return gone
 }
 
 // once limits an attempt so that several fit before hold-until.

@@ -175,8 +175,8 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 		slot:    &req.RequestId,
 		giveBack: func(ctx context.Context, res *conclavev1.AcquireLocksResponse) {
 			release := &conclavev1.ReleaseLocksRequest{Namespace: req.Namespace}
-			for i, part := range req.GetParts() {
-				release.Holds = append(release.Holds, &conclavev1.HoldRef{Name: part.GetName(), Slot: res.GetSlots()[i], Token: res.GetToken()})
+			for _, key := range l.keys(res) {
+				release.Holds = append(release.Holds, &conclavev1.HoldRef{Name: key.name, Slot: key.slot, Token: int64(key.token)})
 			}
 			_, _ = mutate(ctx, s.client, procedures.ReleaseLocks, release, &release.RequestId) // else the session's end releases them
 		},
@@ -187,13 +187,13 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 			req.Wait = durationpb.New(bound)
 		}
 	}
-	res, err := acquire.do(ctx)
+	_, granted, err := acquire.acquire(ctx, l.keys)
 	if err != nil {
 		return nil, err
 	}
 	holds := make(Holds, len(l.mutexes))
 	for i, m := range l.mutexes {
-		holds[i] = m.held(Token(res.GetToken()), res.GetSlots()[i])
+		holds[i] = m.held(s.tenure(granted[i]))
 	}
 	for _, hold := range holds {
 		if err := hold.grant.err(); err != nil {
@@ -202,6 +202,18 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 		}
 	}
 	return holds, nil
+}
+
+// keys returns the grant of each mutex. One that the response omits has no token.
+func (l *Locks) keys(res *conclavev1.AcquireLocksResponse) []grantKey {
+	keys := make([]grantKey, len(l.mutexes))
+	for i, m := range l.mutexes {
+		keys[i] = grantKey{kind: conclavev1.Lost_KIND_MUTEX, name: m.name}
+		if i < len(res.GetSlots()) {
+			keys[i].token, keys[i].slot = Token(res.GetToken()), res.GetSlots()[i]
+		}
+	}
+	return keys
 }
 
 func (s *Session) cancelLocks(ctx context.Context, asked *conclavev1.AcquireLocksRequest) error {

@@ -2,50 +2,116 @@ package conclave_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
+	"sync"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/embed"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // endpoints are those of a node that all tests and examples of this package
-// share, so each uses different names.
+// share, so each uses different names. They need no dial options.
 var endpoints []string
 
-func TestMain(m *testing.M) {
-	os.Exit(run(m))
-}
+// production is the shared cluster if the production profile is selected. Tests that use dial,
+// alone and open need not know of it.
+var production *profile.Cluster
 
-func run(m *testing.M) int {
-	before := goleak.IgnoreCurrent()
-	dir, err := os.MkdirTemp("", "conclave-sdk")
+func TestMain(m *testing.M) {
+	code, err := run(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		return 1
+		code = 1
 	}
-	defer os.RemoveAll(dir)
+	os.Exit(code)
+}
+
+func run(m *testing.M) (code int, err error) {
+	before, start := goleak.IgnoreCurrent(), startNode
+	if profile.Selected() {
+		start = startProduction
+	}
+	stop, err := start()
+	if err != nil {
+		return 0, err
+	}
+	code = m.Run()
+	if err := stop(); err != nil || code != 0 {
+		return code, err
+	}
+	return 0, goleak.Find(before)
+}
+
+func startNode() (stop func() error, err error) {
+	dir, err := os.MkdirTemp("", "conclave-sdk")
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	node, err := embed.Start(ctx, embed.Config{Dir: dir})
 	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
+		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	endpoints = node.Endpoints()
+	return func() error { return errors.Join(node.Stop(), os.RemoveAll(dir)) }, nil
+}
 
-	code := m.Run()
+func startProduction() (stop func() error, err error) {
+	if production, err = profile.Start(profile.Config{}); err != nil {
+		return nil, err
+	}
+	url, stopSidecar, err := production.Sidecar(production.Endpoints(profile.EtcdPort)[0], profile.Root())
+	if err != nil {
+		return nil, errors.Join(err, production.Close())
+	}
+	endpoints = []string{url}
+	return func() error {
+		stopSidecar()
+		return production.Close()
+	}, nil
+}
 
-	if err := node.Stop(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
+// holders maps each client from dial to the one on which open opens its sessions.
+var holders sync.Map
+
+// dial returns a client of the shared node. In the production profile it is root's, and open uses a
+// second client on the other port, with the smallest role for each recipe.
+func dial(t testing.TB, opts ...conclave.Option) *conclave.Client {
+	t.Helper()
+	closing := func(c *conclave.Client, err error) *conclave.Client {
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		return c
 	}
-	if err := goleak.Find(before); err != nil && code == 0 {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
+	if production == nil {
+		return closing(conclave.Dial(t.Context(), endpoints, opts...))
 	}
-	return code
+	holder, err := production.User(t.Context(), profile.Lock, profile.Campaign, profile.Work,
+		profile.EnterBarriers, profile.JoinPartitions, profile.Register, profile.ReadCounters)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ports, i := profile.Ports(), crc32.ChecksumIEEE([]byte(t.Name()))%2
+	c := closing(production.Dial(t.Context(), ports[i], profile.Root(), opts...))
+	holders.Store(c, closing(production.Dial(t.Context(), ports[1-i], holder, opts...)))
+	return c
+}
+
+// holderOf returns the client of the sessions that open opens for c.
+func holderOf(c *conclave.Client) *conclave.Client {
+	if holder, ok := holders.Load(c); ok {
+		return holder.(*conclave.Client)
+	}
+	return c
 }

@@ -76,27 +76,26 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 	}()
 	patience := sharePatience
 	for {
-		share, err := g.share(ctx)
+		share, t, err := g.admitShare(ctx)
 		if err != nil {
 			return withOp(err, "get the partitions of %q", g.name)
 		}
-		if changed, err := g.work(ctx, share, &patience, fn); !changed {
+		if changed, err := g.work(ctx, share, t, &patience, fn); !changed {
 			return err
 		}
 	}
 }
 
 // work runs fn until it returns or the share changes.
-func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, patience *time.Duration, fn func(context.Context, Partitions) error) (changed bool, err error) {
+func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenure, patience *time.Duration, fn func(context.Context, Partitions) error) (changed bool, err error) {
 	s := g.session
-	t := s.begin(grantKey{kind: conclavev1.Lost_KIND_PARTITIONS, name: g.name, token: Token(share.GetRevision())})
 	defer s.grants.remove(t.grant, ErrReleased)
 	both, stop := t.deriveContext(ctx)
 	defer stop()
 
 	mine, began := partitionsFrom(g.name, share.GetPartitions()), time.Now()
 	switch {
-	case len(mine) == 0:
+	case len(mine) == 0, t.grant.err() != nil:
 		<-both.Done()
 		err = interrupted(both, nil, false)
 	case len(mine) < int(share.GetQuota()) && !pause.For(both, *patience):
@@ -116,12 +115,27 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, patienc
 	return false, errors.Join(err, lost)
 }
 
+// admitShare returns the member's share, and records it as a grant.
+func (g *Group) admitShare(ctx context.Context) (*conclavev1.GroupMember, tenure, error) {
+	s := g.session
+	ctx, stop := joined(ctx, s.ctx)
+	defer stop()
+	from := origin{sent: s.deadline.now()}
+	share, err := g.share(ctx)
+	if err != nil {
+		return nil, tenure{}, err
+	}
+	granted, err := s.admit(ctx, from, grantKey{kind: conclavev1.Lost_KIND_PARTITIONS, name: g.name, token: Token(share.GetRevision())})
+	if err != nil {
+		return nil, tenure{}, err
+	}
+	return share, s.tenure(granted[0]), nil
+}
+
 // share returns what the member has, after it has let go of what it should. Nothing runs on its
 // partitions meanwhile.
 func (g *Group) share(ctx context.Context) (*conclavev1.GroupMember, error) {
 	s := g.session
-	ctx, stop := joined(ctx, s.ctx)
-	defer stop()
 	for {
 		share, err := s.shareOf(ctx, g.name)
 		if err != nil || len(share.GetSurplus()) == 0 {
@@ -143,6 +157,9 @@ func (s *Session) shareOf(ctx context.Context, name string) (*conclavev1.GroupMe
 	})
 	if err != nil {
 		return nil, err
+	}
+	if len(res.GetGroup().GetMembers()) != 1 {
+		return nil, noToken()
 	}
 	return res.GetGroup().GetMembers()[0], nil
 }

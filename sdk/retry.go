@@ -65,6 +65,7 @@ type attempts struct {
 	began   time.Time // of the latest attempt
 	last    *Error    // its error
 	unknown bool      // whether an attempt may have taken effect
+	resent  bool      // whether one before the latest may have
 }
 
 // ended returns the error to stop with, or nil if another attempt should be made.
@@ -75,7 +76,7 @@ func (a *attempts) ended(ctx context.Context) error {
 	case a.client.ctx.Err() != nil:
 		return context.Cause(a.client.ctx)
 	}
-	a.began = time.Now()
+	a.began, a.resent = time.Now(), a.unknown
 	return nil
 }
 

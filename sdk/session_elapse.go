@@ -33,17 +33,15 @@ func (e elapsing) Left() time.Duration {
 	return left
 }
 
-func (e elapsing) Look() {
-	e.session.deadline.ring()
-	for _, j := range e.session.claims.jobs() {
-		j.deadline.ring()
-	}
-}
+func (e elapsing) Look() { e.session.checkDeadlines() }
 
 func (e elapsing) Renew(ctx context.Context) error {
 	s := e.session
 	sent := s.deadline.now()
 	renewed, err := s.client.renewLease(ctx, s.id)
+	if err == nil {
+		err = s.confirm(ctx, s.grants.beliefs())
+	}
 	if err != nil {
 		s.keeper.check() // ends the session if the lease is gone
 		return err

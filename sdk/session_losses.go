@@ -1,6 +1,7 @@
 package conclave
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"slices"
@@ -9,21 +10,12 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// granted records a grant that the session owns from now on and may lose. The
-// first one opens the stream of losses. Sessions without grants need none,
-// because renewals show whether the lease exists: 100,000 sessions would need as
-// many streams, which cost the node a hundred times what a lease does.
-func (s *Session) granted(key grantKey) *grant {
-	s.losses.Do(func() { s.start(s.watchLosses) })
-	return s.grants.add(s.ctx, key, func() { s.deadline.passed() })
-}
-
-// watchLosses listens for what the service takes away: holds that are broken,
-// handed over or canceled, and finally the session itself. Without it, the
-// session would still end in time by its deadline, but learn of a broken hold
-// only from the next refusal.
+// watchLosses listens for what the service takes away: holds that are broken, handed over or
+// canceled, and finally the session itself. Without it, the session learns the same from its next
+// renewal. It starts with the first grant, because a stream costs the node a hundred times what a
+// lease does.
 func (s *Session) watchLosses() {
-	failures := backoff{}
+	failures, nodes := backoff{}, len(s.client.endpoints.nodes)
 	for s.ctx.Err() == nil {
 		at, err := s.listen(&failures)
 		if s.ctx.Err() != nil {
@@ -33,26 +25,36 @@ func (s *Session) watchLosses() {
 			s.keeper.check()
 		}
 		if err != nil && err != errEvicted && !isReason(err, reasonResync) {
-			s.client.log.Debug("session: the stream of losses failed", "session", s.id, "endpoint", at.url, "error", err)
-			s.client.endpoints.failOver(at)
+			level := slog.LevelDebug
+			if failures.failures == warnAfterStreams {
+				level = slog.LevelWarn
+			}
+			s.client.sessionLog.Log(s.ctx, level, "session: the loss stream failed; renewals detect losses until it reopens",
+				"session", s.id, "endpoint", at.url, "error", err)
+			// If it opens at no node, more failovers would only disturb the client's other calls.
+			if failures.failures < nodes && fromWire(err).retryable() {
+				s.client.endpoints.failOver(at)
+			}
 		}
 		pause.For(s.ctx, failures.next(1))
 	}
 }
 
+// warnAfterStreams is how many consecutive failures of the loss stream cause a warning.
+const warnAfterStreams = 10
+
 // listen reads one stream until it ends.
 func (s *Session) listen(failures *backoff) (*node, error) {
-	heard := false
+	defer s.listening.Store(false)
 	at, _, err := receive(s.ctx, s.client, (*services).WatchLease, &conclavev1.WatchLeaseRequest{
 		Namespace: s.client.namespaceAddress(),
 		LeaseId:   int64(s.id),
 	}, func(res *conclavev1.WatchLeaseResponse) bool {
-		if !heard {
+		if !s.listening.Swap(true) {
 			// From here on every loss is reported. Earlier ones may have been
 			// missed.
-			heard = true
 			failures.reset()
-			s.start(s.verify)
+			s.start(s.findMissedLosses)
 		}
 		for _, lost := range slices.Backward(res.GetLost()) { // the end of the session is the last one, and says most
 			s.lose(lost)
@@ -62,27 +64,38 @@ func (s *Session) listen(failures *backoff) (*node, error) {
 	return at, err
 }
 
-// lose ends what the service reports as lost.
+// findMissedLosses checks the grants without waiting for the next renewal.
+func (s *Session) findMissedLosses() {
+	ctx, cancel := context.WithTimeout(s.ctx, s.ttl/3)
+	defer cancel()
+	if err := s.confirm(ctx, s.grants.beliefs()); err != nil && s.ctx.Err() == nil {
+		s.client.sessionLog.Debug("session: checking the grants failed; the next renewal checks them", "session", s.id, "error", err)
+	}
+}
+
+// lose ends what the loss stream reports.
 func (s *Session) lose(lost *conclavev1.Lost) {
 	cause := lossOf(lost)
+	if lost.GetKind() == conclavev1.Lost_KIND_UNSPECIFIED {
+		cause.Reason = reasonSessionLost
+		s.deadline.stop(cause)
+	} else {
+		s.grants.lose(keyOfLost(lost), cause)
+	}
+	s.logLoss(lost, cause)
+}
+
+func (s *Session) logLoss(lost *conclavev1.Lost, cause error) {
 	level := slog.LevelWarn
 	if errors.Is(cause, ErrPartitionsChanged) {
 		level = slog.LevelDebug
 	}
-	s.client.log.Log(s.ctx, level, "lost", "session", s.id, "what", lost.GetKind(), "name", lost.GetName(),
+	s.client.sessionLog.Log(s.ctx, level, "lost", "session", s.id, "what", lost.GetKind(), "name", lost.GetName(),
 		"token", lost.GetToken(), "cause", cause)
-	if lost.GetKind() == conclavev1.Lost_KIND_UNSPECIFIED {
-		cause.Reason = reasonSessionLost
-		s.deadline.stop(cause)
-		return
-	}
-	s.grants.lose(grantKey{
-		kind:  lost.GetKind(),
-		name:  lost.GetName(),
-		token: Token(lost.GetToken()),
-		job:   JobID(lost.GetJobId()),
-		slot:  lost.GetSlot(),
-	}, cause)
+}
+
+func keyOfLost(lost *conclavev1.Lost) grantKey {
+	return grantKey{kind: lost.GetKind(), name: lost.GetName(), token: Token(lost.GetToken()), job: JobID(lost.GetJobId()), slot: lost.GetSlot()}
 }
 
 func lossOf(lost *conclavev1.Lost) *Error {
@@ -91,9 +104,10 @@ func lossOf(lost *conclavev1.Lost) *Error {
 		Message: lost.GetCause(),
 		Token:   Token(lost.GetToken()),
 		Actor:   lost.GetActor(),
+		User:    lost.GetUser(),
 	}
 	if e.Message == "" {
-		e.Message = "lost"
+		e.Message = "the session no longer holds it: it was broken, or released by another client"
 	}
 	switch lost.GetCause() {
 	case "broken", "handed over", "canceled", "buried":
@@ -106,74 +120,11 @@ func lossOf(lost *conclavev1.Lost) *Error {
 	if lost.GetActor() != "" {
 		e.Message += " by " + lost.GetActor()
 	}
+	if lost.GetUser() != "" {
+		e.Message += " (user " + lost.GetUser() + ")"
+	}
 	if lost.GetReason() != "" {
 		e.Message += ", because: " + lost.GetReason()
 	}
 	return e
-}
-
-// verify asks the service for the holds and terms of the session, in case a loss
-// was missed. Lost claims show when they are next extended.
-func (s *Session) verify() {
-	for _, key := range s.grants.keys() {
-		var cause *Error
-		switch key.kind {
-		case conclavev1.Lost_KIND_MUTEX:
-			info, err := s.client.getMutex(s.ctx, key.name, 1)
-			if err == nil && len(info.Sharers) > 0 { // as many are shown as waiters
-				info, err = s.client.getMutex(s.ctx, key.name, pageSize)
-			}
-			if err == nil {
-				cause = info.lossOf(key)
-			}
-		case conclavev1.Lost_KIND_ELECTION:
-			if info, err := s.client.Election(key.name).Info(s.ctx); err == nil {
-				cause = info.lossOf(key.token)
-			}
-		case conclavev1.Lost_KIND_BARRIER:
-			if res, err := s.client.getBarrier(s.ctx, key.name, maxParties); err == nil {
-				cause = lossOfRound(res, key.token, s.id)
-			}
-		case conclavev1.Lost_KIND_PARTITIONS:
-			share, err := s.shareOf(s.ctx, key.name)
-			if isReason(err, reasonNotHeld) || err == nil && Token(share.GetRevision()) != key.token {
-				cause = lossOf(&conclavev1.Lost{Cause: "changed"}) // Group.Do finds out how
-			}
-		}
-		if cause != nil {
-			s.grants.lose(key, cause)
-		}
-	}
-}
-
-// lossOf returns the loss of a hold, or nil if it is current.
-func (m *MutexInfo) lossOf(key grantKey) *Error {
-	token, shown := key.token, int64(0)
-	if m.Hold != nil && m.Hold.Token == token && m.Hold.Slot == int(key.slot) {
-		return nil
-	}
-	for _, hold := range m.Sharers {
-		if hold.Token == token && hold.Slot == int(key.slot) {
-			return nil
-		}
-		shown += hold.Units
-	}
-	if shown < m.Used {
-		return nil // it may be one of the many that are not shown
-	}
-	if m.LastBreak != nil && m.LastBreak.Token == token {
-		return lossOf(&conclavev1.Lost{Cause: "broken", Reason: m.LastBreak.Reason, Actor: m.LastBreak.Actor})
-	}
-	return &Error{Reason: reasonLost, Message: "it was taken away while the connection was down"}
-}
-
-// lossOf returns the loss of the term, or nil if it is current.
-func (e *ElectionInfo) lossOf(term Token) *Error {
-	if e.Leader != nil && e.Leader.Term == term {
-		return nil
-	}
-	if e.HandOverReason != "" {
-		return lossOf(&conclavev1.Lost{Cause: "handed over", Reason: e.HandOverReason, Actor: e.HandOverActor})
-	}
-	return &Error{Reason: reasonLost, Message: "it was taken away while the connection was down"}
 }

@@ -13,17 +13,6 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// dial returns a client of the shared node.
-func dial(t testing.TB, opts ...conclave.Option) *conclave.Client {
-	t.Helper()
-	c, err := conclave.Dial(t.Context(), endpoints, opts...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	return c
-}
-
 // alone returns a client of a new namespace.
 func alone(t testing.TB) *conclave.Client {
 	t.Helper()
@@ -36,7 +25,7 @@ func alone(t testing.TB) *conclave.Client {
 
 func open(t testing.TB, c *conclave.Client, opts ...conclave.SessionOption) *conclave.Session {
 	t.Helper()
-	s, err := c.NewSession(t.Context(), opts...)
+	s, err := holderOf(c).NewSession(t.Context(), opts...)
 	if err != nil {
 		t.Fatal(err)
 	}

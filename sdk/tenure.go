@@ -19,19 +19,14 @@ type tenure struct {
 	once *sync.Once // guards the release
 }
 
-// begin records a grant that the session has received.
-func (s *Session) begin(key grantKey) tenure {
-	return tenure{
-		session: s,
-		grant:   s.granted(key),
-		once:    &sync.Once{},
-	}
+func (s *Session) tenure(of *grant) tenure {
+	return tenure{session: s, grant: of, once: &sync.Once{}}
 }
 
 // Context is done when the hold or term is released, lost or broken, or its
 // session ends; context.Cause returns the reason. It ends before another session
-// can get the grant, unless an administrator broke it: then when the news
-// arrives.
+// can get the grant, unless an administrator broke it: then within one renewal
+// interval if the service is reachable, and within the TTL in any case.
 func (t *tenure) Context() context.Context { return t.grant.ctx }
 
 // Held reports whether the grant is current as far as this process knows; it

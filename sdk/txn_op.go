@@ -7,8 +7,8 @@ import (
 // Op is an operation of a transaction. Job has two more: OpAck and OpNack.
 type Op struct {
 	op *conclavev1.TxnOp
-	// committed is called after the operation was committed.
-	committed func()
+	// finishes is the job whose claim ends when the operation is committed.
+	finishes *Job
 }
 
 // OpPut writes a key.

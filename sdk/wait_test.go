@@ -191,8 +191,8 @@ func TestAbandonedPlaceIsGivenUpInTheBackground(t *testing.T) {
 		t.Error("a new place was taken while the old one is being given up")
 	}
 	close(answer)
-	if err := s.waitUndone(t.Context(), lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: "a"}); err != nil {
-		t.Error(err)
+	if !s.lines.enter(s.ctx, lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: "a"}) {
+		t.Error(s.err())
 	}
 }
 

@@ -1,0 +1,182 @@
+package conclave
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/procedures"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+)
+
+// Two rules keep a session from believing in a grant that it has lost, for all kinds of grants:
+//
+//   - A renewal extends hold-until only after the service has confirmed every open grant, or
+//     the grant has been ended here (confirmRenewal).
+//   - A response becomes a grant only in admit, which confirms it first if it may be outdated.
+//
+// Neither depends on the loss stream, or on the user's permissions.
+
+const (
+	// maxChecked is how many grants one request can check.
+	maxChecked = 1000
+	// causeTimeout limits the wait for the loss stream to report why a grant was lost.
+	causeTimeout = 100 * time.Millisecond
+)
+
+// origin describes the request that a grant responds to.
+type origin struct {
+	sent stamp
+	// resent reports whether the request was sent more than once. A retry gets the first
+	// response, even if the grant has been broken since.
+	resent bool
+}
+
+// admit records the grants of a response. A grant that is already lost is returned with its
+// context done. After an error nothing is recorded, and the caller releases what was granted.
+func (s *Session) admit(ctx context.Context, from origin, keys ...grantKey) ([]*grant, error) {
+	if slices.ContainsFunc(keys, func(key grantKey) bool { return key.token <= 0 }) {
+		return nil, noToken()
+	}
+	admitted := each(keys, func(key grantKey) *grant {
+		s.losses.Do(func() { s.start(s.watchLosses) })
+		return s.grants.add(s.ctx, key, func() { s.deadline.passed() })
+	})
+	if err := s.confirmLate(ctx, from, admitted); err != nil {
+		for _, g := range admitted {
+			s.grants.remove(g, err)
+		}
+		return nil, err
+	}
+	return admitted, nil
+}
+
+func noToken() error {
+	return &Error{Reason: reasonInternal, Message: "the response has no valid fencing token"}
+}
+
+// confirmLate confirms grants that were just recorded, if a renewal that did not check them may
+// have extended hold-until after they were broken. The margin covers a prompt response, so an
+// uncontended request takes no extra round trip.
+func (s *Session) confirmLate(ctx context.Context, from origin, grants []*grant) error {
+	if !from.resent && from.sent.age() <= margin(s.ttl, 0) {
+		return nil
+	}
+	var late []belief
+	for _, g := range grants {
+		if key := s.grants.keyOf(g); g.err() == nil && (from.resent || s.renewals.mayFollow(key.token)) {
+			late = append(late, belief{g, key})
+		}
+	}
+	return s.confirm(ctx, late)
+}
+
+// confirmRenewal completes the check of a renewal. asked were the open grants when it was sent,
+// and checked is its result for the first maxChecked of them.
+func (s *Session) confirmRenewal(asked []belief, checked *conclavev1.GrantCheck) error {
+	if checked != nil {
+		first := asked[:min(len(asked), maxChecked)]
+		if err := s.endLost(first, checked.GetLost()); err != nil {
+			return err
+		}
+		asked = asked[len(first):]
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, s.deadline.left())
+	defer cancel()
+	return s.confirm(ctx, asked)
+}
+
+// confirm checks grants with linearizable reads. If it returns nil, each of them was held after
+// the call began, or has ended here.
+func (s *Session) confirm(ctx context.Context, asked []belief) error {
+	for part := range slices.Chunk(asked, maxChecked) {
+		res, err := read(ctx, s.client, procedures.GetLease, &conclavev1.GetLeaseRequest{
+			Namespace: s.client.namespaceAddress(), LeaseId: int64(s.id), Check: each(part, belief.proto),
+		})
+		if err != nil {
+			s.keeper.endIfGone(err)
+			return err
+		}
+		lost := res.GetChecked().GetLost()
+		if res.GetChecked() == nil {
+			lost, err = s.checkLegacy(ctx, part, res.GetLease())
+		}
+		if undecided := s.endLost(part, lost); err == nil {
+			err = undecided
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endLost ends the grants that a check has found lost. It fails if the result for one of them
+// is inconclusive.
+func (s *Session) endLost(asked []belief, lost []*conclavev1.Lost) (err error) {
+	if len(lost) == 0 {
+		return nil
+	}
+	byKey := make(map[grantKey]*conclavev1.Lost, len(lost))
+	for _, l := range lost {
+		byKey[keyOfLost(l)] = l
+	}
+	explained, cancel := context.WithTimeout(s.ctx, min(causeTimeout, margin(s.ttl, 0)))
+	defer cancel()
+	for _, b := range asked {
+		l := byKey[b.key]
+		if l == nil {
+			continue
+		}
+		cause := lossOf(l)
+		if l.GetReason() == "" && cause.Reason != reasonPartitionsChanged && s.listening.Load() {
+			select { // the stream has the reason of a break that happened just now
+			case <-b.grant.ctx.Done():
+			case <-explained.Done():
+			}
+		}
+		switch s.grants.refute(b, cause) {
+		case refuted:
+			s.logLoss(l, cause)
+		case inconclusive:
+			err = &Error{Reason: reasonUnavailable, Message: "a hold cannot be confirmed until its upgrade has a response"}
+		case irrelevant:
+		}
+	}
+	return err
+}
+
+// renewals tracks how far in the namespace's history a session's renewals reach.
+type renewals struct {
+	mu       sync.Mutex // protects the fields below
+	pending  bool
+	revision Revision // of the last acknowledged one
+}
+
+// begin is called before a renewal lists the grants to check.
+func (r *renewals) begin() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pending = true
+}
+
+// acknowledged records the revision of a renewal, which is 0 if the node does not report it.
+func (r *renewals) acknowledged(revision Revision) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.pending, r.revision = false, revision; revision == 0 {
+		r.revision = math.MaxInt64
+	}
+}
+
+// mayFollow reports whether a renewal may have been committed after the grant of a token.
+func (r *renewals) mayFollow(token Token) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.pending || Revision(token) <= r.revision
+}
