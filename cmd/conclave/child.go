@@ -96,6 +96,11 @@ func (c *child) guide(ctx context.Context, a *app, all *family, ended <-chan err
 				told = true
 				all.pass(s.(syscall.Signal))
 			}
+		case <-all.suspends:
+			// Err reads the clock; Done may not be closed yet after a stop.
+			if !all.suspend(func() bool { return ctx.Err() != nil && errors.Is(context.Cause(ctx), conclave.ErrLost) }) {
+				fmt.Fprintln(a.stderr, "conclave: not suspending, because a process of the command cannot be stopped")
+			}
 		case <-all.orphans:
 			all.reap()
 		}

@@ -39,7 +39,7 @@ func processes() []process {
 		if len(rest) < 2 {
 			continue
 		}
-		p := process{ended: rest[0] == "Z" || rest[0] == "X"}
+		p := process{ended: rest[0] == "Z" || rest[0] == "X", stopped: rest[0] == "T"}
 		p.id, _ = strconv.Atoi(id)
 		p.parent, _ = strconv.Atoi(rest[1])
 		all = append(all, p)

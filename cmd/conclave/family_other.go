@@ -25,7 +25,7 @@ func processes() []process {
 		var p process
 		var state string
 		if _, err := fmt.Sscan(lines.Text(), &p.id, &p.parent, &state); err == nil && p.id != ps.Process.Pid {
-			p.ended = strings.HasPrefix(state, "Z")
+			p.ended, p.stopped = strings.HasPrefix(state, "Z"), strings.HasPrefix(state, "T")
 			all = append(all, p)
 		}
 	}

@@ -25,6 +25,8 @@ type family struct {
 	others map[int]bool
 	// orphans receives a signal when a process may have to be reaped.
 	orphans chan os.Signal
+	// suspends receives the job-control signals that would stop this program.
+	suspends chan os.Signal
 	// asked reports whether all have got SIGTERM.
 	asked bool
 }
@@ -34,7 +36,7 @@ type family struct {
 func newFamily(cmd *exec.Cmd) (f *family, done func()) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	released := tie(cmd)
-	f = &family{cmd: cmd, orphans: make(chan os.Signal, 1), others: map[int]bool{}}
+	f = &family{cmd: cmd, orphans: make(chan os.Signal, 1), suspends: make(chan os.Signal, 1), others: map[int]bool{}}
 	for _, p := range f.below() {
 		f.others[p.id] = true
 	}
@@ -44,7 +46,9 @@ func newFamily(cmd *exec.Cmd) (f *family, done func()) {
 	}
 	cmd.SysProcAttr.Setpgid = f.terminal == nil
 	signal.Notify(f.orphans, syscall.SIGCHLD)
+	routeSuspends(f.suspends)
 	return f, func() {
+		routeSuspends(nil)
 		signal.Stop(f.orphans)
 		f.reap()
 		released()
@@ -128,6 +132,7 @@ func (f *family) reap() {
 type process struct {
 	id, parent int
 	ended      bool // and is a zombie
+	stopped    bool
 }
 
 // below returns the running processes that descend from this program, except the others.

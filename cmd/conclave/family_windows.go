@@ -10,8 +10,8 @@ import (
 // family is a command. Without SIGTERM, it is killed at once, and the processes it
 // started keep running.
 type family struct {
-	cmd     *exec.Cmd
-	orphans chan os.Signal
+	cmd               *exec.Cmd
+	orphans, suspends chan os.Signal
 }
 
 func newFamily(cmd *exec.Cmd) (f *family, done func()) { return &family{cmd: cmd}, func() {} }
@@ -26,3 +26,5 @@ func (f *family) send(syscall.Signal) { _ = f.cmd.Process.Kill() }
 func (f *family) end(time.Time) {}
 
 func (f *family) reap() {}
+
+func (f *family) suspend(func() bool) bool { return false }
