@@ -9,6 +9,7 @@ type electionJSON struct {
 	Candidates     []candidateJSON `json:"candidates,omitempty"`
 	HandOverReason string          `json:"last_hand_over_reason,omitempty"`
 	HandOverActor  string          `json:"last_hand_over_actor,omitempty"`
+	HandOverUser   string          `json:"last_hand_over_user,omitempty"`
 }
 
 type leaderJSON struct {
@@ -32,7 +33,7 @@ type candidateJSON struct {
 func electionView(e *conclave.ElectionInfo) electionJSON {
 	view := electionJSON{
 		Name: e.Name, Leader: leaderView(e.Leader), Waiting: e.Waiting,
-		HandOverReason: e.HandOverReason, HandOverActor: e.HandOverActor,
+		HandOverReason: e.HandOverReason, HandOverActor: e.HandOverActor, HandOverUser: e.HandOverUser,
 	}
 	for _, c := range e.Candidates {
 		view.Candidates = append(view.Candidates, candidateJSON{c.Position, cardView(&c.Card), text(c.Value), c.Priority, c.Lease})

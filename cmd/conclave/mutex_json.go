@@ -45,6 +45,7 @@ type wantJSON struct {
 type breakJSON struct {
 	Token  conclave.Token `json:"token"`
 	Actor  string         `json:"actor,omitempty"`
+	User   string         `json:"user,omitempty"`
 	Reason string         `json:"reason"`
 	At     time.Time      `json:"at"`
 	Holder *cardJSON      `json:"holder"`
@@ -67,7 +68,7 @@ func mutexView(m *conclave.MutexInfo) mutexJSON {
 		view.Waiters = append(view.Waiters, waiter)
 	}
 	if b := m.LastBreak; b != nil {
-		view.LastBreak = &breakJSON{b.Token, b.Actor, b.Reason, b.At, cardView(&b.Holder)}
+		view.LastBreak = &breakJSON{b.Token, b.Actor, b.User, b.Reason, b.At, cardView(&b.Holder)}
 	}
 	return view
 }
