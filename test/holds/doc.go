@@ -1,0 +1,4 @@
+// Package holds tests that two clients never keep the same grant. It runs the SDK and the CLI in
+// the production profile, against this checkout's nodes and those of the last release that
+// cannot check grants.
+package holds
