@@ -284,6 +284,26 @@ var All = []Plant{
 		Package: "./recipes", Test: "TestTranscripts",
 	},
 	{
+		Name: "mutant_76", Bug: "closing a client turns a canceled wait into a hold",
+		Fault: "F01", Workloads: "Shutdowns", Checker: "grant: a zero token; a panic",
+		Package: "./test/holds", Test: "TestEmptyResponseGrantsNothing",
+	},
+	{
+		Name: "mutant_77", Bug: "a disconnected waiter believes in a grant that was broken",
+		Fault: "F01", Workloads: "Breaks", Checker: "grant: held for a TTL after the break",
+		Package: "./test/holds", Test: "TestRetryDoesNotReviveABrokenGrant",
+	},
+	{
+		Name: "mutant_78", Bug: "a holder with a write-only role misses a break",
+		Fault: "F01", Workloads: "Breaks", Checker: "grant: held for a TTL after the break",
+		Package: "./test/holds", Test: "TestRenewalReportsABreak",
+	},
+	{
+		Name: "mutant_79", Bug: "native streams never open on the etcd port",
+		Fault: "F01", Workloads: "Breaks, Watches", Checker: "grant: held for a TTL after the break; no progress",
+		Package: "./test/rights", Test: "TestNativeAPIOnEveryPort",
+	},
+	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
 		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,
