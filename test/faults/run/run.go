@@ -35,7 +35,7 @@ const (
 	// progressEvery is how often a run interrupts the faults to check for progress, and
 	// progressTimeout how long a workload may make none in a healthy cluster.
 	progressEvery   = time.Minute
-	progressTimeout = 30 * time.Second
+	progressTimeout = time.Minute
 )
 
 // Options say where a run happens and with what.

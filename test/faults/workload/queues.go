@@ -66,7 +66,8 @@ type producer struct {
 
 // turn adds one job, by a call of its own or in a transaction with a write.
 func (p *producer) turn() {
-	if p.rig.open.Load() > queueFull {
+	// Dead jobs and acks with an unknown outcome stay in the count, so producers never stop entirely.
+	if p.rig.open.Load() > queueFull && !p.chance(8) {
 		return
 	}
 	r := p.begin(history.Enqueued)

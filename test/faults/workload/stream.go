@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
@@ -69,9 +70,8 @@ func (s *stream) closed(err error) {
 	if s.ctx.Err() == nil {
 		_, r.Reason = judge(err)
 		r.Reason = cmp.Or(r.Reason, "ENDED")
-		// etcd's client passes on the reason for a canceled watch as text.
-		if err != nil && strings.Contains(err.Error(), rpctypes.ErrInvalidAuthToken.Error()) {
-			r.Reason = "UNAUTHENTICATED"
+		if err != nil && s.client.via == history.Etcd && s.client.load.cfg.Profile != nil {
+			r.Reason = cmp.Or(loginFailure(err), r.Reason)
 		}
 		r.Value = fmt.Sprint(err)
 	}
@@ -79,6 +79,18 @@ func (s *stream) closed(err error) {
 		r.Revision = int64(e.Revision)
 	}
 	s.add(history.WatchEnded, r)
+}
+
+// loginFailure returns the reason if an etcd watch ended because of its login. etcd's client logs
+// in before it reopens a stream, and gives up if that node is unavailable or rejects the token.
+func loginFailure(err error) string {
+	if e, ok := errors.AsType[rpctypes.EtcdError](err); ok && e.Code() == codes.Unavailable {
+		return "UNAVAILABLE"
+	}
+	if strings.Contains(err.Error(), rpctypes.ErrInvalidAuthToken.Error()) { // a cancel reason is only text
+		return "UNAUTHENTICATED"
+	}
+	return ""
 }
 
 func (s *stream) add(kind history.Kind, r history.Record) {
