@@ -33,8 +33,8 @@ func (k *keeper) check() {
 	}
 }
 
-// run renews the lease a third of the TTL after each success. After a failure it
-// retries quickly, to find a node that answers in the remaining two thirds. It
+// run renews the lease a third of the TTL after it sent the last successful renewal. After a
+// failure it retries quickly, to find a node that answers in the remaining two thirds. It
 // ends with ctx, the deadline's context.
 func (k *keeper) run(ctx context.Context) {
 	timer := time.NewTimer(k.interval())
@@ -65,7 +65,7 @@ func (k *keeper) run(ctx context.Context) {
 				close(k.renewed)
 				first = false
 			}
-			timer.Reset(k.interval())
+			timer.Reset(k.interval() - sent.age())
 		case ctx.Err() != nil, k.endIfGone(err):
 			return
 		default:

@@ -147,3 +147,24 @@ func TestKeeperHurries(t *testing.T) {
 		}
 	})
 }
+
+// Promise R7: the time that it takes to confirm many grants does not delay the next renewal.
+func TestKeeperCountsTheIntervalFromTheSend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &fakeLease{ttl: 10 * time.Second}
+		last, renewals := time.Now(), 0
+		l.answer = func(context.Context) error {
+			if gap := time.Since(last); gap > l.ttl/3 {
+				t.Errorf("%v between two renewals", gap)
+			}
+			if last, renewals = time.Now(), renewals+1; renewals == 10 {
+				return &Error{Reason: reasonLeaseNotFound}
+			}
+			<-time.After(3 * time.Second)
+			return nil
+		}
+		if _, cause := keep(t, l); !isReason(cause, reasonSessionLost) {
+			t.Errorf("cause %v", cause)
+		}
+	})
+}

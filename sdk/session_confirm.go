@@ -1,6 +1,7 @@
 package conclave
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -22,6 +23,8 @@ import (
 const (
 	// maxChecked is how many grants one request can check.
 	maxChecked = 1000
+	// concurrentChecks is how many such requests one confirmation has in flight.
+	concurrentChecks = 4
 	// causeTimeout limits the wait for the loss stream to report why a grant was lost.
 	causeTimeout = 100 * time.Millisecond
 )
@@ -94,26 +97,34 @@ func (s *Session) confirmRenewal(asked []belief, checked *conclavev1.GrantCheck)
 // confirm checks grants with linearizable reads. If it returns nil, each of them was held after
 // the call began, or has ended here.
 func (s *Session) confirm(ctx context.Context, asked []belief) error {
-	for part := range slices.Chunk(asked, maxChecked) {
-		res, err := read(ctx, s.client, procedures.GetLease, &conclavev1.GetLeaseRequest{
-			Namespace: s.client.namespaceAddress(), LeaseId: int64(s.id), Check: each(part, belief.proto),
+	parts := slices.Collect(slices.Chunk(asked, maxChecked))
+	errs, slots := make([]error, len(parts)), make(chan struct{}, concurrentChecks)
+	var checks sync.WaitGroup
+	for i, part := range parts {
+		slots <- struct{}{}
+		checks.Go(func() {
+			defer func() { <-slots }()
+			errs[i] = s.confirmPart(ctx, part)
 		})
-		if err != nil {
-			s.keeper.endIfGone(err)
-			return err
-		}
-		lost := res.GetChecked().GetLost()
-		if res.GetChecked() == nil {
-			lost, err = s.checkLegacy(ctx, part, res.GetLease())
-		}
-		if undecided := s.endLost(part, lost); err == nil {
-			err = undecided
-		}
-		if err != nil {
-			return err
-		}
 	}
-	return nil
+	checks.Wait()
+	return cmp.Or(errs...)
+}
+
+// confirmPart is confirm for at most maxChecked grants.
+func (s *Session) confirmPart(ctx context.Context, part []belief) error {
+	res, err := read(ctx, s.client, procedures.GetLease, &conclavev1.GetLeaseRequest{
+		Namespace: s.client.namespaceAddress(), LeaseId: int64(s.id), Check: each(part, belief.proto),
+	})
+	if err != nil {
+		s.keeper.endIfGone(err)
+		return err
+	}
+	lost := res.GetChecked().GetLost()
+	if res.GetChecked() == nil {
+		lost, err = s.checkLegacy(ctx, part, res.GetLease())
+	}
+	return cmp.Or(err, s.endLost(part, lost))
 }
 
 // endLost ends the grants that a check has found lost. It fails if the result for one of them

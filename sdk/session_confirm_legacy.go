@@ -14,7 +14,7 @@ import (
 // those nodes have, with the permissions that it took to get each grant.
 
 const (
-	// legacyChecks is how many grants of a session are checked concurrently.
+	// legacyChecks is how many grants of one request are checked concurrently.
 	legacyChecks = 128
 	// legacyOwnsShown is where such a node truncates Lease.owns.
 	legacyOwnsShown = 100
