@@ -187,6 +187,12 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 			req.Wait = durationpb.New(bound)
 		}
 	}
+	// Undoing ends with the session, so this wait does too.
+	leave, entered := s.lines.enterMutexes(ctx, each(req.GetParts(), (*conclavev1.LockPart).GetName))
+	defer leave()
+	if !entered {
+		return nil, acquire.interrupted(ctx)
+	}
 	_, granted, err := acquire.acquire(ctx, l.keys)
 	if err != nil {
 		return nil, err

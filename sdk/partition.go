@@ -61,6 +61,11 @@ func (s *Session) Partitions(name string, of int, opts ...GroupOption) *Group {
 // with the session, and if an administrator takes the session out of the group; the *Error of
 // a loss matches ErrLost.
 func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partitions) error) (err error) {
+	// The service accepts a second join after a break, but the first Do has yet to leave.
+	if _, running := g.session.groups.LoadOrStore(g.name, nil); running {
+		return withOp(&Error{Reason: "ALREADY_HELD", Message: "this session is a member already"}, "join group %q", g.name)
+	}
+	defer g.session.groups.Delete(g.name)
 	if err := g.join(ctx); err != nil {
 		return withOp(err, "join group %q", g.name)
 	}
@@ -70,7 +75,7 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 		}
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
 		defer cancel()
-		if left := g.session.leave(bounded, g.leave); err == nil {
+		if left := g.depart(bounded); err == nil {
 			err = withOp(left, "leave group %q", g.name)
 		}
 	}()
@@ -173,12 +178,34 @@ func (g *Group) join(ctx context.Context) error {
 		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(g.of), Weight: uint32(g.weight), LeaseId: int64(s.id), Card: s.describe(""),
 	}
 	_, err := standing[conclavev1.JoinGroupRequest, conclavev1.JoinGroupResponse]{
-		session: s, key: lineKey{kind: conclavev1.Lost_KIND_PARTITIONS, name: g.name}, method: procedures.JoinGroup, req: req, slot: &req.RequestId,
+		session: s, key: g.line(), method: procedures.JoinGroup, req: req, slot: &req.RequestId,
 		giveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) {
 			_ = s.leave(ctx, g.leave) // on failure the session's end does
 		},
 	}.do(ctx)
 	return err
+}
+
+func (g *Group) line() lineKey { return lineKey{kind: conclavev1.Lost_KIND_PARTITIONS, name: g.name} }
+
+// depart leaves the group, in the background if ctx ends first. The request would end a later
+// membership too, so the session's next join waits for its response.
+func (g *Group) depart(ctx context.Context) error {
+	s := g.session
+	if !s.lines.enter(s.ctx, g.line()) {
+		return nil // the membership ends with the session
+	}
+	undone, left := s.lines.abandon(g.line()), make(chan error, 1)
+	if !s.start(func() { defer undone(); left <- s.leave(s.ctx, g.leave) }) {
+		undone()
+		return nil
+	}
+	select {
+	case err := <-left:
+		return err
+	case <-ctx.Done():
+		return interrupted(ctx, nil, true)
+	}
 }
 
 func (g *Group) leave(ctx context.Context, id *requestID) error {

@@ -2,6 +2,7 @@ package conclave
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -48,6 +49,27 @@ func (l *lines) enter(ctx context.Context, key lineKey) bool {
 		}
 	}
 	return false
+}
+
+// enterMutexes is enter for the plain requests of several mutexes, whose cancel releases any
+// exclusive hold of the session. It sorts names, so that two callers cannot wait for each other.
+// The caller calls leave in any case.
+func (l *lines) enterMutexes(ctx context.Context, names []string) (leave func(), ok bool) {
+	var entered []lineKey
+	leave = func() {
+		for _, key := range entered {
+			l.leave(key)
+		}
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		key := lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: name}
+		if !l.enter(ctx, key) {
+			return leave, false
+		}
+		entered = append(entered, key)
+	}
+	return leave, true
 }
 
 // leave ends an active request.
