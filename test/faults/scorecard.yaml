@@ -642,6 +642,46 @@ planted:
       runs: 1
       by: [partitions]
       proof: 'partition: a member of "partitions/a" has 4 of 16 partitions, with weight 1 of 10'
+    - tag: mutant_76
+      name: closing a client turns a canceled wait into a hold
+      fault: F01
+      commit: c4f4e5fad7
+      expected: Shutdowns
+      took: 1m44s
+      seed: 2
+      runs: 2
+      by: [shutdowns]
+      proof: 'grant: the term "shutdowns/term/vpt" was held with the token 0'
+    - tag: mutant_77
+      name: a disconnected waiter believes in a grant that was broken
+      fault: F01
+      commit: c4f4e5fad7
+      expected: Breaks
+      took: 48s
+      seed: 1
+      runs: 1
+      by: [breaks]
+      proof: 'grant: the shared-lock "breaks/shared-lock/v1jx" was still held 2.826763094s after its break, with a TTL of 2s'
+    - tag: mutant_78
+      name: a holder with a write-only role misses a break
+      fault: F01
+      commit: c4f4e5fad7
+      expected: Breaks
+      took: 37s
+      seed: 1
+      runs: 1
+      by: [breaks]
+      proof: 'grant: the semaphore "breaks/semaphore/v1y" was still held 2.550706142s after its break, with a TTL of 2s'
+    - tag: mutant_79
+      name: native streams never open on the etcd port
+      fault: F01
+      commit: c4f4e5fad7
+      expected: Breaks, Watches
+      took: 3m6s
+      seed: 1
+      runs: 1
+      by: [watches, leases, elections, registry, partitions, breaks]
+      proof: 'complaint: SDK clients on the etcd port: no progress (watch event) for 1m0s in a healthy cluster'
     - tag: mutant_nosync
       name: 'control: nothing is ever synced'
       fault: F15
