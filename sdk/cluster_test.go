@@ -2,6 +2,7 @@ package conclave_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -40,10 +41,15 @@ func TestCluster(t *testing.T) {
 	ctx := t.Context()
 	c := dial(t)
 	id, members, err := c.Members(ctx)
-	if err != nil || id == 0 || len(members) != 1 || !members[0].IsLeader {
-		t.Errorf("%d, %+v, %v", id, members, err)
+	size := 1
+	if production != nil {
+		size = len(production.Nodes)
 	}
-	status, err := c.Status(ctx, endpoints[0])
+	leader := slices.IndexFunc(members, func(m conclave.Member) bool { return m.IsLeader })
+	if err != nil || id == 0 || len(members) != size || leader < 0 {
+		t.Fatalf("%d, %+v, %v", id, members, err)
+	}
+	status, err := c.Status(ctx, c.Endpoints()[leader])
 	if err != nil || !status.IsLeader || status.ClusterID != id || len(status.Shards) < 3 {
 		t.Errorf("%+v, %v", status, err)
 	}

@@ -2,6 +2,8 @@ package conclave
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -39,6 +41,12 @@ func (l *lapsed) has(id LeaseID, card Card) bool {
 	return own != nil && own.GetHost() == card.Host && own.GetPid() == card.PID
 }
 
+func (l *lapsed) ids() []LeaseID {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.cards))
+}
+
 func (l *lapsed) empty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,19 +66,20 @@ func (c *Client) revokeLapsed(ctx context.Context, id LeaseID) bool {
 	return isReason(err, reasonLeaseNotFound)
 }
 
-// removeLapsed removes an instance if a lapsed session registered it, and reports
-// whether its ID is free.
-func (c *Client) removeLapsed(ctx context.Context, service, id string) bool {
-	if c.lapsed.empty() {
-		return false
-	}
-	for instance, err := range c.Instances(ctx, service) {
-		if err != nil {
-			return false
+// removeLapsed removes an instance if a lapsed session registered it, and reports whether its ID
+// may be free now. It reads only the client's own leases, which needs no permission.
+func (c *Client) removeLapsed(ctx context.Context, service, id string) (free bool) {
+	for _, session := range c.lapsed.ids() {
+		switch lease, err := c.GetLease(ctx, session); {
+		case isReason(err, reasonLeaseNotFound):
+			c.lapsed.remove(session)
+			free = true
+		case err == nil && c.lapsed.has(session, lease.Card):
+			// The service rejects this if the instance belongs to another session.
+			if err := c.deregisterInstance(ctx, service, id, session); err == nil || isReason(err, "INSTANCE_NOT_FOUND") {
+				free = true
+			}
 		}
-		if instance.ID == id {
-			return c.lapsed.has(instance.Lease, instance.Card) && c.deregisterInstance(ctx, service, id, instance.Lease) == nil
-		}
 	}
-	return true
+	return free
 }

@@ -214,7 +214,7 @@ func TestAllInAnyOrder(t *testing.T) {
 }
 
 func TestDeadlockIsNamed(t *testing.T) {
-	c := alone(t)
+	c := reading(alone(t))
 	one, two := open(t, c, conclave.WithIdentity("one")), open(t, c, conclave.WithIdentity("two"))
 	waits := make(chan error)
 	err := two.Mutex("dead/b").Do(t.Context(), func(ctx context.Context, _ *conclave.Hold) error {

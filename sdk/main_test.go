@@ -115,3 +115,9 @@ func holderOf(c *conclave.Client) *conclave.Client {
 	}
 	return c
 }
+
+// reading makes open use c itself, for a test whose sessions need the read permission.
+func reading(c *conclave.Client) *conclave.Client {
+	holders.Delete(c)
+	return c
+}

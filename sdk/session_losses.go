@@ -120,9 +120,6 @@ func lossOf(lost *conclavev1.Lost) *Error {
 	if lost.GetActor() != "" {
 		e.Message += " by " + lost.GetActor()
 	}
-	if lost.GetUser() != "" {
-		e.Message += " (user " + lost.GetUser() + ")"
-	}
 	if lost.GetReason() != "" {
 		e.Message += ", because: " + lost.GetReason()
 	}

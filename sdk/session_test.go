@@ -215,7 +215,7 @@ func TestDetachAndAttach(t *testing.T) {
 
 // Promise R5
 func TestSessionShowsWhoItIs(t *testing.T) {
-	c := alone(t)
+	c := reading(alone(t))
 	s := open(t, c, conclave.WithIdentity("worker-7"), conclave.WithPurpose("nightly run"),
 		conclave.WithLabels(map[string]string{"zone": "a"}))
 	if _, err := s.Mutex("who", conclave.WithPurpose("backup")).Lock(t.Context()); err != nil {
