@@ -151,6 +151,9 @@ func printElection(w io.Writer, e *conclave.ElectionInfo) {
 		fmt.Fprintf(w, "  %d. %s, priority %d, value %s\n", c.Position, c.Card, c.Priority, visible(string(c.Value)))
 	}
 	if e.HandOverReason != "" {
-		fmt.Fprintf(w, "handed over: by %s: %s\n", actorText(e.HandOverActor, e.HandOverUser), e.HandOverReason)
+		fmt.Fprintf(w, "handed over: by %s: %s\n", e.HandOverActor, e.HandOverReason)
+		if e.HandOverUser != "" {
+			fmt.Fprintf(w, "by user:  %s\n", e.HandOverUser)
+		}
 	}
 }

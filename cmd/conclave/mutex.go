@@ -170,7 +170,10 @@ func printMutex(w io.Writer, m *conclave.MutexInfo) {
 		fmt.Fprintf(w, "  %d. %s since %s%s\n", waiter.Position, waiter.Card, clock(waiter.Card.Since), wanted(m.Name, waiter.Wants()))
 	}
 	if b := m.LastBreak; b != nil {
-		fmt.Fprintf(w, "broken:  token %d of %s, %s by %s: %s\n", b.Token, b.Holder, clock(b.At), actorText(b.Actor, b.User), b.Reason)
+		fmt.Fprintf(w, "broken:  token %d of %s, %s by %s: %s\n", b.Token, b.Holder, clock(b.At), b.Actor, b.Reason)
+		if b.User != "" {
+			fmt.Fprintf(w, "by user: %s\n", b.User)
+		}
 	}
 }
 
@@ -200,12 +203,4 @@ func wanted(name string, wants []conclave.Want) (text string) {
 		}
 	}
 	return text
-}
-
-// actorText shows the free-text actor of a break with the authenticated user, if there was one.
-func actorText(actor, user string) string {
-	if user == "" {
-		return actor
-	}
-	return fmt.Sprintf("%s (user %s)", actor, user)
 }
