@@ -22,7 +22,7 @@ func testRun(t *testing.T, endpoints string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var out bytes.Buffer
-	if err := run(ctx, []string{"-endpoints", endpoints, "-workers", "3", "-increments", "4", "-ttl", "500ms"}, &out); err != nil {
+	if err := run(ctx, []string{"-endpoints", endpoints, "-workers", "3", "-increments", "4", "-ttl", "2s"}, &out); err != nil {
 		t.Fatal(err)
 	}
 	if own := regexp.MustCompile(`(?m)^no -endpoints given: started a node at http://127\.0\.0\.1:\d+$`).Match(out.Bytes()); own != (endpoints == "") {

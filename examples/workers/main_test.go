@@ -12,7 +12,7 @@ import (
 
 // Each mail is sent once.
 func TestRunAlone(t *testing.T) {
-	profile.Run(t, []profile.Task{profile.Work}, testRun)
+	profile.Run(t, []profile.Task{profile.Work, profile.WriteKeys}, testRun)
 }
 
 func testRun(t *testing.T, endpoints string) {
