@@ -110,6 +110,10 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	full := e.Reason == reasonNoSpace
 	if !e.retryable() && !(full && a.unknown) { // an earlier attempt may have taken effect
 		a.client.answered()
+		if a.unknown && !a.waits && isReason(e, reasonUnauthenticated, reasonPermissionDenied) {
+			// The node rejected the retry without looking up the outcome of the earlier attempt.
+			return &Error{Reason: reasonOutcomeUnknown, Message: "it may or may not have happened", cause: e}
+		}
 		return e
 	}
 	a.unknown = a.unknown || (a.effect != reads && !e.hadNoEffect())
