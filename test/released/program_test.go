@@ -62,7 +62,11 @@ func (p *program) value(expression string, t types.Type) {
 // constant states the value as well: a map must not have a constant key twice.
 func (p *program) constant(name string, c *types.Const) {
 	p.value(name, types.Default(c.Type()))
-	fmt.Fprintf(&p.body, "var _ = map[bool]int{false: 0, %s == %s: 1}\n", name, c.Val().ExactString())
+	relation := "=="
+	if c.Pkg().Name() == "entry" && c.Name() == "Format" {
+		relation = ">=" // the newest command format increases by definition
+	}
+	fmt.Fprintf(&p.body, "var _ = map[bool]int{false: 0, %s %s %s: 1}\n", name, relation, c.Val().ExactString())
 }
 
 // declared adds a type with its fields and methods, those of what it embeds included.
