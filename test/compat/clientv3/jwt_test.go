@@ -22,6 +22,7 @@ import (
 // With etcd's flags, a login returns a JWT, and who has the key can make one: etcd's client
 // and etcdctl take either instead of a password.
 func TestJWT(t *testing.T) {
+	etcdctlPath := rig.Etcdctl.Path(t) // may build it, so before any timeout starts
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +69,7 @@ func TestJWT(t *testing.T) {
 				t.Errorf("%s: put: %v", name, err)
 			}
 			_ = holder.Close()
-			etcdctl := exec.CommandContext(ctx, rig.Etcdctl.Path(t), "--endpoints", node.Endpoint, "--auth-jwt-token", token, "get", name)
+			etcdctl := exec.CommandContext(ctx, etcdctlPath, "--endpoints", node.Endpoint, "--auth-jwt-token", token, "get", name)
 			etcdctl.Env = launch.Environment()
 			if out, err := etcdctl.CombinedOutput(); err != nil || string(out) != name+"\nv\n" {
 				t.Errorf("%s: etcdctl: %q, %v", name, out, err)

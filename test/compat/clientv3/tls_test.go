@@ -19,6 +19,7 @@ import (
 // With certificates as kubeadm makes them, one CA for all, etcd's client and etcdctl work
 // unchanged, and those without a certificate are kept out.
 func TestTLS(t *testing.T) {
+	etcdctlPath := rig.Etcdctl.Path(t) // may build it, so before any timeout starts
 	rig.Each(t, func(t *testing.T, kind rig.Program) {
 		t.Parallel()
 		files := certificates(t)
@@ -50,7 +51,7 @@ func TestTLS(t *testing.T) {
 		}
 
 		etcdctl := func(args ...string) (string, error) {
-			cmd := exec.CommandContext(ctx, rig.Etcdctl.Path(t), append([]string{"--endpoints", "https://" + node.Endpoint, "--cacert", files.TrustedCAFile}, args...)...)
+			cmd := exec.CommandContext(ctx, etcdctlPath, append([]string{"--endpoints", "https://" + node.Endpoint, "--cacert", files.TrustedCAFile}, args...)...)
 			cmd.Env = launch.Environment()
 			out, err := cmd.CombinedOutput()
 			return string(out), err

@@ -109,7 +109,8 @@ func etcdctl(t *testing.T, at *rig.Node, args ...string) string {
 
 // try runs etcdctl against a node and returns its output.
 func try(ctx context.Context, t *testing.T, at *rig.Node, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, rig.Etcdctl.Path(t), args...)
+	etcdctlPath := rig.Etcdctl.Path(t) // may build it, so before any timeout starts
+	cmd := exec.CommandContext(ctx, etcdctlPath, args...)
 	cmd.Env = append(launch.Environment(), "ETCDCTL_ENDPOINTS="+at.Endpoint)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
