@@ -15,6 +15,7 @@ import (
 // The tutorials grow and shrink a cluster with etcdctl: the new node is started with the lines
 // that `member add` prints. It votes, or is a learner until it is promoted.
 func TestMembersComeAndGo(t *testing.T) {
+	rig.Etcdctl.Path(t) // builds it before any timeout starts
 	rig.Each(t, func(t *testing.T, kind rig.Program) {
 		c := rig.Start(t, kind, 1)
 		first := c.Nodes[0]
@@ -109,8 +110,7 @@ func etcdctl(t *testing.T, at *rig.Node, args ...string) string {
 
 // try runs etcdctl against a node and returns its output.
 func try(ctx context.Context, t *testing.T, at *rig.Node, args ...string) (string, error) {
-	etcdctlPath := rig.Etcdctl.Path(t) // may build it, so before any timeout starts
-	cmd := exec.CommandContext(ctx, etcdctlPath, args...)
+	cmd := exec.CommandContext(ctx, rig.Etcdctl.Path(t), args...)
 	cmd.Env = append(launch.Environment(), "ETCDCTL_ENDPOINTS="+at.Endpoint)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
