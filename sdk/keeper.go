@@ -65,7 +65,7 @@ func (k *keeper) run(ctx context.Context) {
 				close(k.renewed)
 				first = false
 			}
-			timer.Reset(k.interval() - sent.age())
+			timer.Reset(k.interval() - time.Since(sent.monotonic)) // the timer's own clock; see suspendWatch
 		case ctx.Err() != nil, k.endIfGone(err):
 			return
 		default:
