@@ -34,7 +34,7 @@ func (c *Cluster) startRaft(ctx context.Context) error {
 		return err
 	}
 	for _, id := range c.id.shards() {
-		c.shards[id] = newShard(id, c.id.ReplicaID, &c.alone, &c.room, &c.cfg,
+		c.shards[id] = newShard(id, c.id.ReplicaID, &c.alone, &c.room, c.commonFormat, &c.cfg,
 			machineDir(c.cfg.Dir, id, c.id.ReplicaID), c.id.Complete)
 	}
 	c.directory.seed()

@@ -62,7 +62,7 @@ type shard struct {
 	}
 }
 
-func newShard(id, replica uint64, alone *atomic.Bool, room *room, cfg *Config, dir string, existing bool) *shard {
+func newShard(id, replica uint64, alone *atomic.Bool, room *room, format func() uint32, cfg *Config, dir string, existing bool) *shard {
 	s := &shard{
 		id: id, replica: replica, alone: alone, room: room,
 		keeper: logKeeper{overhead: cfg.CompactionOverhead}, syncEvery: cfg.SnapshotEntries,
@@ -80,7 +80,7 @@ func newShard(id, replica uint64, alone *atomic.Bool, room *room, cfg *Config, d
 	}), s, cfg.SnapshotBytes)
 	s.asLeader = leader.New(raftLog{s}, s.machine, leader.Config{
 		Node: cfg.Name, MaxOps: cfg.MaxQueuedOps, MaxBytes: cfg.MaxQueuedBytes, Now: cfg.Clock.Now, Log: s.log,
-		Floor: s.machine.Floor,
+		Floor: s.machine.Floor, Format: format,
 	})
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -30,8 +31,8 @@ import (
 // A word names a message of the log: a command (acquire-mutex), or a query when it
 // starts with show-, list-, peek-, export- or range. Arguments name its fields, so a
 // new recipe needs no changes here; see transcript_decode_test.go. In addition, `clock
-// +5s` moves the log clock, `expire` does what the leader does when a timer is due, and
-// `reopen` is a restart.
+// +5s` moves the log clock, `expire` does what the leader does when a timer is due,
+// `reopen` is a restart, and `format 6` selects the rules of an earlier command format.
 //
 // After a change, `go test ./recipes -run Transcripts -rewrite` updates the output;
 // review the diff.
@@ -121,6 +122,10 @@ func (s *teller) run(line string) (string, error) {
 		}
 		s.clock += recipes.Clock(span.Milliseconds())
 		return fmt.Sprintf("clock %s\n", formatMS(int64(s.clock))), nil
+	case "format":
+		format, err := strconv.ParseUint(words[1], 10, 32)
+		s.state.Format = uint32(format)
+		return "ok\n", err
 	case "reopen":
 		s.state.Reopen(s.ns)
 		return "ok\n", nil

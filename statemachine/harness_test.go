@@ -68,7 +68,7 @@ func (r *replica) update(entries ...dbsm.Entry) {
 // batch returns a log entry. Its index is also its batch ID.
 func batch(index, epoch uint64, clock int64, commands ...*logv1.Command) dbsm.Entry {
 	return dbsm.Entry{Index: index, Cmd: entry.Append(nil, &logv1.Header{
-		Epoch: epoch, ClockMs: clock, WallMs: 1_700_000_000_000 + clock, BatchId: index,
+		Epoch: epoch, ClockMs: clock, WallMs: 1_700_000_000_000 + clock, BatchId: index, Format: entry.Format,
 	}, commands...)}
 }
 

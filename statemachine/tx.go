@@ -20,6 +20,8 @@ type tx struct {
 	ns    *namespace
 	clock recipes.Clock
 	wall  int64
+	// format is that of the command's batch.
+	format uint32
 	// caller is the command's user, and shard the record with the floor.
 	caller recipes.Caller
 	shard  *storagev1.ShardRecord
@@ -76,6 +78,9 @@ func (t *tx) Clock() recipes.Clock { return t.clock }
 
 // WallMS returns the leader's wall clock.
 func (t *tx) WallMS() int64 { return t.wall }
+
+// Format returns the command format of the batch.
+func (t *tx) Format() uint32 { return t.format }
 
 // Caller returns the command's user.
 func (t *tx) Caller() recipes.Caller { return t.caller }

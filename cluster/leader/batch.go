@@ -53,10 +53,10 @@ func (b *batch) add(command []byte) Place {
 	return Place{batch: b, slot: len(b.commands) - 1}
 }
 
-// encode appends the batch's log entry, with the given log clock, to dst.
-func (b *batch) encode(dst []byte, clock int64) []byte {
+// encode appends the batch's log entry, with the given log clock and command format, to dst.
+func (b *batch) encode(dst []byte, clock int64, format uint32) []byte {
 	dst = entry.AppendHeader(dst, &logv1.Header{
-		Epoch: b.epoch, ClockMs: clock, BatchId: b.id,
+		Epoch: b.epoch, ClockMs: clock, BatchId: b.id, Format: entry.HeaderFormat(format),
 		WallMs: time.Now().UnixMilli(), // for people to read; no rule depends on it
 	})
 	for _, command := range b.commands {

@@ -128,7 +128,7 @@ func (l *Leader) proposeClaim(epoch uint64) (*batch, Proposal) {
 	l.mu.Lock()
 	l.registerLocked(claim, epoch)
 	l.mu.Unlock()
-	state, err := l.raft.Propose(claim.encode(nil, l.state.Clock()))
+	state, err := l.raft.Propose(claim.encode(nil, l.state.Clock(), l.config.Format()))
 	if err != nil {
 		l.refuse(claim)
 		return claim, nil

@@ -75,7 +75,9 @@ type Config struct {
 	Now func() time.Time
 	// Floor returns the shard's permission floor. Default: 0, as without authentication.
 	Floor func() uint64
-	Log   zerolog.Logger
+	// Format returns the newest command format that all nodes know. Default: 1.
+	Format func() uint32
+	Log    zerolog.Logger
 }
 
 // Leader is the part of a replica that works while the replica leads. It is safe for
@@ -126,6 +128,9 @@ func New(raft Raft, state State, config Config) *Leader {
 	}
 	if config.Floor == nil {
 		config.Floor = func() uint64 { return 0 }
+	}
+	if config.Format == nil {
+		config.Format = func() uint32 { return 1 }
 	}
 	l := &Leader{
 		raft:      raft,

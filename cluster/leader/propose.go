@@ -66,7 +66,7 @@ func (l *Leader) encode(next *batch) []byte {
 	if cap(l.buffer) > 2*MaxBatchBytes {
 		l.buffer = nil
 	}
-	l.buffer = next.encode(l.buffer[:0], l.clock.stamp())
+	l.buffer = next.encode(l.buffer[:0], l.clock.stamp(), l.config.Format())
 	return l.buffer
 }
 

@@ -7,6 +7,7 @@ package model
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/conclavehq/conclave/internal/keys"
@@ -16,6 +17,9 @@ import (
 
 // State is the state of one shard. Use New to create one.
 type State struct {
+	// Format is the command format of the following commands. New sets the newest.
+	Format uint32
+
 	records []Record // by key
 	spaces  map[keys.Namespace]*space
 	clock   recipes.Clock
@@ -29,7 +33,7 @@ type Record struct{ Key, Value []byte }
 
 // New returns an empty state.
 func New() *State {
-	return &State{spaces: make(map[keys.Namespace]*space)}
+	return &State{Format: math.MaxUint32, spaces: make(map[keys.Namespace]*space)}
 }
 
 // space returns the keys and revisions of a namespace. It creates them on first use.
@@ -109,6 +113,9 @@ func (tx *Tx) Clock() recipes.Clock { return tx.state.clock }
 
 // WallMS implements recipes.Tx.
 func (tx *Tx) WallMS() int64 { return tx.wallMS }
+
+// Format implements recipes.Tx.
+func (tx *Tx) Format() uint32 { return tx.state.Format }
 
 // Caller implements recipes.Reader.
 func (tx *Tx) Caller() recipes.Caller { return tx.caller }

@@ -1,7 +1,7 @@
 // Package entry encodes a Raft log entry: the leader's header and the commands of one
 // batch.
 //
-//	version u8 = 1
+//	version u8: 2 if the header has a format, else 1
 //	length uvarint, conclave.log.v1.Header
 //	length uvarint, conclave.log.v1.Command    once per command
 //
@@ -18,8 +18,19 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// Version is the format version that this program writes.
+// Version is the first byte of an entry whose header has no format.
 const Version = 1
+
+// versionWithFormat is the first byte of all other entries. It stops a binary that would
+// ignore the header's format and apply the older rules.
+const versionWithFormat = 2
+
+func versionOf(header *logv1.Header) byte {
+	if header.GetFormat() != 0 {
+		return versionWithFormat
+	}
+	return Version
+}
 
 // ErrVersion means that this program does not know an entry's format. A replica that
 // gets such an entry must stop (promise S4).
@@ -46,7 +57,7 @@ func Append(dst []byte, header *logv1.Header, commands ...*logv1.Command) []byte
 
 // AppendHeader begins an entry. AppendEncoded adds the commands.
 func AppendHeader(dst []byte, header *logv1.Header) []byte {
-	return appendMessage(append(dst, Version), header)
+	return appendMessage(append(dst, versionOf(header)), header)
 }
 
 // AppendEncoded adds an encoded command to the entry at the end of dst.
@@ -77,8 +88,8 @@ func Decode(data []byte) (Entry, error) {
 	if len(data) == 0 {
 		return Entry{}, fmt.Errorf("%w: it is empty", ErrMalformed)
 	}
-	if data[0] != Version {
-		return Entry{}, fmt.Errorf("%w %d, this program knows %d", ErrVersion, data[0], Version)
+	if data[0] != Version && data[0] != versionWithFormat {
+		return Entry{}, fmt.Errorf("%w %d, this program knows %d", ErrVersion, data[0], versionWithFormat)
 	}
 	raw, rest, err := next(data[1:])
 	if err != nil {
@@ -87,6 +98,12 @@ func Decode(data []byte) (Entry, error) {
 	e := Entry{Header: &logv1.Header{}}
 	if err := e.Header.UnmarshalVT(raw); err != nil {
 		return Entry{}, fmt.Errorf("%w: header: %w", ErrMalformed, err)
+	}
+	switch format := e.Header.GetFormat(); {
+	case format > Format:
+		return Entry{}, fmt.Errorf("%w: it has command format %d, this program knows %d", ErrVersion, format, Format)
+	case data[0] != versionOf(e.Header):
+		return Entry{}, fmt.Errorf("%w: version %d with command format %d", ErrMalformed, data[0], format)
 	}
 	commands := make([]logv1.Command, count(rest))
 	e.Commands = make([]*logv1.Command, len(commands))

@@ -1,0 +1,13 @@
+package recipes
+
+// The command formats that changed what a rule does with an existing command.
+// docs/disk-format.md lists the changes.
+const format7 = 7
+
+// since reports whether the running command follows the rules of a format. A rule that changes
+// keeps its former behavior otherwise, so that old entries replay as before and replicas of
+// different versions stay equal.
+//
+// A leader that has not yet read the cluster's membership states no format. The former rule must
+// therefore also accept the records that the new one writes.
+func since(tx Tx, format uint32) bool { return tx.Format() >= format }
