@@ -167,3 +167,12 @@ func columnU64(column []byte) uint64 {
 	}
 	return n
 }
+
+// columnI64 decodes a signed number in a column or value.
+func columnI64(column []byte) int64 {
+	n, _, err := keys.ReadI64(column)
+	if err != nil {
+		panic(fmt.Sprintf("recipes: number %x: %v", column, err))
+	}
+	return n
+}

@@ -23,6 +23,8 @@ func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refu
 		Max:     max(cmd.GetMax(), 1),
 		ClaimMs: cmp.Or(max(cmd.GetClaimMs(), 0), defaultClaimMS),
 		Card:    sessionCard(tx, cmd.GetLeaseId(), cmd.GetCard()),
+
+		Confirms: cmd.GetConfirms(),
 	}
 	q := open(tx, cmd.GetQueue())
 	if q.rec.Ready == 0 {
@@ -30,7 +32,7 @@ func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refu
 	}
 
 	result := &logv1.ClaimJobsResult{}
-	for _, j := range q.claim(worker) {
+	for _, j := range q.claim(worker, false) {
 		result.Jobs = append(result.Jobs, j.claimed(tx, q.name))
 	}
 	q.close()
@@ -40,7 +42,10 @@ func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refu
 // claim claims the first ready jobs for a worker: up to the number that it wants and
 // whose bodies fit in one answer. It only reads the head of the ready index, so its
 // cost does not depend on the length of the queue.
-func (q *openQueue) claim(worker *storagev1.QueueWaiterRecord) []*job {
+//
+// A worker that can confirm claims has to do so after a wait, during which it may have
+// died, and for a job's last attempt. Other claims save the extra commit.
+func (q *openQueue) claim(worker *storagev1.QueueWaiterRecord, waited bool) []*job {
 	var ids []uint64
 	prefix := readyPrefix(q.tx, q.name)
 	q.tx.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
@@ -60,14 +65,15 @@ func (q *openQueue) claim(worker *storagev1.QueueWaiterRecord) []*job {
 		j.rec.LeaseId = worker.GetLeaseId()
 		j.rec.ClaimMs = worker.GetClaimMs()
 		j.rec.Worker = worker.GetCard()
+		j.rec.Unconfirmed = worker.GetConfirms() && (waited || j.rec.Attempt >= j.rec.MaxAttempts)
 		q.setState(j, logv1.JobState_JOB_STATE_CLAIMED, later(q.tx, j.rec.ClaimMs))
 		jobs = append(jobs, j)
 	}
 	return jobs
 }
 
-// ExtendClaim moves the end of a claim. Like the renewal of a lease, it takes no
-// revision.
+// ExtendClaim moves the end of a claim, and confirms it. Like the renewal of a lease, it
+// takes no revision.
 func ExtendClaim(tx Tx, cmd *logv1.ExtendClaim) (*logv1.ExtendClaimResult, *logv1.Refusal) {
 	j, refusal := ownClaim(tx, cmd.GetQueue(), cmd.GetJobId(), cmd.GetReceipt())
 	if refusal != nil {
@@ -77,6 +83,7 @@ func ExtendClaim(tx Tx, cmd *logv1.ExtendClaim) (*logv1.ExtendClaimResult, *logv
 	clearTimer(tx, Clock(j.rec.DueMs), timerClaim, columns)
 	j.rec.ClaimMs = cmp.Or(max(cmd.GetClaimMs(), 0), j.rec.ClaimMs)
 	j.rec.DueMs = int64(later(tx, j.rec.ClaimMs))
+	j.rec.Unconfirmed = false
 	if cmd.GetNote() != "" {
 		j.rec.Note = cmd.GetNote()
 	}
@@ -143,5 +150,6 @@ func (j *job) claimed(r Reader, queue string) *logv1.ClaimedJob {
 		Headers:     j.rec.Headers,
 		ClaimMs:     j.rec.ClaimMs,
 		EnqueuedMs:  j.rec.EnqueuedMs,
+		Unconfirmed: j.rec.Unconfirmed,
 	}
 }

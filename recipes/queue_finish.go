@@ -52,10 +52,7 @@ func NackJob(tx Tx, cmd *logv1.NackJob) (*logv1.NackJobResult, *logv1.Refusal) {
 	}
 	q := open(tx, cmd.GetQueue())
 	if cmd.GetNotFailed() {
-		j.remember(tx, attemptReturned, cmd.GetReason())
-		q.clearState(j)
-		j.rec.Attempt--
-		q.schedule(j, later(tx, max(cmd.GetDelayMs(), 0)))
+		q.giveBack(j, cmd.GetReason(), later(tx, max(cmd.GetDelayMs(), 0)))
 		q.close()
 		return &logv1.NackJobResult{}, nil
 	}
@@ -127,15 +124,20 @@ func CancelJob(tx Tx, cmd *logv1.CancelJob) (*logv1.CancelJobResult, *logv1.Refu
 	if !found {
 		return nil, refuse(logv1.Reason_REASON_JOB_NOT_FOUND, "queue %q has no job %d", cmd.GetQueue(), cmd.GetJobId())
 	}
-	if j.rec.State == logv1.JobState_JOB_STATE_CLAIMED {
-		emitLostClaim(tx, cmd.GetQueue(), j, attemptCanceled, cmd.GetReason())
-	}
 	q := open(tx, cmd.GetQueue())
+	q.cancel(j, cmd.GetReason())
+	q.close()
+	return &logv1.CancelJobResult{}, nil
+}
+
+// cancel removes a job, and notifies its worker if it is claimed.
+func (q *openQueue) cancel(j *job, reason string) {
+	if j.rec.State == logv1.JobState_JOB_STATE_CLAIMED {
+		emitLostClaim(q.tx, q.name, j, attemptCanceled, reason)
+	}
 	q.clearState(j)
 	q.finish(j)
 	q.erase(j)
-	q.close()
-	return &logv1.CancelJobResult{}, nil
 }
 
 // forgetJob removes a done job whose retention time has passed.
@@ -150,8 +152,21 @@ func forgetJob(tx Tx, queue string, jobID uint64) {
 	q.close()
 }
 
-// fail ends an attempt. It returns true if that was the last one.
+// giveBack ends an attempt without counting it.
+func (q *openQueue) giveBack(j *job, reason string, due Clock) {
+	j.remember(q.tx, attemptReturned, reason)
+	q.clearState(j)
+	j.rec.Attempt--
+	q.schedule(j, due)
+}
+
+// fail ends an attempt. It returns true if that was the last one. The loss of an
+// unconfirmed claim does not count, because its worker never started the job.
 func (q *openQueue) fail(j *job, outcome, reason string, due Clock) (dead bool) {
+	if j.rec.Unconfirmed && outcome != attemptNacked {
+		q.giveBack(j, "the worker never received the job", 0)
+		return false
+	}
 	if j.rec.Attempt >= j.rec.MaxAttempts {
 		q.bury(j, outcome, reason)
 		return true

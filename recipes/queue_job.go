@@ -81,7 +81,7 @@ func (q *openQueue) clearState(j *job) {
 		clearTimer(q.tx, due, timerClaim, jobColumns(q.name, j.id))
 		disown(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
 		j.rec.Receipt, j.rec.LeaseId, j.rec.ClaimMs = 0, 0, 0
-		j.rec.Worker, j.rec.Note = nil, ""
+		j.rec.Worker, j.rec.Note, j.rec.Unconfirmed = nil, "", false
 	case logv1.JobState_JOB_STATE_DONE:
 		clearTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
 	case logv1.JobState_JOB_STATE_BLOCKED:

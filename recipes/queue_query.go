@@ -1,8 +1,6 @@
 package recipes
 
 import (
-	"fmt"
-
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -145,12 +143,8 @@ func queueStats(r Reader, queue string, rec *storagev1.QueueRecord) *queryv1.Que
 		ExpiredTotal:   rec.GetExpiredTotal(),
 	}
 	prefix := readyPrefix(r, queue)
-	r.Scan(prefix, keys.After(prefix), func(key, value []byte) bool {
-		since, _, err := keys.ReadI64(value)
-		if err != nil {
-			panic(fmt.Sprintf("recipes: ready since %x at key %x: %v", value, key, err))
-		}
-		stats.OldestReadyMs = max(int64(r.Clock())-since, 0)
+	r.Scan(prefix, keys.After(prefix), func(_, readySince []byte) bool {
+		stats.OldestReadyMs = max(int64(r.Clock())-columnI64(readySince), 0)
 		return false
 	})
 	return stats

@@ -120,6 +120,8 @@ func (w *queueWorld) step() string {
 		return w.cancelClaim()
 	case n < 90:
 		return w.extend()
+	case n < 91:
+		return w.purge()
 	default:
 		return w.pass([]int64{1, 50, 400, 1000, 5000}[w.rng.IntN(5)])
 	}
@@ -215,6 +217,26 @@ func (w *queueWorld) cancel() string {
 	return fmt.Sprint("cancel ", j.id)
 }
 
+func (w *queueWorld) purge() string {
+	if len(w.sim.jobs) == 0 {
+		return ""
+	}
+	state := logv1.JobState(w.rng.IntN(len(logv1.JobState_name)))
+	jobs := w.sim.in(state)
+	switch state {
+	case logv1.JobState_JOB_STATE_UNSPECIFIED:
+		jobs = slices.Concat(w.sim.in(blocked), w.sim.in(delayed), w.sim.in(ready), w.sim.in(dead), w.sim.in(done))
+	case ready:
+		jobs = w.sim.line()
+	}
+	got := w.must(&logv1.Command{Body: &logv1.Command_PurgeQueue{PurgeQueue: &logv1.PurgeQueue{Queue: worldQueue, State: state}}}).GetPurgeQueue()
+	if int(got.GetRemoved()) != len(jobs) || got.GetNext() != nil {
+		w.t.Errorf("purge of %v gave %v, want %d jobs", state, got, len(jobs))
+	}
+	w.sim.cancel(jobs...)
+	return fmt.Sprint("purge ", state)
+}
+
 func (w *queueWorld) kick() string {
 	if j := w.pick(dead, delayed); j != nil && w.rng.IntN(2) == 0 {
 		w.must(&logv1.Command{Body: &logv1.Command_KickJobs{KickJobs: &logv1.KickJobs{Queue: worldQueue, JobId: j.id}}})
@@ -222,14 +244,17 @@ func (w *queueWorld) kick() string {
 		return fmt.Sprint("kick ", j.id)
 	}
 	jobs := w.sim.in(dead)
-	if len(jobs) == 0 {
-		jobs = w.sim.in(delayed)
+	cmd := &logv1.Command{Body: &logv1.Command_KickJobs{KickJobs: &logv1.KickJobs{Queue: worldQueue, Limit: 2}}}
+	if w.rng.IntN(2) == 0 {
+		state := []logv1.JobState{dead, delayed}[w.rng.IntN(2)]
+		jobs = w.sim.in(state)
+		cmd.Body = &logv1.Command_KickSelectedJobs{KickSelectedJobs: &logv1.KickSelectedJobs{Queue: worldQueue, State: state, Limit: 2}}
 	}
 	jobs = jobs[:min(2, len(jobs))]
 	if len(w.sim.jobs) == 0 {
 		return ""
 	}
-	w.must(&logv1.Command{Body: &logv1.Command_KickJobs{KickJobs: &logv1.KickJobs{Queue: worldQueue, Limit: 2}}})
+	w.must(cmd)
 	w.sim.kick(jobs)
 	return "kick two"
 }

@@ -19,8 +19,8 @@ func endJobDelay(tx Tx, queue string, jobID uint64, due Clock) {
 	q.close()
 }
 
-// KickJobs makes a dead or delayed job ready, or several: dead ones or, if there are
-// none, delayed ones. A dead job gets all its attempts back.
+// KickJobs makes a dead or delayed job ready, or several dead ones. A dead job gets all
+// its attempts back.
 func KickJobs(tx Tx, cmd *logv1.KickJobs) (*logv1.KickJobsResult, *logv1.Refusal) {
 	if cmd.GetJobId() == 0 {
 		return kickMany(tx, cmd)
@@ -29,7 +29,7 @@ func KickJobs(tx Tx, cmd *logv1.KickJobs) (*logv1.KickJobsResult, *logv1.Refusal
 	if !found {
 		return nil, refuse(logv1.Reason_REASON_JOB_NOT_FOUND, "queue %q has no job %d", cmd.GetQueue(), cmd.GetJobId())
 	}
-	if j.rec.State != logv1.JobState_JOB_STATE_DEAD && j.rec.State != logv1.JobState_JOB_STATE_DELAYED {
+	if !kickable(j.rec.State) {
 		return nil, refuse(logv1.Reason_REASON_WRONG_STATE, "job %d is %s, not dead or delayed", j.id, stateName(j.rec.State))
 	}
 	q := open(tx, cmd.GetQueue())
@@ -47,7 +47,7 @@ func kickMany(tx Tx, cmd *logv1.KickJobs) (*logv1.KickJobsResult, *logv1.Refusal
 		return nil, refuse(logv1.Reason_REASON_QUEUE_NOT_FOUND, "there is no queue %q", cmd.GetQueue())
 	}
 	state := logv1.JobState_JOB_STATE_DEAD
-	if q.rec.Dead == 0 {
+	if q.rec.Dead == 0 && !since(tx, format7) {
 		state = logv1.JobState_JOB_STATE_DELAYED
 	}
 	limit := int(cmd.GetLimit())
@@ -62,6 +62,10 @@ func kickMany(tx Tx, cmd *logv1.KickJobs) (*logv1.KickJobsResult, *logv1.Refusal
 		q.close()
 	}
 	return &logv1.KickJobsResult{Kicked: int64(len(ids))}, nil
+}
+
+func kickable(state logv1.JobState) bool {
+	return state == logv1.JobState_JOB_STATE_DEAD || state == logv1.JobState_JOB_STATE_DELAYED
 }
 
 // kick makes a dead or delayed job ready.

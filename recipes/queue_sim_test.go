@@ -234,10 +234,15 @@ func (q *simQueue) bury(j *simJob) {
 	q.serve()
 }
 
-func (q *simQueue) cancel(j *simJob) {
+func (q *simQueue) cancel(jobs ...*simJob) {
+	if len(jobs) == 0 {
+		return
+	}
 	q.revision++
-	j.state = gone
-	q.release(j)
+	for _, j := range jobs {
+		j.state = gone
+		q.release(j)
+	}
 	q.serve()
 }
 

@@ -45,7 +45,7 @@ func (q *openQueue) serve() {
 			Token:   int64(q.tx.NextRevision()),
 			Queue:   q.name,
 		}
-		for _, j := range q.claim(next.waiter) {
+		for _, j := range q.claim(next.waiter, true) {
 			granted.JobIds = append(granted.JobIds, j.id)
 		}
 		closeTicket(q.tx, next.ticket, granted)

@@ -22,6 +22,18 @@ func act(cmd *logv1.Command) string {
 		return fmt.Sprintf("kick jobs of queue %q", body.KickJobs.GetQueue())
 	case *logv1.Command_CancelJob:
 		return fmt.Sprintf("cancel job %d of queue %q: %s", body.CancelJob.GetJobId(), body.CancelJob.GetQueue(), body.CancelJob.GetReason())
+	case *logv1.Command_KickSelectedJobs:
+		k := body.KickSelectedJobs
+		if len(k.GetJobIds()) > 0 {
+			return fmt.Sprintf("kick jobs %v of queue %q", k.GetJobIds(), k.GetQueue())
+		}
+		return fmt.Sprintf("kick %s jobs of queue %q", selection(k.GetState()), k.GetQueue())
+	case *logv1.Command_CancelJobs:
+		c := body.CancelJobs
+		return fmt.Sprintf("cancel jobs %v of queue %q: %s", c.GetJobIds(), c.GetQueue(), c.GetReason())
+	case *logv1.Command_PurgeQueue:
+		p := body.PurgeQueue
+		return fmt.Sprintf("purge %s jobs of queue %q: %s", selection(p.GetState()), p.GetQueue(), p.GetReason())
 	case *logv1.Command_BuryJob:
 		if body.BuryJob.GetReceipt() == 0 {
 			return fmt.Sprintf("bury job %d of queue %q: %s", body.BuryJob.GetJobId(), body.BuryJob.GetQueue(), body.BuryJob.GetReason())
@@ -45,6 +57,14 @@ func act(cmd *logv1.Command) string {
 		return "" // one record per import
 	}
 	return adminAct(cmd)
+}
+
+// selection names the jobs that a bulk operation selects by state.
+func selection(state logv1.JobState) string {
+	if state == logv1.JobState_JOB_STATE_UNSPECIFIED {
+		return "unclaimed"
+	}
+	return strings.ToLower(strings.TrimPrefix(state.String(), "JOB_STATE_"))
 }
 
 // adminAct describes a command that requires admin by its type, its resources and its reason. It

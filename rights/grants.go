@@ -13,7 +13,8 @@ import (
 func takesGrant(cmd *logv1.Command) bool {
 	switch body := cmd.GetBody().(type) {
 	case *logv1.Command_BreakMutex, *logv1.Command_HandOver, *logv1.Command_BreakBarrier,
-		*logv1.Command_BreakMembership, *logv1.Command_CancelJob:
+		*logv1.Command_BreakMembership, *logv1.Command_CancelJob, *logv1.Command_CancelJobs,
+		*logv1.Command_PurgeQueue, *logv1.Command_DeleteQueue:
 		return true
 	case *logv1.Command_BuryJob:
 		return body.BuryJob.GetReceipt() == 0

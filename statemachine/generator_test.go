@@ -112,6 +112,14 @@ func (g *generator) span() (key, end []byte) {
 	}
 }
 
+// jobCursor returns any cursor that a client could send, or sometimes none.
+func (g *generator) jobCursor() *logv1.JobCursor {
+	if g.rng.IntN(4) == 0 {
+		return nil
+	}
+	return &logv1.JobCursor{LastJobId: g.rng.Uint64N(20), AfterJobId: g.rng.Uint64N(20), SecondPass: g.rng.IntN(2) == 0}
+}
+
 // bodies fill in a command's body by its field name in the log format.
 var bodies = map[string]func(g *generator, c *logv1.Command){
 	"put": func(g *generator, c *logv1.Command) { c.Body = &logv1.Command_Put{Put: g.put()} },
@@ -268,7 +276,9 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	},
 	"enqueue": func(g *generator, c *logv1.Command) { c.Body = &logv1.Command_Enqueue{Enqueue: g.enqueue()} },
 	"claim_jobs": func(g *generator, c *logv1.Command) {
-		c.Body = &logv1.Command_ClaimJobs{ClaimJobs: g.claimJobs()}
+		claim := g.claimJobs()
+		claim.Confirms = g.rng.IntN(2) == 0
+		c.Body = &logv1.Command_ClaimJobs{ClaimJobs: claim}
 	},
 	"extend_claim": func(g *generator, c *logv1.Command) {
 		job := g.job()
@@ -291,6 +301,25 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	"cancel_job": func(g *generator, c *logv1.Command) {
 		job := g.job()
 		c.Body = &logv1.Command_CancelJob{CancelJob: &logv1.CancelJob{Queue: job.queue, JobId: job.id}}
+	},
+	"kick_selected_jobs": func(g *generator, c *logv1.Command) {
+		job := g.job()
+		kick := &logv1.KickSelectedJobs{Queue: job.queue, JobIds: []uint64{job.id, job.id + 1}}
+		if g.rng.IntN(2) == 0 {
+			kick = &logv1.KickSelectedJobs{Queue: g.queue(), State: logv1.JobState(g.rng.IntN(7)), Limit: 2}
+		}
+		c.Body = &logv1.Command_KickSelectedJobs{KickSelectedJobs: kick}
+	},
+	"cancel_jobs": func(g *generator, c *logv1.Command) {
+		job := g.job()
+		c.Body = &logv1.Command_CancelJobs{CancelJobs: &logv1.CancelJobs{Queue: job.queue, JobIds: []uint64{job.id + 1, job.id + 2}}}
+	},
+	"purge_queue": func(g *generator, c *logv1.Command) {
+		c.Body = &logv1.Command_PurgeQueue{PurgeQueue: &logv1.PurgeQueue{
+			Queue: g.queue(), State: logv1.JobState(g.rng.IntN(7)), Cursor: g.jobCursor()}}
+	},
+	"delete_queue": func(g *generator, c *logv1.Command) {
+		c.Body = &logv1.Command_DeleteQueue{DeleteQueue: &logv1.DeleteQueue{Queue: g.queue(), Cursor: g.jobCursor()}}
 	},
 	"cancel_claim": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_CancelClaim{CancelClaim: &logv1.CancelClaim{Queue: g.queue(), Ticket: g.token()}}

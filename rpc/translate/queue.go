@@ -65,6 +65,7 @@ func claimedJob(j *logv1.ClaimedJob) *conclavev1.ClaimedJob {
 		Headers:     j.GetHeaders(),
 		ClaimFor:    Duration(j.GetClaimMs()),
 		Enqueued:    Timestamp(j.GetEnqueuedMs()),
+		Unconfirmed: j.GetUnconfirmed(),
 	}
 }
 
@@ -160,5 +161,33 @@ func QueueStats(s *queryv1.QueueStats) *conclavev1.QueueStats {
 		NackedTotal:    s.GetNackedTotal(),
 		ExpiredTotal:   s.GetExpiredTotal(),
 		OldestReady:    OptionalDuration(s.GetOldestReadyMs()),
+	}
+}
+
+// JobCursor returns the position of a bulk operation for the API.
+func JobCursor(c *logv1.JobCursor) *conclavev1.JobCursor {
+	if c == nil {
+		return nil
+	}
+	return &conclavev1.JobCursor{
+		LastJobId:     c.GetLastJobId(),
+		StartedMs:     c.GetStartedMs(),
+		AfterJobId:    c.GetAfterJobId(),
+		AfterPriority: c.GetAfterPriority(),
+		SecondPass:    c.GetSecondPass(),
+	}
+}
+
+// LogJobCursor returns the position of a bulk operation for its next command.
+func LogJobCursor(c *conclavev1.JobCursor) *logv1.JobCursor {
+	if c == nil {
+		return nil
+	}
+	return &logv1.JobCursor{
+		LastJobId:     c.GetLastJobId(),
+		StartedMs:     c.GetStartedMs(),
+		AfterJobId:    c.GetAfterJobId(),
+		AfterPriority: c.GetAfterPriority(),
+		SecondPass:    c.GetSecondPass(),
 	}
 }

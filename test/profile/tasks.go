@@ -31,7 +31,7 @@ const (
 	Work        Task = "read,write queue" // claim and finish jobs
 	Schedule    Task = "write queue"      // create, pause, run, delete
 	ReadQueues  Task = "read queue"
-	AdminQueues Task = "admin queue" // kick, cancel, finish the claims of others
+	AdminQueues Task = "admin queue" // kick, cancel, purge, delete, finish the claims of others
 
 	Count         Task = "write counter" // add, set, take IDs
 	ReadCounters  Task = "read counter"  // get, wait

@@ -200,6 +200,14 @@ func drainSome(ctx context.Context, c *client, w *conclave.Worker) (left int64, 
 	if _, err := w.Kick(ctx, 1000); err != nil {
 		return left, err
 	}
+	for job, err := range w.Peek(ctx, conclave.JobDelayed) {
+		if err == nil {
+			err = w.KickJob(ctx, job.ID)
+		}
+		if err != nil && !errors.Is(err, conclave.ErrWrongState) { // its delay may have passed
+			return left, err
+		}
+	}
 	r := c.begin(history.Drained)
 	r.Key = w.Name()
 	jobs, err := w.TryClaim(ctx, 100)

@@ -288,8 +288,10 @@ type ClaimJobs struct {
 	// The claim ends after this time unless it is extended; 0: 30 s.
 	ClaimMs int64 `protobuf:"varint,4,opt,name=claim_ms,json=claimMs,proto3" json:"claim_ms,omitempty"`
 	// 0: do not wait. Below 0: wait as long as the session lives.
-	WaitMs        int64 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	Card          *Card `protobuf:"bytes,6,opt,name=card,proto3" json:"card,omitempty"`
+	WaitMs int64 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	Card   *Card `protobuf:"bytes,6,opt,name=card,proto3" json:"card,omitempty"`
+	// The worker confirms an unconfirmed claim with ExtendClaim before it starts the job.
+	Confirms      bool `protobuf:"varint,7,opt,name=confirms,proto3" json:"confirms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -366,6 +368,13 @@ func (x *ClaimJobs) GetCard() *Card {
 	return nil
 }
 
+func (x *ClaimJobs) GetConfirms() bool {
+	if x != nil {
+		return x.Confirms
+	}
+	return false
+}
+
 type ClaimJobsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Jobs  []*ClaimedJob          `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
@@ -426,13 +435,15 @@ type ClaimedJob struct {
 	Receipt int64                  `protobuf:"varint,2,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	Body    []byte                 `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
 	// The number of this attempt, from 1.
-	Attempt       int32             `protobuf:"varint,4,opt,name=attempt,proto3" json:"attempt,omitempty"`
-	MaxAttempts   int32             `protobuf:"varint,5,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
-	Priority      int32             `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
-	Group         string            `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
-	Headers       map[string]string `protobuf:"bytes,8,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	ClaimMs       int64             `protobuf:"varint,9,opt,name=claim_ms,json=claimMs,proto3" json:"claim_ms,omitempty"`
-	EnqueuedMs    int64             `protobuf:"varint,10,opt,name=enqueued_ms,json=enqueuedMs,proto3" json:"enqueued_ms,omitempty"`
+	Attempt     int32             `protobuf:"varint,4,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	MaxAttempts int32             `protobuf:"varint,5,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
+	Priority    int32             `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
+	Group       string            `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
+	Headers     map[string]string `protobuf:"bytes,8,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	ClaimMs     int64             `protobuf:"varint,9,opt,name=claim_ms,json=claimMs,proto3" json:"claim_ms,omitempty"`
+	EnqueuedMs  int64             `protobuf:"varint,10,opt,name=enqueued_ms,json=enqueuedMs,proto3" json:"enqueued_ms,omitempty"`
+	// If the claim is lost before its first extension, the attempt does not count.
+	Unconfirmed   bool `protobuf:"varint,11,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -535,6 +546,13 @@ func (x *ClaimedJob) GetEnqueuedMs() int64 {
 		return x.EnqueuedMs
 	}
 	return 0
+}
+
+func (x *ClaimedJob) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
 }
 
 // ExtendClaim moves the claim's end to claim_ms from now.
@@ -994,7 +1012,7 @@ func (*BuryJobResult) Descriptor() ([]byte, []int) {
 	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{12}
 }
 
-// KickJobs makes dead or delayed jobs ready: one by id, or up to limit.
+// KickJobs makes one dead or delayed job ready, or up to limit dead ones.
 type KickJobs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
@@ -1196,6 +1214,589 @@ func (*CancelJobResult) Descriptor() ([]byte, []int) {
 	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{16}
 }
 
+// JobCursor is the position of a bulk operation between two of its steps.
+type JobCursor struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The newest job and the log clock at the first step.
+	LastJobId uint64 `protobuf:"varint,1,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
+	StartedMs int64  `protobuf:"varint,2,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
+	// The last job visited, with its priority if it was ready.
+	AfterJobId    uint64 `protobuf:"varint,3,opt,name=after_job_id,json=afterJobId,proto3" json:"after_job_id,omitempty"`
+	AfterPriority int32  `protobuf:"varint,4,opt,name=after_priority,json=afterPriority,proto3" json:"after_priority,omitempty"`
+	// An operation on all states has finished its first pass, over the blocked jobs.
+	SecondPass    bool `protobuf:"varint,5,opt,name=second_pass,json=secondPass,proto3" json:"second_pass,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobCursor) Reset() {
+	*x = JobCursor{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobCursor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobCursor) ProtoMessage() {}
+
+func (x *JobCursor) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobCursor.ProtoReflect.Descriptor instead.
+func (*JobCursor) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *JobCursor) GetLastJobId() uint64 {
+	if x != nil {
+		return x.LastJobId
+	}
+	return 0
+}
+
+func (x *JobCursor) GetStartedMs() int64 {
+	if x != nil {
+		return x.StartedMs
+	}
+	return 0
+}
+
+func (x *JobCursor) GetAfterJobId() uint64 {
+	if x != nil {
+		return x.AfterJobId
+	}
+	return 0
+}
+
+func (x *JobCursor) GetAfterPriority() int32 {
+	if x != nil {
+		return x.AfterPriority
+	}
+	return 0
+}
+
+func (x *JobCursor) GetSecondPass() bool {
+	if x != nil {
+		return x.SecondPass
+	}
+	return false
+}
+
+// KickSelectedJobs makes the listed jobs ready, or the next jobs in a state.
+type KickSelectedJobs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	JobIds        []uint64               `protobuf:"varint,2,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
+	State         JobState               `protobuf:"varint,3,opt,name=state,proto3,enum=conclave.log.v1.JobState" json:"state,omitempty"`
+	Limit         int32                  `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	Cursor        *JobCursor             `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KickSelectedJobs) Reset() {
+	*x = KickSelectedJobs{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KickSelectedJobs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KickSelectedJobs) ProtoMessage() {}
+
+func (x *KickSelectedJobs) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KickSelectedJobs.ProtoReflect.Descriptor instead.
+func (*KickSelectedJobs) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *KickSelectedJobs) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *KickSelectedJobs) GetJobIds() []uint64 {
+	if x != nil {
+		return x.JobIds
+	}
+	return nil
+}
+
+func (x *KickSelectedJobs) GetState() JobState {
+	if x != nil {
+		return x.State
+	}
+	return JobState_JOB_STATE_UNSPECIFIED
+}
+
+func (x *KickSelectedJobs) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *KickSelectedJobs) GetCursor() *JobCursor {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+type KickSelectedJobsResult struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Kicked int64                  `protobuf:"varint,1,opt,name=kicked,proto3" json:"kicked,omitempty"`
+	// The listed jobs that do not exist, or are neither dead nor delayed.
+	SkippedJobIds []uint64   `protobuf:"varint,2,rep,packed,name=skipped_job_ids,json=skippedJobIds,proto3" json:"skipped_job_ids,omitempty"`
+	Next          *JobCursor `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KickSelectedJobsResult) Reset() {
+	*x = KickSelectedJobsResult{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KickSelectedJobsResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KickSelectedJobsResult) ProtoMessage() {}
+
+func (x *KickSelectedJobsResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KickSelectedJobsResult.ProtoReflect.Descriptor instead.
+func (*KickSelectedJobsResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *KickSelectedJobsResult) GetKicked() int64 {
+	if x != nil {
+		return x.Kicked
+	}
+	return 0
+}
+
+func (x *KickSelectedJobsResult) GetSkippedJobIds() []uint64 {
+	if x != nil {
+		return x.SkippedJobIds
+	}
+	return nil
+}
+
+func (x *KickSelectedJobsResult) GetNext() *JobCursor {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+// CancelJobs removes the listed jobs, in any state.
+type CancelJobs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	JobIds        []uint64               `protobuf:"varint,2,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelJobs) Reset() {
+	*x = CancelJobs{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelJobs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelJobs) ProtoMessage() {}
+
+func (x *CancelJobs) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelJobs.ProtoReflect.Descriptor instead.
+func (*CancelJobs) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CancelJobs) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *CancelJobs) GetJobIds() []uint64 {
+	if x != nil {
+		return x.JobIds
+	}
+	return nil
+}
+
+func (x *CancelJobs) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type CancelJobsResult struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Canceled int64                  `protobuf:"varint,1,opt,name=canceled,proto3" json:"canceled,omitempty"`
+	// The listed jobs that do not exist.
+	SkippedJobIds []uint64 `protobuf:"varint,2,rep,packed,name=skipped_job_ids,json=skippedJobIds,proto3" json:"skipped_job_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelJobsResult) Reset() {
+	*x = CancelJobsResult{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelJobsResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelJobsResult) ProtoMessage() {}
+
+func (x *CancelJobsResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelJobsResult.ProtoReflect.Descriptor instead.
+func (*CancelJobsResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *CancelJobsResult) GetCanceled() int64 {
+	if x != nil {
+		return x.Canceled
+	}
+	return 0
+}
+
+func (x *CancelJobsResult) GetSkippedJobIds() []uint64 {
+	if x != nil {
+		return x.SkippedJobIds
+	}
+	return nil
+}
+
+// PurgeQueue removes the next jobs in a state or, without one, the next unclaimed jobs.
+type PurgeQueue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	State         JobState               `protobuf:"varint,2,opt,name=state,proto3,enum=conclave.log.v1.JobState" json:"state,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cursor        *JobCursor             `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeQueue) Reset() {
+	*x = PurgeQueue{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeQueue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeQueue) ProtoMessage() {}
+
+func (x *PurgeQueue) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeQueue.ProtoReflect.Descriptor instead.
+func (*PurgeQueue) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *PurgeQueue) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *PurgeQueue) GetState() JobState {
+	if x != nil {
+		return x.State
+	}
+	return JobState_JOB_STATE_UNSPECIFIED
+}
+
+func (x *PurgeQueue) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *PurgeQueue) GetCursor() *JobCursor {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+type PurgeQueueResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Removed       int64                  `protobuf:"varint,1,opt,name=removed,proto3" json:"removed,omitempty"`
+	Next          *JobCursor             `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeQueueResult) Reset() {
+	*x = PurgeQueueResult{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeQueueResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeQueueResult) ProtoMessage() {}
+
+func (x *PurgeQueueResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeQueueResult.ProtoReflect.Descriptor instead.
+func (*PurgeQueueResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *PurgeQueueResult) GetRemoved() int64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *PurgeQueueResult) GetNext() *JobCursor {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+// DeleteQueue removes the next jobs of a queue and, in the last step, the queue.
+type DeleteQueue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cursor        *JobCursor             `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteQueue) Reset() {
+	*x = DeleteQueue{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteQueue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteQueue) ProtoMessage() {}
+
+func (x *DeleteQueue) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteQueue.ProtoReflect.Descriptor instead.
+func (*DeleteQueue) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *DeleteQueue) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *DeleteQueue) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *DeleteQueue) GetCursor() *JobCursor {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+type DeleteQueueResult struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Removed int64                  `protobuf:"varint,1,opt,name=removed,proto3" json:"removed,omitempty"`
+	Next    *JobCursor             `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	// After the last step: the jobs and workers because of which the queue still exists.
+	NewJobs        int64 `protobuf:"varint,3,opt,name=new_jobs,json=newJobs,proto3" json:"new_jobs,omitempty"`
+	WaitingWorkers int64 `protobuf:"varint,4,opt,name=waiting_workers,json=waitingWorkers,proto3" json:"waiting_workers,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *DeleteQueueResult) Reset() {
+	*x = DeleteQueueResult{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteQueueResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteQueueResult) ProtoMessage() {}
+
+func (x *DeleteQueueResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteQueueResult.ProtoReflect.Descriptor instead.
+func (*DeleteQueueResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *DeleteQueueResult) GetRemoved() int64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *DeleteQueueResult) GetNext() *JobCursor {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *DeleteQueueResult) GetNewJobs() int64 {
+	if x != nil {
+		return x.NewJobs
+	}
+	return 0
+}
+
+func (x *DeleteQueueResult) GetWaitingWorkers() int64 {
+	if x != nil {
+		return x.WaitingWorkers
+	}
+	return 0
+}
+
 // CancelClaim leaves the line of waiting workers. Jobs that had been given
 // already are given back as if they had not been claimed.
 type CancelClaim struct {
@@ -1210,7 +1811,7 @@ type CancelClaim struct {
 
 func (x *CancelClaim) Reset() {
 	*x = CancelClaim{}
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[17]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1823,7 @@ func (x *CancelClaim) String() string {
 func (*CancelClaim) ProtoMessage() {}
 
 func (x *CancelClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[17]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1836,7 @@ func (x *CancelClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelClaim.ProtoReflect.Descriptor instead.
 func (*CancelClaim) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{17}
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CancelClaim) GetQueue() string {
@@ -1268,7 +1869,7 @@ type CancelClaimResult struct {
 
 func (x *CancelClaimResult) Reset() {
 	*x = CancelClaimResult{}
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[18]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1881,7 @@ func (x *CancelClaimResult) String() string {
 func (*CancelClaimResult) ProtoMessage() {}
 
 func (x *CancelClaimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[18]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1894,7 @@ func (x *CancelClaimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelClaimResult.ProtoReflect.Descriptor instead.
 func (*CancelClaimResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{18}
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CancelClaimResult) GetReturned() int32 {
@@ -1318,7 +1919,7 @@ type JobAttempt struct {
 
 func (x *JobAttempt) Reset() {
 	*x = JobAttempt{}
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[19]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1931,7 @@ func (x *JobAttempt) String() string {
 func (*JobAttempt) ProtoMessage() {}
 
 func (x *JobAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[19]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1944,7 @@ func (x *JobAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobAttempt.ProtoReflect.Descriptor instead.
 func (*JobAttempt) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{19}
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobAttempt) GetAttempt() int32 {
@@ -1406,17 +2007,18 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"D\n" +
 	"\rEnqueueResult\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x1c\n" +
-	"\tduplicate\x18\x02 \x01(\bR\tduplicate\"\xad\x01\n" +
+	"\tduplicate\x18\x02 \x01(\bR\tduplicate\"\xd3\x01\n" +
 	"\tClaimJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x10\n" +
 	"\x03max\x18\x03 \x01(\x05R\x03max\x12\x19\n" +
 	"\bclaim_ms\x18\x04 \x01(\x03R\aclaimMs\x12\x17\n" +
 	"\await_ms\x18\x05 \x01(\x03R\x06waitMs\x12)\n" +
-	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\"Z\n" +
+	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12$\n" +
+	"\bconfirms\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\aR\bconfirms\"Z\n" +
 	"\x0fClaimJobsResult\x12/\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
-	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"\xfc\x02\n" +
+	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"\x9e\x03\n" +
 	"\n" +
 	"ClaimedJob\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -1430,7 +2032,8 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\bclaim_ms\x18\t \x01(\x03R\aclaimMs\x12\x1f\n" +
 	"\venqueued_ms\x18\n" +
 	" \x01(\x03R\n" +
-	"enqueuedMs\x1a:\n" +
+	"enqueuedMs\x12 \n" +
+	"\vunconfirmed\x18\v \x01(\bR\vunconfirmed\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x01\n" +
@@ -1473,7 +2076,52 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x11\n" +
-	"\x0fCancelJobResult\"V\n" +
+	"\x0fCancelJobResult\"\xb4\x01\n" +
+	"\tJobCursor\x12\x1e\n" +
+	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\x12\x1d\n" +
+	"\n" +
+	"started_ms\x18\x02 \x01(\x03R\tstartedMs\x12 \n" +
+	"\fafter_job_id\x18\x03 \x01(\x04R\n" +
+	"afterJobId\x12%\n" +
+	"\x0eafter_priority\x18\x04 \x01(\x05R\rafterPriority\x12\x1f\n" +
+	"\vsecond_pass\x18\x05 \x01(\bR\n" +
+	"secondPass\"\xbc\x01\n" +
+	"\x10KickSelectedJobs\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x17\n" +
+	"\ajob_ids\x18\x02 \x03(\x04R\x06jobIds\x12/\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\x05R\x05limit\x122\n" +
+	"\x06cursor\x18\x05 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\"\x88\x01\n" +
+	"\x16KickSelectedJobsResult\x12\x16\n" +
+	"\x06kicked\x18\x01 \x01(\x03R\x06kicked\x12&\n" +
+	"\x0fskipped_job_ids\x18\x02 \x03(\x04R\rskippedJobIds\x12.\n" +
+	"\x04next\x18\x03 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\"S\n" +
+	"\n" +
+	"CancelJobs\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x17\n" +
+	"\ajob_ids\x18\x02 \x03(\x04R\x06jobIds\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"V\n" +
+	"\x10CancelJobsResult\x12\x1a\n" +
+	"\bcanceled\x18\x01 \x01(\x03R\bcanceled\x12&\n" +
+	"\x0fskipped_job_ids\x18\x02 \x03(\x04R\rskippedJobIds\"\x9f\x01\n" +
+	"\n" +
+	"PurgeQueue\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12/\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x122\n" +
+	"\x06cursor\x18\x04 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\"\\\n" +
+	"\x10PurgeQueueResult\x12\x18\n" +
+	"\aremoved\x18\x01 \x01(\x03R\aremoved\x12.\n" +
+	"\x04next\x18\x02 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\"o\n" +
+	"\vDeleteQueue\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x122\n" +
+	"\x06cursor\x18\x03 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\"\xa1\x01\n" +
+	"\x11DeleteQueueResult\x12\x18\n" +
+	"\aremoved\x18\x01 \x01(\x03R\aremoved\x12.\n" +
+	"\x04next\x18\x02 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\x12\x19\n" +
+	"\bnew_jobs\x18\x03 \x01(\x03R\anewJobs\x12'\n" +
+	"\x0fwaiting_workers\x18\x04 \x01(\x03R\x0ewaitingWorkers\"V\n" +
 	"\vCancelClaim\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x19\n" +
@@ -1511,44 +2159,61 @@ func file_conclave_log_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_log_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_log_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_conclave_log_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_conclave_log_v1_queue_proto_goTypes = []any{
-	(JobState)(0),             // 0: conclave.log.v1.JobState
-	(*Enqueue)(nil),           // 1: conclave.log.v1.Enqueue
-	(*EnqueueResult)(nil),     // 2: conclave.log.v1.EnqueueResult
-	(*ClaimJobs)(nil),         // 3: conclave.log.v1.ClaimJobs
-	(*ClaimJobsResult)(nil),   // 4: conclave.log.v1.ClaimJobsResult
-	(*ClaimedJob)(nil),        // 5: conclave.log.v1.ClaimedJob
-	(*ExtendClaim)(nil),       // 6: conclave.log.v1.ExtendClaim
-	(*ExtendClaimResult)(nil), // 7: conclave.log.v1.ExtendClaimResult
-	(*AckJob)(nil),            // 8: conclave.log.v1.AckJob
-	(*AckJobResult)(nil),      // 9: conclave.log.v1.AckJobResult
-	(*NackJob)(nil),           // 10: conclave.log.v1.NackJob
-	(*NackJobResult)(nil),     // 11: conclave.log.v1.NackJobResult
-	(*BuryJob)(nil),           // 12: conclave.log.v1.BuryJob
-	(*BuryJobResult)(nil),     // 13: conclave.log.v1.BuryJobResult
-	(*KickJobs)(nil),          // 14: conclave.log.v1.KickJobs
-	(*KickJobsResult)(nil),    // 15: conclave.log.v1.KickJobsResult
-	(*CancelJob)(nil),         // 16: conclave.log.v1.CancelJob
-	(*CancelJobResult)(nil),   // 17: conclave.log.v1.CancelJobResult
-	(*CancelClaim)(nil),       // 18: conclave.log.v1.CancelClaim
-	(*CancelClaimResult)(nil), // 19: conclave.log.v1.CancelClaimResult
-	(*JobAttempt)(nil),        // 20: conclave.log.v1.JobAttempt
-	nil,                       // 21: conclave.log.v1.Enqueue.HeadersEntry
-	nil,                       // 22: conclave.log.v1.ClaimedJob.HeadersEntry
-	(*Card)(nil),              // 23: conclave.log.v1.Card
+	(JobState)(0),                  // 0: conclave.log.v1.JobState
+	(*Enqueue)(nil),                // 1: conclave.log.v1.Enqueue
+	(*EnqueueResult)(nil),          // 2: conclave.log.v1.EnqueueResult
+	(*ClaimJobs)(nil),              // 3: conclave.log.v1.ClaimJobs
+	(*ClaimJobsResult)(nil),        // 4: conclave.log.v1.ClaimJobsResult
+	(*ClaimedJob)(nil),             // 5: conclave.log.v1.ClaimedJob
+	(*ExtendClaim)(nil),            // 6: conclave.log.v1.ExtendClaim
+	(*ExtendClaimResult)(nil),      // 7: conclave.log.v1.ExtendClaimResult
+	(*AckJob)(nil),                 // 8: conclave.log.v1.AckJob
+	(*AckJobResult)(nil),           // 9: conclave.log.v1.AckJobResult
+	(*NackJob)(nil),                // 10: conclave.log.v1.NackJob
+	(*NackJobResult)(nil),          // 11: conclave.log.v1.NackJobResult
+	(*BuryJob)(nil),                // 12: conclave.log.v1.BuryJob
+	(*BuryJobResult)(nil),          // 13: conclave.log.v1.BuryJobResult
+	(*KickJobs)(nil),               // 14: conclave.log.v1.KickJobs
+	(*KickJobsResult)(nil),         // 15: conclave.log.v1.KickJobsResult
+	(*CancelJob)(nil),              // 16: conclave.log.v1.CancelJob
+	(*CancelJobResult)(nil),        // 17: conclave.log.v1.CancelJobResult
+	(*JobCursor)(nil),              // 18: conclave.log.v1.JobCursor
+	(*KickSelectedJobs)(nil),       // 19: conclave.log.v1.KickSelectedJobs
+	(*KickSelectedJobsResult)(nil), // 20: conclave.log.v1.KickSelectedJobsResult
+	(*CancelJobs)(nil),             // 21: conclave.log.v1.CancelJobs
+	(*CancelJobsResult)(nil),       // 22: conclave.log.v1.CancelJobsResult
+	(*PurgeQueue)(nil),             // 23: conclave.log.v1.PurgeQueue
+	(*PurgeQueueResult)(nil),       // 24: conclave.log.v1.PurgeQueueResult
+	(*DeleteQueue)(nil),            // 25: conclave.log.v1.DeleteQueue
+	(*DeleteQueueResult)(nil),      // 26: conclave.log.v1.DeleteQueueResult
+	(*CancelClaim)(nil),            // 27: conclave.log.v1.CancelClaim
+	(*CancelClaimResult)(nil),      // 28: conclave.log.v1.CancelClaimResult
+	(*JobAttempt)(nil),             // 29: conclave.log.v1.JobAttempt
+	nil,                            // 30: conclave.log.v1.Enqueue.HeadersEntry
+	nil,                            // 31: conclave.log.v1.ClaimedJob.HeadersEntry
+	(*Card)(nil),                   // 32: conclave.log.v1.Card
 }
 var file_conclave_log_v1_queue_proto_depIdxs = []int32{
-	21, // 0: conclave.log.v1.Enqueue.headers:type_name -> conclave.log.v1.Enqueue.HeadersEntry
-	23, // 1: conclave.log.v1.ClaimJobs.card:type_name -> conclave.log.v1.Card
+	30, // 0: conclave.log.v1.Enqueue.headers:type_name -> conclave.log.v1.Enqueue.HeadersEntry
+	32, // 1: conclave.log.v1.ClaimJobs.card:type_name -> conclave.log.v1.Card
 	5,  // 2: conclave.log.v1.ClaimJobsResult.jobs:type_name -> conclave.log.v1.ClaimedJob
-	22, // 3: conclave.log.v1.ClaimedJob.headers:type_name -> conclave.log.v1.ClaimedJob.HeadersEntry
-	23, // 4: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	31, // 3: conclave.log.v1.ClaimedJob.headers:type_name -> conclave.log.v1.ClaimedJob.HeadersEntry
+	0,  // 4: conclave.log.v1.KickSelectedJobs.state:type_name -> conclave.log.v1.JobState
+	18, // 5: conclave.log.v1.KickSelectedJobs.cursor:type_name -> conclave.log.v1.JobCursor
+	18, // 6: conclave.log.v1.KickSelectedJobsResult.next:type_name -> conclave.log.v1.JobCursor
+	0,  // 7: conclave.log.v1.PurgeQueue.state:type_name -> conclave.log.v1.JobState
+	18, // 8: conclave.log.v1.PurgeQueue.cursor:type_name -> conclave.log.v1.JobCursor
+	18, // 9: conclave.log.v1.PurgeQueueResult.next:type_name -> conclave.log.v1.JobCursor
+	18, // 10: conclave.log.v1.DeleteQueue.cursor:type_name -> conclave.log.v1.JobCursor
+	18, // 11: conclave.log.v1.DeleteQueueResult.next:type_name -> conclave.log.v1.JobCursor
+	32, // 12: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_queue_proto_init() }
@@ -1564,7 +2229,7 @@ func file_conclave_log_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_queue_proto_rawDesc), len(file_conclave_log_v1_queue_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

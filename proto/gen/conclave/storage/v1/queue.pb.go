@@ -23,7 +23,7 @@ const (
 )
 
 // QueueRecord counts what a queue holds and has seen. It stays when the queue
-// is empty, because job ids are never used again.
+// is empty, until the queue is deleted.
 type QueueRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the newest job; 0 before the first.
@@ -160,11 +160,12 @@ func (x *QueueRecord) GetExpiredTotal() int64 {
 	return 0
 }
 
-// RefoundRecord is there once a namespace was taken into another cluster.
+// RefoundRecord is there once a namespace was taken into another cluster, or one of its
+// queues was deleted.
 type RefoundRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ids of the jobs of a new queue begin above this one: a queue of that name may have
-	// given out lower ones in the cluster before.
+	// given out lower ones before.
 	LastJobId     uint64 `protobuf:"varint,1,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -240,7 +241,9 @@ type JobRecord struct {
 	// DONE only.
 	Result []byte `protobuf:"bytes,20,opt,name=result,proto3" json:"result,omitempty"`
 	// As enqueued.
-	AnyOrder      bool `protobuf:"varint,21,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
+	AnyOrder bool `protobuf:"varint,21,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
+	// CLAIMED only: the worker has yet to confirm that it received the job.
+	Unconfirmed   bool `protobuf:"varint,22,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -422,6 +425,13 @@ func (x *JobRecord) GetAnyOrder() bool {
 	return false
 }
 
+func (x *JobRecord) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
 // QueueWaiterRecord is a worker in line.
 type QueueWaiterRecord struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -429,8 +439,10 @@ type QueueWaiterRecord struct {
 	Max     int32                  `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
 	ClaimMs int64                  `protobuf:"varint,3,opt,name=claim_ms,json=claimMs,proto3" json:"claim_ms,omitempty"`
 	// When the wait bound passes by the log clock; 0: no bound.
-	DueMs         int64    `protobuf:"varint,4,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
-	Card          *v1.Card `protobuf:"bytes,5,opt,name=card,proto3" json:"card,omitempty"`
+	DueMs int64    `protobuf:"varint,4,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	Card  *v1.Card `protobuf:"bytes,5,opt,name=card,proto3" json:"card,omitempty"`
+	// As in ClaimJobs.
+	Confirms      bool `protobuf:"varint,6,opt,name=confirms,proto3" json:"confirms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -500,6 +512,13 @@ func (x *QueueWaiterRecord) GetCard() *v1.Card {
 	return nil
 }
 
+func (x *QueueWaiterRecord) GetConfirms() bool {
+	if x != nil {
+		return x.Confirms
+	}
+	return false
+}
+
 var File_conclave_storage_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_queue_proto_rawDesc = "" +
@@ -521,7 +540,7 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\fnacked_total\x18\v \x01(\x03R\vnackedTotal\x12#\n" +
 	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\"/\n" +
 	"\rRefoundRecord\x12\x1e\n" +
-	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\"\x81\x06\n" +
+	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\"\xa3\x06\n" +
 	"\tJobRecord\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
@@ -547,16 +566,18 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\x06worker\x18\x12 \x01(\v2\x15.conclave.log.v1.CardR\x06worker\x12\x12\n" +
 	"\x04note\x18\x13 \x01(\tR\x04note\x12\x16\n" +
 	"\x06result\x18\x14 \x01(\fR\x06result\x12\x1b\n" +
-	"\tany_order\x18\x15 \x01(\bR\banyOrder\x1a:\n" +
+	"\tany_order\x18\x15 \x01(\bR\banyOrder\x12 \n" +
+	"\vunconfirmed\x18\x16 \x01(\bR\vunconfirmed\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9d\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb9\x01\n" +
 	"\x11QueueWaiterRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x10\n" +
 	"\x03max\x18\x02 \x01(\x05R\x03max\x12\x19\n" +
 	"\bclaim_ms\x18\x03 \x01(\x03R\aclaimMs\x12\x15\n" +
 	"\x06due_ms\x18\x04 \x01(\x03R\x05dueMs\x12)\n" +
-	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04cardB\xdb\x01\n" +
+	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1a\n" +
+	"\bconfirms\x18\x06 \x01(\bR\bconfirmsB\xdb\x01\n" +
 	"\x17com.conclave.storage.v1B\n" +
 	"QueueProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 

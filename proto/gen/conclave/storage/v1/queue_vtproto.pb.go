@@ -88,6 +88,7 @@ func (m *JobRecord) CloneVT() *JobRecord {
 	r.ClaimMs = m.ClaimMs
 	r.Note = m.Note
 	r.AnyOrder = m.AnyOrder
+	r.Unconfirmed = m.Unconfirmed
 	if rhs := m.Headers; rhs != nil {
 		tmpContainer := make(map[string]string, len(rhs))
 		for k, v := range rhs {
@@ -138,6 +139,7 @@ func (m *QueueWaiterRecord) CloneVT() *QueueWaiterRecord {
 	r.Max = m.Max
 	r.ClaimMs = m.ClaimMs
 	r.DueMs = m.DueMs
+	r.Confirms = m.Confirms
 	if rhs := m.Card; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Card }); ok {
 			r.Card = vtpb.CloneVT()
@@ -327,6 +329,9 @@ func (this *JobRecord) EqualVT(that *JobRecord) bool {
 	if this.AnyOrder != that.AnyOrder {
 		return false
 	}
+	if this.Unconfirmed != that.Unconfirmed {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -360,6 +365,9 @@ func (this *QueueWaiterRecord) EqualVT(that *QueueWaiterRecord) bool {
 			return false
 		}
 	} else if !proto.Equal(this.Card, that.Card) {
+		return false
+	}
+	if this.Confirms != that.Confirms {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -532,6 +540,18 @@ func (m *JobRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Unconfirmed {
+		i--
+		if m.Unconfirmed {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xb0
 	}
 	if m.AnyOrder {
 		i--
@@ -746,6 +766,16 @@ func (m *QueueWaiterRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Confirms {
+		i--
+		if m.Confirms {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Card != nil {
 		if vtmsg, ok := interface{}(m.Card).(interface {
 			MarshalToSizedBufferVT([]byte) (int, error)
@@ -944,6 +974,9 @@ func (m *JobRecord) SizeVT() (n int) {
 	if m.AnyOrder {
 		n += 3
 	}
+	if m.Unconfirmed {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -975,6 +1008,9 @@ func (m *QueueWaiterRecord) SizeVT() (n int) {
 			l = proto.Size(m.Card)
 		}
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Confirms {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1968,6 +2004,26 @@ func (m *JobRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.AnyOrder = bool(v != 0)
+		case 22:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Unconfirmed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Unconfirmed = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2139,6 +2195,26 @@ func (m *QueueWaiterRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Confirms", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Confirms = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3166,6 +3242,26 @@ func (m *JobRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.AnyOrder = bool(v != 0)
+		case 22:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Unconfirmed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Unconfirmed = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3337,6 +3433,26 @@ func (m *QueueWaiterRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Confirms", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Confirms = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
