@@ -1,19 +1,23 @@
 package conclave
 
 import (
+	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 )
 
-// extensions is how many claims of a session are extended concurrently.
-const extensions = 8
+// concurrentClaims is how many claims are extended or returned concurrently. They share commits,
+// so a worker with thousands of jobs extends them all in time.
+const concurrentClaims = 128
 
 // claimKeeper extends the claims of a session, each when half of its time is
 // left. It has one goroutine while there are claims, and otherwise none.
 type claimKeeper struct {
-	session *Session
+	session  *Session
+	requests claimRequests
 
 	mu      sync.Mutex // protects the fields below
 	due     map[*Job]time.Time
@@ -101,35 +105,40 @@ func (k *claimKeeper) jobs() []*Job {
 	return slices.Collect(maps.Keys(k.due))
 }
 
+// extendAll extends claims, and logs the failures.
 func (k *claimKeeper) extendAll(jobs []*Job) {
+	inParallel(jobs, func(j *Job) {
+		if err := k.extendNow(k.session.ctx, j); err != nil && !j.isFinished() && k.session.err() == nil && !errors.Is(err, ErrReleased) {
+			k.session.client.warnOfJob("job: extending a claim failed", j.worker.name, j.ID, err)
+		}
+	})
+}
+
+// extendNow extends one claim, or drops it if it has already ended.
+func (k *claimKeeper) extendNow(ctx context.Context, j *Job) error {
+	if j.ctx.Err() != nil && k.session.err() == nil {
+		k.remove(j)
+		return nil
+	}
+	err := j.extend(ctx, "")
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if _, open := k.due[j]; open && err == nil {
+		k.due[j] = time.Now().Add(j.extendIn())
+	}
+	return err
+}
+
+// inParallel calls do for each item, concurrentClaims at a time.
+func inParallel[T any](items []T, do func(T)) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	slots := make(chan struct{}, extensions)
-	for _, j := range jobs {
+	slots := make(chan struct{}, concurrentClaims)
+	for _, item := range items {
 		slots <- struct{}{}
 		tasks.Go(func() {
 			defer func() { <-slots }()
-			k.extendNow(j)
+			do(item)
 		})
 	}
-}
-
-// extendNow extends one claim and reports whether that succeeded. It drops a
-// claim that has expired or that the service has taken away.
-func (k *claimKeeper) extendNow(j *Job) bool {
-	err := j.extend(k.session.ctx)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if _, open := k.due[j]; !open {
-		return false
-	}
-	switch {
-	case j.ctx.Err() != nil:
-		delete(k.due, j)
-	case err == nil:
-		k.due[j] = time.Now().Add(j.extendIn())
-	default:
-		k.session.client.sessionLog.Warn("job: extending a claim failed", "queue", j.worker.name, "job", j.ID, "error", err)
-	}
-	return err == nil
 }

@@ -73,9 +73,9 @@ func WithNamespace(name string) Option {
 }
 
 // WithLogger sets the logger for background events: failovers, failed renewals,
-// and lost sessions and holds. Default: slog.Default gets one warning if no endpoint
-// serves, and nothing else is logged. Sessions log asynchronously, so a blocked logger
-// never delays the end of a hold.
+// and lost sessions and holds. Default: slog.Default gets a warning if no endpoint
+// serves, or if an ack, nack or extension that no caller waits for fails; nothing else is
+// logged. Sessions log asynchronously, so a blocked logger never delays the end of a hold.
 func WithLogger(logger *slog.Logger) Option {
 	return optionFunc(func(cfg *config) { cfg.logger = logger })
 }

@@ -155,7 +155,7 @@ var (
 
 // Errors of queues and the registry.
 var (
-	// ErrQueueNotFound means that the queue has never had a job.
+	// ErrQueueNotFound means that the queue has never had a job, or was deleted.
 	ErrQueueNotFound = newSentinel("no such queue", "QUEUE_NOT_FOUND")
 	// ErrQueueFull means that the queue accepts no more jobs.
 	ErrQueueFull = newSentinel("the queue is full", "QUEUE_FULL")

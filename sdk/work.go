@@ -10,12 +10,11 @@ import (
 	"time"
 )
 
-const (
-	// graceToFinish is the default of FinishWithin.
-	graceToFinish = 20 * time.Second
-	// maxReason is the longest reason that the service takes.
-	maxReason = 1024
-)
+// graceToFinish is the default of FinishWithin.
+const graceToFinish = 20 * time.Second
+
+// errHandlerExited is the failure of a handler that called runtime.Goexit.
+var errHandlerExited = errors.New("the handler's goroutine exited")
 
 // errStopping is why a context ends that FinishWithin had made outlast another.
 var errStopping = &Error{Reason: reasonReleased, Message: "asked to stop, and the time to finish is over"}
@@ -40,7 +39,7 @@ type WorkOption interface {
 type workConfig struct{ grace time.Duration }
 
 // Later returns an error with which a Handler has its job run again after d, without counting
-// the attempt. The history of the job shows err, which may be nil.
+// the attempt. d is adjusted as by RetryIn. The history of the job shows err, which may be nil.
 func Later(d time.Duration, err error) error { return &verdict{err: err, later: d} }
 
 // Bury returns an error with which a Handler marks its job as dead, with err as the reason.
@@ -68,7 +67,7 @@ func (v *verdict) Unwrap() error { return v.err }
 // Work runs handle for each job of the queue, up to n at a time, until ctx ends. Then it takes
 // no more jobs, and waits for the handlers. Jobs that they do not finish in time go back to the
 // queue, without an attempt used up. Work then returns nil, and otherwise why it cannot go on,
-// e.g. ErrSessionLost.
+// e.g. ErrSessionLost. An outcome that the service does not record is logged; see WithLogger.
 func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOption) error {
 	if n < 1 {
 		return invalid("work on %q: needs 1 handler or more, not %d", w.name, n)
@@ -92,14 +91,15 @@ func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOp
 		for range free - len(jobs) {
 			<-busy
 		}
+		if ctx.Err() != nil {
+			w.session.giveBack(jobs, stoppedWaiting)
+			return w.ended()
+		}
 		for _, job := range jobs {
 			handlers.Go(func() {
 				defer func() { <-busy }()
-				job.do(life, handle)
+				job.do(ctx, life, handle)
 			})
-		}
-		if ctx.Err() != nil {
-			return w.ended()
 		}
 		if err != nil {
 			return withOp(err, "work on %q", w.name)
@@ -115,51 +115,82 @@ func (w *Worker) ended() error {
 	return nil
 }
 
-// reserve waits until a handler is free, and returns how many are; 0 if ctx has ended.
+// reserve waits until a handler is free, and reserves as many as one claim can serve. It returns
+// their number, 0 if ctx has ended.
 func reserve(ctx context.Context, busy chan struct{}) (free int) {
 	select {
 	case busy <- struct{}{}:
 	case <-ctx.Done():
 		return 0
 	}
-	for free = 1; ; free++ {
+	for free = 1; free < maxJobsPerCall; free++ {
 		select {
 		case busy <- struct{}{}:
 		default:
 			return free
 		}
 	}
+	return free
 }
 
-// do runs a handler, and tells the service what it said.
-func (j *Job) do(life context.Context, handle Handler) {
-	ctx, stop := within(life, j.ctx)
-	failure := j.handle(ctx, handle)
-	stop()
-	if j.isFinished() || j.ctx.Err() != nil {
-		return // by the handler, or lost
+// do runs a handler and reports its outcome. work is the context of Work, and life outlasts it by
+// the time to finish.
+func (j *Job) do(work, life context.Context, handle Handler) {
+	if j.ctx.Err() != nil {
+		j.worker.session.giveBack([]*Job{j}, tooLate)
+		return
 	}
-	said, told := errors.AsType[*verdict](failure)
-	finish, cancel := context.WithTimeout(context.WithoutCancel(life), leavePatience)
+	j.mu.Lock()
+	j.started, j.work = true, work
+	j.mu.Unlock()
+
+	ctx, stop := within(life, j.ctx)
+	failure := errHandlerExited
+	defer func() {
+		stop()
+		stopped := life.Err() != nil || work.Err() != nil && errors.Is(failure, work.Err())
+		if err := j.conclude(context.WithoutCancel(life), failure, stopped); err != nil {
+			j.worker.client.warnOfJob(outcomeLost, j.worker.name, j.ID, err)
+		}
+	}()
+	failure = j.handle(ctx, handle)
+}
+
+// conclude finishes a job according to its handler's error. stopped reports whether the handler
+// was interrupted because the worker stops.
+func (j *Job) conclude(ctx context.Context, failure error, stopped bool) (err error) {
+	if j.isFinished() {
+		return nil // by the handler
+	}
+	if j.ctx.Err() != nil {
+		cause := context.Cause(j.ctx)
+		if errors.Is(cause, ErrReleased) || failure != nil && isReason(cause, reasonBroken, reasonSessionClosed, reasonClosed) {
+			return nil // finished in a transaction, or interrupted on purpose
+		}
+		return cause
+	}
+	ctx, cancel := context.WithTimeout(ctx, leavePatience)
 	defer cancel()
-	finish, stop = within(finish, j.worker.session.ctx) // a lost claim cannot be finished
+	ctx, stop := within(ctx, j.worker.session.ctx) // a lost claim cannot be finished
 	defer stop()
-	var err error
+	said, told := errors.AsType[*verdict](failure)
+	reason := fmt.Sprint(failure) // survives an Error method that panics
 	switch {
 	case failure == nil:
-		err = j.Ack(finish)
+		err = j.Ack(ctx)
 	case told && said.dead:
-		err = j.Bury(finish, clip(failure.Error()))
+		err = j.Bury(ctx, reason)
 	case told:
-		err = j.Nack(finish, NotFailed(), RetryIn(said.later), WithReason(clip(failure.Error())))
-	case life.Err() != nil:
-		err = j.Nack(finish, NotFailed(), WithReason("the worker stopped"))
+		err = j.Nack(ctx, NotFailed(), RetryIn(said.later), WithReason(reason))
+	case stopped:
+		err = j.Nack(ctx, NotFailed(), WithReason("the worker stopped"))
 	default:
-		err = j.Nack(finish, WithReason(clip(failure.Error())))
+		err = j.Nack(ctx, WithReason(reason))
 	}
-	if err != nil {
-		j.worker.client.log.Warn("the outcome of a job may be lost", "queue", j.worker.name, "job", j.ID, "error", err)
+	if !j.isFinished() {
+		j.end() // the ack was rejected; without extensions, the job runs again
 	}
+	return err
 }
 
 // handle calls a handler, and returns a panic as an error.
@@ -187,9 +218,4 @@ func callers() string {
 		}
 	}
 	return lines.String()
-}
-
-// clip cuts a text to what the service takes as a reason.
-func clip(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), maxReason)], "")
 }

@@ -1,0 +1,183 @@
+package conclave
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// This file returns jobs that the application never started, so that they keep their attempts.
+
+// unstarted identifies a claim whose job was never started.
+type unstarted struct {
+	queue   string
+	id      JobID
+	receipt Token
+}
+
+func (j *Job) unstarted() unstarted { return unstarted{j.worker.name, j.ID, j.Receipt} }
+
+// claimRequests tracks what a session still has to learn from the service, or report to it, about
+// its claims.
+type claimRequests struct {
+	mu      sync.Mutex // protects the fields below
+	queues  map[string]queueRequests
+	reports map[chan struct{}]struct{} // each is closed when its background request has ended
+}
+
+type queueRequests struct {
+	open      int   // claim requests that may have unknown jobs
+	delivered Token // the highest receipt that the application has seen
+}
+
+func (r *claimRequests) update(queue string, change func(*queueRequests)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.queues == nil {
+		r.queues = make(map[string]queueRequests)
+	}
+	q := r.queues[queue]
+	change(&q)
+	r.queues[queue] = q
+}
+
+// requesting records a claim request. If the session ends before resolved is called, the request
+// stays open, and Close looks for its jobs.
+func (s *Session) requesting(queue string) (resolved func()) {
+	s.claims.requests.update(queue, func(q *queueRequests) { q.open++ })
+	return func() {
+		if s.err() == nil {
+			s.claims.requests.update(queue, func(q *queueRequests) { q.open-- })
+		}
+	}
+}
+
+// delivering records that the application gets the jobs with a receipt.
+func (s *Session) delivering(queue string, receipt Token) {
+	s.claims.requests.update(queue, func(q *queueRequests) { q.delivered = max(q.delivered, receipt) })
+}
+
+// report sends the outcome of a claim in the background. It continues for a while after the
+// session was closed, and Close waits for it. The returned channel is closed when send has
+// returned.
+func (s *Session) report(send func(ctx context.Context)) <-chan struct{} {
+	r, done := &s.claims.requests, make(chan struct{})
+	r.mu.Lock()
+	if r.reports == nil {
+		r.reports = make(map[chan struct{}]struct{})
+	}
+	r.reports[done] = struct{}{}
+	r.mu.Unlock()
+	task := func() {
+		ctx, stop := outlast(s.ctx, leavePatience)
+		defer stop()
+		ctx, leave := joined(ctx, s.client.ctx)
+		defer leave()
+		send(ctx)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.reports, done)
+		close(done)
+	}
+	if !s.client.start(task) {
+		task() // fails at once, because the client is closed
+	}
+	return done
+}
+
+// giveBack returns jobs that the application did not get. It continues in the background if the
+// service does not respond promptly.
+func (s *Session) giveBack(jobs []*Job, reason string) {
+	if len(jobs) == 0 {
+		return
+	}
+	for _, j := range jobs {
+		j.end()
+	}
+	select {
+	case <-s.report(func(ctx context.Context) { s.returnClaims(ctx, each(jobs, (*Job).unstarted), reason) }):
+	case <-time.After(undoPatience):
+	}
+}
+
+// returnClaims nacks claims without counting their attempts.
+func (s *Session) returnClaims(ctx context.Context, claims []unstarted, reason string) {
+	inParallel(claims, func(c unstarted) {
+		_, err := s.client.Queue(c.queue).Nack(ctx, c.id, c.receipt, NotFailed(), WithReason(reason))
+		if err != nil && !isGone(err) {
+			s.client.warnOfJob("job: returning an unstarted job failed; the attempt may count", c.queue, c.id, err)
+		}
+	})
+}
+
+// settleClaims runs in Close, after the session has ended here and before its lease is revoked,
+// which counts an attempt for each remaining claim.
+func (s *Session) settleClaims(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, leavePatience)
+	defer cancel()
+	r := &s.claims.requests
+	r.mu.Lock()
+	reports, queues := slices.Collect(maps.Keys(r.reports)), maps.Clone(r.queues)
+	r.mu.Unlock()
+	for _, done := range reports {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return
+		}
+	}
+	claims := append(blameless(s.claims.jobs()), s.undelivered(ctx, queues)...)
+	s.returnClaims(ctx, claims, "the worker closed its session")
+}
+
+// blameless returns the claims that cannot be the reason why a session is closed. The others cost
+// an attempt, so that a job that makes its worker exit is dead-lettered in the end.
+//
+// The SDK cannot see when the application starts a job of a batch. It assumes that of the first
+// unfinished one, and knows it of those whose Context, Guard or Progress was called.
+func blameless(jobs []*Job) (claims []unstarted) {
+	type batch struct {
+		queue   string
+		receipt Token
+	}
+	slices.SortFunc(jobs, func(a, b *Job) int { return a.position - b.position })
+	seen := make(map[batch]bool)
+	for _, j := range jobs {
+		in := batch{j.worker.name, j.Receipt}
+		first := !seen[in]
+		seen[in] = true
+		started, work := j.progress()
+		stopping := work != nil && work.Err() != nil && !errors.Is(context.Cause(work), ErrSessionClosed)
+		if stopping || !started && !first {
+			claims = append(claims, j.unstarted())
+		}
+	}
+	return claims
+}
+
+// undelivered returns the claims of requests that were still open when the session ended.
+func (s *Session) undelivered(ctx context.Context, queues map[string]queueRequests) (claims []unstarted) {
+	maps.DeleteFunc(queues, func(_ string, q queueRequests) bool { return q.open == 0 })
+	if len(queues) == 0 {
+		return nil
+	}
+	grants, err := s.Grants(ctx)
+	if err != nil {
+		s.client.sessionLog.Warn("session: listing the claims failed; a job that was on its way may lose an attempt", "session", s.id, "error", err)
+	}
+	for _, g := range grants {
+		if q, open := queues[g.Name]; open && g.Kind == GrantClaim && g.Token > q.delivered {
+			claims = append(claims, unstarted{g.Name, g.Job, g.Token})
+		}
+	}
+	return claims
+}
+
+// warnOfJob logs a failure that no caller gets as an error. It never blocks, and uses
+// slog.Default if the client has no logger.
+func (c *Client) warnOfJob(message, queue string, id JobID, err error) {
+	c.logs.Logger(c.warnings).Warn(message, "queue", queue, "job", id, "error", err)
+}
