@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -27,7 +29,9 @@ type child struct {
 	argv []string
 	// env is added to the environment, as NAME=value.
 	env []string
-	in  io.Reader
+	// unset, if not empty, is the prefix of variables that are not inherited.
+	unset string
+	in    io.Reader
 	// grace is how long the processes may take to end if what they run under is lost,
 	// but not by an administrator; 0 means the constant.
 	grace time.Duration
@@ -43,7 +47,8 @@ type child struct {
 // run returns. What it leaves in the background when it ends by itself keeps running.
 func (c *child) run(ctx context.Context, a *app) (code int, err error) {
 	cmd := exec.Command(c.argv[0], c.argv[1:]...)
-	cmd.Env = append(os.Environ(), c.env...)
+	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return c.unset != "" && strings.HasPrefix(v, c.unset) })
+	cmd.Env = append(inherited, c.env...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.in, a.out, a.stderr
 	// Processes that keep the output open must not delay Wait for long.
 	cmd.WaitDelay = grace
@@ -54,7 +59,7 @@ func (c *child) run(ctx context.Context, a *app) (code int, err error) {
 		return exitFailed, &exitError{exitFailed, "interrupted before the command started"}
 	}
 	if err := cmd.Start(); err != nil {
-		return 0, &exitError{exitNoCommand, "cannot start the command: " + startFailure(err)}
+		return 0, &startError{err}
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
@@ -145,6 +150,14 @@ func exitCode(cmd *exec.Cmd, err error) (int, error) {
 	return cmd.ProcessState.ExitCode(), nil
 }
 
+// startError means that a command could not be started.
+type startError struct{ cause error }
+
+func (e *startError) Error() string { return "cannot start the command: " + startFailure(e.cause) }
+
+// Unwrap provides the exit code.
+func (e *startError) Unwrap() error { return &exitError{exitNoCommand, e.Error()} }
+
 // startFailure returns the message of an error without the name of the system call.
 func startFailure(err error) string {
 	var missing *exec.Error
@@ -153,6 +166,9 @@ func startFailure(err error) string {
 	}
 	var path *os.PathError
 	if errors.As(err, &path) {
+		if line := firstLine(path.Path); errors.Is(err, os.ErrNotExist) && strings.HasPrefix(line, "#!") {
+			return fmt.Sprintf("%s: interpreter %q not found", path.Path, line[2:])
+		}
 		return path.Path + ": " + path.Err.Error()
 	}
 	return err.Error()

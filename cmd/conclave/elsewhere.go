@@ -133,7 +133,7 @@ func otherWord(group *cobra.Command, word string) string {
 // word that looks like it.
 func deletes(command string) bool {
 	switch command {
-	case "del", "delete", "remove", "revoke", "compact", "break", "cancel", "bury", "resign", "deregister":
+	case "del", "delete", "remove", "revoke", "compact", "break", "cancel", "purge", "bury", "resign", "deregister":
 		return true
 	}
 	return false

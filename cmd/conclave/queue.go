@@ -24,14 +24,15 @@ const queueExample = `  conclave queue put emails '{"to":"ada@example.com"}'
   conclave queue take emails -- ./send-email        # run for each job, body on standard input
   conclave queue stats emails
   conclave queue peek emails --state dead
-  conclave queue kick emails 17                     # try a dead job again`
+  conclave queue kick emails 17                     # try a dead job again
+  conclave queue purge emails --state dead`
 
 func newQueueCommand(a *app) *cobra.Command {
 	group := newGroup("queue", "Add, take and manage jobs in queues", queueHelp,
 		newQueuePutCommand(a), newQueueTakeCommand(a), newQueueAckCommand(a), newQueueNackCommand(a),
 		queues.listCommand(a, "List queues and count their jobs"),
 		queues.showCommand(a, "stats QUEUE", "Count the jobs of a queue", getStats), newQueuePeekCommand(a),
-		newQueueKickCommand(a), newQueueBuryCommand(a), newQueueCancelCommand(a))
+		newQueueKickCommand(a), newQueueBuryCommand(a), newQueueCancelCommand(a), newQueuePurgeCommand(a), newQueueDeleteCommand(a))
 	group.Example = queueExample
 	return group
 }
@@ -226,7 +227,7 @@ func newQueueAckCommand(a *app) *cobra.Command {
 func newQueueNackCommand(a *app) *cobra.Command {
 	var (
 		delay     time.Duration
-		reason    string
+		reason    anyText
 		notFailed bool
 	)
 	cmd := &cobra.Command{
@@ -239,10 +240,7 @@ func newQueueNackCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := notNegative(cmd, "delay"); err != nil {
-				return err
-			}
-			options := []conclave.NackOption{conclave.WithReason(reason)}
+			options := []conclave.NackOption{conclave.WithReason(string(reason))}
 			if cmd.Flags().Changed("delay") {
 				options = append(options, conclave.RetryIn(delay))
 			}
@@ -262,9 +260,20 @@ func newQueueNackCommand(a *app) *cobra.Command {
 		},
 	}
 	cmd.Flags().DurationVar(&delay, "delay", 0, "how long until it is ready again (default: its back-off)")
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for its history")
+	cmd.Flags().Var(&reason, "reason", "why, for its history; cut to 1024 bytes")
 	cmd.Flags().BoolVar(&notFailed, "not-failed", false, "do not count the attempt")
 	return cmd
+}
+
+// anyText is a flag that replaces invalid UTF-8 instead of rejecting it, for a command's own output.
+type anyText string
+
+func (t *anyText) String() string { return string(*t) }
+func (t *anyText) Type() string   { return "string" }
+
+func (t *anyText) Set(text string) error {
+	*t = anyText(strings.ToValidUTF8(text, "\uFFFD"))
+	return nil
 }
 
 // finished replaces the refusal of an ack or nack if the job is done already.

@@ -101,63 +101,13 @@ func (a *app) peekJob(ctx context.Context, args []string) error {
 	})
 }
 
-func newQueueKickCommand(a *app) *cobra.Command {
-	var limit int
-	cmd := &cobra.Command{
-		Use:   "kick QUEUE [JOB]",
-		Short: "Make dead or delayed jobs ready",
-		Long: `Make a dead or delayed job ready. Without JOB, make up to --limit dead jobs ready or,
-if there are none, delayed ones. A dead job gets all its attempts again.`,
-		Args:              takes("QUEUE", "[JOB]"),
-		ValidArgsFunction: a.complete(queueNames),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if limit < 1 {
-				return usageErrorf("--limit %d: must be 1 or more", limit)
-			}
-			return a.call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				if len(args) > 1 {
-					id, err := parseNumber("JOB", args[1])
-					if err != nil {
-						return err
-					}
-					if err := c.Queue(args[0]).KickJob(ctx, conclave.JobID(id)); err != nil {
-						return err
-					}
-					return a.printJob(args[0], conclave.JobID(id), "ready")
-				}
-				kicked, err := c.Queue(args[0]).Kick(ctx, limit)
-				if err != nil {
-					return err
-				}
-				return a.printOne(map[string]any{"queue": args[0], "kicked": kicked}, counted(kicked, "job")+" ready",
-					[]string{"QUEUE", "KICKED"}, args[0], fmt.Sprint(kicked))
-			})
-		},
-	}
-	cmd.Flags().IntVar(&limit, "limit", 1000, "at most this many jobs")
-	return cmd
-}
-
 func newQueueBuryCommand(a *app) *cobra.Command {
-	return newQueueEndCommand(a, "bury", "Mark a job as dead",
-		"Mark a job as dead, for a person to look at. If a worker has it, its command is ended.",
-		"buried", (*conclave.Queue).Bury)
-}
-
-func newQueueCancelCommand(a *app) *cobra.Command {
-	return newQueueEndCommand(a, "cancel", "Remove a job in any state",
-		"Remove a job in any state. If a worker has it, its command is ended.",
-		"canceled", (*conclave.Queue).Cancel)
-}
-
-// newQueueEndCommand makes bury and cancel.
-func newQueueEndCommand(a *app, name, short, long, outcome string, end func(*conclave.Queue, context.Context, conclave.JobID, string) error) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use:               name + " QUEUE JOB",
-		Short:             short,
-		Long:              long,
-		Example:           fmt.Sprintf("  conclave queue %s emails 17 --reason \"bad address\"", name),
+		Use:               "bury QUEUE JOB",
+		Short:             "Mark a job as dead",
+		Long:              "Mark a job as dead, for a person to look at. If a worker has it, its command is ended.",
+		Example:           `  conclave queue bury emails 17 --reason "bad address"`,
 		Args:              takes("QUEUE", "JOB"),
 		ValidArgsFunction: a.complete(queueNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -166,10 +116,10 @@ func newQueueEndCommand(a *app, name, short, long, outcome string, end func(*con
 				return err
 			}
 			return a.call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				if err := end(c.Queue(args[0]), ctx, conclave.JobID(id), reason); err != nil {
+				if err := c.Queue(args[0]).Bury(ctx, conclave.JobID(id), reason); err != nil {
 					return err
 				}
-				return a.printJob(args[0], conclave.JobID(id), outcome)
+				return a.printJob(args[0], conclave.JobID(id), "buried")
 			})
 		},
 	}

@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,12 +27,19 @@ body on standard input, and
   CONCLAVE_JOB_ID    the ID of the job
   CONCLAVE_RECEIPT   the fencing token of the claim
   CONCLAVE_ATTEMPT   the number of this attempt, from 1
+  CONCLAVE_HEADERS   all headers, as a JSON object
+  CONCLAVE_HEADER_*  each header, in upper case with _ for other characters than
+                     letters and digits: due-ms is CONCLAVE_HEADER_DUE_MS
 
 Exit code 0 acks the job; any other nacks it, and the job is retried after its
 back-off. If conclave is told to stop, the command is, too; unless it exits with 0,
 the job is ready again at once, and the attempt does not count. The claim is extended
 while the command runs. If it is lost, the command is ended as by "conclave lock".
 With --once, the exit code is the command's.
+
+If the command cannot be started, or fails while the output is closed or full, the job
+keeps its attempt and conclave exits: with 127 or 1. A rejected ack or nack is reported
+at once, and makes the exit code 1 when the worker ends by --count or --wait.
 
 Without a command, it prints the job's ID and receipt on a line, then the body, and
 exits. Files and pipes get the body as it is, without a newline at its end, unless
@@ -67,12 +77,16 @@ func newQueueTakeCommand(a *app) *cobra.Command {
 			if command != nil && !cmd.Flags().Changed("busy-exit-code") {
 				flags.wait.busy = exitOK // it was to run until the queue is empty
 			}
+			// A closed pipe must be an error, not the end of a process that has jobs.
+			broken := make(chan os.Signal, 1)
+			signal.Notify(broken, syscall.SIGPIPE)
+			defer signal.Stop(broken)
 			if command == nil {
 				return a.takeByHand(cmd.Context(), own[0], flags)
 			}
 			if _, err := exec.LookPath(command[0]); err != nil {
 				// Every job would fail with it.
-				return &exitError{exitNoCommand, "cannot start the command: " + startFailure(err)}
+				return &startError{err}
 			}
 			return a.takeFor(cmd.Context(), own[0], flags, command)
 		},
@@ -128,98 +142,45 @@ func (a *app) takeByHand(ctx context.Context, queue string, flags takeFlags) err
 		}
 		return err
 	}
-	s.Detach()
-	views, rows := []jobJSON{}, [][]string{}
-	for _, job := range jobs {
-		views = append(views, claimView(queue, job))
-		rows = append(rows, []string{job.ID.String(), job.Receipt.String(), fmt.Sprint(job.Attempt), string(job.Body)})
-	}
-	return a.print(answer{data: views, head: []string{"JOB", "RECEIPT", "ATTEMPT", "BODY"}, rows: rows, plain: func(w io.Writer) {
-		for _, job := range jobs {
-			fmt.Fprintf(w, "%d %d\n", job.ID, job.Receipt)
-			a.printValue(w, job.Body, flags.count <= 1)
+	if err := a.printClaims(queue, jobs, flags.count <= 1); err != nil {
+		defer a.closeSession(ctx, s)
+		if err := giveBack(ctx, jobs, "the worker could not print the job"); err != nil {
+			a.warn("%s", oneLine(reasonOf(err)))
 		}
-	}})
-}
-
-func noJob(queue string, code busyFlag) error {
-	return &exitError{int(code), fmt.Sprintf("queue %q has no ready job", queue)}
-}
-
-// takeFor runs the command for each job, one at a time.
-func (a *app) takeFor(ctx context.Context, queue string, flags takeFlags, command []string) error {
-	toEnd := flags.session.runs(min(flags.session.ttl, flags.claimFor), 0)
-	s, err := flags.session.open(ctx, a)
-	if err != nil {
 		return err
 	}
-	defer a.closeSession(ctx, s)
-	w := s.Worker(queue, conclave.WithClaimFor(flags.claimFor))
-	if !flags.wait.given {
-		_ = a.call(ctx, func(ctx context.Context, c *conclave.Client) error {
-			if _, err := c.Queue(queue).Stats(ctx); errors.Is(err, conclave.ErrQueueNotFound) {
-				a.note("there is no queue %q yet; waiting for its first job", queue)
-			}
-			return nil // the claim says what else is wrong
-		})
-	}
-	for done := 0; flags.count == 0 || done < flags.count; done++ {
-		jobs, err := flags.claim(ctx, w, 1)
-		if ctx.Err() == nil && err == nil && len(jobs) == 0 && done == 0 && flags.wait.busy != exitOK {
-			return noJob(queue, flags.wait.busy)
-		}
-		if ctx.Err() != nil || err == nil && len(jobs) == 0 {
-			return nil // interrupted, or nothing left to do
-		}
-		if err != nil {
-			return err
-		}
-		code, err := a.work(ctx, queue, jobs[0], command, toEnd)
-		if s.Context().Err() != nil {
-			return lost("the session was lost", context.Cause(s.Context()))
-		}
-		if flags.once && err == nil && code != exitOK {
-			err = &exitError{code: code}
-		}
-		if flags.once || ctx.Err() != nil {
-			return err
-		}
-		if err != nil {
-			a.note("%s", oneLine(reasonOf(err)))
-		}
+	s.Detach()
+	// The session must outlast the claims, and its last renewal may be a third of its TTL old.
+	err = a.call(context.WithoutCancel(ctx), func(ctx context.Context, c *conclave.Client) error {
+		_, err := c.RenewLease(ctx, s.ID())
+		return err
+	})
+	if err != nil {
+		a.warn("%s; the claim may end before --claim-for", oneLine(reasonOf(err)))
 	}
 	return nil
 }
 
-// work runs the command for one job, and acks or nacks it.
-func (a *app) work(ctx context.Context, queue string, job *conclave.Job, argv []string, toEnd time.Duration) (code int, err error) {
-	command := child{argv: argv, grace: toEnd, in: bytes.NewReader(job.Body), env: append(a.environment(),
-		"CONCLAVE_QUEUE="+queue,
-		"CONCLAVE_JOB_ID="+job.ID.String(),
-		"CONCLAVE_RECEIPT="+job.Receipt.String(),
-		fmt.Sprintf("CONCLAVE_ATTEMPT=%d", job.Attempt))}
-	code, failed := command.run(job.Context(), a)
-	if job.Context().Err() != nil {
-		return code, lost(fmt.Sprintf("job %d of %q was lost", job.ID, queue), context.Cause(job.Context()))
+// printClaims prints jobs in one write, so that a reader may exit after the first line.
+func (a *app) printClaims(queue string, jobs []*conclave.Job, single bool) error {
+	views, rows := []jobJSON{}, [][]string{}
+	var plain bytes.Buffer
+	for _, job := range jobs {
+		views = append(views, claimView(queue, job))
+		rows = append(rows, []string{job.ID.String(), job.Receipt.String(), fmt.Sprint(job.Attempt), string(job.Body)})
+		fmt.Fprintf(&plain, "%d %d\n", job.ID, job.Receipt)
+		a.printValue(&plain, job.Body, single)
 	}
-	interrupted := command.interrupted(ctx)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-	defer cancel()
-	switch {
-	case interrupted && (failed != nil || code != exitOK):
-		return code, job.Nack(ctx, conclave.NotFailed(), conclave.WithReason("the worker was interrupted"))
-	case failed != nil:
-		return code, errors.Join(failed, job.Nack(ctx, conclave.RetryIn(0), conclave.WithReason(failed.Error())))
-	case code == exitOK:
-		return code, job.Ack(ctx)
+	written := 0
+	err := a.print(answer{data: views, head: []string{"JOB", "RECEIPT", "ATTEMPT", "BODY"}, rows: rows, plain: func(w io.Writer) {
+		written, _ = w.Write(plain.Bytes()) // print returns the error
+	}})
+	if single && written > 0 && errors.Is(err, syscall.EPIPE) {
+		return nil // the reader has the receipt, and did not want all of a large body
 	}
-	next := "is tried again later"
-	if job.Attempt >= job.MaxAttempts {
-		next = "is dead after its last attempt"
-	}
-	if err := job.Nack(ctx, conclave.WithReason(fmt.Sprintf("exit code %d", code))); err != nil {
-		return code, err
-	}
-	a.note("job %d failed with exit code %d, and %s", job.ID, code, next)
-	return code, nil
+	return err
+}
+
+func noJob(queue string, code busyFlag) error {
+	return &exitError{int(code), fmt.Sprintf("queue %q has no ready job", queue)}
 }
