@@ -2,8 +2,6 @@ package recipes
 
 import (
 	"fmt"
-	"maps"
-	"strconv"
 
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -14,14 +12,7 @@ import (
 // wrong clocks, so no rule looks at either: the leader's node works out the times, and the rule
 // lets each of them count once.
 
-const (
-	maxSchedules = 10_000
-	// maxTimes is how many jobs one command makes.
-	maxTimes = 100
-	// The headers of a job that a schedule made.
-	scheduleHeader = "schedule"
-	dueHeader      = "due-ms"
-)
+const maxSchedules = 10_000
 
 func scheduleKey(r Reader, name string) []byte {
 	return keys.Name(keys.Prefix(r.Namespace(), keys.Schedule), name)
@@ -65,6 +56,15 @@ func PutSchedule(tx Tx, cmd *logv1.PutSchedule) (*logv1.PutScheduleResult, *logv
 	case !exists && countSchedules(tx) >= maxSchedules:
 		return nil, refuse(logv1.Reason_REASON_TOO_MANY, "there are %d schedules", maxSchedules)
 	}
+	if since(tx, format7) {
+		if !exists {
+			s.Unfinished = adoptJobs(tx, name)
+		}
+		s.Unfinished = unfinishedJobs(tx, s)
+		if s.GetSchedule().GetCron() != cmd.GetSchedule().GetCron() {
+			s.CrontabSinceMs = 1 // from the start
+		}
+	}
 	if s.GetSchedule().GetJob().GetQueue() != cmd.GetSchedule().GetJob().GetQueue() {
 		s.LastJobId, s.LastMs = 0, 0 // another queue has other jobs with these numbers
 	}
@@ -103,6 +103,9 @@ func DeleteSchedule(tx Tx, cmd *logv1.DeleteSchedule) (*logv1.DeleteScheduleResu
 		tx.Delete(wakeKey(tx, s.WakeMs, cmd.GetName()))
 	}
 	tx.Delete(scheduleKey(tx, cmd.GetName()))
+	if since(tx, format7) {
+		orphanJobs(tx, cmd.GetName(), unfinishedJobs(tx, s))
+	}
 	return &logv1.DeleteScheduleResult{}, nil
 }
 
@@ -116,6 +119,15 @@ func PauseSchedule(tx Tx, cmd *logv1.PauseSchedule) (*logv1.PauseScheduleResult,
 		return nil, refusal
 	}
 	tx.NextRevision()
+	if since(tx, format7) && !cmd.GetPaused() && (s.WakeMs != 0 || s.DueMs > cmd.GetDueMs()) {
+		// No time passed during a pause, so the next one stays. The leader checks it now, in case
+		// a clock that ran ahead has put it too late.
+		if s.WakeMs == 0 {
+			s.Problem = ""
+		}
+		saveSchedule(tx, cmd.GetName(), s, max(min(s.DueMs, cmd.GetDueMs()), 1))
+		return &logv1.PauseScheduleResult{}, nil
+	}
 	s.Problem = cmd.GetProblem()
 	if cmd.GetPaused() {
 		saveSchedule(tx, cmd.GetName(), s, 0)
@@ -129,82 +141,13 @@ func PauseSchedule(tx Tx, cmd *logv1.PauseSchedule) (*logv1.PauseScheduleResult,
 // checkDue refuses what a leader worked out for another state of a schedule.
 func checkDue(s *storagev1.ScheduleRecord, version, dueMS int64) *logv1.Refusal {
 	if s.Version != version || s.DueMs != dueMS || s.WakeMs == 0 {
-		return refuse(logv1.Reason_REASON_WRONG_STATE, "the schedule has changed")
+		return scheduleChanged()
 	}
 	return nil
 }
 
-// RunSchedule makes a job of a schedule now.
-func RunSchedule(tx Tx, cmd *logv1.RunSchedule) (*logv1.RunScheduleResult, *logv1.Refusal) {
-	s, refusal := loadSchedule(tx, cmd.GetName())
-	if refusal != nil {
-		return nil, refusal
-	}
-	if refusal := makeJob(tx, cmd.GetName(), s, tx.WallMS()); refusal != nil {
-		return nil, refusal
-	}
-	saveSchedule(tx, cmd.GetName(), s, s.WakeMs)
-	return &logv1.RunScheduleResult{JobId: s.LastJobId}, nil
-}
-
-// FireSchedule makes the jobs that are due, once. If the queue is full, the time stays due.
-func FireSchedule(tx Tx, cmd *logv1.FireSchedule) (*logv1.FireScheduleResult, *logv1.Refusal) {
-	name := cmd.GetName()
-	s, refusal := loadSchedule(tx, name)
-	if refusal == nil {
-		refusal = checkDue(s, cmd.GetVersion(), cmd.GetDueMs())
-	}
-	if refusal != nil {
-		return nil, refusal
-	}
-	if cmd.GetNextMs() <= cmd.GetDueMs() || len(cmd.GetTimesMs()) > maxTimes {
-		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "the next time must be after the last, with at most %d jobs", maxTimes)
-	}
-	tx.NextRevision()
-	result := &logv1.FireScheduleResult{}
-	s.Problem, s.Resumed = "", false
-	for _, due := range cmd.GetTimesMs() {
-		if s.GetSchedule().GetAlone() && unfinished(tx, s) {
-			s.Skipped++
-			continue
-		}
-		if refusal := makeJob(tx, name, s, due); refusal != nil {
-			s.Problem, s.DueMs = refusal.GetDetail(), max(due, s.DueMs)
-			saveSchedule(tx, name, s, max(cmd.GetRetryMs(), 1))
-			return result, nil
-		}
-		result.JobIds = append(result.JobIds, s.LastJobId)
-	}
-	s.DueMs = cmd.GetNextMs()
-	saveSchedule(tx, name, s, s.DueMs)
-	return result, nil
-}
-
-// makeJob makes the job of a time.
-func makeJob(tx Tx, name string, s *storagev1.ScheduleRecord, due int64) *logv1.Refusal {
-	job := s.GetSchedule().GetJob().CloneVT()
-	headers := maps.Clone(job.GetHeaders())
-	if headers == nil {
-		headers = make(map[string]string, 2)
-	}
-	headers[scheduleHeader], headers[dueHeader] = name, strconv.FormatInt(due, 10)
-	job.Headers = headers
-	made, refusal := Enqueue(tx, job)
-	if refusal != nil {
-		return refusal
-	}
-	s.LastJobId, s.LastMs = made.GetJobId(), due
-	s.Jobs++
-	return nil
-}
-
-// unfinished reports whether the last job of a schedule may still be worked on.
-func unfinished(r Reader, s *storagev1.ScheduleRecord) bool {
-	if s.LastJobId == 0 {
-		return false
-	}
-	j, found := findJob(r, s.GetSchedule().GetJob().GetQueue(), s.LastJobId)
-	return found && j.rec.State != logv1.JobState_JOB_STATE_DONE && j.rec.State != logv1.JobState_JOB_STATE_DEAD
+func scheduleChanged() *logv1.Refusal {
+	return refuse(logv1.Reason_REASON_WRONG_STATE, "the schedule has changed")
 }
 
 // NextWake returns the first wall clock at which the leader has to look at a schedule.

@@ -15,7 +15,11 @@ func GetSchedule(r Reader, q *queryv1.GetSchedule) (*queryv1.GetScheduleResult, 
 	if refusal != nil {
 		return nil, refusal
 	}
-	return &queryv1.GetScheduleResult{Schedule: scheduleInfo(q.GetName(), s)}, nil
+	info := scheduleInfo(q.GetName(), s)
+	if s.GetSchedule().GetAlone() {
+		info.BlockedBy = unfinishedJobs(r, s)
+	}
+	return &queryv1.GetScheduleResult{Schedule: info}, nil
 }
 
 // ListSchedules returns schedules, by name.
@@ -72,5 +76,9 @@ func scheduleInfo(name string, s *storagev1.ScheduleRecord) *queryv1.ScheduleInf
 		Jobs:      s.GetJobs(),
 		Skipped:   s.GetSkipped(),
 		Resumed:   s.GetResumed(),
+
+		CrontabSinceMs: s.GetCrontabSinceMs(),
+		Missed:         s.GetMissed(),
+		LastMissedMs:   s.GetLastMissedMs(),
 	}
 }

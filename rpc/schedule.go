@@ -1,7 +1,7 @@
 package rpc
 
 import (
-	"time"
+	"slices"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -25,33 +25,37 @@ func (h scheduleHandler) calls() []*procedure {
 		changing(procedures.DeleteSchedule, planDeleteSchedule),
 		changing(procedures.RunSchedule, planRunSchedule),
 		changing(procedures.PauseSchedule, h.planPauseSchedule),
-		asking(procedures.GetSchedule, planGetSchedule),
-		asking(procedures.ListSchedules, planListSchedules),
+		asking(procedures.GetSchedule, h.planGetSchedule),
+		asking(procedures.ListSchedules, h.planListSchedules),
 	}
 }
 
 func (h scheduleHandler) planCreateSchedule(req *conclavev1.CreateScheduleRequest) (out change[conclavev1.CreateScheduleResponse], err error) {
-	var times []time.Time
-	err = validated(req, func(c *check) { times = c.schedule(req.GetSchedule(), h.clock.Now()) })
+	var times *schedules.Times
+	err = validated(req, func(c *check) { times = c.schedule(req.GetSchedule()) })
 	if err != nil {
 		return out, err
 	}
-	s := req.GetSchedule()
+	now, s := h.clock.Now(), translate.LogSchedule(req.GetSchedule())
+	if s.TimeZone != "" {
+		s.TimeZone = times.Zone().String()
+	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_PutSchedule{PutSchedule: &logv1.PutSchedule{
-		Name: s.GetName(), Schedule: translate.LogSchedule(s), DueMs: times[0].UnixMilli(), Replace: req.GetReplace(),
+		Name: req.GetSchedule().GetName(), Schedule: s, DueMs: times.Next(now).UnixMilli(), Replace: req.GetReplace(),
+		NewSyntax: schedules.NewSyntax(s.GetCron(), now),
 	}}}
 	out.respond = func(result *logv1.Result) *conclavev1.CreateScheduleResponse {
 		made := result.GetPutSchedule()
-		shown := shownSchedule(&queryv1.ScheduleInfo{
-			Schedule: out.command.GetPutSchedule().GetSchedule(), DueMs: made.GetDueMs(), Paused: made.GetPaused(), Resumed: made.GetResumed(),
+		shown := h.shown(&queryv1.ScheduleInfo{
+			Schedule: s, DueMs: made.GetDueMs(), Paused: made.GetPaused(), Resumed: made.GetResumed(),
 		})
 		return &conclavev1.CreateScheduleResponse{Revision: result.GetRevision(), Next: shown.GetNext()}
 	}
 	return out, nil
 }
 
-// schedule validates a schedule and returns its next times.
-func (c *check) schedule(s *conclavev1.Schedule, now time.Time) []time.Time {
+// schedule validates a schedule and returns its times.
+func (c *check) schedule(s *conclavev1.Schedule) *schedules.Times {
 	if s == nil {
 		c.invalid("schedule", "is required")
 		return nil
@@ -60,6 +64,9 @@ func (c *check) schedule(s *conclavev1.Schedule, now time.Time) []time.Time {
 	c.text("schedule.cron", s.GetCron(), maxNameBytes)
 	c.optionalName("schedule.time_zone", s.GetTimeZone())
 	c.text("schedule.problem", s.GetProblem(), maxTextBytes)
+	for _, job := range s.GetBlockedBy() {
+		c.text("schedule.blocked_by.queue", job.GetQueue(), maxNameBytes)
+	}
 	known(c, "schedule.missed", s.GetMissed(), conclavev1.Missed_name)
 	c.within("schedule.job", func() {
 		if s.GetJob().GetDelay() != nil || s.GetJob().GetDedupId() != "" {
@@ -69,12 +76,18 @@ func (c *check) schedule(s *conclavev1.Schedule, now time.Time) []time.Time {
 		c.text("request_id.client", s.GetJob().GetRequestId().GetClient(), maxNameBytes)
 		c.enqueue(s.GetJob())
 	})
-	times, err := schedules.Parse(s.GetCron(), s.GetTimeZone())
-	if err != nil {
-		c.invalid("schedule.cron", "is wrong: %v", err)
+	if len(s.GetCron()) > maxNameBytes || len(s.GetTimeZone()) > maxNameBytes {
+		return nil // reported above
+	}
+	if _, err := schedules.Zone(s.GetTimeZone()); err != nil {
+		c.invalid("schedule.time_zone", "is wrong: %v", err)
 		return nil
 	}
-	return times.Following(now, shownTimes)
+	times, err := schedules.ParseNew(s.GetCron(), s.GetTimeZone())
+	if err != nil {
+		c.invalid("schedule.cron", "is wrong: %v", err)
+	}
+	return times
 }
 
 func planDeleteSchedule(req *conclavev1.DeleteScheduleRequest) (out change[conclavev1.DeleteScheduleResponse], err error) {
@@ -108,17 +121,17 @@ func (h scheduleHandler) planPauseSchedule(req *conclavev1.PauseScheduleRequest)
 	return out, err
 }
 
-func planGetSchedule(req *conclavev1.GetScheduleRequest) (out question[conclavev1.GetScheduleResponse], err error) {
+func (h scheduleHandler) planGetSchedule(req *conclavev1.GetScheduleRequest) (out question[conclavev1.GetScheduleResponse], err error) {
 	err = asked(req, func(c *check) { c.name("name", req.GetName()) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_GetSchedule{GetSchedule: &queryv1.GetSchedule{Name: req.GetName()}}}
 	out.respond = func(answer *queryv1.Answer) *conclavev1.GetScheduleResponse {
-		return &conclavev1.GetScheduleResponse{Revision: answer.GetRevision(), Schedule: shownSchedule(answer.GetGetSchedule().GetSchedule())}
+		return &conclavev1.GetScheduleResponse{Revision: answer.GetRevision(), Schedule: h.shown(answer.GetGetSchedule().GetSchedule())}
 	}
 	return out, err
 }
 
-func planListSchedules(req *conclavev1.ListSchedulesRequest) (out question[conclavev1.ListSchedulesResponse], err error) {
+func (h scheduleHandler) planListSchedules(req *conclavev1.ListSchedulesRequest) (out question[conclavev1.ListSchedulesResponse], err error) {
 	err = asked(req, func(c *check) { c.listing(req) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_ListSchedules{ListSchedules: &queryv1.ListSchedules{
@@ -127,24 +140,23 @@ func planListSchedules(req *conclavev1.ListSchedulesRequest) (out question[concl
 	out.respond = func(answer *queryv1.Answer) *conclavev1.ListSchedulesResponse {
 		page := answer.GetListSchedules()
 		return &conclavev1.ListSchedulesResponse{
-			Revision: answer.GetRevision(), Schedules: translate.Each(page.GetSchedules(), shownSchedule), More: page.GetMore(),
+			Revision: answer.GetRevision(), Schedules: translate.Each(page.GetSchedules(), h.shown), More: page.GetMore(),
 		}
 	}
 	return out, err
 }
 
-// shownSchedule returns a schedule with its next times.
-func shownSchedule(s *queryv1.ScheduleInfo) *conclavev1.Schedule {
+// shown returns a schedule with its next times.
+func (h scheduleHandler) shown(s *queryv1.ScheduleInfo) *conclavev1.Schedule {
 	out := translate.Schedule(s)
-	times, err := schedules.Parse(out.GetCron(), out.GetTimeZone())
-	if err != nil || s.GetPaused() {
-		return out
+	if schedules.NeedsConversion(s) && h.upgraded() { // the leader is about to convert it
+		s = schedules.Converted(s, h.clock.Now())
 	}
-	first := time.UnixMilli(s.GetDueMs())
-	if s.GetResumed() {
-		first = times.Next(first)
-	}
-	out.Next = append(out.Next, timestamppb.New(first))
-	out.Next = append(out.Next, translate.Each(times.Following(first, shownTimes-1), timestamppb.New)...)
+	out.Next = translate.Each(schedules.Upcoming(s, shownTimes), timestamppb.New)
 	return out
+}
+
+// upgraded reports whether all nodes know the crontab meaning of expressions.
+func (h scheduleHandler) upgraded() bool {
+	return !slices.ContainsFunc(h.cluster.Status().Members, func(n *logv1.Node) bool { return n.GetFormat() < schedules.CrontabFormat })
 }

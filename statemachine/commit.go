@@ -25,6 +25,10 @@ func (m *Machine) commit() error {
 		if ns.rescheduled || ns.dropped {
 			m.wakes.set(uint32(ns.id), wakes[i].at, wakes[i].found)
 		}
+		if ns.oldSchedules {
+			m.old.add(uint32(ns.id))
+			m.wakes.signal()
+		}
 	}
 	m.feed.Publish(a.events, progress, a.shard.GetAppliedIndex())
 	for _, ns := range a.dropped {
@@ -93,7 +97,7 @@ func (a *applier) nextWakes(all bool) []firstDue {
 // because others hold them.
 func (a *applier) reset() {
 	for _, ns := range a.touched {
-		ns.touched, ns.restarted, ns.rescheduled = false, false, false
+		ns.touched, ns.restarted, ns.rescheduled, ns.oldSchedules = false, false, false, false
 	}
 	a.touched = a.touched[:0]
 	a.batch, a.events, a.dropped, a.outcomes, a.fresh, a.hash = nil, nil, nil, nil, nil, false

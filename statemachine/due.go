@@ -78,6 +78,11 @@ func (t *dueTable) announceLocked() {
 	default:
 		t.next.Store(&first.due)
 	}
+	t.signal()
+}
+
+// signal wakes the reader of moved.
+func (t *dueTable) signal() {
 	select {
 	case t.moved <- struct{}{}:
 	default:

@@ -25,6 +25,7 @@ type Machine struct {
 	progress progress
 	due      *dueTable
 	wakes    *dueTable // of schedules, by the wall clock
+	old      oldSchedules
 	hashes   hashes
 	prepared preparedViews
 	ahead    ahead
@@ -145,6 +146,7 @@ func (m *Machine) install(a *applier) (old *store.DB) {
 	for i, ns := range a.touched {
 		m.due.set(uint32(ns.id), dues[i].at, dues[i].found)
 		m.wakes.set(uint32(ns.id), wakes[i].at, wakes[i].found)
+		m.old.add(uint32(ns.id))
 		progress = append(progress, feed.Progress{Namespace: uint32(ns.id), Revision: ns.revision})
 	}
 	a.reset()

@@ -68,7 +68,7 @@ func (a *applier) restore(t *tx, part *logv1.RestoreNamespace) *logv1.Refusal {
 		ns.ahead = head.GetClockMs() - a.shard.GetClockMs()
 		t.revision, t.restarted, t.clock = max(t.revision, head.GetRevision()), true, a.clock(ns)
 		recipes.Rebuild(t)
-		ns.rescheduled = true
+		ns.rescheduled, ns.oldSchedules = true, true
 	}
 	return nil
 }

@@ -125,6 +125,9 @@ func (t *tx) checkOwn(key []byte) {
 	if keys.TableOf(key) == keys.ScheduleWake {
 		t.ns.rescheduled = true
 	}
+	if keys.TableOf(key) == keys.Schedule && t.format == 0 {
+		t.ns.oldSchedules = true
+	}
 }
 
 // Emit adds an event; finish stamps it.

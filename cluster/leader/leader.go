@@ -62,6 +62,9 @@ type State interface {
 	NextWake() (ms int64, ok bool)
 	WakeMoved() <-chan struct{}
 	DueSchedules(ctx context.Context, wallMS int64) ([]*queryv1.ScheduleInfo, error)
+	// OldSchedules visits the schedules that an earlier command format may have stored, except
+	// those that the call that returned after has visited.
+	OldSchedules(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)
 }
 
 // Config is the configuration of a Leader.

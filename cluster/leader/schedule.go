@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/schedules"
@@ -14,12 +15,18 @@ const (
 	clockCheck = 10 * time.Second
 	// fullPause is how long a schedule waits for room in a full queue.
 	fullPause = 10 * time.Second
+	// formatPatience is how long a new leader waits for command format 7 before it fires a schedule
+	// without overlap. A node that has just started does not know the cluster's format yet, and
+	// the earlier rule skips the times that were missed while it was down.
+	formatPatience = 3 * time.Second
 )
 
 // runSchedules makes the jobs of schedules when their times come by this node's wall clock, until
 // the leadership ends.
 func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
 	firing := &duty{leader: l, name: "fire schedules", moved: moved}
+	converting := &converter{duty: duty{leader: l, name: "convert schedules", moved: moved}}
+	began := time.Now()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -32,12 +39,16 @@ func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
 		case <-l.wallMoved:
 		case <-timer.C:
 		}
+		converted := converting.run(ctx)
 		wait := time.Duration(-1)
 		if next, ok := l.state.NextWake(); ok {
-			if wait = time.UnixMilli(next).Sub(l.config.Now()); wait <= 0 && !l.fireSchedules(ctx, firing) {
+			if wait = time.UnixMilli(next).Sub(l.config.Now()); wait <= 0 && !l.fireSchedules(ctx, firing, began) {
 				wait = proposePause
 			}
 			wait = min(max(wait, 0), clockCheck)
+		}
+		if !converted && (wait < 0 || wait > convertPause) {
+			wait = convertPause
 		}
 		if timer.Stop(); wait >= 0 {
 			timer.Reset(wait)
@@ -47,9 +58,12 @@ func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
 
 // fireSchedules proposes the jobs that are due, and waits until they are decided. It returns false
 // if the caller is to wait before it tries again.
-func (l *Leader) fireSchedules(ctx context.Context, firing *duty) bool {
+func (l *Leader) fireSchedules(ctx context.Context, firing *duty, termBegan time.Time) bool {
 	now := l.config.Now()
 	due, err := l.state.DueSchedules(ctx, now.UnixMilli())
+	if l.config.Format() < schedules.CrontabFormat && time.Since(termBegan) < formatPatience {
+		due = slices.DeleteFunc(due, func(s *queryv1.ScheduleInfo) bool { return s.GetSchedule().GetAlone() })
+	}
 	if err != nil || len(due) == 0 {
 		return false
 	}
@@ -62,7 +76,7 @@ func (l *Leader) fireSchedules(ctx context.Context, firing *duty) bool {
 
 // fire returns the command for a schedule whose time has come.
 func (l *Leader) fire(s *queryv1.ScheduleInfo, now time.Time) *logv1.Command {
-	times, next, err := schedules.Due(s, now)
+	plan, err := schedules.Due(s, now)
 	if err != nil {
 		l.config.Log.Warn().Err(err).Str("schedule", s.GetName()).Msg("the schedule is paused")
 		return &logv1.Command{NamespaceId: s.GetNamespaceId(), Body: &logv1.Command_PauseSchedule{PauseSchedule: &logv1.PauseSchedule{
@@ -71,10 +85,16 @@ func (l *Leader) fire(s *queryv1.ScheduleInfo, now time.Time) *logv1.Command {
 	}
 	fire := &logv1.FireSchedule{
 		Name: s.GetName(), Version: s.GetVersion(), DueMs: s.GetDueMs(),
-		NextMs: next.UnixMilli(), RetryMs: now.Add(fullPause).UnixMilli(),
+		NextMs: plan.Next.UnixMilli(), RetryMs: now.Add(fullPause).UnixMilli(),
 	}
-	for _, at := range times {
+	for _, at := range plan.Times {
 		fire.TimesMs = append(fire.TimesMs, at.UnixMilli())
+	}
+	if l.config.Format() >= schedules.CrontabFormat {
+		fire.CatchUp = plan.CatchUp
+		if plan.Missed > 0 {
+			fire.Missed, fire.LastMissedMs = plan.Missed, plan.LastMissed.UnixMilli()
+		}
 	}
 	return &logv1.Command{NamespaceId: s.GetNamespaceId(), Body: &logv1.Command_FireSchedule{FireSchedule: fire}}
 }

@@ -3,68 +3,69 @@
 package schedules
 
 import (
-	"errors"
-	"fmt"
-	"strings"
 	"time"
-	_ "time/tzdata" // a container or a Windows machine may have no zones
 
 	"github.com/netresearch/go-cron"
-
-	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
-
-const (
-	// maxMissed is how many missed times get a job each.
-	maxMissed = 100
-	// maxPassed is how many missed times are looked at one by one.
-	maxPassed = 50_000
-	// lateness is how long a job can be late before its time counts as missed.
-	lateness = time.Minute
-	// suspicious is how much too late a time can be before the clock is doubted: a clock that
-	// jumped ahead by years would move all schedules there.
-	suspicious = 31 * 24 * time.Hour
-)
-
-// ErrClock is the problem of a time that is long ago.
-var ErrClock = errors.New("its time was more than 31 days ago: check the nodes' clocks, then run conclave schedule resume")
 
 // Times are the times of a schedule.
 type Times struct {
-	cron cron.Schedule
+	expression
 	zone *time.Location
-	// byHour: it runs at certain hours, and so once when a clock shows an hour twice.
-	byHour bool
+	// formerUntil is the time up to which the expression has its former meaning; see convert.go.
+	formerUntil time.Time
 }
 
-// Parse reads a cron expression and the name of a time zone.
-func Parse(expression, zone string) (*Times, error) {
-	if strings.Contains(expression, "TZ=") {
-		return nil, errors.New("the time zone is not part of the expression")
-	}
-	location, err := time.LoadLocation(zone)
-	if err != nil || zone == "Local" {
-		return nil, fmt.Errorf("there is no time zone %q; use a name such as Europe/Berlin", zone)
-	}
-	parsed, err := cron.ParseStandard(expression)
+// Parse reads a cron expression and the name of a time zone. It accepts all that any release stored.
+func Parse(text, zone string) (*Times, error) {
+	location, err := Zone(zone)
 	if err != nil {
-		return nil, fmt.Errorf("%q is no cron expression: %w", expression, err)
+		return nil, err
 	}
-	fields := strings.Fields(expression)
-	t := &Times{cron: parsed, zone: location, byHour: len(fields) == 5 && !strings.HasPrefix(fields[1], "*") || expression == "@daily" || expression == "@midnight"}
-	now := time.Now()
-	if next := t.Next(now); next.IsZero() || next.Sub(now) > 10*366*24*time.Hour {
-		return nil, fmt.Errorf("%q never comes", expression)
+	e, err := parseExpression(text)
+	if err != nil {
+		return nil, err
+	}
+	return &Times{expression: e, zone: location}, nil
+}
+
+// ParseNew is Parse for a user's input. It also rejects likely mistakes.
+func ParseNew(text, zone string) (*Times, error) {
+	t, err := Parse(text, zone)
+	if err != nil {
+		return nil, err
+	}
+	if t.interval > maxInterval {
+		return nil, invalid(text, errInterval)
+	}
+	if err := checkMistakes(text); err != nil {
+		return nil, err
 	}
 	return t, nil
 }
 
-// Next returns the first time after another one.
+// Zone returns the time zone.
+func (t *Times) Zone() *time.Location { return t.zone }
+
+// Next returns the first time after another one. There always is one: Parse rejects an
+// expression that never fires, and searchYears covers the longest gap of any other.
 func (t *Times) Next(after time.Time) time.Time {
-	next := t.cron.Next(after.In(t.zone))
-	for t.byHour && t.isRepeated(next) {
-		next = t.cron.Next(next)
+	if t.former != nil && after.Before(t.formerUntil) {
+		next := t.next(t.former, after)
+		if !next.IsZero() && !next.After(t.formerUntil) {
+			return next
+		}
+		if t.formerUntil.Before(unconverted) {
+			after = t.formerUntil
+		}
+	}
+	return t.next(t.cron, after)
+}
+
+func (t *Times) next(s cron.Schedule, after time.Time) time.Time {
+	next := s.Next(after.In(t.zone))
+	for t.byHour && !next.IsZero() && isRepeated(next) {
+		next = s.Next(next)
 	}
 	return next
 }
@@ -80,7 +81,7 @@ func (t *Times) Following(after time.Time, n int) (times []time.Time) {
 
 // isRepeated reports whether the clocks of the zone have shown this time of day shortly before,
 // because they were put back.
-func (t *Times) isRepeated(at time.Time) bool {
+func isRepeated(at time.Time) bool {
 	_, now := at.Zone()
 	_, before := at.Add(-3 * time.Hour).Zone()
 	if before <= now {
@@ -88,37 +89,4 @@ func (t *Times) isRepeated(at time.Time) bool {
 	}
 	_, earlier := at.Add(-time.Duration(before-now) * time.Second).Zone()
 	return earlier == before
-}
-
-// Due returns the times for which a schedule makes a job now, and the time after them.
-func Due(info *queryv1.ScheduleInfo, now time.Time) (times []time.Time, next time.Time, err error) {
-	s, due := info.GetSchedule(), time.UnixMilli(info.GetDueMs())
-	t, err := Parse(s.GetCron(), s.GetTimeZone())
-	if err != nil {
-		return nil, next, err
-	}
-	if info.GetResumed() {
-		return nil, t.Next(now), nil
-	}
-	if now.Sub(due) > suspicious {
-		return nil, next, ErrClock
-	}
-	last, passed := due, 0
-	for next = t.Next(due); !next.After(now); next = t.Next(next) {
-		if passed++; passed == maxPassed {
-			next = t.Next(now)
-			break
-		}
-		if s.GetMissed() == logv1.Missed_MISSED_ALL {
-			times = append(times, last)
-			if len(times) >= maxMissed {
-				times = times[1:]
-			}
-		}
-		last = next
-	}
-	if s.GetMissed() == logv1.Missed_MISSED_NONE && now.Sub(last) > lateness {
-		return nil, next, nil
-	}
-	return append(times, last), next, nil
 }

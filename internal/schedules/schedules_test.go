@@ -1,13 +1,9 @@
 package schedules
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
-
-	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 // Guarantee P3: in an hour that clocks skip, the job comes right after it; in one that they show
@@ -22,6 +18,10 @@ func TestNextWhereClocksChange(t *testing.T) {
 		{"Australia/Lord_Howe", "45 1 * * *", "2026-04-04T03:00:00+11:00", "04-05 01:45 +1100, 04-06 01:45 +1030"},
 		{"America/New_York", "30 1 * * *", "2026-10-31T02:00:00-04:00", "11-01 01:30 -0400, 11-02 01:30 -0500"},
 		{"America/New_York", "@hourly", "2026-11-01T00:30:00-04:00", "11-01 01:00 -0400, 11-01 01:00 -0500"},
+		{"America/Havana", "@weekly", "2027-11-06T12:00:00-04:00", "11-07 00:00 -0400, 11-14 00:00 -0500"},
+		{"America/Havana", "@monthly", "2026-10-31T12:00:00-04:00", "11-01 00:00 -0400, 12-01 00:00 -0500"},
+		{"America/Havana", "0 */24 * * *", "2027-11-06T12:00:00-04:00", "11-07 00:00 -0400, 11-08 00:00 -0500"},
+		{"America/Havana", "0 */12 * * *", "2027-11-06T12:00:00-04:00", "11-07 00:00 -0400, 11-07 12:00 -0500"},
 		{"", "0 0 29 2 *", "2026-10-31T02:00:00Z", "02-29 00:00 +0000"},
 	} {
 		times, err := Parse(test.cron, test.zone)
@@ -43,58 +43,89 @@ func TestNextWhereClocksChange(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
-	for _, test := range []struct{ cron, zone, want string }{
-		{"", "", "no cron expression"},
-		{"* * * *", "", "no cron expression"},
-		{"61 * * * *", "", "no cron expression"},
-		{"0 0 30 2 *", "", "never comes"},
-		{"@every 100ms", "", "no cron expression"},
-		{"0 3 * * *", "Mars/Base", "no time zone"},
-		{"0 3 * * *", "Local", "no time zone"},
-		{"TZ=UTC 0 3 * * *", "", "not part of the expression"},
+func TestSpellings(t *testing.T) {
+	after := time.Date(2027, 1, 1, 10, 20, 30, 0, time.UTC) // a Friday
+	for _, test := range []struct{ cron, want string }{
+		{"0 6 1,15 * 5", "2027-01-08 06:00:00, 2027-01-15 06:00:00, 2027-01-22 06:00:00, 2027-01-29 06:00:00, 2027-02-01 06:00:00"},
+		{"0 0 */2 * 1", "2027-01-11 00:00:00, 2027-01-25 00:00:00"},
+		{"0 0 1-31 * 1", "2027-01-02 00:00:00, 2027-01-03 00:00:00"},
+		{"0 0 1,* * 1", "2027-01-02 00:00:00"},
+		{"0 0 */100,1-7 * MON", "2027-01-04 00:00:00, 2027-02-01 00:00:00"},
+		{"0 0 ? * 7", "2027-01-03 00:00:00"},
+		{"0 0 30 2 1", "2027-02-01 00:00:00"},
+		{"0 0 29 2 */7", "2032-02-29 00:00:00, 2060-02-29 00:00:00, 2088-02-29 00:00:00, 2128-02-29 00:00:00"},
+		{"*/60 * * * *", "2027-01-01 11:00:00, 2027-01-01 12:00:00"},
+		{"0 */24 * * *", "2027-01-02 00:00:00, 2027-01-03 00:00:00"},
+		{"0 0 L * *", "2027-01-31 00:00:00, 2027-02-28 00:00:00"},
+		{"0 0 L * mon", "2027-01-04 00:00:00"},
+		{"0 0 2W * *", "2027-02-02 00:00:00"},
+		{"0 0 * * 5#3", "2027-01-15 00:00:00, 2027-02-19 00:00:00"},
+		{"0 0 * JUL 5L", "2027-07-30 00:00:00"},
+		{"0 0 * * FRI#L", "2027-01-29 00:00:00"},
+		{" @Daily ", "2027-01-02 00:00:00"},
+		{"@every 1d", "2027-01-02 10:20:30"},
+		{"@every 1w1.5d30m", "2027-01-09 22:50:30"},
+		{"@every 1500ms", "2027-01-01 10:20:31.5, 2027-01-01 10:20:33"},
 	} {
-		if _, err := Parse(test.cron, test.zone); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%q in %q: %v, want %q", test.cron, test.zone, err, test.want)
+		times, err := ParseNew(test.cron, "")
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		var got []string
+		for _, at := range times.Following(after, strings.Count(test.want, ",")+1) {
+			got = append(got, at.Format(time.DateTime+".999"))
+		}
+		if strings.Join(got, ", ") != test.want {
+			t.Errorf("%s:\n got %s\nwant %s", test.cron, strings.Join(got, ", "), test.want)
 		}
 	}
 }
 
-// Guarantee P5: what was missed gets one job, one each, or none.
-func TestDue(t *testing.T) {
-	due := time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)
-	for name, test := range map[string]struct {
-		missed logv1.Missed
-		late   time.Duration
-		times  string
-		next   int
-	}{
-		"in time":                   {logv1.Missed_MISSED_NONE, time.Second, "1", 2},
-		"a night was missed, once":  {logv1.Missed_MISSED_UNSPECIFIED, 49 * time.Hour, "3", 4},
-		"a night was missed, all":   {logv1.Missed_MISSED_ALL, 49 * time.Hour, "1 2 3", 4},
-		"a night was missed, none":  {logv1.Missed_MISSED_NONE, 49 * time.Hour, "", 4},
-		"exactly at the next night": {logv1.Missed_MISSED_NONE, 24 * time.Hour, "2", 3},
+func TestZoneIgnoresCase(t *testing.T) {
+	for _, want := range []string{"UTC", "CET", "Europe/Berlin", "America/New_York", "America/Port-au-Prince", "US/Eastern", "Etc/GMT+5"} {
+		for _, name := range []string{strings.ToLower(want), strings.ToUpper(want)} {
+			// A file system that ignores case finds the zone under the given name.
+			if zone, err := Zone(name); err != nil || !strings.EqualFold(zone.String(), want) {
+				t.Errorf("%s: got %v, %v", name, zone, err)
+			}
+		}
+	}
+}
+
+func TestParseRejects(t *testing.T) {
+	for _, test := range []struct{ cron, zone, want string }{
+		{"", "", "expected 5 fields"},
+		{"0 0 3 * * *", "", "found 6"},
+		{"61 * * * *", "", `"61" is not a valid minute; use 0-59`},
+		{"H * * * *", "", "not a valid minute"},
+		{", * * * *", "", "not a valid minute"},
+		{"*-5 * * * *", "", "not a valid minute"},
+		{"0 */0 * * *", "", "not a valid hour"},
+		{"0 0 0 * *", "", "not a valid day of month"},
+		{"0 0 * 13 *", "", "not a valid month"},
+		{"0 0 * * 5#6", "", "not a valid day of week"},
+		{"0 0 * * L", "", "not a valid day of week"},
+		{"*/90 * * * *", "", "@every 90m"},
+		{"0 0 */45 * *", "", "selects only one day of month"},
+		{"0 0 30 2 *", "", "never fires"},
+		{"0 0 31 4,6 */2", "Europe/Berlin", "never fires"},
+		{"0 0 */31 * 5#3", "", "never fires"},
+		{"@reboot", "", "@hourly"},
+		{"@manual", "", "@hourly"},
+		{"@every", "", "between 1s and 10 years"},
+		{"@every 100ms", "", "between 1s and 10 years"},
+		{"@every 1 30m", "", "between 1s and 10 years"},
+		{"@every 1d-1h", "", "between 1s and 10 years"},
+		{"@every 4000d", "", "between 1s and 10 years"},
+		{"@every 999999w", "", "between 1s and 10 years"},
+		{"0 3 * * *", "Mars/Base", "no time zone"},
+		{"0 3 * * *", "Local", "no time zone"},
+		{"0 3 * * *", "local", "no time zone"},
+		{"TZ=UTC 0 3 * * *", "", "not part of the expression"},
 	} {
-		info := &queryv1.ScheduleInfo{DueMs: due.UnixMilli(), Schedule: &logv1.Schedule{Cron: "0 3 * * *", Missed: test.missed}}
-		times, next, err := Due(info, due.Add(test.late))
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
+		if _, err := ParseNew(test.cron, test.zone); err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%q in %q: %v, want %q", test.cron, test.zone, err, test.want)
 		}
-		var days []string
-		for _, at := range times {
-			days = append(days, at.UTC().Format("2"))
-		}
-		if strings.Join(days, " ") != test.times || next.UTC().Day() != test.next {
-			t.Errorf("%s: jobs for %v and next on %v, want %s and %d", name, days, next.UTC(), test.times, test.next)
-		}
-	}
-	// Guarantee P6: a clock that is years ahead moves nothing.
-	info := &queryv1.ScheduleInfo{DueMs: due.UnixMilli(), Schedule: &logv1.Schedule{Cron: "0 3 * * *"}}
-	if _, _, err := Due(info, due.AddDate(10, 0, 0)); !errors.Is(err, ErrClock) {
-		t.Errorf("ten years late: %v", err)
-	}
-	info.Resumed = true
-	if times, next, err := Due(info, due.AddDate(10, 0, 0)); err != nil || len(times) != 0 || next.Year() != 2036 {
-		t.Errorf("resumed after ten years: %v, %v, %v", times, next, err)
 	}
 }

@@ -29,6 +29,12 @@ func Schedule(s *queryv1.ScheduleInfo) *conclavev1.Schedule {
 		Last:      Timestamp(s.GetLastMs()),
 		Jobs:      s.GetJobs(),
 		Skipped:   s.GetSkipped(),
+
+		MissedTimes: s.GetMissed(),
+		LastMissed:  Timestamp(s.GetLastMissedMs()),
+		BlockedBy: Each(s.GetBlockedBy(), func(j *logv1.ScheduledJob) *conclavev1.ScheduledJob {
+			return &conclavev1.ScheduledJob{Queue: j.GetQueue(), JobId: j.GetJobId()}
+		}),
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 //   - each time makes one job at most, and all that the schedule says to have made are there;
 //   - one that makes up for all that it missed leaves no time out between its first job and its
 //     last, but those that it skipped because the last job was unfinished;
-//   - one without overlap has no job before the last one was finished, or nearly;
+//   - one without overlap has no job before the last one was finished, or nearly; if it also
+//     makes up for all missed times, their jobs may wait in the queue, but none runs early;
 //   - one that is paused makes none;
 //   - in the end it is not behind.
 //
@@ -116,7 +117,8 @@ func (s *schedule) check() {
 		if last.due == next.due && !(s.clocks && s.resumed) { // it began again at an earlier time
 			s.violation([]int{next.seen, last.seen}, "%q has the jobs %d and %d for one time", s.name, last.id, next.id)
 		}
-		if s.alone && (last.finished < 0 || s.book.records[last.finished].Call > s.book.records[next.seen].Return) {
+		mayWait := s.all && next.finished < 0
+		if s.alone && !mayWait && (last.finished < 0 || s.book.records[last.finished].Call > s.book.records[next.seen].Return) {
 			s.violation([]int{next.seen, last.seen}, "%q has the job %d before %d was finished", s.name, next.id, last.id)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // scheduleTurns is how many steps all clients of schedules do in a second.
-const scheduleTurns = 12
+const scheduleTurns = 16
 
 // plan is a schedule, and what its client does. Its jobs are in a queue of the same name.
 type plan struct {
@@ -24,12 +24,13 @@ type plan struct {
 
 var plans = []plan{
 	{"schedules/all", []string{"missed=all"}, conclave.Schedule{Missed: conclave.MissedAll}, (*scheduler).look},
-	{"schedules/alone", []string{"missed=all", "no-overlap"}, conclave.Schedule{Missed: conclave.MissedAll, NoOverlap: true}, (*scheduler).work},
+	{"schedules/alone", []string{"no-overlap"}, conclave.Schedule{NoOverlap: true}, (*scheduler).work},
+	{"schedules/serial", []string{"missed=all", "no-overlap"}, conclave.Schedule{Missed: conclave.MissedAll, NoOverlap: true}, (*scheduler).work},
 	{"schedules/paused", nil, conclave.Schedule{}, (*scheduler).stopAndGo},
 }
 
 // schedules: each schedule has a time in every second. Nobody works on the jobs of the first
-// one until the end, somebody is slow with those of the second, and the third one is paused
+// one until the end, somebody is slow with those of the next two, and the last one is paused
 // now and then. Other clients check that new schedules fire.
 func schedules(l *Load) finish {
 	newSchedules(l)
@@ -193,8 +194,8 @@ func (s *scheduler) settle(ctx context.Context) error {
 	if err := lastly(ctx, func() error { _, err := s.see(ctx); return err }); err != nil {
 		return err
 	}
-	// A claim may end meanwhile, so those that are claimed come first.
-	for _, state := range []conclave.JobState{conclave.JobClaimed, conclave.JobDelayed, conclave.JobReady, conclave.JobDead} {
+	// A claim may end meanwhile, so the states that a job may leave come first.
+	for _, state := range []conclave.JobState{conclave.JobBlocked, conclave.JobClaimed, conclave.JobDelayed, conclave.JobReady, conclave.JobDead} {
 		if err := s.list(ctx, state); err != nil {
 			return err
 		}

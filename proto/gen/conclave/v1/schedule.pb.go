@@ -29,7 +29,7 @@ type Missed int32
 const (
 	// One job for all of them.
 	Missed_MISSED_UNSPECIFIED Missed = 0
-	// One job for each of the last 100.
+	// One job for each of the last 100. With no_overlap, they run one after another.
 	Missed_MISSED_ALL Missed = 1
 	// None, if they are more than a minute ago.
 	Missed_MISSED_NONE Missed = 2
@@ -80,15 +80,15 @@ func (Missed) EnumDescriptor() ([]byte, []int) {
 type Schedule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Minute, hour, day of month, month, day of week; or @hourly, @daily, @every 90s and the
-	// like.
+	// Minute, hour, day of month, month and day of week, as in crontab(5); or @hourly, @daily,
+	// @every 90s and the like.
 	Cron string `protobuf:"bytes,2,opt,name=cron,proto3" json:"cron,omitempty"`
 	// A name such as Europe/Berlin; UTC if empty.
 	TimeZone string `protobuf:"bytes,3,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	// As for Enqueue. Its namespace, request_id, delay and dedup_id are not used.
 	Job    *EnqueueRequest `protobuf:"bytes,4,opt,name=job,proto3" json:"job,omitempty"`
 	Missed Missed          `protobuf:"varint,5,opt,name=missed,proto3,enum=conclave.v1.Missed" json:"missed,omitempty"`
-	// Make no job while the last one is unfinished.
+	// Make no job while an earlier one is unfinished.
 	NoOverlap bool `protobuf:"varint,6,opt,name=no_overlap,json=noOverlap,proto3" json:"no_overlap,omitempty"`
 	// The next times, up to ten; none if it is paused.
 	Next   []*timestamppb.Timestamp `protobuf:"bytes,10,rep,name=next,proto3" json:"next,omitempty"`
@@ -99,8 +99,13 @@ type Schedule struct {
 	Last      *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=last,proto3" json:"last,omitempty"`
 	// How many jobs it has made, and how many times had none because the last one was
 	// unfinished.
-	Jobs          int64 `protobuf:"varint,15,opt,name=jobs,proto3" json:"jobs,omitempty"`
-	Skipped       int64 `protobuf:"varint,16,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	Jobs    int64 `protobuf:"varint,15,opt,name=jobs,proto3" json:"jobs,omitempty"`
+	Skipped int64 `protobuf:"varint,16,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// The number of missed times that got no job of their own, and the last of them.
+	MissedTimes int64                  `protobuf:"varint,17,opt,name=missed_times,json=missedTimes,proto3" json:"missed_times,omitempty"`
+	LastMissed  *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=last_missed,json=lastMissed,proto3" json:"last_missed,omitempty"`
+	// With no_overlap, the unfinished jobs that prevent the next one. Only GetSchedule sets it.
+	BlockedBy     []*ScheduledJob `protobuf:"bytes,19,rep,name=blocked_by,json=blockedBy,proto3" json:"blocked_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -226,6 +231,80 @@ func (x *Schedule) GetSkipped() int64 {
 	return 0
 }
 
+func (x *Schedule) GetMissedTimes() int64 {
+	if x != nil {
+		return x.MissedTimes
+	}
+	return 0
+}
+
+func (x *Schedule) GetLastMissed() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastMissed
+	}
+	return nil
+}
+
+func (x *Schedule) GetBlockedBy() []*ScheduledJob {
+	if x != nil {
+		return x.BlockedBy
+	}
+	return nil
+}
+
+// ScheduledJob identifies a job of a schedule, whose queue may have changed since.
+type ScheduledJob struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	JobId         uint64                 `protobuf:"varint,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScheduledJob) Reset() {
+	*x = ScheduledJob{}
+	mi := &file_conclave_v1_schedule_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScheduledJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScheduledJob) ProtoMessage() {}
+
+func (x *ScheduledJob) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_schedule_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScheduledJob.ProtoReflect.Descriptor instead.
+func (*ScheduledJob) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ScheduledJob) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *ScheduledJob) GetJobId() uint64 {
+	if x != nil {
+		return x.JobId
+	}
+	return 0
+}
+
 type CreateScheduleRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -240,7 +319,7 @@ type CreateScheduleRequest struct {
 
 func (x *CreateScheduleRequest) Reset() {
 	*x = CreateScheduleRequest{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[1]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -252,7 +331,7 @@ func (x *CreateScheduleRequest) String() string {
 func (*CreateScheduleRequest) ProtoMessage() {}
 
 func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[1]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -265,7 +344,7 @@ func (x *CreateScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateScheduleRequest.ProtoReflect.Descriptor instead.
 func (*CreateScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{1}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CreateScheduleRequest) GetNamespace() string {
@@ -306,7 +385,7 @@ type CreateScheduleResponse struct {
 
 func (x *CreateScheduleResponse) Reset() {
 	*x = CreateScheduleResponse{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[2]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -318,7 +397,7 @@ func (x *CreateScheduleResponse) String() string {
 func (*CreateScheduleResponse) ProtoMessage() {}
 
 func (x *CreateScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[2]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -331,7 +410,7 @@ func (x *CreateScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateScheduleResponse.ProtoReflect.Descriptor instead.
 func (*CreateScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{2}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CreateScheduleResponse) GetRevision() int64 {
@@ -359,7 +438,7 @@ type DeleteScheduleRequest struct {
 
 func (x *DeleteScheduleRequest) Reset() {
 	*x = DeleteScheduleRequest{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[3]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -371,7 +450,7 @@ func (x *DeleteScheduleRequest) String() string {
 func (*DeleteScheduleRequest) ProtoMessage() {}
 
 func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[3]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -384,7 +463,7 @@ func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{3}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DeleteScheduleRequest) GetNamespace() string {
@@ -417,7 +496,7 @@ type DeleteScheduleResponse struct {
 
 func (x *DeleteScheduleResponse) Reset() {
 	*x = DeleteScheduleResponse{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[4]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -429,7 +508,7 @@ func (x *DeleteScheduleResponse) String() string {
 func (*DeleteScheduleResponse) ProtoMessage() {}
 
 func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[4]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -442,7 +521,7 @@ func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{4}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DeleteScheduleResponse) GetRevision() int64 {
@@ -457,7 +536,8 @@ type PauseScheduleRequest struct {
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Go on instead. What was missed meanwhile makes no job.
+	// Resume instead. Times that passed during the pause get no job; a next time that is still
+	// ahead is kept.
 	Resume        bool `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -465,7 +545,7 @@ type PauseScheduleRequest struct {
 
 func (x *PauseScheduleRequest) Reset() {
 	*x = PauseScheduleRequest{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[5]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +557,7 @@ func (x *PauseScheduleRequest) String() string {
 func (*PauseScheduleRequest) ProtoMessage() {}
 
 func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[5]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +570,7 @@ func (x *PauseScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseScheduleRequest.ProtoReflect.Descriptor instead.
 func (*PauseScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{5}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PauseScheduleRequest) GetNamespace() string {
@@ -530,7 +610,7 @@ type PauseScheduleResponse struct {
 
 func (x *PauseScheduleResponse) Reset() {
 	*x = PauseScheduleResponse{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[6]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +622,7 @@ func (x *PauseScheduleResponse) String() string {
 func (*PauseScheduleResponse) ProtoMessage() {}
 
 func (x *PauseScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[6]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +635,7 @@ func (x *PauseScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseScheduleResponse.ProtoReflect.Descriptor instead.
 func (*PauseScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{6}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PauseScheduleResponse) GetRevision() int64 {
@@ -576,7 +656,7 @@ type RunScheduleRequest struct {
 
 func (x *RunScheduleRequest) Reset() {
 	*x = RunScheduleRequest{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[7]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +668,7 @@ func (x *RunScheduleRequest) String() string {
 func (*RunScheduleRequest) ProtoMessage() {}
 
 func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[7]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +681,7 @@ func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunScheduleRequest.ProtoReflect.Descriptor instead.
 func (*RunScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{7}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RunScheduleRequest) GetNamespace() string {
@@ -635,7 +715,7 @@ type RunScheduleResponse struct {
 
 func (x *RunScheduleResponse) Reset() {
 	*x = RunScheduleResponse{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[8]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -647,7 +727,7 @@ func (x *RunScheduleResponse) String() string {
 func (*RunScheduleResponse) ProtoMessage() {}
 
 func (x *RunScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[8]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -660,7 +740,7 @@ func (x *RunScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunScheduleResponse.ProtoReflect.Descriptor instead.
 func (*RunScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{8}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RunScheduleResponse) GetRevision() int64 {
@@ -687,7 +767,7 @@ type GetScheduleRequest struct {
 
 func (x *GetScheduleRequest) Reset() {
 	*x = GetScheduleRequest{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[9]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +779,7 @@ func (x *GetScheduleRequest) String() string {
 func (*GetScheduleRequest) ProtoMessage() {}
 
 func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[9]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +792,7 @@ func (x *GetScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScheduleRequest.ProtoReflect.Descriptor instead.
 func (*GetScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{9}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetScheduleRequest) GetNamespace() string {
@@ -739,7 +819,7 @@ type GetScheduleResponse struct {
 
 func (x *GetScheduleResponse) Reset() {
 	*x = GetScheduleResponse{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[10]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -751,7 +831,7 @@ func (x *GetScheduleResponse) String() string {
 func (*GetScheduleResponse) ProtoMessage() {}
 
 func (x *GetScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[10]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -764,7 +844,7 @@ func (x *GetScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScheduleResponse.ProtoReflect.Descriptor instead.
 func (*GetScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{10}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetScheduleResponse) GetRevision() int64 {
@@ -793,7 +873,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[11]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +885,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[11]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +898,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{11}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListSchedulesRequest) GetNamespace() string {
@@ -860,7 +940,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_conclave_v1_schedule_proto_msgTypes[12]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +952,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_schedule_proto_msgTypes[12]
+	mi := &file_conclave_v1_schedule_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +965,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{12}
+	return file_conclave_v1_schedule_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListSchedulesResponse) GetRevision() int64 {
@@ -913,7 +993,7 @@ var File_conclave_v1_schedule_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_schedule_proto_rawDesc = "" +
 	"\n" +
-	"\x1aconclave/v1/schedule.proto\x12\vconclave.v1\x1a\x17conclave/v1/queue.proto\x1a\x17conclave/v1/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\x03\n" +
+	"\x1aconclave/v1/schedule.proto\x12\vconclave.v1\x1a\x17conclave/v1/queue.proto\x1a\x17conclave/v1/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc4\x04\n" +
 	"\bSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04cron\x18\x02 \x01(\tR\x04cron\x12\x1b\n" +
@@ -929,7 +1009,15 @@ const file_conclave_v1_schedule_proto_rawDesc = "" +
 	"\vlast_job_id\x18\r \x01(\x04R\tlastJobId\x12.\n" +
 	"\x04last\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12\x12\n" +
 	"\x04jobs\x18\x0f \x01(\x03R\x04jobs\x12\x18\n" +
-	"\askipped\x18\x10 \x01(\x03R\askipped\"\xb9\x01\n" +
+	"\askipped\x18\x10 \x01(\x03R\askipped\x12!\n" +
+	"\fmissed_times\x18\x11 \x01(\x03R\vmissedTimes\x12;\n" +
+	"\vlast_missed\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"lastMissed\x128\n" +
+	"\n" +
+	"blocked_by\x18\x13 \x03(\v2\x19.conclave.v1.ScheduledJobR\tblockedBy\";\n" +
+	"\fScheduledJob\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
+	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\"\xb9\x01\n" +
 	"\x15CreateScheduleRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1004,56 +1092,59 @@ func file_conclave_v1_schedule_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_v1_schedule_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_v1_schedule_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_conclave_v1_schedule_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_conclave_v1_schedule_proto_goTypes = []any{
 	(Missed)(0),                    // 0: conclave.v1.Missed
 	(*Schedule)(nil),               // 1: conclave.v1.Schedule
-	(*CreateScheduleRequest)(nil),  // 2: conclave.v1.CreateScheduleRequest
-	(*CreateScheduleResponse)(nil), // 3: conclave.v1.CreateScheduleResponse
-	(*DeleteScheduleRequest)(nil),  // 4: conclave.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil), // 5: conclave.v1.DeleteScheduleResponse
-	(*PauseScheduleRequest)(nil),   // 6: conclave.v1.PauseScheduleRequest
-	(*PauseScheduleResponse)(nil),  // 7: conclave.v1.PauseScheduleResponse
-	(*RunScheduleRequest)(nil),     // 8: conclave.v1.RunScheduleRequest
-	(*RunScheduleResponse)(nil),    // 9: conclave.v1.RunScheduleResponse
-	(*GetScheduleRequest)(nil),     // 10: conclave.v1.GetScheduleRequest
-	(*GetScheduleResponse)(nil),    // 11: conclave.v1.GetScheduleResponse
-	(*ListSchedulesRequest)(nil),   // 12: conclave.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),  // 13: conclave.v1.ListSchedulesResponse
-	(*EnqueueRequest)(nil),         // 14: conclave.v1.EnqueueRequest
-	(*timestamppb.Timestamp)(nil),  // 15: google.protobuf.Timestamp
-	(*RequestId)(nil),              // 16: conclave.v1.RequestId
+	(*ScheduledJob)(nil),           // 2: conclave.v1.ScheduledJob
+	(*CreateScheduleRequest)(nil),  // 3: conclave.v1.CreateScheduleRequest
+	(*CreateScheduleResponse)(nil), // 4: conclave.v1.CreateScheduleResponse
+	(*DeleteScheduleRequest)(nil),  // 5: conclave.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil), // 6: conclave.v1.DeleteScheduleResponse
+	(*PauseScheduleRequest)(nil),   // 7: conclave.v1.PauseScheduleRequest
+	(*PauseScheduleResponse)(nil),  // 8: conclave.v1.PauseScheduleResponse
+	(*RunScheduleRequest)(nil),     // 9: conclave.v1.RunScheduleRequest
+	(*RunScheduleResponse)(nil),    // 10: conclave.v1.RunScheduleResponse
+	(*GetScheduleRequest)(nil),     // 11: conclave.v1.GetScheduleRequest
+	(*GetScheduleResponse)(nil),    // 12: conclave.v1.GetScheduleResponse
+	(*ListSchedulesRequest)(nil),   // 13: conclave.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),  // 14: conclave.v1.ListSchedulesResponse
+	(*EnqueueRequest)(nil),         // 15: conclave.v1.EnqueueRequest
+	(*timestamppb.Timestamp)(nil),  // 16: google.protobuf.Timestamp
+	(*RequestId)(nil),              // 17: conclave.v1.RequestId
 }
 var file_conclave_v1_schedule_proto_depIdxs = []int32{
-	14, // 0: conclave.v1.Schedule.job:type_name -> conclave.v1.EnqueueRequest
+	15, // 0: conclave.v1.Schedule.job:type_name -> conclave.v1.EnqueueRequest
 	0,  // 1: conclave.v1.Schedule.missed:type_name -> conclave.v1.Missed
-	15, // 2: conclave.v1.Schedule.next:type_name -> google.protobuf.Timestamp
-	15, // 3: conclave.v1.Schedule.last:type_name -> google.protobuf.Timestamp
-	16, // 4: conclave.v1.CreateScheduleRequest.request_id:type_name -> conclave.v1.RequestId
-	1,  // 5: conclave.v1.CreateScheduleRequest.schedule:type_name -> conclave.v1.Schedule
-	15, // 6: conclave.v1.CreateScheduleResponse.next:type_name -> google.protobuf.Timestamp
-	16, // 7: conclave.v1.DeleteScheduleRequest.request_id:type_name -> conclave.v1.RequestId
-	16, // 8: conclave.v1.PauseScheduleRequest.request_id:type_name -> conclave.v1.RequestId
-	16, // 9: conclave.v1.RunScheduleRequest.request_id:type_name -> conclave.v1.RequestId
-	1,  // 10: conclave.v1.GetScheduleResponse.schedule:type_name -> conclave.v1.Schedule
-	1,  // 11: conclave.v1.ListSchedulesResponse.schedules:type_name -> conclave.v1.Schedule
-	2,  // 12: conclave.v1.ScheduleService.CreateSchedule:input_type -> conclave.v1.CreateScheduleRequest
-	4,  // 13: conclave.v1.ScheduleService.DeleteSchedule:input_type -> conclave.v1.DeleteScheduleRequest
-	6,  // 14: conclave.v1.ScheduleService.PauseSchedule:input_type -> conclave.v1.PauseScheduleRequest
-	8,  // 15: conclave.v1.ScheduleService.RunSchedule:input_type -> conclave.v1.RunScheduleRequest
-	10, // 16: conclave.v1.ScheduleService.GetSchedule:input_type -> conclave.v1.GetScheduleRequest
-	12, // 17: conclave.v1.ScheduleService.ListSchedules:input_type -> conclave.v1.ListSchedulesRequest
-	3,  // 18: conclave.v1.ScheduleService.CreateSchedule:output_type -> conclave.v1.CreateScheduleResponse
-	5,  // 19: conclave.v1.ScheduleService.DeleteSchedule:output_type -> conclave.v1.DeleteScheduleResponse
-	7,  // 20: conclave.v1.ScheduleService.PauseSchedule:output_type -> conclave.v1.PauseScheduleResponse
-	9,  // 21: conclave.v1.ScheduleService.RunSchedule:output_type -> conclave.v1.RunScheduleResponse
-	11, // 22: conclave.v1.ScheduleService.GetSchedule:output_type -> conclave.v1.GetScheduleResponse
-	13, // 23: conclave.v1.ScheduleService.ListSchedules:output_type -> conclave.v1.ListSchedulesResponse
-	18, // [18:24] is the sub-list for method output_type
-	12, // [12:18] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	16, // 2: conclave.v1.Schedule.next:type_name -> google.protobuf.Timestamp
+	16, // 3: conclave.v1.Schedule.last:type_name -> google.protobuf.Timestamp
+	16, // 4: conclave.v1.Schedule.last_missed:type_name -> google.protobuf.Timestamp
+	2,  // 5: conclave.v1.Schedule.blocked_by:type_name -> conclave.v1.ScheduledJob
+	17, // 6: conclave.v1.CreateScheduleRequest.request_id:type_name -> conclave.v1.RequestId
+	1,  // 7: conclave.v1.CreateScheduleRequest.schedule:type_name -> conclave.v1.Schedule
+	16, // 8: conclave.v1.CreateScheduleResponse.next:type_name -> google.protobuf.Timestamp
+	17, // 9: conclave.v1.DeleteScheduleRequest.request_id:type_name -> conclave.v1.RequestId
+	17, // 10: conclave.v1.PauseScheduleRequest.request_id:type_name -> conclave.v1.RequestId
+	17, // 11: conclave.v1.RunScheduleRequest.request_id:type_name -> conclave.v1.RequestId
+	1,  // 12: conclave.v1.GetScheduleResponse.schedule:type_name -> conclave.v1.Schedule
+	1,  // 13: conclave.v1.ListSchedulesResponse.schedules:type_name -> conclave.v1.Schedule
+	3,  // 14: conclave.v1.ScheduleService.CreateSchedule:input_type -> conclave.v1.CreateScheduleRequest
+	5,  // 15: conclave.v1.ScheduleService.DeleteSchedule:input_type -> conclave.v1.DeleteScheduleRequest
+	7,  // 16: conclave.v1.ScheduleService.PauseSchedule:input_type -> conclave.v1.PauseScheduleRequest
+	9,  // 17: conclave.v1.ScheduleService.RunSchedule:input_type -> conclave.v1.RunScheduleRequest
+	11, // 18: conclave.v1.ScheduleService.GetSchedule:input_type -> conclave.v1.GetScheduleRequest
+	13, // 19: conclave.v1.ScheduleService.ListSchedules:input_type -> conclave.v1.ListSchedulesRequest
+	4,  // 20: conclave.v1.ScheduleService.CreateSchedule:output_type -> conclave.v1.CreateScheduleResponse
+	6,  // 21: conclave.v1.ScheduleService.DeleteSchedule:output_type -> conclave.v1.DeleteScheduleResponse
+	8,  // 22: conclave.v1.ScheduleService.PauseSchedule:output_type -> conclave.v1.PauseScheduleResponse
+	10, // 23: conclave.v1.ScheduleService.RunSchedule:output_type -> conclave.v1.RunScheduleResponse
+	12, // 24: conclave.v1.ScheduleService.GetSchedule:output_type -> conclave.v1.GetScheduleResponse
+	14, // 25: conclave.v1.ScheduleService.ListSchedules:output_type -> conclave.v1.ListSchedulesResponse
+	20, // [20:26] is the sub-list for method output_type
+	14, // [14:20] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_schedule_proto_init() }
@@ -1069,7 +1160,7 @@ func file_conclave_v1_schedule_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_schedule_proto_rawDesc), len(file_conclave_v1_schedule_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -81,7 +81,7 @@ type Schedule struct {
 	// The job that each time makes.
 	Job    *Enqueue `protobuf:"bytes,3,opt,name=job,proto3" json:"job,omitempty"`
 	Missed Missed   `protobuf:"varint,4,opt,name=missed,proto3,enum=conclave.log.v1.Missed" json:"missed,omitempty"`
-	// No job is made while the last one is unfinished.
+	// No job is made while an earlier one is unfinished.
 	Alone         bool `protobuf:"varint,5,opt,name=alone,proto3" json:"alone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -152,6 +152,59 @@ func (x *Schedule) GetAlone() bool {
 	return false
 }
 
+// ScheduledJob identifies a job of a schedule, whose queue may have changed since.
+type ScheduledJob struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	JobId         uint64                 `protobuf:"varint,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScheduledJob) Reset() {
+	*x = ScheduledJob{}
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScheduledJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScheduledJob) ProtoMessage() {}
+
+func (x *ScheduledJob) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScheduledJob.ProtoReflect.Descriptor instead.
+func (*ScheduledJob) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ScheduledJob) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *ScheduledJob) GetJobId() uint64 {
+	if x != nil {
+		return x.JobId
+	}
+	return 0
+}
+
 // PutSchedule creates a schedule.
 type PutSchedule struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -160,14 +213,17 @@ type PutSchedule struct {
 	// The first time, by the wall clock of whoever asked (Unix milliseconds).
 	DueMs int64 `protobuf:"varint,3,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
 	// Replace the one that exists.
-	Replace       bool `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`
+	Replace bool `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`
+	// Nodes before format 7 cannot evaluate the expression. No rule reads this field: its mark
+	// rejects the command while such a node could become the leader.
+	NewSyntax     bool `protobuf:"varint,5,opt,name=new_syntax,json=newSyntax,proto3" json:"new_syntax,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutSchedule) Reset() {
 	*x = PutSchedule{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[1]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -179,7 +235,7 @@ func (x *PutSchedule) String() string {
 func (*PutSchedule) ProtoMessage() {}
 
 func (x *PutSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[1]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -192,7 +248,7 @@ func (x *PutSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchedule.ProtoReflect.Descriptor instead.
 func (*PutSchedule) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{1}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PutSchedule) GetName() string {
@@ -223,6 +279,13 @@ func (x *PutSchedule) GetReplace() bool {
 	return false
 }
 
+func (x *PutSchedule) GetNewSyntax() bool {
+	if x != nil {
+		return x.NewSyntax
+	}
+	return false
+}
+
 type PutScheduleResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in ScheduleInfo.
@@ -235,7 +298,7 @@ type PutScheduleResult struct {
 
 func (x *PutScheduleResult) Reset() {
 	*x = PutScheduleResult{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[2]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +310,7 @@ func (x *PutScheduleResult) String() string {
 func (*PutScheduleResult) ProtoMessage() {}
 
 func (x *PutScheduleResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[2]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +323,7 @@ func (x *PutScheduleResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutScheduleResult.ProtoReflect.Descriptor instead.
 func (*PutScheduleResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{2}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PutScheduleResult) GetDueMs() int64 {
@@ -293,7 +356,7 @@ type DeleteSchedule struct {
 
 func (x *DeleteSchedule) Reset() {
 	*x = DeleteSchedule{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[3]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -305,7 +368,7 @@ func (x *DeleteSchedule) String() string {
 func (*DeleteSchedule) ProtoMessage() {}
 
 func (x *DeleteSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[3]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -318,7 +381,7 @@ func (x *DeleteSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchedule.ProtoReflect.Descriptor instead.
 func (*DeleteSchedule) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{3}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DeleteSchedule) GetName() string {
@@ -336,7 +399,7 @@ type DeleteScheduleResult struct {
 
 func (x *DeleteScheduleResult) Reset() {
 	*x = DeleteScheduleResult{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[4]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -348,7 +411,7 @@ func (x *DeleteScheduleResult) String() string {
 func (*DeleteScheduleResult) ProtoMessage() {}
 
 func (x *DeleteScheduleResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[4]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -361,7 +424,7 @@ func (x *DeleteScheduleResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResult.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{4}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{5}
 }
 
 // PauseSchedule stops a schedule, or lets it go on with its next time.
@@ -380,7 +443,7 @@ type PauseSchedule struct {
 
 func (x *PauseSchedule) Reset() {
 	*x = PauseSchedule{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[5]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -392,7 +455,7 @@ func (x *PauseSchedule) String() string {
 func (*PauseSchedule) ProtoMessage() {}
 
 func (x *PauseSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[5]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -405,7 +468,7 @@ func (x *PauseSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseSchedule.ProtoReflect.Descriptor instead.
 func (*PauseSchedule) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{5}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PauseSchedule) GetName() string {
@@ -451,7 +514,7 @@ type PauseScheduleResult struct {
 
 func (x *PauseScheduleResult) Reset() {
 	*x = PauseScheduleResult{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[6]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +526,7 @@ func (x *PauseScheduleResult) String() string {
 func (*PauseScheduleResult) ProtoMessage() {}
 
 func (x *PauseScheduleResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[6]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +539,7 @@ func (x *PauseScheduleResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseScheduleResult.ProtoReflect.Descriptor instead.
 func (*PauseScheduleResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{6}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{7}
 }
 
 // RunSchedule makes a job of a schedule now. Its next time stays.
@@ -489,7 +552,7 @@ type RunSchedule struct {
 
 func (x *RunSchedule) Reset() {
 	*x = RunSchedule{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[7]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +564,7 @@ func (x *RunSchedule) String() string {
 func (*RunSchedule) ProtoMessage() {}
 
 func (x *RunSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[7]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +577,7 @@ func (x *RunSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunSchedule.ProtoReflect.Descriptor instead.
 func (*RunSchedule) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{7}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RunSchedule) GetName() string {
@@ -533,7 +596,7 @@ type RunScheduleResult struct {
 
 func (x *RunScheduleResult) Reset() {
 	*x = RunScheduleResult{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[8]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +608,7 @@ func (x *RunScheduleResult) String() string {
 func (*RunScheduleResult) ProtoMessage() {}
 
 func (x *RunScheduleResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[8]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +621,7 @@ func (x *RunScheduleResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunScheduleResult.ProtoReflect.Descriptor instead.
 func (*RunScheduleResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{8}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RunScheduleResult) GetJobId() uint64 {
@@ -580,14 +643,22 @@ type FireSchedule struct {
 	// The times for which to make a job each.
 	TimesMs []int64 `protobuf:"varint,5,rep,packed,name=times_ms,json=timesMs,proto3" json:"times_ms,omitempty"`
 	// When to try again if the queue is full.
-	RetryMs       int64 `protobuf:"varint,6,opt,name=retry_ms,json=retryMs,proto3" json:"retry_ms,omitempty"`
+	RetryMs int64 `protobuf:"varint,6,opt,name=retry_ms,json=retryMs,proto3" json:"retry_ms,omitempty"`
+	// times_ms has missed times, whose jobs run one after another even if the schedule is alone.
+	CatchUp bool `protobuf:"varint,7,opt,name=catch_up,json=catchUp,proto3" json:"catch_up,omitempty"`
+	// The number of times before next_ms that the missed policy drops, and the last of them.
+	Missed       int64 `protobuf:"varint,8,opt,name=missed,proto3" json:"missed,omitempty"`
+	LastMissedMs int64 `protobuf:"varint,9,opt,name=last_missed_ms,json=lastMissedMs,proto3" json:"last_missed_ms,omitempty"`
+	// Above 0: add no job, but give the expression its crontab meaning after this time. next_ms is
+	// the first such time. The schedule may be paused.
+	ConvertMs     int64 `protobuf:"varint,10,opt,name=convert_ms,json=convertMs,proto3" json:"convert_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FireSchedule) Reset() {
 	*x = FireSchedule{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[9]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -599,7 +670,7 @@ func (x *FireSchedule) String() string {
 func (*FireSchedule) ProtoMessage() {}
 
 func (x *FireSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[9]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -612,7 +683,7 @@ func (x *FireSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FireSchedule.ProtoReflect.Descriptor instead.
 func (*FireSchedule) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{9}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FireSchedule) GetName() string {
@@ -657,6 +728,34 @@ func (x *FireSchedule) GetRetryMs() int64 {
 	return 0
 }
 
+func (x *FireSchedule) GetCatchUp() bool {
+	if x != nil {
+		return x.CatchUp
+	}
+	return false
+}
+
+func (x *FireSchedule) GetMissed() int64 {
+	if x != nil {
+		return x.Missed
+	}
+	return 0
+}
+
+func (x *FireSchedule) GetLastMissedMs() int64 {
+	if x != nil {
+		return x.LastMissedMs
+	}
+	return 0
+}
+
+func (x *FireSchedule) GetConvertMs() int64 {
+	if x != nil {
+		return x.ConvertMs
+	}
+	return 0
+}
+
 type FireScheduleResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	JobIds        []uint64               `protobuf:"varint,1,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
@@ -666,7 +765,7 @@ type FireScheduleResult struct {
 
 func (x *FireScheduleResult) Reset() {
 	*x = FireScheduleResult{}
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[10]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +777,7 @@ func (x *FireScheduleResult) String() string {
 func (*FireScheduleResult) ProtoMessage() {}
 
 func (x *FireScheduleResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_schedule_proto_msgTypes[10]
+	mi := &file_conclave_log_v1_schedule_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -691,7 +790,7 @@ func (x *FireScheduleResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FireScheduleResult.ProtoReflect.Descriptor instead.
 func (*FireScheduleResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{10}
+	return file_conclave_log_v1_schedule_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FireScheduleResult) GetJobIds() []uint64 {
@@ -711,12 +810,17 @@ const file_conclave_log_v1_schedule_proto_rawDesc = "" +
 	"\ttime_zone\x18\x02 \x01(\tR\btimeZone\x124\n" +
 	"\x03job\x18\x03 \x01(\v2\x18.conclave.log.v1.EnqueueB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\x03job\x12/\n" +
 	"\x06missed\x18\x04 \x01(\x0e2\x17.conclave.log.v1.MissedR\x06missed\x12\x14\n" +
-	"\x05alone\x18\x05 \x01(\bR\x05alone\"\x89\x01\n" +
+	"\x05alone\x18\x05 \x01(\bR\x05alone\";\n" +
+	"\fScheduledJob\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
+	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\"\xb2\x01\n" +
 	"\vPutSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bschedule\x18\x02 \x01(\v2\x19.conclave.log.v1.ScheduleR\bschedule\x12\x15\n" +
 	"\x06due_ms\x18\x03 \x01(\x03R\x05dueMs\x12\x18\n" +
-	"\areplace\x18\x04 \x01(\bR\areplace\"\\\n" +
+	"\areplace\x18\x04 \x01(\bR\areplace\x12'\n" +
+	"\n" +
+	"new_syntax\x18\x05 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\aR\tnewSyntax\"\\\n" +
 	"\x11PutScheduleResult\x12\x15\n" +
 	"\x06due_ms\x18\x01 \x01(\x03R\x05dueMs\x12\x16\n" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x18\n" +
@@ -734,14 +838,20 @@ const file_conclave_log_v1_schedule_proto_rawDesc = "" +
 	"\vRunSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"*\n" +
 	"\x11RunScheduleResult\x12\x15\n" +
-	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\"\xa2\x01\n" +
+	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\"\xc2\x02\n" +
 	"\fFireSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x15\n" +
 	"\x06due_ms\x18\x03 \x01(\x03R\x05dueMs\x12\x17\n" +
 	"\anext_ms\x18\x04 \x01(\x03R\x06nextMs\x12\x19\n" +
 	"\btimes_ms\x18\x05 \x03(\x03R\atimesMs\x12\x19\n" +
-	"\bretry_ms\x18\x06 \x01(\x03R\aretryMs\"-\n" +
+	"\bretry_ms\x18\x06 \x01(\x03R\aretryMs\x12#\n" +
+	"\bcatch_up\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\aR\acatchUp\x12 \n" +
+	"\x06missed\x18\b \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\aR\x06missed\x12.\n" +
+	"\x0elast_missed_ms\x18\t \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\aR\flastMissedMs\x12'\n" +
+	"\n" +
+	"convert_ms\x18\n" +
+	" \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\aR\tconvertMs\"-\n" +
 	"\x12FireScheduleResult\x12\x17\n" +
 	"\ajob_ids\x18\x01 \x03(\x04R\x06jobIds*A\n" +
 	"\x06Missed\x12\x16\n" +
@@ -764,24 +874,25 @@ func file_conclave_log_v1_schedule_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_log_v1_schedule_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_log_v1_schedule_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_conclave_log_v1_schedule_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_conclave_log_v1_schedule_proto_goTypes = []any{
 	(Missed)(0),                  // 0: conclave.log.v1.Missed
 	(*Schedule)(nil),             // 1: conclave.log.v1.Schedule
-	(*PutSchedule)(nil),          // 2: conclave.log.v1.PutSchedule
-	(*PutScheduleResult)(nil),    // 3: conclave.log.v1.PutScheduleResult
-	(*DeleteSchedule)(nil),       // 4: conclave.log.v1.DeleteSchedule
-	(*DeleteScheduleResult)(nil), // 5: conclave.log.v1.DeleteScheduleResult
-	(*PauseSchedule)(nil),        // 6: conclave.log.v1.PauseSchedule
-	(*PauseScheduleResult)(nil),  // 7: conclave.log.v1.PauseScheduleResult
-	(*RunSchedule)(nil),          // 8: conclave.log.v1.RunSchedule
-	(*RunScheduleResult)(nil),    // 9: conclave.log.v1.RunScheduleResult
-	(*FireSchedule)(nil),         // 10: conclave.log.v1.FireSchedule
-	(*FireScheduleResult)(nil),   // 11: conclave.log.v1.FireScheduleResult
-	(*Enqueue)(nil),              // 12: conclave.log.v1.Enqueue
+	(*ScheduledJob)(nil),         // 2: conclave.log.v1.ScheduledJob
+	(*PutSchedule)(nil),          // 3: conclave.log.v1.PutSchedule
+	(*PutScheduleResult)(nil),    // 4: conclave.log.v1.PutScheduleResult
+	(*DeleteSchedule)(nil),       // 5: conclave.log.v1.DeleteSchedule
+	(*DeleteScheduleResult)(nil), // 6: conclave.log.v1.DeleteScheduleResult
+	(*PauseSchedule)(nil),        // 7: conclave.log.v1.PauseSchedule
+	(*PauseScheduleResult)(nil),  // 8: conclave.log.v1.PauseScheduleResult
+	(*RunSchedule)(nil),          // 9: conclave.log.v1.RunSchedule
+	(*RunScheduleResult)(nil),    // 10: conclave.log.v1.RunScheduleResult
+	(*FireSchedule)(nil),         // 11: conclave.log.v1.FireSchedule
+	(*FireScheduleResult)(nil),   // 12: conclave.log.v1.FireScheduleResult
+	(*Enqueue)(nil),              // 13: conclave.log.v1.Enqueue
 }
 var file_conclave_log_v1_schedule_proto_depIdxs = []int32{
-	12, // 0: conclave.log.v1.Schedule.job:type_name -> conclave.log.v1.Enqueue
+	13, // 0: conclave.log.v1.Schedule.job:type_name -> conclave.log.v1.Enqueue
 	0,  // 1: conclave.log.v1.Schedule.missed:type_name -> conclave.log.v1.Missed
 	1,  // 2: conclave.log.v1.PutSchedule.schedule:type_name -> conclave.log.v1.Schedule
 	3,  // [3:3] is the sub-list for method output_type
@@ -804,7 +915,7 @@ func file_conclave_log_v1_schedule_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_schedule_proto_rawDesc), len(file_conclave_log_v1_schedule_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -38,7 +38,13 @@ type ScheduleInfo struct {
 	// For the leader, who asks for those of all namespaces.
 	NamespaceId uint32 `protobuf:"varint,11,opt,name=namespace_id,json=namespaceId,proto3" json:"namespace_id,omitempty"`
 	// due_ms is when it was resumed, and no time of the schedule.
-	Resumed       bool `protobuf:"varint,12,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	Resumed bool `protobuf:"varint,12,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	// As in ScheduleRecord.
+	CrontabSinceMs int64 `protobuf:"varint,13,opt,name=crontab_since_ms,json=crontabSinceMs,proto3" json:"crontab_since_ms,omitempty"`
+	Missed         int64 `protobuf:"varint,14,opt,name=missed,proto3" json:"missed,omitempty"`
+	LastMissedMs   int64 `protobuf:"varint,15,opt,name=last_missed_ms,json=lastMissedMs,proto3" json:"last_missed_ms,omitempty"`
+	// The unfinished jobs of a schedule that is alone. Only GetSchedule sets it.
+	BlockedBy     []*v1.ScheduledJob `protobuf:"bytes,16,rep,name=blocked_by,json=blockedBy,proto3" json:"blocked_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,6 +161,34 @@ func (x *ScheduleInfo) GetResumed() bool {
 		return x.Resumed
 	}
 	return false
+}
+
+func (x *ScheduleInfo) GetCrontabSinceMs() int64 {
+	if x != nil {
+		return x.CrontabSinceMs
+	}
+	return 0
+}
+
+func (x *ScheduleInfo) GetMissed() int64 {
+	if x != nil {
+		return x.Missed
+	}
+	return 0
+}
+
+func (x *ScheduleInfo) GetLastMissedMs() int64 {
+	if x != nil {
+		return x.LastMissedMs
+	}
+	return 0
+}
+
+func (x *ScheduleInfo) GetBlockedBy() []*v1.ScheduledJob {
+	if x != nil {
+		return x.BlockedBy
+	}
+	return nil
 }
 
 // GetSchedule is a query for one schedule.
@@ -470,7 +504,7 @@ var File_conclave_query_v1_schedule_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_schedule_proto_rawDesc = "" +
 	"\n" +
-	" conclave/query/v1/schedule.proto\x12\x11conclave.query.v1\x1a\x1econclave/log/v1/schedule.proto\x1a\x1cconclave/query/v1/auth.proto\"\xe0\x02\n" +
+	" conclave/query/v1/schedule.proto\x12\x11conclave.query.v1\x1a\x1econclave/log/v1/schedule.proto\x1a\x1cconclave/query/v1/auth.proto\"\x86\x04\n" +
 	"\fScheduleInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bschedule\x18\x02 \x01(\v2\x19.conclave.log.v1.ScheduleR\bschedule\x12\x18\n" +
@@ -484,7 +518,12 @@ const file_conclave_query_v1_schedule_proto_rawDesc = "" +
 	"\askipped\x18\n" +
 	" \x01(\x03R\askipped\x12!\n" +
 	"\fnamespace_id\x18\v \x01(\rR\vnamespaceId\x12\x18\n" +
-	"\aresumed\x18\f \x01(\bR\aresumed\"!\n" +
+	"\aresumed\x18\f \x01(\bR\aresumed\x12(\n" +
+	"\x10crontab_since_ms\x18\r \x01(\x03R\x0ecrontabSinceMs\x12\x16\n" +
+	"\x06missed\x18\x0e \x01(\x03R\x06missed\x12$\n" +
+	"\x0elast_missed_ms\x18\x0f \x01(\x03R\flastMissedMs\x12<\n" +
+	"\n" +
+	"blocked_by\x18\x10 \x03(\v2\x1d.conclave.log.v1.ScheduledJobR\tblockedBy\"!\n" +
 	"\vGetSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"P\n" +
 	"\x11GetScheduleResult\x12;\n" +
@@ -527,19 +566,21 @@ var file_conclave_query_v1_schedule_proto_goTypes = []any{
 	(*ListDueSchedules)(nil),       // 5: conclave.query.v1.ListDueSchedules
 	(*ListDueSchedulesResult)(nil), // 6: conclave.query.v1.ListDueSchedulesResult
 	(*v1.Schedule)(nil),            // 7: conclave.log.v1.Schedule
-	(*Visible)(nil),                // 8: conclave.query.v1.Visible
+	(*v1.ScheduledJob)(nil),        // 8: conclave.log.v1.ScheduledJob
+	(*Visible)(nil),                // 9: conclave.query.v1.Visible
 }
 var file_conclave_query_v1_schedule_proto_depIdxs = []int32{
 	7, // 0: conclave.query.v1.ScheduleInfo.schedule:type_name -> conclave.log.v1.Schedule
-	0, // 1: conclave.query.v1.GetScheduleResult.schedule:type_name -> conclave.query.v1.ScheduleInfo
-	8, // 2: conclave.query.v1.ListSchedules.visible:type_name -> conclave.query.v1.Visible
-	0, // 3: conclave.query.v1.ListSchedulesResult.schedules:type_name -> conclave.query.v1.ScheduleInfo
-	0, // 4: conclave.query.v1.ListDueSchedulesResult.schedules:type_name -> conclave.query.v1.ScheduleInfo
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	8, // 1: conclave.query.v1.ScheduleInfo.blocked_by:type_name -> conclave.log.v1.ScheduledJob
+	0, // 2: conclave.query.v1.GetScheduleResult.schedule:type_name -> conclave.query.v1.ScheduleInfo
+	9, // 3: conclave.query.v1.ListSchedules.visible:type_name -> conclave.query.v1.Visible
+	0, // 4: conclave.query.v1.ListSchedulesResult.schedules:type_name -> conclave.query.v1.ScheduleInfo
+	0, // 5: conclave.query.v1.ListDueSchedulesResult.schedules:type_name -> conclave.query.v1.ScheduleInfo
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_schedule_proto_init() }

@@ -68,6 +68,27 @@ func (m *ScheduleInfo) SizeVT() (n int) {
 	if m.Resumed {
 		n += 2
 	}
+	if m.CrontabSinceMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.CrontabSinceMs))
+	}
+	if m.Missed != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Missed))
+	}
+	if m.LastMissedMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastMissedMs))
+	}
+	if len(m.BlockedBy) > 0 {
+		for _, e := range m.BlockedBy {
+			if size, ok := interface{}(e).(interface {
+				SizeVT() int
+			}); ok {
+				l = size.SizeVT()
+			} else {
+				l = proto.Size(e)
+			}
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
 	n += len(m.unknownFields)
 	return n
 }

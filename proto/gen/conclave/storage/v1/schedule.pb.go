@@ -40,7 +40,15 @@ type ScheduleRecord struct {
 	// Times without a job, because the last one was unfinished.
 	Skipped int64 `protobuf:"varint,9,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	// due_ms is when it was resumed, and no time of the schedule.
-	Resumed       bool `protobuf:"varint,10,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	Resumed bool `protobuf:"varint,10,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	// After this time the expression has its crontab meaning; until then both day fields must
+	// match. 0: stored before format 7, and not converted.
+	CrontabSinceMs int64 `protobuf:"varint,11,opt,name=crontab_since_ms,json=crontabSinceMs,proto3" json:"crontab_since_ms,omitempty"`
+	// The jobs that were unfinished at the last check, oldest first.
+	Unfinished []*v1.ScheduledJob `protobuf:"bytes,12,rep,name=unfinished,proto3" json:"unfinished,omitempty"`
+	// The number of times that the missed policy dropped, and the last of them.
+	Missed        int64 `protobuf:"varint,13,opt,name=missed,proto3" json:"missed,omitempty"`
+	LastMissedMs  int64 `protobuf:"varint,14,opt,name=last_missed_ms,json=lastMissedMs,proto3" json:"last_missed_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -145,11 +153,137 @@ func (x *ScheduleRecord) GetResumed() bool {
 	return false
 }
 
+func (x *ScheduleRecord) GetCrontabSinceMs() int64 {
+	if x != nil {
+		return x.CrontabSinceMs
+	}
+	return 0
+}
+
+func (x *ScheduleRecord) GetUnfinished() []*v1.ScheduledJob {
+	if x != nil {
+		return x.Unfinished
+	}
+	return nil
+}
+
+func (x *ScheduleRecord) GetMissed() int64 {
+	if x != nil {
+		return x.Missed
+	}
+	return 0
+}
+
+func (x *ScheduleRecord) GetLastMissedMs() int64 {
+	if x != nil {
+		return x.LastMissedMs
+	}
+	return 0
+}
+
+// OrphanedJobsRecord lists the unfinished jobs of deleted schedules, oldest first. A new schedule
+// with the same name adopts them.
+type OrphanedJobsRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jobs          []*OrphanedJob         `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrphanedJobsRecord) Reset() {
+	*x = OrphanedJobsRecord{}
+	mi := &file_conclave_storage_v1_schedule_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrphanedJobsRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrphanedJobsRecord) ProtoMessage() {}
+
+func (x *OrphanedJobsRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_schedule_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrphanedJobsRecord.ProtoReflect.Descriptor instead.
+func (*OrphanedJobsRecord) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_schedule_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *OrphanedJobsRecord) GetJobs() []*OrphanedJob {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+type OrphanedJob struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Schedule      string                 `protobuf:"bytes,1,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	Job           *v1.ScheduledJob       `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrphanedJob) Reset() {
+	*x = OrphanedJob{}
+	mi := &file_conclave_storage_v1_schedule_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrphanedJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrphanedJob) ProtoMessage() {}
+
+func (x *OrphanedJob) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_schedule_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrphanedJob.ProtoReflect.Descriptor instead.
+func (*OrphanedJob) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_schedule_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *OrphanedJob) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *OrphanedJob) GetJob() *v1.ScheduledJob {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
 var File_conclave_storage_v1_schedule_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_schedule_proto_rawDesc = "" +
 	"\n" +
-	"\"conclave/storage/v1/schedule.proto\x12\x13conclave.storage.v1\x1a\x1econclave/log/v1/schedule.proto\"\xac\x02\n" +
+	"\"conclave/storage/v1/schedule.proto\x12\x13conclave.storage.v1\x1a\x1econclave/log/v1/schedule.proto\"\xd3\x03\n" +
 	"\x0eScheduleRecord\x125\n" +
 	"\bschedule\x18\x01 \x01(\v2\x19.conclave.log.v1.ScheduleR\bschedule\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x15\n" +
@@ -161,7 +295,18 @@ const file_conclave_storage_v1_schedule_proto_rawDesc = "" +
 	"\x04jobs\x18\b \x01(\x03R\x04jobs\x12\x18\n" +
 	"\askipped\x18\t \x01(\x03R\askipped\x12\x18\n" +
 	"\aresumed\x18\n" +
-	" \x01(\bR\aresumedB\xde\x01\n" +
+	" \x01(\bR\aresumed\x12(\n" +
+	"\x10crontab_since_ms\x18\v \x01(\x03R\x0ecrontabSinceMs\x12=\n" +
+	"\n" +
+	"unfinished\x18\f \x03(\v2\x1d.conclave.log.v1.ScheduledJobR\n" +
+	"unfinished\x12\x16\n" +
+	"\x06missed\x18\r \x01(\x03R\x06missed\x12$\n" +
+	"\x0elast_missed_ms\x18\x0e \x01(\x03R\flastMissedMs\"J\n" +
+	"\x12OrphanedJobsRecord\x124\n" +
+	"\x04jobs\x18\x01 \x03(\v2 .conclave.storage.v1.OrphanedJobR\x04jobs\"Z\n" +
+	"\vOrphanedJob\x12\x1a\n" +
+	"\bschedule\x18\x01 \x01(\tR\bschedule\x12/\n" +
+	"\x03job\x18\x02 \x01(\v2\x1d.conclave.log.v1.ScheduledJobR\x03jobB\xde\x01\n" +
 	"\x17com.conclave.storage.v1B\rScheduleProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
 var (
@@ -176,18 +321,24 @@ func file_conclave_storage_v1_schedule_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_schedule_proto_rawDescData
 }
 
-var file_conclave_storage_v1_schedule_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_conclave_storage_v1_schedule_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_conclave_storage_v1_schedule_proto_goTypes = []any{
-	(*ScheduleRecord)(nil), // 0: conclave.storage.v1.ScheduleRecord
-	(*v1.Schedule)(nil),    // 1: conclave.log.v1.Schedule
+	(*ScheduleRecord)(nil),     // 0: conclave.storage.v1.ScheduleRecord
+	(*OrphanedJobsRecord)(nil), // 1: conclave.storage.v1.OrphanedJobsRecord
+	(*OrphanedJob)(nil),        // 2: conclave.storage.v1.OrphanedJob
+	(*v1.Schedule)(nil),        // 3: conclave.log.v1.Schedule
+	(*v1.ScheduledJob)(nil),    // 4: conclave.log.v1.ScheduledJob
 }
 var file_conclave_storage_v1_schedule_proto_depIdxs = []int32{
-	1, // 0: conclave.storage.v1.ScheduleRecord.schedule:type_name -> conclave.log.v1.Schedule
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	3, // 0: conclave.storage.v1.ScheduleRecord.schedule:type_name -> conclave.log.v1.Schedule
+	4, // 1: conclave.storage.v1.ScheduleRecord.unfinished:type_name -> conclave.log.v1.ScheduledJob
+	2, // 2: conclave.storage.v1.OrphanedJobsRecord.jobs:type_name -> conclave.storage.v1.OrphanedJob
+	4, // 3: conclave.storage.v1.OrphanedJob.job:type_name -> conclave.log.v1.ScheduledJob
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_schedule_proto_init() }
@@ -201,7 +352,7 @@ func file_conclave_storage_v1_schedule_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_schedule_proto_rawDesc), len(file_conclave_storage_v1_schedule_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -61,7 +61,8 @@ type ScheduleServiceClient interface {
 	DeleteSchedule(context.Context, *v1.DeleteScheduleRequest) (*v1.DeleteScheduleResponse, error)
 	// PauseSchedule stops a schedule, or lets it go on with its next time.
 	PauseSchedule(context.Context, *v1.PauseScheduleRequest) (*v1.PauseScheduleResponse, error)
-	// RunSchedule makes a job of a schedule now.
+	// RunSchedule makes a job of a schedule now. With no_overlap, it fails with WRONG_STATE while
+	// an earlier job is unfinished.
 	RunSchedule(context.Context, *v1.RunScheduleRequest) (*v1.RunScheduleResponse, error)
 	// GetSchedule returns a schedule with its next times.
 	GetSchedule(context.Context, *v1.GetScheduleRequest) (*v1.GetScheduleResponse, error)
@@ -193,7 +194,8 @@ type ScheduleServiceHandler interface {
 	DeleteSchedule(context.Context, *v1.DeleteScheduleRequest) (*v1.DeleteScheduleResponse, error)
 	// PauseSchedule stops a schedule, or lets it go on with its next time.
 	PauseSchedule(context.Context, *v1.PauseScheduleRequest) (*v1.PauseScheduleResponse, error)
-	// RunSchedule makes a job of a schedule now.
+	// RunSchedule makes a job of a schedule now. With no_overlap, it fails with WRONG_STATE while
+	// an earlier job is unfinished.
 	RunSchedule(context.Context, *v1.RunScheduleRequest) (*v1.RunScheduleResponse, error)
 	// GetSchedule returns a schedule with its next times.
 	GetSchedule(context.Context, *v1.GetScheduleRequest) (*v1.GetScheduleResponse, error)

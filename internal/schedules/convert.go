@@ -1,0 +1,71 @@
+package schedules
+
+import (
+	"time"
+
+	"github.com/netresearch/go-cron"
+	"google.golang.org/protobuf/proto"
+
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// CrontabFormat is the command format from which expressions have their crontab meaning. Earlier
+// releases required both day fields to match. A schedule that they stored keeps that meaning up to
+// the time at which the leader converts it, so times that match only now are never backfilled.
+const CrontabFormat = 7
+
+// unconverted is the formerUntil of a schedule that has not been converted.
+var unconverted = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// timesOf returns the times of a stored schedule.
+func timesOf(s *queryv1.ScheduleInfo) (*Times, error) {
+	t, err := Parse(s.GetSchedule().GetCron(), s.GetSchedule().GetTimeZone())
+	if err != nil {
+		return nil, err
+	}
+	if t.formerUntil = unconverted; s.GetCrontabSinceMs() != 0 {
+		t.formerUntil = time.UnixMilli(s.GetCrontabSinceMs())
+	}
+	return t, nil
+}
+
+// Change describes how the meaning of an expression differs from that before CrontabFormat. It
+// returns "" if it does not.
+func Change(text string) string {
+	e, err := parseExpression(text)
+	switch {
+	case err != nil:
+	case e.interval%time.Second != 0:
+		return "the interval is no longer rounded down to whole seconds"
+	case e.former != nil:
+		// Four years have every date, and every day of the week in every month.
+		for day := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC); day.Year() < 2004; day = day.AddDate(0, 0, 1) {
+			if !e.cron.Next(day).Equal(e.former.Next(day)) {
+				return "it now fires if either the day of month or the day of week matches, as in crontab(5)"
+			}
+		}
+	}
+	return ""
+}
+
+// NeedsConversion reports whether a schedule still has a former meaning that differs.
+func NeedsConversion(s *queryv1.ScheduleInfo) bool {
+	return s.GetCrontabSinceMs() == 0 && Change(s.GetSchedule().GetCron()) != ""
+}
+
+// Converted returns a schedule as it is after a conversion at the given time.
+func Converted(s *queryv1.ScheduleInfo, now time.Time) *queryv1.ScheduleInfo {
+	s = proto.CloneOf(s)
+	s.CrontabSinceMs = now.UnixMilli()
+	if t, err := timesOf(s); err == nil { // else Due reports the error
+		s.DueMs = min(s.GetDueMs(), t.Next(now).UnixMilli())
+	}
+	return s
+}
+
+// NewSyntax reports whether releases before CrontabFormat reject an expression. A leader of such
+// a release would pause the schedule.
+func NewSyntax(text string, now time.Time) bool {
+	former, err := cron.ParseStandard(text)
+	return err != nil || former.Next(now.UTC()).IsZero()
+}

@@ -1,0 +1,89 @@
+package schedules
+
+import (
+	"errors"
+	"time"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+const (
+	// maxMissed is how many missed times get a job each.
+	maxMissed = 100
+	// lateness is how long a job can be late before its time counts as missed.
+	lateness = time.Minute
+	// suspicious is how much too late a time can be before the clock is doubted: a clock that
+	// jumped ahead by years would move all schedules there. It also limits the work of Due.
+	suspicious = 31 * 24 * time.Hour
+)
+
+// ErrClock is the problem of a time that is long ago.
+var ErrClock = errors.New("its time was more than 31 days ago: check the nodes' clocks, then run conclave schedule resume")
+
+// Plan is what a schedule has to do now.
+type Plan struct {
+	// Times get a job each, and Next is the time after them.
+	Times []time.Time
+	Next  time.Time
+	// CatchUp reports that Times has missed times that are to get a job each.
+	CatchUp bool
+	// Missed is the number of times that the missed policy drops, and LastMissed the last of them.
+	Missed     int64
+	LastMissed time.Time
+}
+
+// Due returns what a schedule has to do now.
+func Due(s *queryv1.ScheduleInfo, now time.Time) (Plan, error) {
+	t, err := timesOf(s)
+	if err != nil {
+		return Plan{}, err
+	}
+	due := time.UnixMilli(s.GetDueMs())
+	switch {
+	case s.GetResumed():
+		return Plan{Next: t.Next(now)}, nil
+	case due.After(now): // resumed before its time, which a clock that ran ahead may have put too late
+		return Plan{Next: time.UnixMilli(min(s.GetDueMs(), t.Next(now).UnixMilli()))}, nil
+	case now.Sub(due) > suspicious:
+		return Plan{}, ErrClock
+	}
+
+	p := Plan{Next: due}
+	if t.interval > 0 { // there may be millions of times
+		p.Missed = max(int64(now.Sub(due)/t.interval)-maxMissed, 0)
+		p.Next = due.Add(time.Duration(p.Missed) * t.interval)
+	}
+	policy, keep := s.GetSchedule().GetMissed(), 1
+	if policy == logv1.Missed_MISSED_ALL {
+		keep = maxMissed
+	}
+	for ; !p.Next.After(now); p.Next = t.Next(p.Next) {
+		if p.Times = append(p.Times, p.Next); len(p.Times) > keep {
+			p.dropFirst()
+		}
+	}
+	late := now.Sub(p.Times[0]) > lateness
+	if policy == logv1.Missed_MISSED_NONE && late {
+		p.dropFirst()
+	}
+	p.CatchUp = policy == logv1.Missed_MISSED_ALL && (late || len(p.Times) > 1)
+	return p, nil
+}
+
+func (p *Plan) dropFirst() {
+	p.Missed, p.LastMissed, p.Times = p.Missed+1, p.Times[0], p.Times[1:]
+}
+
+// Upcoming returns the next n times of a schedule, none if it is paused or cannot be parsed.
+func Upcoming(s *queryv1.ScheduleInfo, n int) []time.Time {
+	t, err := timesOf(s)
+	if err != nil || s.GetPaused() {
+		return nil
+	}
+	due := time.UnixMilli(s.GetDueMs())
+	if s.GetResumed() {
+		return t.Following(due, n)
+	}
+	return append([]time.Time{due}, t.Following(due, n-1)...)
+}
