@@ -17,7 +17,8 @@ import (
 // Unix milliseconds.
 type Schedule struct {
 	// Cron is minute, hour, day of month, month and day of week, such as
-	// "0 3 * * *"; or @hourly, @daily, @every 90s and the like.
+	// "0 3 * * *"; or @hourly, @daily, @every 90s and the like. As in crontab(5),
+	// either day field is enough unless one of them starts with "*".
 	Cron string
 	// TimeZone is a name such as "Europe/Berlin"; UTC if empty. An hour that the
 	// clocks show twice counts once, and in one that they skip, the job comes
@@ -30,7 +31,8 @@ type Schedule struct {
 	Options []EnqueueOption
 	// Missed says what to do about times at which no majority of the nodes was up.
 	Missed Missed
-	// NoOverlap makes no job while the last one is unfinished.
+	// NoOverlap skips a time while an earlier job is unfinished. With MissedAll, the
+	// jobs of missed times run one after another.
 	NoOverlap bool
 }
 
@@ -66,6 +68,19 @@ type ScheduleInfo struct {
 	// Jobs is how many jobs it has made. Skipped is how many times had none
 	// because the last job was unfinished.
 	Jobs, Skipped int64
+	// MissedTimes is the number of missed times that got no job of their own, and
+	// LastMissed is the last of them.
+	MissedTimes int64
+	LastMissed  time.Time
+	// BlockedBy lists the unfinished jobs that prevent the next job of a NoOverlap
+	// schedule. Only Info sets it, and nodes of earlier versions do not report it.
+	BlockedBy []ScheduledJob
+}
+
+// ScheduledJob identifies a job of a schedule, whose queue may have changed since.
+type ScheduledJob struct {
+	Queue string
+	ID    JobID
 }
 
 // ScheduleAdmin creates and changes the schedule with a name.
@@ -120,15 +135,16 @@ func (a *ScheduleAdmin) Pause(ctx context.Context) error {
 	return withOp(err, "pause schedule %q", a.name)
 }
 
-// Resume lets the schedule go on with its next time. What was missed meanwhile
-// makes no job.
+// Resume lets the schedule go on with its next time. Times that passed during
+// the pause get no job. Resuming a running schedule keeps its next time.
 func (a *ScheduleAdmin) Resume(ctx context.Context) error {
 	req := &conclavev1.PauseScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name, Resume: true}
 	_, err := mutate(ctx, a.client, procedures.PauseSchedule, req, &req.RequestId)
 	return withOp(err, "resume schedule %q", a.name)
 }
 
-// Run makes a job of the schedule now. Its next time stays.
+// Run makes a job of the schedule now. Its next time stays. With NoOverlap, Run
+// fails with ErrWrongState while an earlier job is unfinished.
 func (a *ScheduleAdmin) Run(ctx context.Context) (JobID, error) {
 	req := &conclavev1.RunScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name}
 	res, err := mutate(ctx, a.client, procedures.RunSchedule, req, &req.RequestId)
@@ -157,6 +173,13 @@ func scheduleFrom(s *conclavev1.Schedule) *ScheduleInfo {
 		Name: s.GetName(), Cron: s.GetCron(), TimeZone: s.GetTimeZone(), Queue: s.GetJob().GetQueue(), Body: valueBytes(s.GetJob().GetBody()),
 		Missed: Missed(s.GetMissed()), NoOverlap: s.GetNoOverlap(), Paused: s.GetPaused(), Problem: s.GetProblem(),
 		Next: each(s.GetNext(), (*timestamppb.Timestamp).AsTime), LastJob: JobID(s.GetLastJobId()), Jobs: s.GetJobs(), Skipped: s.GetSkipped(),
+		MissedTimes: s.GetMissedTimes(),
+	}
+	for _, job := range s.GetBlockedBy() {
+		info.BlockedBy = append(info.BlockedBy, ScheduledJob{Queue: job.GetQueue(), ID: JobID(job.GetJobId())})
+	}
+	if s.GetLastMissed() != nil {
+		info.LastMissed = s.GetLastMissed().AsTime()
 	}
 	if s.GetLast() != nil {
 		info.Last = s.GetLast().AsTime()

@@ -183,10 +183,13 @@ func short(d time.Duration) string {
 	return d.String()
 }
 
-// clock formats a time in the local time zone.
-func clock(t time.Time) string {
+// clock formats a time in the local time zone, and names the zone.
+func clock(t time.Time) string { return clockIn(t, time.Local) }
+
+// clockIn formats a time in the given zone, and names the zone.
+func clockIn(t time.Time, zone *time.Location) string {
 	if t.IsZero() {
 		return ""
 	}
-	return t.Local().Format("2006-01-02 15:04:05")
+	return t.In(zone).Format("2006-01-02 15:04:05 MST")
 }

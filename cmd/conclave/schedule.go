@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/conclavehq/conclave/internal/schedules"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -45,8 +46,9 @@ func newScheduleCreateCommand(a *app) *cobra.Command {
 		Use:   "create NAME --cron EXPRESSION --queue QUEUE [BODY]",
 		Short: "Create a schedule and print its next times",
 		Long: `Create a schedule and print its next times. The expression is minute, hour, day of month,
-month and day of week, or @hourly, @daily, @weekly, @every 90s and the like. Without BODY,
-the body of the jobs is read from standard input.`,
+month and day of week, as in crontab(5), or @hourly, @daily, @weekly, @every 90s and the like.
+Times are printed in the schedule's time zone. Without BODY, the body of the jobs is read from
+standard input.`,
 		Args: takes("NAME", "[BODY]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var known bool
@@ -77,12 +79,12 @@ the body of the jobs is read from standard input.`,
 					return err
 				}
 				return a.print(answer{data: map[string]any{"name": args[0], "next": next}, head: []string{"NAME", "NEXT"},
-					rows: [][]string{{args[0], clocks(next, ", ")}}, plain: func(w io.Writer) {
+					rows: [][]string{{args[0], clocks(next, schedule.TimeZone, ", ")}}, plain: func(w io.Writer) {
 						if len(next) == 0 {
 							fmt.Fprintf(w, "it stays paused; to let it go on: %s schedule resume %s\n", a.command(), shellWord(args[0]))
 							return
 						}
-						fmt.Fprintln(w, clocks(next, "\n"))
+						fmt.Fprintln(w, clocks(next, schedule.TimeZone, "\n"))
 					}})
 			})
 		},
@@ -92,7 +94,7 @@ the body of the jobs is read from standard input.`,
 	flags.StringVar(&schedule.TimeZone, "tz", "", "time zone, e.g. Europe/Berlin (default: UTC)")
 	flags.StringVar(&schedule.Queue, "queue", "", "the queue of the jobs")
 	flags.StringVar(&missed, "missed", "once", "what to do about times at which the cluster was down: once, all or none")
-	flags.BoolVar(&schedule.NoOverlap, "no-overlap", false, "make no job while the last one is unfinished")
+	flags.BoolVar(&schedule.NoOverlap, "no-overlap", false, "skip a time while an earlier job is unfinished")
 	flags.BoolVar(&replace, "replace", false, "replace the schedule if it exists")
 	job.define(cmd)
 	return cmd
@@ -100,8 +102,10 @@ the body of the jobs is read from standard input.`,
 
 func newScheduleRunCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:               "run NAME",
-		Short:             "Make a job of a schedule now, and print its ID",
+		Use:   "run NAME",
+		Short: "Make a job of a schedule now, and print its ID",
+		Long: `Make a job of a schedule now, and print its ID. A schedule with --no-overlap rejects this
+while an earlier job is unfinished.`,
 		Args:              takes("NAME"),
 		ValidArgsFunction: a.complete(scheduleNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -124,7 +128,7 @@ var scheduled = kind[*conclave.ScheduleInfo, scheduleJSON]{
 func scheduleRow(s *conclave.ScheduleInfo) []string {
 	next := "paused"
 	if len(s.Next) > 0 {
-		next = clock(s.Next[0])
+		next = scheduleClock(s.Next[0], s.TimeZone)
 	}
 	return []string{s.Name, s.Cron, zoneOf(s), s.Queue, next, s.LastJob.String(), fmt.Sprint(s.Jobs)}
 }
@@ -132,10 +136,16 @@ func scheduleRow(s *conclave.ScheduleInfo) []string {
 func printSchedule(w io.Writer, s *conclave.ScheduleInfo) {
 	fmt.Fprintf(w, "schedule: %s\ncron:     %s\nzone:     %s\nqueue:    %s\njobs:     %d\n", s.Name, s.Cron, zoneOf(s), s.Queue, s.Jobs)
 	if s.LastJob != 0 {
-		fmt.Fprintf(w, "last:     job %d for %s\n", s.LastJob, clock(s.Last))
+		fmt.Fprintf(w, "last:     job %d for %s\n", s.LastJob, scheduleClock(s.Last, s.TimeZone))
 	}
 	if s.Skipped > 0 {
 		fmt.Fprintf(w, "skipped:  %d, because the last job was unfinished\n", s.Skipped)
+	}
+	if s.MissedTimes > 0 {
+		fmt.Fprintf(w, "missed:   %d, the last at %s\n", s.MissedTimes, scheduleClock(s.LastMissed, s.TimeZone))
+	}
+	for _, job := range s.BlockedBy {
+		fmt.Fprintf(w, "blocked:  until job %d of queue %q is finished\n", job.ID, job.Queue)
 	}
 	if s.Problem != "" {
 		fmt.Fprintf(w, "problem:  %s\n", s.Problem)
@@ -144,7 +154,7 @@ func printSchedule(w io.Writer, s *conclave.ScheduleInfo) {
 		fmt.Fprintln(w, "next:     paused")
 		return
 	}
-	fmt.Fprintf(w, "next:     %s\n", clocks(s.Next, "\n          "))
+	fmt.Fprintf(w, "next:     %s\n", clocks(s.Next, s.TimeZone, "\n          "))
 }
 
 func zoneOf(s *conclave.ScheduleInfo) string {
@@ -154,11 +164,21 @@ func zoneOf(s *conclave.ScheduleInfo) string {
 	return s.TimeZone
 }
 
-// clocks prints times.
-func clocks(times []time.Time, between string) string {
+// scheduleClock formats a time in a schedule's zone, or in the local one if this machine does not
+// know that zone.
+func scheduleClock(t time.Time, zone string) string {
+	location, err := schedules.Zone(zone)
+	if err != nil {
+		return clock(t)
+	}
+	return clockIn(t, location)
+}
+
+// clocks formats times in a schedule's zone.
+func clocks(times []time.Time, zone, between string) string {
 	texts := make([]string, len(times))
 	for i, t := range times {
-		texts[i] = clock(t)
+		texts[i] = scheduleClock(t, zone)
 	}
 	return strings.Join(texts, between)
 }
@@ -177,12 +197,25 @@ type scheduleJSON struct {
 	Last      *time.Time     `json:"last,omitempty"`
 	Jobs      int64          `json:"jobs"`
 	Skipped   int64          `json:"skipped,omitempty"`
+
+	MissedTimes int64              `json:"missed_times,omitempty"`
+	LastMissed  time.Time          `json:"last_missed,omitzero"`
+	BlockedBy   []scheduledJobJSON `json:"blocked_by,omitempty"`
+}
+
+type scheduledJobJSON struct {
+	Queue string         `json:"queue"`
+	ID    conclave.JobID `json:"job_id"`
 }
 
 func scheduleView(s *conclave.ScheduleInfo) scheduleJSON {
 	view := scheduleJSON{
 		Name: s.Name, Cron: s.Cron, TimeZone: s.TimeZone, Queue: s.Queue, NoOverlap: s.NoOverlap, Paused: s.Paused,
 		Problem: s.Problem, Next: s.Next, LastJob: s.LastJob, Jobs: s.Jobs, Skipped: s.Skipped,
+		MissedTimes: s.MissedTimes, LastMissed: s.LastMissed,
+	}
+	for _, job := range s.BlockedBy {
+		view.BlockedBy = append(view.BlockedBy, scheduledJobJSON(job))
 	}
 	for name, policy := range missedPolicies {
 		if policy == s.Missed {

@@ -16,12 +16,13 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const whyHelp = `Say what a lock, an election, a barrier, a queue, a service, a counter, a rate limit or a group
-with partitions waits for: who has it, since when and until when, what they wait for in turn, and
-how an administrator can end it. With JOB, say it of a job, and with INSTANCE of an instance.`
+const whyHelp = `Say what a lock, an election, a barrier, a queue, a schedule, a service, a counter, a rate limit or
+a group with partitions waits for: who has it, since when and until when, what they wait for in turn,
+and how an administrator can end it. With JOB, say it of a job, and with INSTANCE of an instance.`
 
 const whyExample = `  conclave why invoice/42
-  conclave why emails 17`
+  conclave why emails 17
+  conclave why nightly`
 
 func newWhyCommand(a *app) *cobra.Command {
 	return &cobra.Command{
@@ -30,17 +31,21 @@ func newWhyCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 				w := &why{ctx: ctx, client: c, command: a.command(), name: args[0], seen: make(map[conclave.LeaseID]bool)}
-				reasons := []func() error{w.mutex, w.election, w.barrier, w.queue, w.service, w.counter, w.rate, w.group}
+				reasons := []func() error{w.mutex, w.election, w.barrier, w.schedule, w.queue, w.service, w.counter, w.rate, w.group}
 				if len(args) > 1 {
 					reasons = []func() error{func() error { return w.part(args[1]) }}
 				}
+				denied := ""
 				for _, reason := range reasons {
-					if err := reason(); err != nil && !errors.Is(err, conclave.ErrPermissionDenied) && !errors.Is(err, conclave.ErrNotUpgraded) {
+					switch err := reason(); {
+					case errors.Is(err, conclave.ErrPermissionDenied):
+						denied = ", as far as this user may read"
+					case err != nil && !errors.Is(err, conclave.ErrNotUpgraded):
 						return err
 					}
 				}
 				if w.out.Len() == 0 {
-					return &exitError{exitFailed, fmt.Sprintf("nobody has or waits for anything called %q", args[0])}
+					return &exitError{exitFailed, fmt.Sprintf("nobody has or waits for anything called %q%s", args[0], denied)}
 				}
 				text := strings.TrimSuffix(w.out.String(), "\n")
 				lines := strings.Split(text, "\n")
@@ -252,17 +257,17 @@ func (w *why) part(id string) error {
 	if err != nil {
 		return err
 	}
-	w.job(0, job)
+	w.job(0, w.name, job)
 	for depth := 1; depth <= 2 && job.Behind != 0; depth++ { // the first of a group may wait, too
 		if job, err = w.client.Queue(w.name).Get(w.ctx, job.Behind); err != nil {
 			break
 		}
-		w.job(depth, job)
+		w.job(depth, w.name, job)
 	}
 	return nil
 }
 
-func (w *why) job(depth int, j *conclave.JobInfo) {
+func (w *why) job(depth int, queue string, j *conclave.JobInfo) {
 	switch j.State {
 	case conclave.JobReady:
 		w.say(depth, "job %d is ready, and waits for a worker; it was added at %s", j.ID, clock(j.Enqueued))
@@ -271,7 +276,7 @@ func (w *why) job(depth int, j *conclave.JobInfo) {
 		if j.Attempt == 0 {
 			goesOn = "is ready"
 		}
-		w.say(depth, "job %d %s in %s; at once: %s queue kick %s %[1]d", j.ID, goesOn, short(j.DueIn), w.command, shellWord(w.name))
+		w.say(depth, "job %d %s in %s; at once: %s queue kick %s %[1]d", j.ID, goesOn, short(j.DueIn), w.command, shellWord(queue))
 	case conclave.JobBlocked:
 		if j.AnyOrder {
 			w.say(depth, "job %d waits for its turn in group %q, after job %d", j.ID, j.Group, j.Behind)
@@ -287,7 +292,7 @@ func (w *why) job(depth int, j *conclave.JobInfo) {
 			w.waits(depth+1, j.Lease, *j.Worker, nil)
 		}
 	case conclave.JobDead:
-		w.say(depth, "job %d is dead after %d attempts; again: %s queue kick %s %[1]d", j.ID, j.Attempt, w.command, shellWord(w.name))
+		w.say(depth, "job %d is dead after %d attempts; again: %s queue kick %s %[1]d", j.ID, j.Attempt, w.command, shellWord(queue))
 	default:
 		w.say(depth, "job %d is %s", j.ID, j.State)
 	}

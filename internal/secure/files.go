@@ -112,7 +112,7 @@ func (c *Config) parsePair(m *material, cert, key []byte) (err error) {
 	case now.After(leaf.NotAfter):
 		return fmt.Errorf("%s: %s expired on %s: replace it and its key", name, file, day(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
-		return fmt.Errorf("%s: %s is not valid before %s: check the clock of this machine", name, file, leaf.NotBefore.UTC().Format(time.DateTime))
+		return fmt.Errorf("%s: %s is not valid before %s: check the clock of this machine", name, file, leaf.NotBefore.UTC().Format(time.DateTime+" MST"))
 	case !serves(leaf, x509.ExtKeyUsageServerAuth):
 		return fmt.Errorf("%s: %s is not for servers: make one with `conclave cert node`", name, file)
 	case c.Kind == Peers && !serves(leaf, x509.ExtKeyUsageClientAuth):
