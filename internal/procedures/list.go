@@ -45,11 +45,7 @@ var (
 	NackJob            = Procedure[conclavev1.NackJobRequest, conclavev1.NackJobResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_NACK_JOB, conclavev1connect.QueueServiceNackJobProcedure}
 	BuryJob            = Procedure[conclavev1.BuryJobRequest, conclavev1.BuryJobResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_BURY_JOB, conclavev1connect.QueueServiceBuryJobProcedure}
 	KickJobs           = Procedure[conclavev1.KickJobsRequest, conclavev1.KickJobsResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_KICK_JOBS, conclavev1connect.QueueServiceKickJobsProcedure}
-	KickSelectedJobs   = Procedure[conclavev1.KickSelectedJobsRequest, conclavev1.KickSelectedJobsResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_KICK_SELECTED_JOBS, conclavev1connect.QueueServiceKickSelectedJobsProcedure}
 	CancelJob          = Procedure[conclavev1.CancelJobRequest, conclavev1.CancelJobResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_CANCEL_JOB, conclavev1connect.QueueServiceCancelJobProcedure}
-	CancelJobs         = Procedure[conclavev1.CancelJobsRequest, conclavev1.CancelJobsResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_CANCEL_JOBS, conclavev1connect.QueueServiceCancelJobsProcedure}
-	PurgeQueue         = Procedure[conclavev1.PurgeQueueRequest, conclavev1.PurgeQueueResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_PURGE_QUEUE, conclavev1connect.QueueServicePurgeQueueProcedure}
-	DeleteQueue        = Procedure[conclavev1.DeleteQueueRequest, conclavev1.DeleteQueueResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_DELETE_QUEUE, conclavev1connect.QueueServiceDeleteQueueProcedure}
 	CancelClaim        = Procedure[conclavev1.CancelClaimRequest, conclavev1.CancelClaimResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_CANCEL_CLAIM, conclavev1connect.QueueServiceCancelClaimProcedure}
 	GetJob             = Procedure[conclavev1.GetJobRequest, conclavev1.GetJobResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_GET_JOB, conclavev1connect.QueueServiceGetJobProcedure}
 	PeekJobs           = Procedure[conclavev1.PeekJobsRequest, conclavev1.PeekJobsResponse]{conclavev1.Procedure_PROCEDURE_QUEUE_PEEK_JOBS, conclavev1connect.QueueServicePeekJobsProcedure}
@@ -122,4 +118,8 @@ var (
 	BreakMembership    = Procedure[conclavev1.BreakMembershipRequest, conclavev1.BreakMembershipResponse]{conclavev1.Procedure_PROCEDURE_PARTITION_BREAK_MEMBERSHIP, conclavev1connect.PartitionServiceBreakMembershipProcedure}
 	GetGroup           = Procedure[conclavev1.GetGroupRequest, conclavev1.GetGroupResponse]{conclavev1.Procedure_PROCEDURE_PARTITION_GET_GROUP, conclavev1connect.PartitionServiceGetGroupProcedure}
 	ListGroups         = Procedure[conclavev1.ListGroupsRequest, conclavev1.ListGroupsResponse]{conclavev1.Procedure_PROCEDURE_PARTITION_LIST_GROUPS, conclavev1connect.PartitionServiceListGroupsProcedure}
+	KickSelectedJobs   = Procedure[conclavev1.KickSelectedJobsRequest, conclavev1.KickSelectedJobsResponse]{conclavev1.Procedure_PROCEDURE_QUEUEADMIN_KICK_SELECTED_JOBS, conclavev1connect.QueueAdminServiceKickSelectedJobsProcedure}
+	CancelJobs         = Procedure[conclavev1.CancelJobsRequest, conclavev1.CancelJobsResponse]{conclavev1.Procedure_PROCEDURE_QUEUEADMIN_CANCEL_JOBS, conclavev1connect.QueueAdminServiceCancelJobsProcedure}
+	PurgeQueue         = Procedure[conclavev1.PurgeQueueRequest, conclavev1.PurgeQueueResponse]{conclavev1.Procedure_PROCEDURE_QUEUEADMIN_PURGE_QUEUE, conclavev1connect.QueueAdminServicePurgeQueueProcedure}
+	DeleteQueue        = Procedure[conclavev1.DeleteQueueRequest, conclavev1.DeleteQueueResponse]{conclavev1.Procedure_PROCEDURE_QUEUEADMIN_DELETE_QUEUE, conclavev1connect.QueueAdminServiceDeleteQueueProcedure}
 )

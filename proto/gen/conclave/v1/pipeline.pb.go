@@ -26,120 +26,120 @@ const (
 type Procedure int32
 
 const (
-	Procedure_PROCEDURE_UNSPECIFIED                  Procedure = 0
-	Procedure_PROCEDURE_KV_PUT                       Procedure = 1
-	Procedure_PROCEDURE_KV_GET                       Procedure = 2
-	Procedure_PROCEDURE_KV_RANGE                     Procedure = 3
-	Procedure_PROCEDURE_KV_DELETE                    Procedure = 4
-	Procedure_PROCEDURE_KV_TXN                       Procedure = 5
-	Procedure_PROCEDURE_KV_COMPACT                   Procedure = 6
-	Procedure_PROCEDURE_LEASE_GRANT_LEASE            Procedure = 10
-	Procedure_PROCEDURE_LEASE_RENEW_LEASE            Procedure = 11
-	Procedure_PROCEDURE_LEASE_REVOKE_LEASE           Procedure = 12
-	Procedure_PROCEDURE_LEASE_GET_LEASE              Procedure = 13
-	Procedure_PROCEDURE_LEASE_LIST_LEASES            Procedure = 14
-	Procedure_PROCEDURE_MUTEX_ACQUIRE_MUTEX          Procedure = 20
-	Procedure_PROCEDURE_MUTEX_RELEASE_MUTEX          Procedure = 21
-	Procedure_PROCEDURE_MUTEX_CANCEL_ACQUIRE         Procedure = 22
-	Procedure_PROCEDURE_MUTEX_BREAK_MUTEX            Procedure = 23
-	Procedure_PROCEDURE_MUTEX_GET_MUTEX              Procedure = 24
-	Procedure_PROCEDURE_MUTEX_LIST_MUTEXES           Procedure = 25
-	Procedure_PROCEDURE_MUTEX_ACQUIRE_LOCKS          Procedure = 26
-	Procedure_PROCEDURE_MUTEX_RELEASE_LOCKS          Procedure = 27
-	Procedure_PROCEDURE_MUTEX_CANCEL_LOCKS           Procedure = 28
-	Procedure_PROCEDURE_MUTEX_CHANGE_LOCK            Procedure = 29
-	Procedure_PROCEDURE_ELECTION_CAMPAIGN            Procedure = 30
-	Procedure_PROCEDURE_ELECTION_PROCLAIM            Procedure = 31
-	Procedure_PROCEDURE_ELECTION_RESIGN              Procedure = 32
-	Procedure_PROCEDURE_ELECTION_CANCEL_CAMPAIGN     Procedure = 33
-	Procedure_PROCEDURE_ELECTION_HAND_OVER           Procedure = 34
-	Procedure_PROCEDURE_ELECTION_GET_ELECTION        Procedure = 35
-	Procedure_PROCEDURE_ELECTION_LIST_ELECTIONS      Procedure = 36
-	Procedure_PROCEDURE_QUEUE_ENQUEUE                Procedure = 40
-	Procedure_PROCEDURE_QUEUE_CLAIM_JOBS             Procedure = 41
-	Procedure_PROCEDURE_QUEUE_EXTEND_CLAIM           Procedure = 42
-	Procedure_PROCEDURE_QUEUE_ACK_JOB                Procedure = 43
-	Procedure_PROCEDURE_QUEUE_NACK_JOB               Procedure = 44
-	Procedure_PROCEDURE_QUEUE_BURY_JOB               Procedure = 45
-	Procedure_PROCEDURE_QUEUE_KICK_JOBS              Procedure = 46
-	Procedure_PROCEDURE_QUEUE_CANCEL_JOB             Procedure = 47
-	Procedure_PROCEDURE_QUEUE_CANCEL_CLAIM           Procedure = 48
-	Procedure_PROCEDURE_QUEUE_GET_JOB                Procedure = 49
-	Procedure_PROCEDURE_QUEUE_PEEK_JOBS              Procedure = 50
-	Procedure_PROCEDURE_QUEUE_GET_QUEUE              Procedure = 51
-	Procedure_PROCEDURE_QUEUE_LIST_QUEUES            Procedure = 52
-	Procedure_PROCEDURE_QUEUE_KICK_SELECTED_JOBS     Procedure = 53
-	Procedure_PROCEDURE_QUEUE_CANCEL_JOBS            Procedure = 54
-	Procedure_PROCEDURE_QUEUE_PURGE_QUEUE            Procedure = 55
-	Procedure_PROCEDURE_QUEUE_DELETE_QUEUE           Procedure = 56
-	Procedure_PROCEDURE_REGISTRY_REGISTER_INSTANCE   Procedure = 60
-	Procedure_PROCEDURE_REGISTRY_UPDATE_INSTANCE     Procedure = 61
-	Procedure_PROCEDURE_REGISTRY_DEREGISTER_INSTANCE Procedure = 62
-	Procedure_PROCEDURE_REGISTRY_LIST_INSTANCES      Procedure = 63
-	Procedure_PROCEDURE_REGISTRY_LIST_SERVICES       Procedure = 64
-	Procedure_PROCEDURE_NAMESPACE_CREATE_NAMESPACE   Procedure = 70
-	Procedure_PROCEDURE_NAMESPACE_DELETE_NAMESPACE   Procedure = 71
-	Procedure_PROCEDURE_NAMESPACE_LIST_NAMESPACES    Procedure = 72
-	Procedure_PROCEDURE_CLUSTER_GET_STATUS           Procedure = 80
-	Procedure_PROCEDURE_CLUSTER_LIST_MEMBERS         Procedure = 81
-	Procedure_PROCEDURE_CLUSTER_MOVE_LEADER          Procedure = 82
-	Procedure_PROCEDURE_CLUSTER_REPLACE_MEMBER       Procedure = 83
-	Procedure_PROCEDURE_CLUSTER_COMPARE_HASHES       Procedure = 84
-	Procedure_PROCEDURE_CLUSTER_ADD_MEMBER           Procedure = 85
-	Procedure_PROCEDURE_CLUSTER_REMOVE_MEMBER        Procedure = 86
-	Procedure_PROCEDURE_CLUSTER_PROMOTE_MEMBER       Procedure = 87
-	Procedure_PROCEDURE_CLUSTER_UPDATE_MEMBER        Procedure = 88
-	Procedure_PROCEDURE_WATCH_POLL_WATCH             Procedure = 90
-	Procedure_PROCEDURE_TRANSFER_IMPORT_KEYS         Procedure = 100
-	Procedure_PROCEDURE_TRANSFER_GET_IMPORT          Procedure = 101
-	Procedure_PROCEDURE_TRANSFER_EXPORT_KEYS         Procedure = 102
-	Procedure_PROCEDURE_TRANSFER_EXPORT_LEASES       Procedure = 103
-	Procedure_PROCEDURE_AUTH_LOGIN                   Procedure = 110
-	Procedure_PROCEDURE_AUTH_GET_AUTH                Procedure = 111
-	Procedure_PROCEDURE_AUTH_ENABLE_AUTH             Procedure = 112
-	Procedure_PROCEDURE_AUTH_DISABLE_AUTH            Procedure = 113
-	Procedure_PROCEDURE_AUTH_ADD_USER                Procedure = 114
-	Procedure_PROCEDURE_AUTH_DELETE_USER             Procedure = 115
-	Procedure_PROCEDURE_AUTH_CHANGE_PASSWORD         Procedure = 116
-	Procedure_PROCEDURE_AUTH_REVOKE_TOKENS           Procedure = 117
-	Procedure_PROCEDURE_AUTH_LIST_USERS              Procedure = 118
-	Procedure_PROCEDURE_AUTH_GRANT_ROLE              Procedure = 119
-	Procedure_PROCEDURE_AUTH_REVOKE_ROLE             Procedure = 120
-	Procedure_PROCEDURE_AUTH_ADD_ROLE                Procedure = 121
-	Procedure_PROCEDURE_AUTH_DELETE_ROLE             Procedure = 122
-	Procedure_PROCEDURE_AUTH_LIST_ROLES              Procedure = 123
-	Procedure_PROCEDURE_AUTH_GRANT_PERMISSION        Procedure = 124
-	Procedure_PROCEDURE_AUTH_REVOKE_PERMISSION       Procedure = 125
-	Procedure_PROCEDURE_RATE_TAKE_RATE               Procedure = 150
-	Procedure_PROCEDURE_RATE_SET_RATE                Procedure = 151
-	Procedure_PROCEDURE_RATE_GET_RATE                Procedure = 152
-	Procedure_PROCEDURE_RATE_LIST_RATES              Procedure = 153
-	Procedure_PROCEDURE_MUTEX_SET_MUTEX_LIMIT        Procedure = 130
-	Procedure_PROCEDURE_COUNTER_ADD_COUNTER          Procedure = 160
-	Procedure_PROCEDURE_COUNTER_SET_COUNTER          Procedure = 161
-	Procedure_PROCEDURE_COUNTER_TAKE_IDS             Procedure = 162
-	Procedure_PROCEDURE_COUNTER_AWAIT_COUNTER        Procedure = 163
-	Procedure_PROCEDURE_COUNTER_CANCEL_AWAIT         Procedure = 164
-	Procedure_PROCEDURE_COUNTER_GET_COUNTER          Procedure = 165
-	Procedure_PROCEDURE_COUNTER_LIST_COUNTERS        Procedure = 166
-	Procedure_PROCEDURE_BARRIER_ENTER_BARRIER        Procedure = 170
-	Procedure_PROCEDURE_BARRIER_LEAVE_BARRIER        Procedure = 171
-	Procedure_PROCEDURE_BARRIER_CANCEL_BARRIER       Procedure = 172
-	Procedure_PROCEDURE_BARRIER_BREAK_BARRIER        Procedure = 173
-	Procedure_PROCEDURE_BARRIER_GET_BARRIER          Procedure = 174
-	Procedure_PROCEDURE_BARRIER_LIST_BARRIERS        Procedure = 175
-	Procedure_PROCEDURE_SCHEDULE_CREATE_SCHEDULE     Procedure = 140
-	Procedure_PROCEDURE_SCHEDULE_DELETE_SCHEDULE     Procedure = 141
-	Procedure_PROCEDURE_SCHEDULE_PAUSE_SCHEDULE      Procedure = 142
-	Procedure_PROCEDURE_SCHEDULE_RUN_SCHEDULE        Procedure = 143
-	Procedure_PROCEDURE_SCHEDULE_GET_SCHEDULE        Procedure = 144
-	Procedure_PROCEDURE_SCHEDULE_LIST_SCHEDULES      Procedure = 145
-	Procedure_PROCEDURE_PARTITION_JOIN_GROUP         Procedure = 180
-	Procedure_PROCEDURE_PARTITION_LEAVE_GROUP        Procedure = 181
-	Procedure_PROCEDURE_PARTITION_YIELD_PARTITIONS   Procedure = 182
-	Procedure_PROCEDURE_PARTITION_BREAK_MEMBERSHIP   Procedure = 183
-	Procedure_PROCEDURE_PARTITION_GET_GROUP          Procedure = 184
-	Procedure_PROCEDURE_PARTITION_LIST_GROUPS        Procedure = 185
+	Procedure_PROCEDURE_UNSPECIFIED                   Procedure = 0
+	Procedure_PROCEDURE_KV_PUT                        Procedure = 1
+	Procedure_PROCEDURE_KV_GET                        Procedure = 2
+	Procedure_PROCEDURE_KV_RANGE                      Procedure = 3
+	Procedure_PROCEDURE_KV_DELETE                     Procedure = 4
+	Procedure_PROCEDURE_KV_TXN                        Procedure = 5
+	Procedure_PROCEDURE_KV_COMPACT                    Procedure = 6
+	Procedure_PROCEDURE_LEASE_GRANT_LEASE             Procedure = 10
+	Procedure_PROCEDURE_LEASE_RENEW_LEASE             Procedure = 11
+	Procedure_PROCEDURE_LEASE_REVOKE_LEASE            Procedure = 12
+	Procedure_PROCEDURE_LEASE_GET_LEASE               Procedure = 13
+	Procedure_PROCEDURE_LEASE_LIST_LEASES             Procedure = 14
+	Procedure_PROCEDURE_MUTEX_ACQUIRE_MUTEX           Procedure = 20
+	Procedure_PROCEDURE_MUTEX_RELEASE_MUTEX           Procedure = 21
+	Procedure_PROCEDURE_MUTEX_CANCEL_ACQUIRE          Procedure = 22
+	Procedure_PROCEDURE_MUTEX_BREAK_MUTEX             Procedure = 23
+	Procedure_PROCEDURE_MUTEX_GET_MUTEX               Procedure = 24
+	Procedure_PROCEDURE_MUTEX_LIST_MUTEXES            Procedure = 25
+	Procedure_PROCEDURE_MUTEX_ACQUIRE_LOCKS           Procedure = 26
+	Procedure_PROCEDURE_MUTEX_RELEASE_LOCKS           Procedure = 27
+	Procedure_PROCEDURE_MUTEX_CANCEL_LOCKS            Procedure = 28
+	Procedure_PROCEDURE_MUTEX_CHANGE_LOCK             Procedure = 29
+	Procedure_PROCEDURE_ELECTION_CAMPAIGN             Procedure = 30
+	Procedure_PROCEDURE_ELECTION_PROCLAIM             Procedure = 31
+	Procedure_PROCEDURE_ELECTION_RESIGN               Procedure = 32
+	Procedure_PROCEDURE_ELECTION_CANCEL_CAMPAIGN      Procedure = 33
+	Procedure_PROCEDURE_ELECTION_HAND_OVER            Procedure = 34
+	Procedure_PROCEDURE_ELECTION_GET_ELECTION         Procedure = 35
+	Procedure_PROCEDURE_ELECTION_LIST_ELECTIONS       Procedure = 36
+	Procedure_PROCEDURE_QUEUE_ENQUEUE                 Procedure = 40
+	Procedure_PROCEDURE_QUEUE_CLAIM_JOBS              Procedure = 41
+	Procedure_PROCEDURE_QUEUE_EXTEND_CLAIM            Procedure = 42
+	Procedure_PROCEDURE_QUEUE_ACK_JOB                 Procedure = 43
+	Procedure_PROCEDURE_QUEUE_NACK_JOB                Procedure = 44
+	Procedure_PROCEDURE_QUEUE_BURY_JOB                Procedure = 45
+	Procedure_PROCEDURE_QUEUE_KICK_JOBS               Procedure = 46
+	Procedure_PROCEDURE_QUEUE_CANCEL_JOB              Procedure = 47
+	Procedure_PROCEDURE_QUEUE_CANCEL_CLAIM            Procedure = 48
+	Procedure_PROCEDURE_QUEUE_GET_JOB                 Procedure = 49
+	Procedure_PROCEDURE_QUEUE_PEEK_JOBS               Procedure = 50
+	Procedure_PROCEDURE_QUEUE_GET_QUEUE               Procedure = 51
+	Procedure_PROCEDURE_QUEUE_LIST_QUEUES             Procedure = 52
+	Procedure_PROCEDURE_QUEUEADMIN_KICK_SELECTED_JOBS Procedure = 53
+	Procedure_PROCEDURE_QUEUEADMIN_CANCEL_JOBS        Procedure = 54
+	Procedure_PROCEDURE_QUEUEADMIN_PURGE_QUEUE        Procedure = 55
+	Procedure_PROCEDURE_QUEUEADMIN_DELETE_QUEUE       Procedure = 56
+	Procedure_PROCEDURE_REGISTRY_REGISTER_INSTANCE    Procedure = 60
+	Procedure_PROCEDURE_REGISTRY_UPDATE_INSTANCE      Procedure = 61
+	Procedure_PROCEDURE_REGISTRY_DEREGISTER_INSTANCE  Procedure = 62
+	Procedure_PROCEDURE_REGISTRY_LIST_INSTANCES       Procedure = 63
+	Procedure_PROCEDURE_REGISTRY_LIST_SERVICES        Procedure = 64
+	Procedure_PROCEDURE_NAMESPACE_CREATE_NAMESPACE    Procedure = 70
+	Procedure_PROCEDURE_NAMESPACE_DELETE_NAMESPACE    Procedure = 71
+	Procedure_PROCEDURE_NAMESPACE_LIST_NAMESPACES     Procedure = 72
+	Procedure_PROCEDURE_CLUSTER_GET_STATUS            Procedure = 80
+	Procedure_PROCEDURE_CLUSTER_LIST_MEMBERS          Procedure = 81
+	Procedure_PROCEDURE_CLUSTER_MOVE_LEADER           Procedure = 82
+	Procedure_PROCEDURE_CLUSTER_REPLACE_MEMBER        Procedure = 83
+	Procedure_PROCEDURE_CLUSTER_COMPARE_HASHES        Procedure = 84
+	Procedure_PROCEDURE_CLUSTER_ADD_MEMBER            Procedure = 85
+	Procedure_PROCEDURE_CLUSTER_REMOVE_MEMBER         Procedure = 86
+	Procedure_PROCEDURE_CLUSTER_PROMOTE_MEMBER        Procedure = 87
+	Procedure_PROCEDURE_CLUSTER_UPDATE_MEMBER         Procedure = 88
+	Procedure_PROCEDURE_WATCH_POLL_WATCH              Procedure = 90
+	Procedure_PROCEDURE_TRANSFER_IMPORT_KEYS          Procedure = 100
+	Procedure_PROCEDURE_TRANSFER_GET_IMPORT           Procedure = 101
+	Procedure_PROCEDURE_TRANSFER_EXPORT_KEYS          Procedure = 102
+	Procedure_PROCEDURE_TRANSFER_EXPORT_LEASES        Procedure = 103
+	Procedure_PROCEDURE_AUTH_LOGIN                    Procedure = 110
+	Procedure_PROCEDURE_AUTH_GET_AUTH                 Procedure = 111
+	Procedure_PROCEDURE_AUTH_ENABLE_AUTH              Procedure = 112
+	Procedure_PROCEDURE_AUTH_DISABLE_AUTH             Procedure = 113
+	Procedure_PROCEDURE_AUTH_ADD_USER                 Procedure = 114
+	Procedure_PROCEDURE_AUTH_DELETE_USER              Procedure = 115
+	Procedure_PROCEDURE_AUTH_CHANGE_PASSWORD          Procedure = 116
+	Procedure_PROCEDURE_AUTH_REVOKE_TOKENS            Procedure = 117
+	Procedure_PROCEDURE_AUTH_LIST_USERS               Procedure = 118
+	Procedure_PROCEDURE_AUTH_GRANT_ROLE               Procedure = 119
+	Procedure_PROCEDURE_AUTH_REVOKE_ROLE              Procedure = 120
+	Procedure_PROCEDURE_AUTH_ADD_ROLE                 Procedure = 121
+	Procedure_PROCEDURE_AUTH_DELETE_ROLE              Procedure = 122
+	Procedure_PROCEDURE_AUTH_LIST_ROLES               Procedure = 123
+	Procedure_PROCEDURE_AUTH_GRANT_PERMISSION         Procedure = 124
+	Procedure_PROCEDURE_AUTH_REVOKE_PERMISSION        Procedure = 125
+	Procedure_PROCEDURE_RATE_TAKE_RATE                Procedure = 150
+	Procedure_PROCEDURE_RATE_SET_RATE                 Procedure = 151
+	Procedure_PROCEDURE_RATE_GET_RATE                 Procedure = 152
+	Procedure_PROCEDURE_RATE_LIST_RATES               Procedure = 153
+	Procedure_PROCEDURE_MUTEX_SET_MUTEX_LIMIT         Procedure = 130
+	Procedure_PROCEDURE_COUNTER_ADD_COUNTER           Procedure = 160
+	Procedure_PROCEDURE_COUNTER_SET_COUNTER           Procedure = 161
+	Procedure_PROCEDURE_COUNTER_TAKE_IDS              Procedure = 162
+	Procedure_PROCEDURE_COUNTER_AWAIT_COUNTER         Procedure = 163
+	Procedure_PROCEDURE_COUNTER_CANCEL_AWAIT          Procedure = 164
+	Procedure_PROCEDURE_COUNTER_GET_COUNTER           Procedure = 165
+	Procedure_PROCEDURE_COUNTER_LIST_COUNTERS         Procedure = 166
+	Procedure_PROCEDURE_BARRIER_ENTER_BARRIER         Procedure = 170
+	Procedure_PROCEDURE_BARRIER_LEAVE_BARRIER         Procedure = 171
+	Procedure_PROCEDURE_BARRIER_CANCEL_BARRIER        Procedure = 172
+	Procedure_PROCEDURE_BARRIER_BREAK_BARRIER         Procedure = 173
+	Procedure_PROCEDURE_BARRIER_GET_BARRIER           Procedure = 174
+	Procedure_PROCEDURE_BARRIER_LIST_BARRIERS         Procedure = 175
+	Procedure_PROCEDURE_SCHEDULE_CREATE_SCHEDULE      Procedure = 140
+	Procedure_PROCEDURE_SCHEDULE_DELETE_SCHEDULE      Procedure = 141
+	Procedure_PROCEDURE_SCHEDULE_PAUSE_SCHEDULE       Procedure = 142
+	Procedure_PROCEDURE_SCHEDULE_RUN_SCHEDULE         Procedure = 143
+	Procedure_PROCEDURE_SCHEDULE_GET_SCHEDULE         Procedure = 144
+	Procedure_PROCEDURE_SCHEDULE_LIST_SCHEDULES       Procedure = 145
+	Procedure_PROCEDURE_PARTITION_JOIN_GROUP          Procedure = 180
+	Procedure_PROCEDURE_PARTITION_LEAVE_GROUP         Procedure = 181
+	Procedure_PROCEDURE_PARTITION_YIELD_PARTITIONS    Procedure = 182
+	Procedure_PROCEDURE_PARTITION_BREAK_MEMBERSHIP    Procedure = 183
+	Procedure_PROCEDURE_PARTITION_GET_GROUP           Procedure = 184
+	Procedure_PROCEDURE_PARTITION_LIST_GROUPS         Procedure = 185
 )
 
 // Enum value maps for Procedure.
@@ -187,10 +187,10 @@ var (
 		50:  "PROCEDURE_QUEUE_PEEK_JOBS",
 		51:  "PROCEDURE_QUEUE_GET_QUEUE",
 		52:  "PROCEDURE_QUEUE_LIST_QUEUES",
-		53:  "PROCEDURE_QUEUE_KICK_SELECTED_JOBS",
-		54:  "PROCEDURE_QUEUE_CANCEL_JOBS",
-		55:  "PROCEDURE_QUEUE_PURGE_QUEUE",
-		56:  "PROCEDURE_QUEUE_DELETE_QUEUE",
+		53:  "PROCEDURE_QUEUEADMIN_KICK_SELECTED_JOBS",
+		54:  "PROCEDURE_QUEUEADMIN_CANCEL_JOBS",
+		55:  "PROCEDURE_QUEUEADMIN_PURGE_QUEUE",
+		56:  "PROCEDURE_QUEUEADMIN_DELETE_QUEUE",
 		60:  "PROCEDURE_REGISTRY_REGISTER_INSTANCE",
 		61:  "PROCEDURE_REGISTRY_UPDATE_INSTANCE",
 		62:  "PROCEDURE_REGISTRY_DEREGISTER_INSTANCE",
@@ -261,120 +261,120 @@ var (
 		185: "PROCEDURE_PARTITION_LIST_GROUPS",
 	}
 	Procedure_value = map[string]int32{
-		"PROCEDURE_UNSPECIFIED":                  0,
-		"PROCEDURE_KV_PUT":                       1,
-		"PROCEDURE_KV_GET":                       2,
-		"PROCEDURE_KV_RANGE":                     3,
-		"PROCEDURE_KV_DELETE":                    4,
-		"PROCEDURE_KV_TXN":                       5,
-		"PROCEDURE_KV_COMPACT":                   6,
-		"PROCEDURE_LEASE_GRANT_LEASE":            10,
-		"PROCEDURE_LEASE_RENEW_LEASE":            11,
-		"PROCEDURE_LEASE_REVOKE_LEASE":           12,
-		"PROCEDURE_LEASE_GET_LEASE":              13,
-		"PROCEDURE_LEASE_LIST_LEASES":            14,
-		"PROCEDURE_MUTEX_ACQUIRE_MUTEX":          20,
-		"PROCEDURE_MUTEX_RELEASE_MUTEX":          21,
-		"PROCEDURE_MUTEX_CANCEL_ACQUIRE":         22,
-		"PROCEDURE_MUTEX_BREAK_MUTEX":            23,
-		"PROCEDURE_MUTEX_GET_MUTEX":              24,
-		"PROCEDURE_MUTEX_LIST_MUTEXES":           25,
-		"PROCEDURE_MUTEX_ACQUIRE_LOCKS":          26,
-		"PROCEDURE_MUTEX_RELEASE_LOCKS":          27,
-		"PROCEDURE_MUTEX_CANCEL_LOCKS":           28,
-		"PROCEDURE_MUTEX_CHANGE_LOCK":            29,
-		"PROCEDURE_ELECTION_CAMPAIGN":            30,
-		"PROCEDURE_ELECTION_PROCLAIM":            31,
-		"PROCEDURE_ELECTION_RESIGN":              32,
-		"PROCEDURE_ELECTION_CANCEL_CAMPAIGN":     33,
-		"PROCEDURE_ELECTION_HAND_OVER":           34,
-		"PROCEDURE_ELECTION_GET_ELECTION":        35,
-		"PROCEDURE_ELECTION_LIST_ELECTIONS":      36,
-		"PROCEDURE_QUEUE_ENQUEUE":                40,
-		"PROCEDURE_QUEUE_CLAIM_JOBS":             41,
-		"PROCEDURE_QUEUE_EXTEND_CLAIM":           42,
-		"PROCEDURE_QUEUE_ACK_JOB":                43,
-		"PROCEDURE_QUEUE_NACK_JOB":               44,
-		"PROCEDURE_QUEUE_BURY_JOB":               45,
-		"PROCEDURE_QUEUE_KICK_JOBS":              46,
-		"PROCEDURE_QUEUE_CANCEL_JOB":             47,
-		"PROCEDURE_QUEUE_CANCEL_CLAIM":           48,
-		"PROCEDURE_QUEUE_GET_JOB":                49,
-		"PROCEDURE_QUEUE_PEEK_JOBS":              50,
-		"PROCEDURE_QUEUE_GET_QUEUE":              51,
-		"PROCEDURE_QUEUE_LIST_QUEUES":            52,
-		"PROCEDURE_QUEUE_KICK_SELECTED_JOBS":     53,
-		"PROCEDURE_QUEUE_CANCEL_JOBS":            54,
-		"PROCEDURE_QUEUE_PURGE_QUEUE":            55,
-		"PROCEDURE_QUEUE_DELETE_QUEUE":           56,
-		"PROCEDURE_REGISTRY_REGISTER_INSTANCE":   60,
-		"PROCEDURE_REGISTRY_UPDATE_INSTANCE":     61,
-		"PROCEDURE_REGISTRY_DEREGISTER_INSTANCE": 62,
-		"PROCEDURE_REGISTRY_LIST_INSTANCES":      63,
-		"PROCEDURE_REGISTRY_LIST_SERVICES":       64,
-		"PROCEDURE_NAMESPACE_CREATE_NAMESPACE":   70,
-		"PROCEDURE_NAMESPACE_DELETE_NAMESPACE":   71,
-		"PROCEDURE_NAMESPACE_LIST_NAMESPACES":    72,
-		"PROCEDURE_CLUSTER_GET_STATUS":           80,
-		"PROCEDURE_CLUSTER_LIST_MEMBERS":         81,
-		"PROCEDURE_CLUSTER_MOVE_LEADER":          82,
-		"PROCEDURE_CLUSTER_REPLACE_MEMBER":       83,
-		"PROCEDURE_CLUSTER_COMPARE_HASHES":       84,
-		"PROCEDURE_CLUSTER_ADD_MEMBER":           85,
-		"PROCEDURE_CLUSTER_REMOVE_MEMBER":        86,
-		"PROCEDURE_CLUSTER_PROMOTE_MEMBER":       87,
-		"PROCEDURE_CLUSTER_UPDATE_MEMBER":        88,
-		"PROCEDURE_WATCH_POLL_WATCH":             90,
-		"PROCEDURE_TRANSFER_IMPORT_KEYS":         100,
-		"PROCEDURE_TRANSFER_GET_IMPORT":          101,
-		"PROCEDURE_TRANSFER_EXPORT_KEYS":         102,
-		"PROCEDURE_TRANSFER_EXPORT_LEASES":       103,
-		"PROCEDURE_AUTH_LOGIN":                   110,
-		"PROCEDURE_AUTH_GET_AUTH":                111,
-		"PROCEDURE_AUTH_ENABLE_AUTH":             112,
-		"PROCEDURE_AUTH_DISABLE_AUTH":            113,
-		"PROCEDURE_AUTH_ADD_USER":                114,
-		"PROCEDURE_AUTH_DELETE_USER":             115,
-		"PROCEDURE_AUTH_CHANGE_PASSWORD":         116,
-		"PROCEDURE_AUTH_REVOKE_TOKENS":           117,
-		"PROCEDURE_AUTH_LIST_USERS":              118,
-		"PROCEDURE_AUTH_GRANT_ROLE":              119,
-		"PROCEDURE_AUTH_REVOKE_ROLE":             120,
-		"PROCEDURE_AUTH_ADD_ROLE":                121,
-		"PROCEDURE_AUTH_DELETE_ROLE":             122,
-		"PROCEDURE_AUTH_LIST_ROLES":              123,
-		"PROCEDURE_AUTH_GRANT_PERMISSION":        124,
-		"PROCEDURE_AUTH_REVOKE_PERMISSION":       125,
-		"PROCEDURE_RATE_TAKE_RATE":               150,
-		"PROCEDURE_RATE_SET_RATE":                151,
-		"PROCEDURE_RATE_GET_RATE":                152,
-		"PROCEDURE_RATE_LIST_RATES":              153,
-		"PROCEDURE_MUTEX_SET_MUTEX_LIMIT":        130,
-		"PROCEDURE_COUNTER_ADD_COUNTER":          160,
-		"PROCEDURE_COUNTER_SET_COUNTER":          161,
-		"PROCEDURE_COUNTER_TAKE_IDS":             162,
-		"PROCEDURE_COUNTER_AWAIT_COUNTER":        163,
-		"PROCEDURE_COUNTER_CANCEL_AWAIT":         164,
-		"PROCEDURE_COUNTER_GET_COUNTER":          165,
-		"PROCEDURE_COUNTER_LIST_COUNTERS":        166,
-		"PROCEDURE_BARRIER_ENTER_BARRIER":        170,
-		"PROCEDURE_BARRIER_LEAVE_BARRIER":        171,
-		"PROCEDURE_BARRIER_CANCEL_BARRIER":       172,
-		"PROCEDURE_BARRIER_BREAK_BARRIER":        173,
-		"PROCEDURE_BARRIER_GET_BARRIER":          174,
-		"PROCEDURE_BARRIER_LIST_BARRIERS":        175,
-		"PROCEDURE_SCHEDULE_CREATE_SCHEDULE":     140,
-		"PROCEDURE_SCHEDULE_DELETE_SCHEDULE":     141,
-		"PROCEDURE_SCHEDULE_PAUSE_SCHEDULE":      142,
-		"PROCEDURE_SCHEDULE_RUN_SCHEDULE":        143,
-		"PROCEDURE_SCHEDULE_GET_SCHEDULE":        144,
-		"PROCEDURE_SCHEDULE_LIST_SCHEDULES":      145,
-		"PROCEDURE_PARTITION_JOIN_GROUP":         180,
-		"PROCEDURE_PARTITION_LEAVE_GROUP":        181,
-		"PROCEDURE_PARTITION_YIELD_PARTITIONS":   182,
-		"PROCEDURE_PARTITION_BREAK_MEMBERSHIP":   183,
-		"PROCEDURE_PARTITION_GET_GROUP":          184,
-		"PROCEDURE_PARTITION_LIST_GROUPS":        185,
+		"PROCEDURE_UNSPECIFIED":                   0,
+		"PROCEDURE_KV_PUT":                        1,
+		"PROCEDURE_KV_GET":                        2,
+		"PROCEDURE_KV_RANGE":                      3,
+		"PROCEDURE_KV_DELETE":                     4,
+		"PROCEDURE_KV_TXN":                        5,
+		"PROCEDURE_KV_COMPACT":                    6,
+		"PROCEDURE_LEASE_GRANT_LEASE":             10,
+		"PROCEDURE_LEASE_RENEW_LEASE":             11,
+		"PROCEDURE_LEASE_REVOKE_LEASE":            12,
+		"PROCEDURE_LEASE_GET_LEASE":               13,
+		"PROCEDURE_LEASE_LIST_LEASES":             14,
+		"PROCEDURE_MUTEX_ACQUIRE_MUTEX":           20,
+		"PROCEDURE_MUTEX_RELEASE_MUTEX":           21,
+		"PROCEDURE_MUTEX_CANCEL_ACQUIRE":          22,
+		"PROCEDURE_MUTEX_BREAK_MUTEX":             23,
+		"PROCEDURE_MUTEX_GET_MUTEX":               24,
+		"PROCEDURE_MUTEX_LIST_MUTEXES":            25,
+		"PROCEDURE_MUTEX_ACQUIRE_LOCKS":           26,
+		"PROCEDURE_MUTEX_RELEASE_LOCKS":           27,
+		"PROCEDURE_MUTEX_CANCEL_LOCKS":            28,
+		"PROCEDURE_MUTEX_CHANGE_LOCK":             29,
+		"PROCEDURE_ELECTION_CAMPAIGN":             30,
+		"PROCEDURE_ELECTION_PROCLAIM":             31,
+		"PROCEDURE_ELECTION_RESIGN":               32,
+		"PROCEDURE_ELECTION_CANCEL_CAMPAIGN":      33,
+		"PROCEDURE_ELECTION_HAND_OVER":            34,
+		"PROCEDURE_ELECTION_GET_ELECTION":         35,
+		"PROCEDURE_ELECTION_LIST_ELECTIONS":       36,
+		"PROCEDURE_QUEUE_ENQUEUE":                 40,
+		"PROCEDURE_QUEUE_CLAIM_JOBS":              41,
+		"PROCEDURE_QUEUE_EXTEND_CLAIM":            42,
+		"PROCEDURE_QUEUE_ACK_JOB":                 43,
+		"PROCEDURE_QUEUE_NACK_JOB":                44,
+		"PROCEDURE_QUEUE_BURY_JOB":                45,
+		"PROCEDURE_QUEUE_KICK_JOBS":               46,
+		"PROCEDURE_QUEUE_CANCEL_JOB":              47,
+		"PROCEDURE_QUEUE_CANCEL_CLAIM":            48,
+		"PROCEDURE_QUEUE_GET_JOB":                 49,
+		"PROCEDURE_QUEUE_PEEK_JOBS":               50,
+		"PROCEDURE_QUEUE_GET_QUEUE":               51,
+		"PROCEDURE_QUEUE_LIST_QUEUES":             52,
+		"PROCEDURE_QUEUEADMIN_KICK_SELECTED_JOBS": 53,
+		"PROCEDURE_QUEUEADMIN_CANCEL_JOBS":        54,
+		"PROCEDURE_QUEUEADMIN_PURGE_QUEUE":        55,
+		"PROCEDURE_QUEUEADMIN_DELETE_QUEUE":       56,
+		"PROCEDURE_REGISTRY_REGISTER_INSTANCE":    60,
+		"PROCEDURE_REGISTRY_UPDATE_INSTANCE":      61,
+		"PROCEDURE_REGISTRY_DEREGISTER_INSTANCE":  62,
+		"PROCEDURE_REGISTRY_LIST_INSTANCES":       63,
+		"PROCEDURE_REGISTRY_LIST_SERVICES":        64,
+		"PROCEDURE_NAMESPACE_CREATE_NAMESPACE":    70,
+		"PROCEDURE_NAMESPACE_DELETE_NAMESPACE":    71,
+		"PROCEDURE_NAMESPACE_LIST_NAMESPACES":     72,
+		"PROCEDURE_CLUSTER_GET_STATUS":            80,
+		"PROCEDURE_CLUSTER_LIST_MEMBERS":          81,
+		"PROCEDURE_CLUSTER_MOVE_LEADER":           82,
+		"PROCEDURE_CLUSTER_REPLACE_MEMBER":        83,
+		"PROCEDURE_CLUSTER_COMPARE_HASHES":        84,
+		"PROCEDURE_CLUSTER_ADD_MEMBER":            85,
+		"PROCEDURE_CLUSTER_REMOVE_MEMBER":         86,
+		"PROCEDURE_CLUSTER_PROMOTE_MEMBER":        87,
+		"PROCEDURE_CLUSTER_UPDATE_MEMBER":         88,
+		"PROCEDURE_WATCH_POLL_WATCH":              90,
+		"PROCEDURE_TRANSFER_IMPORT_KEYS":          100,
+		"PROCEDURE_TRANSFER_GET_IMPORT":           101,
+		"PROCEDURE_TRANSFER_EXPORT_KEYS":          102,
+		"PROCEDURE_TRANSFER_EXPORT_LEASES":        103,
+		"PROCEDURE_AUTH_LOGIN":                    110,
+		"PROCEDURE_AUTH_GET_AUTH":                 111,
+		"PROCEDURE_AUTH_ENABLE_AUTH":              112,
+		"PROCEDURE_AUTH_DISABLE_AUTH":             113,
+		"PROCEDURE_AUTH_ADD_USER":                 114,
+		"PROCEDURE_AUTH_DELETE_USER":              115,
+		"PROCEDURE_AUTH_CHANGE_PASSWORD":          116,
+		"PROCEDURE_AUTH_REVOKE_TOKENS":            117,
+		"PROCEDURE_AUTH_LIST_USERS":               118,
+		"PROCEDURE_AUTH_GRANT_ROLE":               119,
+		"PROCEDURE_AUTH_REVOKE_ROLE":              120,
+		"PROCEDURE_AUTH_ADD_ROLE":                 121,
+		"PROCEDURE_AUTH_DELETE_ROLE":              122,
+		"PROCEDURE_AUTH_LIST_ROLES":               123,
+		"PROCEDURE_AUTH_GRANT_PERMISSION":         124,
+		"PROCEDURE_AUTH_REVOKE_PERMISSION":        125,
+		"PROCEDURE_RATE_TAKE_RATE":                150,
+		"PROCEDURE_RATE_SET_RATE":                 151,
+		"PROCEDURE_RATE_GET_RATE":                 152,
+		"PROCEDURE_RATE_LIST_RATES":               153,
+		"PROCEDURE_MUTEX_SET_MUTEX_LIMIT":         130,
+		"PROCEDURE_COUNTER_ADD_COUNTER":           160,
+		"PROCEDURE_COUNTER_SET_COUNTER":           161,
+		"PROCEDURE_COUNTER_TAKE_IDS":              162,
+		"PROCEDURE_COUNTER_AWAIT_COUNTER":         163,
+		"PROCEDURE_COUNTER_CANCEL_AWAIT":          164,
+		"PROCEDURE_COUNTER_GET_COUNTER":           165,
+		"PROCEDURE_COUNTER_LIST_COUNTERS":         166,
+		"PROCEDURE_BARRIER_ENTER_BARRIER":         170,
+		"PROCEDURE_BARRIER_LEAVE_BARRIER":         171,
+		"PROCEDURE_BARRIER_CANCEL_BARRIER":        172,
+		"PROCEDURE_BARRIER_BREAK_BARRIER":         173,
+		"PROCEDURE_BARRIER_GET_BARRIER":           174,
+		"PROCEDURE_BARRIER_LIST_BARRIERS":         175,
+		"PROCEDURE_SCHEDULE_CREATE_SCHEDULE":      140,
+		"PROCEDURE_SCHEDULE_DELETE_SCHEDULE":      141,
+		"PROCEDURE_SCHEDULE_PAUSE_SCHEDULE":       142,
+		"PROCEDURE_SCHEDULE_RUN_SCHEDULE":         143,
+		"PROCEDURE_SCHEDULE_GET_SCHEDULE":         144,
+		"PROCEDURE_SCHEDULE_LIST_SCHEDULES":       145,
+		"PROCEDURE_PARTITION_JOIN_GROUP":          180,
+		"PROCEDURE_PARTITION_LEAVE_GROUP":         181,
+		"PROCEDURE_PARTITION_YIELD_PARTITIONS":    182,
+		"PROCEDURE_PARTITION_BREAK_MEMBERSHIP":    183,
+		"PROCEDURE_PARTITION_GET_GROUP":           184,
+		"PROCEDURE_PARTITION_LIST_GROUPS":         185,
 	}
 )
 
@@ -999,7 +999,7 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\tCallError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
-	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xdf\x1e\n" +
+	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xf3\x1e\n" +
 	"\tProcedure\x12\x19\n" +
 	"\x15PROCEDURE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10PROCEDURE_KV_PUT\x10\x01\x12\x14\n" +
@@ -1043,11 +1043,11 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\x17PROCEDURE_QUEUE_GET_JOB\x101\x12\x1d\n" +
 	"\x19PROCEDURE_QUEUE_PEEK_JOBS\x102\x12\x1d\n" +
 	"\x19PROCEDURE_QUEUE_GET_QUEUE\x103\x12\x1f\n" +
-	"\x1bPROCEDURE_QUEUE_LIST_QUEUES\x104\x12&\n" +
-	"\"PROCEDURE_QUEUE_KICK_SELECTED_JOBS\x105\x12\x1f\n" +
-	"\x1bPROCEDURE_QUEUE_CANCEL_JOBS\x106\x12\x1f\n" +
-	"\x1bPROCEDURE_QUEUE_PURGE_QUEUE\x107\x12 \n" +
-	"\x1cPROCEDURE_QUEUE_DELETE_QUEUE\x108\x12(\n" +
+	"\x1bPROCEDURE_QUEUE_LIST_QUEUES\x104\x12+\n" +
+	"'PROCEDURE_QUEUEADMIN_KICK_SELECTED_JOBS\x105\x12$\n" +
+	" PROCEDURE_QUEUEADMIN_CANCEL_JOBS\x106\x12$\n" +
+	" PROCEDURE_QUEUEADMIN_PURGE_QUEUE\x107\x12%\n" +
+	"!PROCEDURE_QUEUEADMIN_DELETE_QUEUE\x108\x12(\n" +
 	"$PROCEDURE_REGISTRY_REGISTER_INSTANCE\x10<\x12&\n" +
 	"\"PROCEDURE_REGISTRY_UPDATE_INSTANCE\x10=\x12*\n" +
 	"&PROCEDURE_REGISTRY_DEREGISTER_INSTANCE\x10>\x12%\n" +

@@ -1392,692 +1392,6 @@ func (x *CancelJobResponse) GetRevision() int64 {
 	return 0
 }
 
-// JobCursor is the position of a bulk operation. One call is one step, which handles at most
-// 1000 jobs. While a response has a cursor, repeat the request with that cursor and a new
-// request ID. Jobs that are enqueued after the first step are not affected.
-type JobCursor struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	LastJobId     uint64                 `protobuf:"varint,1,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
-	StartedMs     int64                  `protobuf:"varint,2,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
-	AfterJobId    uint64                 `protobuf:"varint,3,opt,name=after_job_id,json=afterJobId,proto3" json:"after_job_id,omitempty"`
-	AfterPriority int32                  `protobuf:"varint,4,opt,name=after_priority,json=afterPriority,proto3" json:"after_priority,omitempty"`
-	SecondPass    bool                   `protobuf:"varint,5,opt,name=second_pass,json=secondPass,proto3" json:"second_pass,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *JobCursor) Reset() {
-	*x = JobCursor{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[17]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *JobCursor) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*JobCursor) ProtoMessage() {}
-
-func (x *JobCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[17]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use JobCursor.ProtoReflect.Descriptor instead.
-func (*JobCursor) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{17}
-}
-
-func (x *JobCursor) GetLastJobId() uint64 {
-	if x != nil {
-		return x.LastJobId
-	}
-	return 0
-}
-
-func (x *JobCursor) GetStartedMs() int64 {
-	if x != nil {
-		return x.StartedMs
-	}
-	return 0
-}
-
-func (x *JobCursor) GetAfterJobId() uint64 {
-	if x != nil {
-		return x.AfterJobId
-	}
-	return 0
-}
-
-func (x *JobCursor) GetAfterPriority() int32 {
-	if x != nil {
-		return x.AfterPriority
-	}
-	return 0
-}
-
-func (x *JobCursor) GetSecondPass() bool {
-	if x != nil {
-		return x.SecondPass
-	}
-	return false
-}
-
-type KickSelectedJobsRequest struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Queue     string                 `protobuf:"bytes,3,opt,name=queue,proto3" json:"queue,omitempty"`
-	// Up to 1000. Cannot be combined with state, limit or cursor.
-	JobIds []uint64 `protobuf:"varint,4,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
-	// Dead or delayed. Either job_ids or state is required.
-	State JobState `protobuf:"varint,5,opt,name=state,proto3,enum=conclave.v1.JobState" json:"state,omitempty"`
-	// The most jobs in this step; 0 means 1000.
-	Limit         int32      `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
-	Cursor        *JobCursor `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *KickSelectedJobsRequest) Reset() {
-	*x = KickSelectedJobsRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[18]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *KickSelectedJobsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*KickSelectedJobsRequest) ProtoMessage() {}
-
-func (x *KickSelectedJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[18]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use KickSelectedJobsRequest.ProtoReflect.Descriptor instead.
-func (*KickSelectedJobsRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{18}
-}
-
-func (x *KickSelectedJobsRequest) GetNamespace() string {
-	if x != nil {
-		return x.Namespace
-	}
-	return ""
-}
-
-func (x *KickSelectedJobsRequest) GetRequestId() *RequestId {
-	if x != nil {
-		return x.RequestId
-	}
-	return nil
-}
-
-func (x *KickSelectedJobsRequest) GetQueue() string {
-	if x != nil {
-		return x.Queue
-	}
-	return ""
-}
-
-func (x *KickSelectedJobsRequest) GetJobIds() []uint64 {
-	if x != nil {
-		return x.JobIds
-	}
-	return nil
-}
-
-func (x *KickSelectedJobsRequest) GetState() JobState {
-	if x != nil {
-		return x.State
-	}
-	return JobState_JOB_STATE_UNSPECIFIED
-}
-
-func (x *KickSelectedJobsRequest) GetLimit() int32 {
-	if x != nil {
-		return x.Limit
-	}
-	return 0
-}
-
-func (x *KickSelectedJobsRequest) GetCursor() *JobCursor {
-	if x != nil {
-		return x.Cursor
-	}
-	return nil
-}
-
-type KickSelectedJobsResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Kicked   int64                  `protobuf:"varint,2,opt,name=kicked,proto3" json:"kicked,omitempty"`
-	// The listed jobs that do not exist, or are neither dead nor delayed.
-	SkippedJobIds []uint64 `protobuf:"varint,3,rep,packed,name=skipped_job_ids,json=skippedJobIds,proto3" json:"skipped_job_ids,omitempty"`
-	// Absent after the last step.
-	Cursor        *JobCursor `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *KickSelectedJobsResponse) Reset() {
-	*x = KickSelectedJobsResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[19]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *KickSelectedJobsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*KickSelectedJobsResponse) ProtoMessage() {}
-
-func (x *KickSelectedJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[19]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use KickSelectedJobsResponse.ProtoReflect.Descriptor instead.
-func (*KickSelectedJobsResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{19}
-}
-
-func (x *KickSelectedJobsResponse) GetRevision() int64 {
-	if x != nil {
-		return x.Revision
-	}
-	return 0
-}
-
-func (x *KickSelectedJobsResponse) GetKicked() int64 {
-	if x != nil {
-		return x.Kicked
-	}
-	return 0
-}
-
-func (x *KickSelectedJobsResponse) GetSkippedJobIds() []uint64 {
-	if x != nil {
-		return x.SkippedJobIds
-	}
-	return nil
-}
-
-func (x *KickSelectedJobsResponse) GetCursor() *JobCursor {
-	if x != nil {
-		return x.Cursor
-	}
-	return nil
-}
-
-type CancelJobsRequest struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Queue     string                 `protobuf:"bytes,3,opt,name=queue,proto3" json:"queue,omitempty"`
-	// 1 to 1000.
-	JobIds []uint64 `protobuf:"varint,4,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
-	// For the workers of claimed jobs, and for the audit log.
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CancelJobsRequest) Reset() {
-	*x = CancelJobsRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[20]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CancelJobsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CancelJobsRequest) ProtoMessage() {}
-
-func (x *CancelJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[20]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CancelJobsRequest.ProtoReflect.Descriptor instead.
-func (*CancelJobsRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{20}
-}
-
-func (x *CancelJobsRequest) GetNamespace() string {
-	if x != nil {
-		return x.Namespace
-	}
-	return ""
-}
-
-func (x *CancelJobsRequest) GetRequestId() *RequestId {
-	if x != nil {
-		return x.RequestId
-	}
-	return nil
-}
-
-func (x *CancelJobsRequest) GetQueue() string {
-	if x != nil {
-		return x.Queue
-	}
-	return ""
-}
-
-func (x *CancelJobsRequest) GetJobIds() []uint64 {
-	if x != nil {
-		return x.JobIds
-	}
-	return nil
-}
-
-func (x *CancelJobsRequest) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-type CancelJobsResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Canceled int64                  `protobuf:"varint,2,opt,name=canceled,proto3" json:"canceled,omitempty"`
-	// The listed jobs that do not exist.
-	SkippedJobIds []uint64 `protobuf:"varint,3,rep,packed,name=skipped_job_ids,json=skippedJobIds,proto3" json:"skipped_job_ids,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CancelJobsResponse) Reset() {
-	*x = CancelJobsResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[21]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CancelJobsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CancelJobsResponse) ProtoMessage() {}
-
-func (x *CancelJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[21]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CancelJobsResponse.ProtoReflect.Descriptor instead.
-func (*CancelJobsResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{21}
-}
-
-func (x *CancelJobsResponse) GetRevision() int64 {
-	if x != nil {
-		return x.Revision
-	}
-	return 0
-}
-
-func (x *CancelJobsResponse) GetCanceled() int64 {
-	if x != nil {
-		return x.Canceled
-	}
-	return 0
-}
-
-func (x *CancelJobsResponse) GetSkippedJobIds() []uint64 {
-	if x != nil {
-		return x.SkippedJobIds
-	}
-	return nil
-}
-
-type PurgeQueueRequest struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Queue     string                 `protobuf:"bytes,3,opt,name=queue,proto3" json:"queue,omitempty"`
-	// If unspecified, all states except claimed.
-	State JobState `protobuf:"varint,4,opt,name=state,proto3,enum=conclave.v1.JobState" json:"state,omitempty"`
-	// For the workers of claimed jobs, and for the audit log.
-	Reason        string     `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	Cursor        *JobCursor `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PurgeQueueRequest) Reset() {
-	*x = PurgeQueueRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[22]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PurgeQueueRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PurgeQueueRequest) ProtoMessage() {}
-
-func (x *PurgeQueueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[22]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PurgeQueueRequest.ProtoReflect.Descriptor instead.
-func (*PurgeQueueRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{22}
-}
-
-func (x *PurgeQueueRequest) GetNamespace() string {
-	if x != nil {
-		return x.Namespace
-	}
-	return ""
-}
-
-func (x *PurgeQueueRequest) GetRequestId() *RequestId {
-	if x != nil {
-		return x.RequestId
-	}
-	return nil
-}
-
-func (x *PurgeQueueRequest) GetQueue() string {
-	if x != nil {
-		return x.Queue
-	}
-	return ""
-}
-
-func (x *PurgeQueueRequest) GetState() JobState {
-	if x != nil {
-		return x.State
-	}
-	return JobState_JOB_STATE_UNSPECIFIED
-}
-
-func (x *PurgeQueueRequest) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-func (x *PurgeQueueRequest) GetCursor() *JobCursor {
-	if x != nil {
-		return x.Cursor
-	}
-	return nil
-}
-
-type PurgeQueueResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Removed  int64                  `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
-	// Absent after the last step.
-	Cursor        *JobCursor `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PurgeQueueResponse) Reset() {
-	*x = PurgeQueueResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[23]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PurgeQueueResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PurgeQueueResponse) ProtoMessage() {}
-
-func (x *PurgeQueueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[23]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PurgeQueueResponse.ProtoReflect.Descriptor instead.
-func (*PurgeQueueResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{23}
-}
-
-func (x *PurgeQueueResponse) GetRevision() int64 {
-	if x != nil {
-		return x.Revision
-	}
-	return 0
-}
-
-func (x *PurgeQueueResponse) GetRemoved() int64 {
-	if x != nil {
-		return x.Removed
-	}
-	return 0
-}
-
-func (x *PurgeQueueResponse) GetCursor() *JobCursor {
-	if x != nil {
-		return x.Cursor
-	}
-	return nil
-}
-
-type DeleteQueueRequest struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Queue     string                 `protobuf:"bytes,3,opt,name=queue,proto3" json:"queue,omitempty"`
-	// For the workers of claimed jobs, and for the audit log.
-	Reason        string     `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	Cursor        *JobCursor `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteQueueRequest) Reset() {
-	*x = DeleteQueueRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteQueueRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteQueueRequest) ProtoMessage() {}
-
-func (x *DeleteQueueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteQueueRequest.ProtoReflect.Descriptor instead.
-func (*DeleteQueueRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{24}
-}
-
-func (x *DeleteQueueRequest) GetNamespace() string {
-	if x != nil {
-		return x.Namespace
-	}
-	return ""
-}
-
-func (x *DeleteQueueRequest) GetRequestId() *RequestId {
-	if x != nil {
-		return x.RequestId
-	}
-	return nil
-}
-
-func (x *DeleteQueueRequest) GetQueue() string {
-	if x != nil {
-		return x.Queue
-	}
-	return ""
-}
-
-func (x *DeleteQueueRequest) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-func (x *DeleteQueueRequest) GetCursor() *JobCursor {
-	if x != nil {
-		return x.Cursor
-	}
-	return nil
-}
-
-type DeleteQueueResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Removed  int64                  `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
-	// Absent after the last step.
-	Cursor *JobCursor `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// After the last step: the number of jobs that were enqueued since the first step, and of
-	// waiting workers. The queue still exists unless both are 0.
-	NewJobs        int64 `protobuf:"varint,4,opt,name=new_jobs,json=newJobs,proto3" json:"new_jobs,omitempty"`
-	WaitingWorkers int64 `protobuf:"varint,5,opt,name=waiting_workers,json=waitingWorkers,proto3" json:"waiting_workers,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
-}
-
-func (x *DeleteQueueResponse) Reset() {
-	*x = DeleteQueueResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[25]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteQueueResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteQueueResponse) ProtoMessage() {}
-
-func (x *DeleteQueueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[25]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteQueueResponse.ProtoReflect.Descriptor instead.
-func (*DeleteQueueResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{25}
-}
-
-func (x *DeleteQueueResponse) GetRevision() int64 {
-	if x != nil {
-		return x.Revision
-	}
-	return 0
-}
-
-func (x *DeleteQueueResponse) GetRemoved() int64 {
-	if x != nil {
-		return x.Removed
-	}
-	return 0
-}
-
-func (x *DeleteQueueResponse) GetCursor() *JobCursor {
-	if x != nil {
-		return x.Cursor
-	}
-	return nil
-}
-
-func (x *DeleteQueueResponse) GetNewJobs() int64 {
-	if x != nil {
-		return x.NewJobs
-	}
-	return 0
-}
-
-func (x *DeleteQueueResponse) GetWaitingWorkers() int64 {
-	if x != nil {
-		return x.WaitingWorkers
-	}
-	return 0
-}
-
 type CancelClaimRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -2090,7 +1404,7 @@ type CancelClaimRequest struct {
 
 func (x *CancelClaimRequest) Reset() {
 	*x = CancelClaimRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[26]
+	mi := &file_conclave_v1_queue_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +1416,7 @@ func (x *CancelClaimRequest) String() string {
 func (*CancelClaimRequest) ProtoMessage() {}
 
 func (x *CancelClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[26]
+	mi := &file_conclave_v1_queue_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +1429,7 @@ func (x *CancelClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelClaimRequest.ProtoReflect.Descriptor instead.
 func (*CancelClaimRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{26}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CancelClaimRequest) GetNamespace() string {
@@ -2155,7 +1469,7 @@ type CancelClaimResponse struct {
 
 func (x *CancelClaimResponse) Reset() {
 	*x = CancelClaimResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[27]
+	mi := &file_conclave_v1_queue_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2167,7 +1481,7 @@ func (x *CancelClaimResponse) String() string {
 func (*CancelClaimResponse) ProtoMessage() {}
 
 func (x *CancelClaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[27]
+	mi := &file_conclave_v1_queue_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2180,7 +1494,7 @@ func (x *CancelClaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelClaimResponse.ProtoReflect.Descriptor instead.
 func (*CancelClaimResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{27}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CancelClaimResponse) GetReturned() int32 {
@@ -2204,7 +1518,7 @@ type JobAttempt struct {
 
 func (x *JobAttempt) Reset() {
 	*x = JobAttempt{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[28]
+	mi := &file_conclave_v1_queue_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +1530,7 @@ func (x *JobAttempt) String() string {
 func (*JobAttempt) ProtoMessage() {}
 
 func (x *JobAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[28]
+	mi := &file_conclave_v1_queue_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +1543,7 @@ func (x *JobAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobAttempt.ProtoReflect.Descriptor instead.
 func (*JobAttempt) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{28}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JobAttempt) GetAttempt() int32 {
@@ -2298,7 +1612,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[29]
+	mi := &file_conclave_v1_queue_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +1624,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[29]
+	mi := &file_conclave_v1_queue_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +1637,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{29}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Job) GetJobId() uint64 {
@@ -2470,7 +1784,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[30]
+	mi := &file_conclave_v1_queue_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +1796,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[30]
+	mi := &file_conclave_v1_queue_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +1809,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{30}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetJobRequest) GetNamespace() string {
@@ -2529,7 +1843,7 @@ type GetJobResponse struct {
 
 func (x *GetJobResponse) Reset() {
 	*x = GetJobResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[31]
+	mi := &file_conclave_v1_queue_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +1855,7 @@ func (x *GetJobResponse) String() string {
 func (*GetJobResponse) ProtoMessage() {}
 
 func (x *GetJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[31]
+	mi := &file_conclave_v1_queue_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +1868,7 @@ func (x *GetJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobResponse.ProtoReflect.Descriptor instead.
 func (*GetJobResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{31}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetJobResponse) GetRevision() int64 {
@@ -2588,7 +1902,7 @@ type PeekJobsRequest struct {
 
 func (x *PeekJobsRequest) Reset() {
 	*x = PeekJobsRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[32]
+	mi := &file_conclave_v1_queue_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +1914,7 @@ func (x *PeekJobsRequest) String() string {
 func (*PeekJobsRequest) ProtoMessage() {}
 
 func (x *PeekJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[32]
+	mi := &file_conclave_v1_queue_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +1927,7 @@ func (x *PeekJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeekJobsRequest.ProtoReflect.Descriptor instead.
 func (*PeekJobsRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{32}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PeekJobsRequest) GetNamespace() string {
@@ -2669,7 +1983,7 @@ type PeekJobsResponse struct {
 
 func (x *PeekJobsResponse) Reset() {
 	*x = PeekJobsResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[33]
+	mi := &file_conclave_v1_queue_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2681,7 +1995,7 @@ func (x *PeekJobsResponse) String() string {
 func (*PeekJobsResponse) ProtoMessage() {}
 
 func (x *PeekJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[33]
+	mi := &file_conclave_v1_queue_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2694,7 +2008,7 @@ func (x *PeekJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeekJobsResponse.ProtoReflect.Descriptor instead.
 func (*PeekJobsResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{33}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PeekJobsResponse) GetRevision() int64 {
@@ -2740,7 +2054,7 @@ type QueueStats struct {
 
 func (x *QueueStats) Reset() {
 	*x = QueueStats{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[34]
+	mi := &file_conclave_v1_queue_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +2066,7 @@ func (x *QueueStats) String() string {
 func (*QueueStats) ProtoMessage() {}
 
 func (x *QueueStats) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[34]
+	mi := &file_conclave_v1_queue_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +2079,7 @@ func (x *QueueStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueStats.ProtoReflect.Descriptor instead.
 func (*QueueStats) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{34}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *QueueStats) GetQueue() string {
@@ -2869,7 +2183,7 @@ type GetQueueRequest struct {
 
 func (x *GetQueueRequest) Reset() {
 	*x = GetQueueRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[35]
+	mi := &file_conclave_v1_queue_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +2195,7 @@ func (x *GetQueueRequest) String() string {
 func (*GetQueueRequest) ProtoMessage() {}
 
 func (x *GetQueueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[35]
+	mi := &file_conclave_v1_queue_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +2208,7 @@ func (x *GetQueueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetQueueRequest.ProtoReflect.Descriptor instead.
 func (*GetQueueRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{35}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetQueueRequest) GetNamespace() string {
@@ -2921,7 +2235,7 @@ type GetQueueResponse struct {
 
 func (x *GetQueueResponse) Reset() {
 	*x = GetQueueResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[36]
+	mi := &file_conclave_v1_queue_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2933,7 +2247,7 @@ func (x *GetQueueResponse) String() string {
 func (*GetQueueResponse) ProtoMessage() {}
 
 func (x *GetQueueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[36]
+	mi := &file_conclave_v1_queue_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2946,7 +2260,7 @@ func (x *GetQueueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetQueueResponse.ProtoReflect.Descriptor instead.
 func (*GetQueueResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{36}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetQueueResponse) GetRevision() int64 {
@@ -2975,7 +2289,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[37]
+	mi := &file_conclave_v1_queue_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2987,7 +2301,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[37]
+	mi := &file_conclave_v1_queue_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3000,7 +2314,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{37}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListQueuesRequest) GetNamespace() string {
@@ -3042,7 +2356,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[38]
+	mi := &file_conclave_v1_queue_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +2368,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[38]
+	mi := &file_conclave_v1_queue_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +2381,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{38}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListQueuesResponse) GetRevision() int64 {
@@ -3214,66 +2528,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x06job_id\x18\x04 \x01(\x04R\x05jobId\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\"/\n" +
 	"\x11CancelJobResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\"\xb4\x01\n" +
-	"\tJobCursor\x12\x1e\n" +
-	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\x12\x1d\n" +
-	"\n" +
-	"started_ms\x18\x02 \x01(\x03R\tstartedMs\x12 \n" +
-	"\fafter_job_id\x18\x03 \x01(\x04R\n" +
-	"afterJobId\x12%\n" +
-	"\x0eafter_priority\x18\x04 \x01(\x05R\rafterPriority\x12\x1f\n" +
-	"\vsecond_pass\x18\x05 \x01(\bR\n" +
-	"secondPass\"\x90\x02\n" +
-	"\x17KickSelectedJobsRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
-	"\n" +
-	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x14\n" +
-	"\x05queue\x18\x03 \x01(\tR\x05queue\x12\x17\n" +
-	"\ajob_ids\x18\x04 \x03(\x04R\x06jobIds\x12+\n" +
-	"\x05state\x18\x05 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\x05R\x05limit\x12.\n" +
-	"\x06cursor\x18\a \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"\xa6\x01\n" +
-	"\x18KickSelectedJobsResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x16\n" +
-	"\x06kicked\x18\x02 \x01(\x03R\x06kicked\x12&\n" +
-	"\x0fskipped_job_ids\x18\x03 \x03(\x04R\rskippedJobIds\x12.\n" +
-	"\x06cursor\x18\x04 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"\xaf\x01\n" +
-	"\x11CancelJobsRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
-	"\n" +
-	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x14\n" +
-	"\x05queue\x18\x03 \x01(\tR\x05queue\x12\x17\n" +
-	"\ajob_ids\x18\x04 \x03(\x04R\x06jobIds\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"t\n" +
-	"\x12CancelJobsResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1a\n" +
-	"\bcanceled\x18\x02 \x01(\x03R\bcanceled\x12&\n" +
-	"\x0fskipped_job_ids\x18\x03 \x03(\x04R\rskippedJobIds\"\xf3\x01\n" +
-	"\x11PurgeQueueRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
-	"\n" +
-	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x14\n" +
-	"\x05queue\x18\x03 \x01(\tR\x05queue\x12+\n" +
-	"\x05state\x18\x04 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\x12.\n" +
-	"\x06cursor\x18\x06 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"z\n" +
-	"\x12PurgeQueueResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x18\n" +
-	"\aremoved\x18\x02 \x01(\x03R\aremoved\x12.\n" +
-	"\x06cursor\x18\x03 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"\xc7\x01\n" +
-	"\x12DeleteQueueRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
-	"\n" +
-	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x14\n" +
-	"\x05queue\x18\x03 \x01(\tR\x05queue\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\x12.\n" +
-	"\x06cursor\x18\x05 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"\xbf\x01\n" +
-	"\x13DeleteQueueResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x18\n" +
-	"\aremoved\x18\x02 \x01(\x03R\aremoved\x12.\n" +
-	"\x06cursor\x18\x03 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\x12\x19\n" +
-	"\bnew_jobs\x18\x04 \x01(\x03R\anewJobs\x12'\n" +
-	"\x0fwaiting_workers\x18\x05 \x01(\x03R\x0ewaitingWorkers\"\x9a\x01\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\"\x9a\x01\n" +
 	"\x12CancelClaimRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -3371,8 +2626,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x11JOB_STATE_CLAIMED\x10\x03\x12\x12\n" +
 	"\x0eJOB_STATE_DEAD\x10\x04\x12\x12\n" +
 	"\x0eJOB_STATE_DONE\x10\x05\x12\x15\n" +
-	"\x11JOB_STATE_BLOCKED\x10\x062\xb1\n" +
-	"\n" +
+	"\x11JOB_STATE_BLOCKED\x10\x062\xe0\a\n" +
 	"\fQueueService\x12D\n" +
 	"\aEnqueue\x12\x1b.conclave.v1.EnqueueRequest\x1a\x1c.conclave.v1.EnqueueResponse\x12J\n" +
 	"\tClaimJobs\x12\x1d.conclave.v1.ClaimJobsRequest\x1a\x1e.conclave.v1.ClaimJobsResponse\x12P\n" +
@@ -3380,14 +2634,8 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x06AckJob\x12\x1a.conclave.v1.AckJobRequest\x1a\x1b.conclave.v1.AckJobResponse\x12D\n" +
 	"\aNackJob\x12\x1b.conclave.v1.NackJobRequest\x1a\x1c.conclave.v1.NackJobResponse\x12D\n" +
 	"\aBuryJob\x12\x1b.conclave.v1.BuryJobRequest\x1a\x1c.conclave.v1.BuryJobResponse\x12G\n" +
-	"\bKickJobs\x12\x1c.conclave.v1.KickJobsRequest\x1a\x1d.conclave.v1.KickJobsResponse\x12_\n" +
-	"\x10KickSelectedJobs\x12$.conclave.v1.KickSelectedJobsRequest\x1a%.conclave.v1.KickSelectedJobsResponse\x12J\n" +
-	"\tCancelJob\x12\x1d.conclave.v1.CancelJobRequest\x1a\x1e.conclave.v1.CancelJobResponse\x12M\n" +
-	"\n" +
-	"CancelJobs\x12\x1e.conclave.v1.CancelJobsRequest\x1a\x1f.conclave.v1.CancelJobsResponse\x12M\n" +
-	"\n" +
-	"PurgeQueue\x12\x1e.conclave.v1.PurgeQueueRequest\x1a\x1f.conclave.v1.PurgeQueueResponse\x12P\n" +
-	"\vDeleteQueue\x12\x1f.conclave.v1.DeleteQueueRequest\x1a .conclave.v1.DeleteQueueResponse\x12P\n" +
+	"\bKickJobs\x12\x1c.conclave.v1.KickJobsRequest\x1a\x1d.conclave.v1.KickJobsResponse\x12J\n" +
+	"\tCancelJob\x12\x1d.conclave.v1.CancelJobRequest\x1a\x1e.conclave.v1.CancelJobResponse\x12P\n" +
 	"\vCancelClaim\x12\x1f.conclave.v1.CancelClaimRequest\x1a .conclave.v1.CancelClaimResponse\x12F\n" +
 	"\x06GetJob\x12\x1a.conclave.v1.GetJobRequest\x1a\x1b.conclave.v1.GetJobResponse\"\x03\x90\x02\x01\x12L\n" +
 	"\bPeekJobs\x12\x1c.conclave.v1.PeekJobsRequest\x1a\x1d.conclave.v1.PeekJobsResponse\"\x03\x90\x02\x01\x12L\n" +
@@ -3410,151 +2658,122 @@ func file_conclave_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_conclave_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_conclave_v1_queue_proto_goTypes = []any{
-	(JobState)(0),                    // 0: conclave.v1.JobState
-	(*EnqueueRequest)(nil),           // 1: conclave.v1.EnqueueRequest
-	(*EnqueueResponse)(nil),          // 2: conclave.v1.EnqueueResponse
-	(*ClaimJobsRequest)(nil),         // 3: conclave.v1.ClaimJobsRequest
-	(*ClaimJobsResponse)(nil),        // 4: conclave.v1.ClaimJobsResponse
-	(*ClaimedJob)(nil),               // 5: conclave.v1.ClaimedJob
-	(*ExtendClaimRequest)(nil),       // 6: conclave.v1.ExtendClaimRequest
-	(*ExtendClaimResponse)(nil),      // 7: conclave.v1.ExtendClaimResponse
-	(*AckJobRequest)(nil),            // 8: conclave.v1.AckJobRequest
-	(*AckJobResponse)(nil),           // 9: conclave.v1.AckJobResponse
-	(*NackJobRequest)(nil),           // 10: conclave.v1.NackJobRequest
-	(*NackJobResponse)(nil),          // 11: conclave.v1.NackJobResponse
-	(*BuryJobRequest)(nil),           // 12: conclave.v1.BuryJobRequest
-	(*BuryJobResponse)(nil),          // 13: conclave.v1.BuryJobResponse
-	(*KickJobsRequest)(nil),          // 14: conclave.v1.KickJobsRequest
-	(*KickJobsResponse)(nil),         // 15: conclave.v1.KickJobsResponse
-	(*CancelJobRequest)(nil),         // 16: conclave.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),        // 17: conclave.v1.CancelJobResponse
-	(*JobCursor)(nil),                // 18: conclave.v1.JobCursor
-	(*KickSelectedJobsRequest)(nil),  // 19: conclave.v1.KickSelectedJobsRequest
-	(*KickSelectedJobsResponse)(nil), // 20: conclave.v1.KickSelectedJobsResponse
-	(*CancelJobsRequest)(nil),        // 21: conclave.v1.CancelJobsRequest
-	(*CancelJobsResponse)(nil),       // 22: conclave.v1.CancelJobsResponse
-	(*PurgeQueueRequest)(nil),        // 23: conclave.v1.PurgeQueueRequest
-	(*PurgeQueueResponse)(nil),       // 24: conclave.v1.PurgeQueueResponse
-	(*DeleteQueueRequest)(nil),       // 25: conclave.v1.DeleteQueueRequest
-	(*DeleteQueueResponse)(nil),      // 26: conclave.v1.DeleteQueueResponse
-	(*CancelClaimRequest)(nil),       // 27: conclave.v1.CancelClaimRequest
-	(*CancelClaimResponse)(nil),      // 28: conclave.v1.CancelClaimResponse
-	(*JobAttempt)(nil),               // 29: conclave.v1.JobAttempt
-	(*Job)(nil),                      // 30: conclave.v1.Job
-	(*GetJobRequest)(nil),            // 31: conclave.v1.GetJobRequest
-	(*GetJobResponse)(nil),           // 32: conclave.v1.GetJobResponse
-	(*PeekJobsRequest)(nil),          // 33: conclave.v1.PeekJobsRequest
-	(*PeekJobsResponse)(nil),         // 34: conclave.v1.PeekJobsResponse
-	(*QueueStats)(nil),               // 35: conclave.v1.QueueStats
-	(*GetQueueRequest)(nil),          // 36: conclave.v1.GetQueueRequest
-	(*GetQueueResponse)(nil),         // 37: conclave.v1.GetQueueResponse
-	(*ListQueuesRequest)(nil),        // 38: conclave.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),       // 39: conclave.v1.ListQueuesResponse
-	nil,                              // 40: conclave.v1.EnqueueRequest.HeadersEntry
-	nil,                              // 41: conclave.v1.ClaimedJob.HeadersEntry
-	nil,                              // 42: conclave.v1.Job.HeadersEntry
-	(*RequestId)(nil),                // 43: conclave.v1.RequestId
-	(*Value)(nil),                    // 44: conclave.v1.Value
-	(*durationpb.Duration)(nil),      // 45: google.protobuf.Duration
-	(*Backoff)(nil),                  // 46: conclave.v1.Backoff
-	(*Card)(nil),                     // 47: conclave.v1.Card
-	(*timestamppb.Timestamp)(nil),    // 48: google.protobuf.Timestamp
+	(JobState)(0),                 // 0: conclave.v1.JobState
+	(*EnqueueRequest)(nil),        // 1: conclave.v1.EnqueueRequest
+	(*EnqueueResponse)(nil),       // 2: conclave.v1.EnqueueResponse
+	(*ClaimJobsRequest)(nil),      // 3: conclave.v1.ClaimJobsRequest
+	(*ClaimJobsResponse)(nil),     // 4: conclave.v1.ClaimJobsResponse
+	(*ClaimedJob)(nil),            // 5: conclave.v1.ClaimedJob
+	(*ExtendClaimRequest)(nil),    // 6: conclave.v1.ExtendClaimRequest
+	(*ExtendClaimResponse)(nil),   // 7: conclave.v1.ExtendClaimResponse
+	(*AckJobRequest)(nil),         // 8: conclave.v1.AckJobRequest
+	(*AckJobResponse)(nil),        // 9: conclave.v1.AckJobResponse
+	(*NackJobRequest)(nil),        // 10: conclave.v1.NackJobRequest
+	(*NackJobResponse)(nil),       // 11: conclave.v1.NackJobResponse
+	(*BuryJobRequest)(nil),        // 12: conclave.v1.BuryJobRequest
+	(*BuryJobResponse)(nil),       // 13: conclave.v1.BuryJobResponse
+	(*KickJobsRequest)(nil),       // 14: conclave.v1.KickJobsRequest
+	(*KickJobsResponse)(nil),      // 15: conclave.v1.KickJobsResponse
+	(*CancelJobRequest)(nil),      // 16: conclave.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),     // 17: conclave.v1.CancelJobResponse
+	(*CancelClaimRequest)(nil),    // 18: conclave.v1.CancelClaimRequest
+	(*CancelClaimResponse)(nil),   // 19: conclave.v1.CancelClaimResponse
+	(*JobAttempt)(nil),            // 20: conclave.v1.JobAttempt
+	(*Job)(nil),                   // 21: conclave.v1.Job
+	(*GetJobRequest)(nil),         // 22: conclave.v1.GetJobRequest
+	(*GetJobResponse)(nil),        // 23: conclave.v1.GetJobResponse
+	(*PeekJobsRequest)(nil),       // 24: conclave.v1.PeekJobsRequest
+	(*PeekJobsResponse)(nil),      // 25: conclave.v1.PeekJobsResponse
+	(*QueueStats)(nil),            // 26: conclave.v1.QueueStats
+	(*GetQueueRequest)(nil),       // 27: conclave.v1.GetQueueRequest
+	(*GetQueueResponse)(nil),      // 28: conclave.v1.GetQueueResponse
+	(*ListQueuesRequest)(nil),     // 29: conclave.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),    // 30: conclave.v1.ListQueuesResponse
+	nil,                           // 31: conclave.v1.EnqueueRequest.HeadersEntry
+	nil,                           // 32: conclave.v1.ClaimedJob.HeadersEntry
+	nil,                           // 33: conclave.v1.Job.HeadersEntry
+	(*RequestId)(nil),             // 34: conclave.v1.RequestId
+	(*Value)(nil),                 // 35: conclave.v1.Value
+	(*durationpb.Duration)(nil),   // 36: google.protobuf.Duration
+	(*Backoff)(nil),               // 37: conclave.v1.Backoff
+	(*Card)(nil),                  // 38: conclave.v1.Card
+	(*timestamppb.Timestamp)(nil), // 39: google.protobuf.Timestamp
 }
 var file_conclave_v1_queue_proto_depIdxs = []int32{
-	43, // 0: conclave.v1.EnqueueRequest.request_id:type_name -> conclave.v1.RequestId
-	44, // 1: conclave.v1.EnqueueRequest.body:type_name -> conclave.v1.Value
-	45, // 2: conclave.v1.EnqueueRequest.delay:type_name -> google.protobuf.Duration
-	46, // 3: conclave.v1.EnqueueRequest.backoff:type_name -> conclave.v1.Backoff
-	45, // 4: conclave.v1.EnqueueRequest.retain:type_name -> google.protobuf.Duration
-	40, // 5: conclave.v1.EnqueueRequest.headers:type_name -> conclave.v1.EnqueueRequest.HeadersEntry
-	43, // 6: conclave.v1.ClaimJobsRequest.request_id:type_name -> conclave.v1.RequestId
-	45, // 7: conclave.v1.ClaimJobsRequest.claim_for:type_name -> google.protobuf.Duration
-	45, // 8: conclave.v1.ClaimJobsRequest.wait:type_name -> google.protobuf.Duration
-	47, // 9: conclave.v1.ClaimJobsRequest.card:type_name -> conclave.v1.Card
+	34, // 0: conclave.v1.EnqueueRequest.request_id:type_name -> conclave.v1.RequestId
+	35, // 1: conclave.v1.EnqueueRequest.body:type_name -> conclave.v1.Value
+	36, // 2: conclave.v1.EnqueueRequest.delay:type_name -> google.protobuf.Duration
+	37, // 3: conclave.v1.EnqueueRequest.backoff:type_name -> conclave.v1.Backoff
+	36, // 4: conclave.v1.EnqueueRequest.retain:type_name -> google.protobuf.Duration
+	31, // 5: conclave.v1.EnqueueRequest.headers:type_name -> conclave.v1.EnqueueRequest.HeadersEntry
+	34, // 6: conclave.v1.ClaimJobsRequest.request_id:type_name -> conclave.v1.RequestId
+	36, // 7: conclave.v1.ClaimJobsRequest.claim_for:type_name -> google.protobuf.Duration
+	36, // 8: conclave.v1.ClaimJobsRequest.wait:type_name -> google.protobuf.Duration
+	38, // 9: conclave.v1.ClaimJobsRequest.card:type_name -> conclave.v1.Card
 	5,  // 10: conclave.v1.ClaimJobsResponse.jobs:type_name -> conclave.v1.ClaimedJob
-	44, // 11: conclave.v1.ClaimedJob.body:type_name -> conclave.v1.Value
-	41, // 12: conclave.v1.ClaimedJob.headers:type_name -> conclave.v1.ClaimedJob.HeadersEntry
-	45, // 13: conclave.v1.ClaimedJob.claim_for:type_name -> google.protobuf.Duration
-	48, // 14: conclave.v1.ClaimedJob.enqueued:type_name -> google.protobuf.Timestamp
-	43, // 15: conclave.v1.ExtendClaimRequest.request_id:type_name -> conclave.v1.RequestId
-	45, // 16: conclave.v1.ExtendClaimRequest.claim_for:type_name -> google.protobuf.Duration
-	43, // 17: conclave.v1.AckJobRequest.request_id:type_name -> conclave.v1.RequestId
-	44, // 18: conclave.v1.AckJobRequest.result:type_name -> conclave.v1.Value
-	43, // 19: conclave.v1.NackJobRequest.request_id:type_name -> conclave.v1.RequestId
-	45, // 20: conclave.v1.NackJobRequest.delay:type_name -> google.protobuf.Duration
-	43, // 21: conclave.v1.BuryJobRequest.request_id:type_name -> conclave.v1.RequestId
-	43, // 22: conclave.v1.KickJobsRequest.request_id:type_name -> conclave.v1.RequestId
-	43, // 23: conclave.v1.CancelJobRequest.request_id:type_name -> conclave.v1.RequestId
-	43, // 24: conclave.v1.KickSelectedJobsRequest.request_id:type_name -> conclave.v1.RequestId
-	0,  // 25: conclave.v1.KickSelectedJobsRequest.state:type_name -> conclave.v1.JobState
-	18, // 26: conclave.v1.KickSelectedJobsRequest.cursor:type_name -> conclave.v1.JobCursor
-	18, // 27: conclave.v1.KickSelectedJobsResponse.cursor:type_name -> conclave.v1.JobCursor
-	43, // 28: conclave.v1.CancelJobsRequest.request_id:type_name -> conclave.v1.RequestId
-	43, // 29: conclave.v1.PurgeQueueRequest.request_id:type_name -> conclave.v1.RequestId
-	0,  // 30: conclave.v1.PurgeQueueRequest.state:type_name -> conclave.v1.JobState
-	18, // 31: conclave.v1.PurgeQueueRequest.cursor:type_name -> conclave.v1.JobCursor
-	18, // 32: conclave.v1.PurgeQueueResponse.cursor:type_name -> conclave.v1.JobCursor
-	43, // 33: conclave.v1.DeleteQueueRequest.request_id:type_name -> conclave.v1.RequestId
-	18, // 34: conclave.v1.DeleteQueueRequest.cursor:type_name -> conclave.v1.JobCursor
-	18, // 35: conclave.v1.DeleteQueueResponse.cursor:type_name -> conclave.v1.JobCursor
-	43, // 36: conclave.v1.CancelClaimRequest.request_id:type_name -> conclave.v1.RequestId
-	47, // 37: conclave.v1.JobAttempt.worker:type_name -> conclave.v1.Card
-	48, // 38: conclave.v1.JobAttempt.ended:type_name -> google.protobuf.Timestamp
-	0,  // 39: conclave.v1.Job.state:type_name -> conclave.v1.JobState
-	44, // 40: conclave.v1.Job.body:type_name -> conclave.v1.Value
-	48, // 41: conclave.v1.Job.enqueued:type_name -> google.protobuf.Timestamp
-	45, // 42: conclave.v1.Job.due_in:type_name -> google.protobuf.Duration
-	47, // 43: conclave.v1.Job.worker:type_name -> conclave.v1.Card
-	29, // 44: conclave.v1.Job.history:type_name -> conclave.v1.JobAttempt
-	44, // 45: conclave.v1.Job.result:type_name -> conclave.v1.Value
-	42, // 46: conclave.v1.Job.headers:type_name -> conclave.v1.Job.HeadersEntry
-	30, // 47: conclave.v1.GetJobResponse.job:type_name -> conclave.v1.Job
-	0,  // 48: conclave.v1.PeekJobsRequest.state:type_name -> conclave.v1.JobState
-	30, // 49: conclave.v1.PeekJobsResponse.jobs:type_name -> conclave.v1.Job
-	45, // 50: conclave.v1.QueueStats.oldest_ready:type_name -> google.protobuf.Duration
-	35, // 51: conclave.v1.GetQueueResponse.stats:type_name -> conclave.v1.QueueStats
-	35, // 52: conclave.v1.ListQueuesResponse.queues:type_name -> conclave.v1.QueueStats
-	1,  // 53: conclave.v1.QueueService.Enqueue:input_type -> conclave.v1.EnqueueRequest
-	3,  // 54: conclave.v1.QueueService.ClaimJobs:input_type -> conclave.v1.ClaimJobsRequest
-	6,  // 55: conclave.v1.QueueService.ExtendClaim:input_type -> conclave.v1.ExtendClaimRequest
-	8,  // 56: conclave.v1.QueueService.AckJob:input_type -> conclave.v1.AckJobRequest
-	10, // 57: conclave.v1.QueueService.NackJob:input_type -> conclave.v1.NackJobRequest
-	12, // 58: conclave.v1.QueueService.BuryJob:input_type -> conclave.v1.BuryJobRequest
-	14, // 59: conclave.v1.QueueService.KickJobs:input_type -> conclave.v1.KickJobsRequest
-	19, // 60: conclave.v1.QueueService.KickSelectedJobs:input_type -> conclave.v1.KickSelectedJobsRequest
-	16, // 61: conclave.v1.QueueService.CancelJob:input_type -> conclave.v1.CancelJobRequest
-	21, // 62: conclave.v1.QueueService.CancelJobs:input_type -> conclave.v1.CancelJobsRequest
-	23, // 63: conclave.v1.QueueService.PurgeQueue:input_type -> conclave.v1.PurgeQueueRequest
-	25, // 64: conclave.v1.QueueService.DeleteQueue:input_type -> conclave.v1.DeleteQueueRequest
-	27, // 65: conclave.v1.QueueService.CancelClaim:input_type -> conclave.v1.CancelClaimRequest
-	31, // 66: conclave.v1.QueueService.GetJob:input_type -> conclave.v1.GetJobRequest
-	33, // 67: conclave.v1.QueueService.PeekJobs:input_type -> conclave.v1.PeekJobsRequest
-	36, // 68: conclave.v1.QueueService.GetQueue:input_type -> conclave.v1.GetQueueRequest
-	38, // 69: conclave.v1.QueueService.ListQueues:input_type -> conclave.v1.ListQueuesRequest
-	2,  // 70: conclave.v1.QueueService.Enqueue:output_type -> conclave.v1.EnqueueResponse
-	4,  // 71: conclave.v1.QueueService.ClaimJobs:output_type -> conclave.v1.ClaimJobsResponse
-	7,  // 72: conclave.v1.QueueService.ExtendClaim:output_type -> conclave.v1.ExtendClaimResponse
-	9,  // 73: conclave.v1.QueueService.AckJob:output_type -> conclave.v1.AckJobResponse
-	11, // 74: conclave.v1.QueueService.NackJob:output_type -> conclave.v1.NackJobResponse
-	13, // 75: conclave.v1.QueueService.BuryJob:output_type -> conclave.v1.BuryJobResponse
-	15, // 76: conclave.v1.QueueService.KickJobs:output_type -> conclave.v1.KickJobsResponse
-	20, // 77: conclave.v1.QueueService.KickSelectedJobs:output_type -> conclave.v1.KickSelectedJobsResponse
-	17, // 78: conclave.v1.QueueService.CancelJob:output_type -> conclave.v1.CancelJobResponse
-	22, // 79: conclave.v1.QueueService.CancelJobs:output_type -> conclave.v1.CancelJobsResponse
-	24, // 80: conclave.v1.QueueService.PurgeQueue:output_type -> conclave.v1.PurgeQueueResponse
-	26, // 81: conclave.v1.QueueService.DeleteQueue:output_type -> conclave.v1.DeleteQueueResponse
-	28, // 82: conclave.v1.QueueService.CancelClaim:output_type -> conclave.v1.CancelClaimResponse
-	32, // 83: conclave.v1.QueueService.GetJob:output_type -> conclave.v1.GetJobResponse
-	34, // 84: conclave.v1.QueueService.PeekJobs:output_type -> conclave.v1.PeekJobsResponse
-	37, // 85: conclave.v1.QueueService.GetQueue:output_type -> conclave.v1.GetQueueResponse
-	39, // 86: conclave.v1.QueueService.ListQueues:output_type -> conclave.v1.ListQueuesResponse
-	70, // [70:87] is the sub-list for method output_type
-	53, // [53:70] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	35, // 11: conclave.v1.ClaimedJob.body:type_name -> conclave.v1.Value
+	32, // 12: conclave.v1.ClaimedJob.headers:type_name -> conclave.v1.ClaimedJob.HeadersEntry
+	36, // 13: conclave.v1.ClaimedJob.claim_for:type_name -> google.protobuf.Duration
+	39, // 14: conclave.v1.ClaimedJob.enqueued:type_name -> google.protobuf.Timestamp
+	34, // 15: conclave.v1.ExtendClaimRequest.request_id:type_name -> conclave.v1.RequestId
+	36, // 16: conclave.v1.ExtendClaimRequest.claim_for:type_name -> google.protobuf.Duration
+	34, // 17: conclave.v1.AckJobRequest.request_id:type_name -> conclave.v1.RequestId
+	35, // 18: conclave.v1.AckJobRequest.result:type_name -> conclave.v1.Value
+	34, // 19: conclave.v1.NackJobRequest.request_id:type_name -> conclave.v1.RequestId
+	36, // 20: conclave.v1.NackJobRequest.delay:type_name -> google.protobuf.Duration
+	34, // 21: conclave.v1.BuryJobRequest.request_id:type_name -> conclave.v1.RequestId
+	34, // 22: conclave.v1.KickJobsRequest.request_id:type_name -> conclave.v1.RequestId
+	34, // 23: conclave.v1.CancelJobRequest.request_id:type_name -> conclave.v1.RequestId
+	34, // 24: conclave.v1.CancelClaimRequest.request_id:type_name -> conclave.v1.RequestId
+	38, // 25: conclave.v1.JobAttempt.worker:type_name -> conclave.v1.Card
+	39, // 26: conclave.v1.JobAttempt.ended:type_name -> google.protobuf.Timestamp
+	0,  // 27: conclave.v1.Job.state:type_name -> conclave.v1.JobState
+	35, // 28: conclave.v1.Job.body:type_name -> conclave.v1.Value
+	39, // 29: conclave.v1.Job.enqueued:type_name -> google.protobuf.Timestamp
+	36, // 30: conclave.v1.Job.due_in:type_name -> google.protobuf.Duration
+	38, // 31: conclave.v1.Job.worker:type_name -> conclave.v1.Card
+	20, // 32: conclave.v1.Job.history:type_name -> conclave.v1.JobAttempt
+	35, // 33: conclave.v1.Job.result:type_name -> conclave.v1.Value
+	33, // 34: conclave.v1.Job.headers:type_name -> conclave.v1.Job.HeadersEntry
+	21, // 35: conclave.v1.GetJobResponse.job:type_name -> conclave.v1.Job
+	0,  // 36: conclave.v1.PeekJobsRequest.state:type_name -> conclave.v1.JobState
+	21, // 37: conclave.v1.PeekJobsResponse.jobs:type_name -> conclave.v1.Job
+	36, // 38: conclave.v1.QueueStats.oldest_ready:type_name -> google.protobuf.Duration
+	26, // 39: conclave.v1.GetQueueResponse.stats:type_name -> conclave.v1.QueueStats
+	26, // 40: conclave.v1.ListQueuesResponse.queues:type_name -> conclave.v1.QueueStats
+	1,  // 41: conclave.v1.QueueService.Enqueue:input_type -> conclave.v1.EnqueueRequest
+	3,  // 42: conclave.v1.QueueService.ClaimJobs:input_type -> conclave.v1.ClaimJobsRequest
+	6,  // 43: conclave.v1.QueueService.ExtendClaim:input_type -> conclave.v1.ExtendClaimRequest
+	8,  // 44: conclave.v1.QueueService.AckJob:input_type -> conclave.v1.AckJobRequest
+	10, // 45: conclave.v1.QueueService.NackJob:input_type -> conclave.v1.NackJobRequest
+	12, // 46: conclave.v1.QueueService.BuryJob:input_type -> conclave.v1.BuryJobRequest
+	14, // 47: conclave.v1.QueueService.KickJobs:input_type -> conclave.v1.KickJobsRequest
+	16, // 48: conclave.v1.QueueService.CancelJob:input_type -> conclave.v1.CancelJobRequest
+	18, // 49: conclave.v1.QueueService.CancelClaim:input_type -> conclave.v1.CancelClaimRequest
+	22, // 50: conclave.v1.QueueService.GetJob:input_type -> conclave.v1.GetJobRequest
+	24, // 51: conclave.v1.QueueService.PeekJobs:input_type -> conclave.v1.PeekJobsRequest
+	27, // 52: conclave.v1.QueueService.GetQueue:input_type -> conclave.v1.GetQueueRequest
+	29, // 53: conclave.v1.QueueService.ListQueues:input_type -> conclave.v1.ListQueuesRequest
+	2,  // 54: conclave.v1.QueueService.Enqueue:output_type -> conclave.v1.EnqueueResponse
+	4,  // 55: conclave.v1.QueueService.ClaimJobs:output_type -> conclave.v1.ClaimJobsResponse
+	7,  // 56: conclave.v1.QueueService.ExtendClaim:output_type -> conclave.v1.ExtendClaimResponse
+	9,  // 57: conclave.v1.QueueService.AckJob:output_type -> conclave.v1.AckJobResponse
+	11, // 58: conclave.v1.QueueService.NackJob:output_type -> conclave.v1.NackJobResponse
+	13, // 59: conclave.v1.QueueService.BuryJob:output_type -> conclave.v1.BuryJobResponse
+	15, // 60: conclave.v1.QueueService.KickJobs:output_type -> conclave.v1.KickJobsResponse
+	17, // 61: conclave.v1.QueueService.CancelJob:output_type -> conclave.v1.CancelJobResponse
+	19, // 62: conclave.v1.QueueService.CancelClaim:output_type -> conclave.v1.CancelClaimResponse
+	23, // 63: conclave.v1.QueueService.GetJob:output_type -> conclave.v1.GetJobResponse
+	25, // 64: conclave.v1.QueueService.PeekJobs:output_type -> conclave.v1.PeekJobsResponse
+	28, // 65: conclave.v1.QueueService.GetQueue:output_type -> conclave.v1.GetQueueResponse
+	30, // 66: conclave.v1.QueueService.ListQueues:output_type -> conclave.v1.ListQueuesResponse
+	54, // [54:67] is the sub-list for method output_type
+	41, // [41:54] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_queue_proto_init() }
@@ -3569,7 +2788,7 @@ func file_conclave_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_queue_proto_rawDesc), len(file_conclave_v1_queue_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   42,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -48,18 +48,8 @@ const (
 	QueueServiceBuryJobProcedure = "/conclave.v1.QueueService/BuryJob"
 	// QueueServiceKickJobsProcedure is the fully-qualified name of the QueueService's KickJobs RPC.
 	QueueServiceKickJobsProcedure = "/conclave.v1.QueueService/KickJobs"
-	// QueueServiceKickSelectedJobsProcedure is the fully-qualified name of the QueueService's
-	// KickSelectedJobs RPC.
-	QueueServiceKickSelectedJobsProcedure = "/conclave.v1.QueueService/KickSelectedJobs"
 	// QueueServiceCancelJobProcedure is the fully-qualified name of the QueueService's CancelJob RPC.
 	QueueServiceCancelJobProcedure = "/conclave.v1.QueueService/CancelJob"
-	// QueueServiceCancelJobsProcedure is the fully-qualified name of the QueueService's CancelJobs RPC.
-	QueueServiceCancelJobsProcedure = "/conclave.v1.QueueService/CancelJobs"
-	// QueueServicePurgeQueueProcedure is the fully-qualified name of the QueueService's PurgeQueue RPC.
-	QueueServicePurgeQueueProcedure = "/conclave.v1.QueueService/PurgeQueue"
-	// QueueServiceDeleteQueueProcedure is the fully-qualified name of the QueueService's DeleteQueue
-	// RPC.
-	QueueServiceDeleteQueueProcedure = "/conclave.v1.QueueService/DeleteQueue"
 	// QueueServiceCancelClaimProcedure is the fully-qualified name of the QueueService's CancelClaim
 	// RPC.
 	QueueServiceCancelClaimProcedure = "/conclave.v1.QueueService/CancelClaim"
@@ -89,16 +79,8 @@ type QueueServiceClient interface {
 	BuryJob(context.Context, *v1.BuryJobRequest) (*v1.BuryJobResponse, error)
 	// KickJobs makes one dead or delayed job ready, or several dead ones.
 	KickJobs(context.Context, *v1.KickJobsRequest) (*v1.KickJobsResponse, error)
-	// KickSelectedJobs makes jobs ready, by a list of IDs or by state.
-	KickSelectedJobs(context.Context, *v1.KickSelectedJobsRequest) (*v1.KickSelectedJobsResponse, error)
 	// CancelJob removes a job in any state.
 	CancelJob(context.Context, *v1.CancelJobRequest) (*v1.CancelJobResponse, error)
-	// CancelJobs removes a list of jobs, in any state.
-	CancelJobs(context.Context, *v1.CancelJobsRequest) (*v1.CancelJobsResponse, error)
-	// PurgeQueue removes the jobs in one state, or all unclaimed jobs, in steps.
-	PurgeQueue(context.Context, *v1.PurgeQueueRequest) (*v1.PurgeQueueResponse, error)
-	// DeleteQueue removes all jobs of a queue in steps, and then the queue.
-	DeleteQueue(context.Context, *v1.DeleteQueueRequest) (*v1.DeleteQueueResponse, error)
 	// CancelClaim leaves the line of waiting workers.
 	CancelClaim(context.Context, *v1.CancelClaimRequest) (*v1.CancelClaimResponse, error)
 	// GetJob returns one job with its history.
@@ -164,34 +146,10 @@ func NewQueueServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(queueServiceMethods.ByName("KickJobs")),
 			connect.WithClientOptions(opts...),
 		),
-		kickSelectedJobs: connect.NewClient[v1.KickSelectedJobsRequest, v1.KickSelectedJobsResponse](
-			httpClient,
-			baseURL+QueueServiceKickSelectedJobsProcedure,
-			connect.WithSchema(queueServiceMethods.ByName("KickSelectedJobs")),
-			connect.WithClientOptions(opts...),
-		),
 		cancelJob: connect.NewClient[v1.CancelJobRequest, v1.CancelJobResponse](
 			httpClient,
 			baseURL+QueueServiceCancelJobProcedure,
 			connect.WithSchema(queueServiceMethods.ByName("CancelJob")),
-			connect.WithClientOptions(opts...),
-		),
-		cancelJobs: connect.NewClient[v1.CancelJobsRequest, v1.CancelJobsResponse](
-			httpClient,
-			baseURL+QueueServiceCancelJobsProcedure,
-			connect.WithSchema(queueServiceMethods.ByName("CancelJobs")),
-			connect.WithClientOptions(opts...),
-		),
-		purgeQueue: connect.NewClient[v1.PurgeQueueRequest, v1.PurgeQueueResponse](
-			httpClient,
-			baseURL+QueueServicePurgeQueueProcedure,
-			connect.WithSchema(queueServiceMethods.ByName("PurgeQueue")),
-			connect.WithClientOptions(opts...),
-		),
-		deleteQueue: connect.NewClient[v1.DeleteQueueRequest, v1.DeleteQueueResponse](
-			httpClient,
-			baseURL+QueueServiceDeleteQueueProcedure,
-			connect.WithSchema(queueServiceMethods.ByName("DeleteQueue")),
 			connect.WithClientOptions(opts...),
 		),
 		cancelClaim: connect.NewClient[v1.CancelClaimRequest, v1.CancelClaimResponse](
@@ -233,23 +191,19 @@ func NewQueueServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 
 // queueServiceClient implements QueueServiceClient.
 type queueServiceClient struct {
-	enqueue          *connect.Client[v1.EnqueueRequest, v1.EnqueueResponse]
-	claimJobs        *connect.Client[v1.ClaimJobsRequest, v1.ClaimJobsResponse]
-	extendClaim      *connect.Client[v1.ExtendClaimRequest, v1.ExtendClaimResponse]
-	ackJob           *connect.Client[v1.AckJobRequest, v1.AckJobResponse]
-	nackJob          *connect.Client[v1.NackJobRequest, v1.NackJobResponse]
-	buryJob          *connect.Client[v1.BuryJobRequest, v1.BuryJobResponse]
-	kickJobs         *connect.Client[v1.KickJobsRequest, v1.KickJobsResponse]
-	kickSelectedJobs *connect.Client[v1.KickSelectedJobsRequest, v1.KickSelectedJobsResponse]
-	cancelJob        *connect.Client[v1.CancelJobRequest, v1.CancelJobResponse]
-	cancelJobs       *connect.Client[v1.CancelJobsRequest, v1.CancelJobsResponse]
-	purgeQueue       *connect.Client[v1.PurgeQueueRequest, v1.PurgeQueueResponse]
-	deleteQueue      *connect.Client[v1.DeleteQueueRequest, v1.DeleteQueueResponse]
-	cancelClaim      *connect.Client[v1.CancelClaimRequest, v1.CancelClaimResponse]
-	getJob           *connect.Client[v1.GetJobRequest, v1.GetJobResponse]
-	peekJobs         *connect.Client[v1.PeekJobsRequest, v1.PeekJobsResponse]
-	getQueue         *connect.Client[v1.GetQueueRequest, v1.GetQueueResponse]
-	listQueues       *connect.Client[v1.ListQueuesRequest, v1.ListQueuesResponse]
+	enqueue     *connect.Client[v1.EnqueueRequest, v1.EnqueueResponse]
+	claimJobs   *connect.Client[v1.ClaimJobsRequest, v1.ClaimJobsResponse]
+	extendClaim *connect.Client[v1.ExtendClaimRequest, v1.ExtendClaimResponse]
+	ackJob      *connect.Client[v1.AckJobRequest, v1.AckJobResponse]
+	nackJob     *connect.Client[v1.NackJobRequest, v1.NackJobResponse]
+	buryJob     *connect.Client[v1.BuryJobRequest, v1.BuryJobResponse]
+	kickJobs    *connect.Client[v1.KickJobsRequest, v1.KickJobsResponse]
+	cancelJob   *connect.Client[v1.CancelJobRequest, v1.CancelJobResponse]
+	cancelClaim *connect.Client[v1.CancelClaimRequest, v1.CancelClaimResponse]
+	getJob      *connect.Client[v1.GetJobRequest, v1.GetJobResponse]
+	peekJobs    *connect.Client[v1.PeekJobsRequest, v1.PeekJobsResponse]
+	getQueue    *connect.Client[v1.GetQueueRequest, v1.GetQueueResponse]
+	listQueues  *connect.Client[v1.ListQueuesRequest, v1.ListQueuesResponse]
 }
 
 // Enqueue calls conclave.v1.QueueService.Enqueue.
@@ -315,45 +269,9 @@ func (c *queueServiceClient) KickJobs(ctx context.Context, req *v1.KickJobsReque
 	return nil, err
 }
 
-// KickSelectedJobs calls conclave.v1.QueueService.KickSelectedJobs.
-func (c *queueServiceClient) KickSelectedJobs(ctx context.Context, req *v1.KickSelectedJobsRequest) (*v1.KickSelectedJobsResponse, error) {
-	response, err := c.kickSelectedJobs.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
 // CancelJob calls conclave.v1.QueueService.CancelJob.
 func (c *queueServiceClient) CancelJob(ctx context.Context, req *v1.CancelJobRequest) (*v1.CancelJobResponse, error) {
 	response, err := c.cancelJob.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CancelJobs calls conclave.v1.QueueService.CancelJobs.
-func (c *queueServiceClient) CancelJobs(ctx context.Context, req *v1.CancelJobsRequest) (*v1.CancelJobsResponse, error) {
-	response, err := c.cancelJobs.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// PurgeQueue calls conclave.v1.QueueService.PurgeQueue.
-func (c *queueServiceClient) PurgeQueue(ctx context.Context, req *v1.PurgeQueueRequest) (*v1.PurgeQueueResponse, error) {
-	response, err := c.purgeQueue.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// DeleteQueue calls conclave.v1.QueueService.DeleteQueue.
-func (c *queueServiceClient) DeleteQueue(ctx context.Context, req *v1.DeleteQueueRequest) (*v1.DeleteQueueResponse, error) {
-	response, err := c.deleteQueue.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -421,16 +339,8 @@ type QueueServiceHandler interface {
 	BuryJob(context.Context, *v1.BuryJobRequest) (*v1.BuryJobResponse, error)
 	// KickJobs makes one dead or delayed job ready, or several dead ones.
 	KickJobs(context.Context, *v1.KickJobsRequest) (*v1.KickJobsResponse, error)
-	// KickSelectedJobs makes jobs ready, by a list of IDs or by state.
-	KickSelectedJobs(context.Context, *v1.KickSelectedJobsRequest) (*v1.KickSelectedJobsResponse, error)
 	// CancelJob removes a job in any state.
 	CancelJob(context.Context, *v1.CancelJobRequest) (*v1.CancelJobResponse, error)
-	// CancelJobs removes a list of jobs, in any state.
-	CancelJobs(context.Context, *v1.CancelJobsRequest) (*v1.CancelJobsResponse, error)
-	// PurgeQueue removes the jobs in one state, or all unclaimed jobs, in steps.
-	PurgeQueue(context.Context, *v1.PurgeQueueRequest) (*v1.PurgeQueueResponse, error)
-	// DeleteQueue removes all jobs of a queue in steps, and then the queue.
-	DeleteQueue(context.Context, *v1.DeleteQueueRequest) (*v1.DeleteQueueResponse, error)
 	// CancelClaim leaves the line of waiting workers.
 	CancelClaim(context.Context, *v1.CancelClaimRequest) (*v1.CancelClaimResponse, error)
 	// GetJob returns one job with its history.
@@ -492,34 +402,10 @@ func NewQueueServiceHandler(svc QueueServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(queueServiceMethods.ByName("KickJobs")),
 		connect.WithHandlerOptions(opts...),
 	)
-	queueServiceKickSelectedJobsHandler := connect.NewUnaryHandlerSimple(
-		QueueServiceKickSelectedJobsProcedure,
-		svc.KickSelectedJobs,
-		connect.WithSchema(queueServiceMethods.ByName("KickSelectedJobs")),
-		connect.WithHandlerOptions(opts...),
-	)
 	queueServiceCancelJobHandler := connect.NewUnaryHandlerSimple(
 		QueueServiceCancelJobProcedure,
 		svc.CancelJob,
 		connect.WithSchema(queueServiceMethods.ByName("CancelJob")),
-		connect.WithHandlerOptions(opts...),
-	)
-	queueServiceCancelJobsHandler := connect.NewUnaryHandlerSimple(
-		QueueServiceCancelJobsProcedure,
-		svc.CancelJobs,
-		connect.WithSchema(queueServiceMethods.ByName("CancelJobs")),
-		connect.WithHandlerOptions(opts...),
-	)
-	queueServicePurgeQueueHandler := connect.NewUnaryHandlerSimple(
-		QueueServicePurgeQueueProcedure,
-		svc.PurgeQueue,
-		connect.WithSchema(queueServiceMethods.ByName("PurgeQueue")),
-		connect.WithHandlerOptions(opts...),
-	)
-	queueServiceDeleteQueueHandler := connect.NewUnaryHandlerSimple(
-		QueueServiceDeleteQueueProcedure,
-		svc.DeleteQueue,
-		connect.WithSchema(queueServiceMethods.ByName("DeleteQueue")),
 		connect.WithHandlerOptions(opts...),
 	)
 	queueServiceCancelClaimHandler := connect.NewUnaryHandlerSimple(
@@ -572,16 +458,8 @@ func NewQueueServiceHandler(svc QueueServiceHandler, opts ...connect.HandlerOpti
 			queueServiceBuryJobHandler.ServeHTTP(w, r)
 		case QueueServiceKickJobsProcedure:
 			queueServiceKickJobsHandler.ServeHTTP(w, r)
-		case QueueServiceKickSelectedJobsProcedure:
-			queueServiceKickSelectedJobsHandler.ServeHTTP(w, r)
 		case QueueServiceCancelJobProcedure:
 			queueServiceCancelJobHandler.ServeHTTP(w, r)
-		case QueueServiceCancelJobsProcedure:
-			queueServiceCancelJobsHandler.ServeHTTP(w, r)
-		case QueueServicePurgeQueueProcedure:
-			queueServicePurgeQueueHandler.ServeHTTP(w, r)
-		case QueueServiceDeleteQueueProcedure:
-			queueServiceDeleteQueueHandler.ServeHTTP(w, r)
 		case QueueServiceCancelClaimProcedure:
 			queueServiceCancelClaimHandler.ServeHTTP(w, r)
 		case QueueServiceGetJobProcedure:
@@ -629,24 +507,8 @@ func (UnimplementedQueueServiceHandler) KickJobs(context.Context, *v1.KickJobsRe
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.QueueService.KickJobs is not implemented"))
 }
 
-func (UnimplementedQueueServiceHandler) KickSelectedJobs(context.Context, *v1.KickSelectedJobsRequest) (*v1.KickSelectedJobsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.QueueService.KickSelectedJobs is not implemented"))
-}
-
 func (UnimplementedQueueServiceHandler) CancelJob(context.Context, *v1.CancelJobRequest) (*v1.CancelJobResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.QueueService.CancelJob is not implemented"))
-}
-
-func (UnimplementedQueueServiceHandler) CancelJobs(context.Context, *v1.CancelJobsRequest) (*v1.CancelJobsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.QueueService.CancelJobs is not implemented"))
-}
-
-func (UnimplementedQueueServiceHandler) PurgeQueue(context.Context, *v1.PurgeQueueRequest) (*v1.PurgeQueueResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.QueueService.PurgeQueue is not implemented"))
-}
-
-func (UnimplementedQueueServiceHandler) DeleteQueue(context.Context, *v1.DeleteQueueRequest) (*v1.DeleteQueueResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.QueueService.DeleteQueue is not implemented"))
 }
 
 func (UnimplementedQueueServiceHandler) CancelClaim(context.Context, *v1.CancelClaimRequest) (*v1.CancelClaimResponse, error) {
