@@ -21,7 +21,8 @@ const (
 )
 
 // RegisterInstance registers an instance for as long as its session lives. The same
-// session may register it again to replace it; another session may not use its ID.
+// session may register it again to replace it, except for an administrator's drain; another
+// session may not use its ID.
 //
 //	             update, register again
 //	              ┌────────┐
@@ -41,7 +42,7 @@ func RegisterInstance(tx Tx, cmd *logv1.RegisterInstance) (*logv1.RegisterInstan
 		}
 	}
 
-	revision := int64(tx.NextRevision())
+	revision, drained := int64(tx.NextRevision()), drainedByAdmin(tx, rec)
 	rec = &storagev1.InstanceRecord{
 		Address:        in.GetAddress(),
 		Metadata:       in.GetMetadata(),
@@ -59,6 +60,9 @@ func RegisterInstance(tx Tx, cmd *logv1.RegisterInstance) (*logv1.RegisterInstan
 	if rec.Status == logv1.InstanceStatus_INSTANCE_STATUS_UNSPECIFIED {
 		rec.Status = logv1.InstanceStatus_INSTANCE_STATUS_SERVING
 	}
+	if drained {
+		rec.Status, rec.AdminDrain = logv1.InstanceStatus_INSTANCE_STATUS_DRAINING, true
+	}
 	own(tx, rec.LeaseId, ownedInstance, instanceColumns(in.GetService(), in.GetId()))
 	return &logv1.RegisterInstanceResult{Instance: saveInstance(tx, in.GetService(), in.GetId(), rec)}, nil
 }
@@ -71,9 +75,7 @@ func UpdateInstance(tx Tx, cmd *logv1.UpdateInstance) (*logv1.UpdateInstanceResu
 		return nil, refusal
 	}
 	before := rec.CloneVT()
-	if cmd.GetStatus() != logv1.InstanceStatus_INSTANCE_STATUS_UNSPECIFIED {
-		rec.Status = cmd.GetStatus()
-	}
+	setInstanceStatus(tx, rec, cmd.GetStatus(), cmd.GetLeaseId() == 0)
 	if cmd.Weight != nil {
 		rec.Weight = cmd.GetWeight()
 	}
@@ -91,11 +93,33 @@ func UpdateInstance(tx Tx, cmd *logv1.UpdateInstance) (*logv1.UpdateInstanceResu
 	if refusal := checkMetadata(rec.GetMetadata()); refusal != nil {
 		return nil, refusal
 	}
+	marked := rec.AdminDrain != before.AdminDrain
+	before.AdminDrain = rec.AdminDrain // clients do not see it
 	if rec.EqualVT(before) {
+		if marked {
+			save(tx, instanceKey(tx, cmd.GetService(), cmd.GetId()), rec)
+		}
 		return &logv1.UpdateInstanceResult{Instance: instanceInfo(cmd.GetService(), cmd.GetId(), rec)}, nil
 	}
 	rec.ModRevision = int64(tx.NextRevision())
 	return &logv1.UpdateInstanceResult{Instance: saveInstance(tx, cmd.GetService(), cmd.GetId(), rec)}, nil
+}
+
+// setInstanceStatus applies the status of an update. Only an administrator can end an
+// administrator's drain, so that the instance's next health report does not.
+func setInstanceStatus(tx Tx, rec *storagev1.InstanceRecord, status logv1.InstanceStatus, admin bool) {
+	if status == logv1.InstanceStatus_INSTANCE_STATUS_UNSPECIFIED || !admin && drainedByAdmin(tx, rec) {
+		return
+	}
+	rec.Status = status
+	if since(tx, format7) {
+		rec.AdminDrain = admin && status == logv1.InstanceStatus_INSTANCE_STATUS_DRAINING
+	}
+}
+
+// drainedByAdmin reports whether an administrator's drain is in effect.
+func drainedByAdmin(tx Tx, rec *storagev1.InstanceRecord) bool {
+	return since(tx, format7) && rec.GetAdminDrain() && rec.GetStatus() == logv1.InstanceStatus_INSTANCE_STATUS_DRAINING
 }
 
 // checkMetadata refuses metadata above the limits, which many small updates could

@@ -34,8 +34,11 @@ type InstanceRecord struct {
 	Card           *v1.Card               `protobuf:"bytes,7,opt,name=card,proto3" json:"card,omitempty"`
 	CreateRevision int64                  `protobuf:"varint,8,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
 	ModRevision    int64                  `protobuf:"varint,9,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// An administrator set the status. It has no effect unless the status is DRAINING.
+	// Since command format 7.
+	AdminDrain    bool `protobuf:"varint,10,opt,name=admin_drain,json=adminDrain,proto3" json:"admin_drain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InstanceRecord) Reset() {
@@ -131,11 +134,18 @@ func (x *InstanceRecord) GetModRevision() int64 {
 	return 0
 }
 
+func (x *InstanceRecord) GetAdminDrain() bool {
+	if x != nil {
+		return x.AdminDrain
+	}
+	return false
+}
+
 var File_conclave_storage_v1_registry_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_registry_proto_rawDesc = "" +
 	"\n" +
-	"\"conclave/storage/v1/registry.proto\x12\x13conclave.storage.v1\x1a\x1econclave/log/v1/registry.proto\x1a\x1bconclave/log/v1/types.proto\"\xad\x03\n" +
+	"\"conclave/storage/v1/registry.proto\x12\x13conclave.storage.v1\x1a\x1econclave/log/v1/registry.proto\x1a\x1bconclave/log/v1/types.proto\"\xce\x03\n" +
 	"\x0eInstanceRecord\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12M\n" +
 	"\bmetadata\x18\x02 \x03(\v21.conclave.storage.v1.InstanceRecord.MetadataEntryR\bmetadata\x12\x16\n" +
@@ -145,7 +155,10 @@ const file_conclave_storage_v1_registry_proto_rawDesc = "" +
 	"\blease_id\x18\x06 \x01(\x03R\aleaseId\x12)\n" +
 	"\x04card\x18\a \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12'\n" +
 	"\x0fcreate_revision\x18\b \x01(\x03R\x0ecreateRevision\x12!\n" +
-	"\fmod_revision\x18\t \x01(\x03R\vmodRevision\x1a;\n" +
+	"\fmod_revision\x18\t \x01(\x03R\vmodRevision\x12\x1f\n" +
+	"\vadmin_drain\x18\n" +
+	" \x01(\bR\n" +
+	"adminDrain\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\xde\x01\n" +

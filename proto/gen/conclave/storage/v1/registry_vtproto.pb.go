@@ -33,6 +33,7 @@ func (m *InstanceRecord) CloneVT() *InstanceRecord {
 	r.LeaseId = m.LeaseId
 	r.CreateRevision = m.CreateRevision
 	r.ModRevision = m.ModRevision
+	r.AdminDrain = m.AdminDrain
 	if rhs := m.Metadata; rhs != nil {
 		tmpContainer := make(map[string]string, len(rhs))
 		for k, v := range rhs {
@@ -104,6 +105,9 @@ func (this *InstanceRecord) EqualVT(that *InstanceRecord) bool {
 	if this.ModRevision != that.ModRevision {
 		return false
 	}
+	if this.AdminDrain != that.AdminDrain {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -143,6 +147,16 @@ func (m *InstanceRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.AdminDrain {
+		i--
+		if m.AdminDrain {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
 	}
 	if m.ModRevision != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ModRevision))
@@ -273,6 +287,9 @@ func (m *InstanceRecord) SizeVT() (n int) {
 	}
 	if m.ModRevision != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ModRevision))
+	}
+	if m.AdminDrain {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -637,6 +654,26 @@ func (m *InstanceRecord) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AdminDrain", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AdminDrain = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1034,6 +1071,26 @@ func (m *InstanceRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AdminDrain", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AdminDrain = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -57,7 +57,8 @@ const (
 type RegistryServiceClient interface {
 	// RegisterInstance adds an instance, or replaces one of the same session.
 	RegisterInstance(context.Context, *v1.RegisterInstanceRequest) (*v1.RegisterInstanceResponse, error)
-	// UpdateInstance changes the status, weight or metadata of an instance.
+	// UpdateInstance changes the status, weight or metadata of an instance. After an
+	// administrator has set DRAINING, the status stays until an administrator changes it.
 	UpdateInstance(context.Context, *v1.UpdateInstanceRequest) (*v1.UpdateInstanceResponse, error)
 	// DeregisterInstance removes an instance.
 	DeregisterInstance(context.Context, *v1.DeregisterInstanceRequest) (*v1.DeregisterInstanceResponse, error)
@@ -186,7 +187,8 @@ func (c *registryServiceClient) WatchInstances(ctx context.Context, req *v1.Watc
 type RegistryServiceHandler interface {
 	// RegisterInstance adds an instance, or replaces one of the same session.
 	RegisterInstance(context.Context, *v1.RegisterInstanceRequest) (*v1.RegisterInstanceResponse, error)
-	// UpdateInstance changes the status, weight or metadata of an instance.
+	// UpdateInstance changes the status, weight or metadata of an instance. After an
+	// administrator has set DRAINING, the status stays until an administrator changes it.
 	UpdateInstance(context.Context, *v1.UpdateInstanceRequest) (*v1.UpdateInstanceResponse, error)
 	// DeregisterInstance removes an instance.
 	DeregisterInstance(context.Context, *v1.DeregisterInstanceRequest) (*v1.DeregisterInstanceResponse, error)
