@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
 )
@@ -14,105 +14,148 @@ import (
 // ErrNoInstance means that no instance of a service serves.
 var ErrNoInstance = errors.New("conclave: no instance of the service serves")
 
+// avoidFor is how long an unreachable instance is used only if there is no other one.
+const avoidFor = 5 * time.Second
+
 // Balancer spreads calls over the instances of a service that serve, by their weights. It
-// follows them until the client is closed.
+// follows them until the client is closed. Set its fields before the first call.
 type Balancer struct {
+	// ConnectTimeout limits the first attempt to connect to an instance. If no instance
+	// connects in time, the limit doubles, at most four times. The default is 1 s.
+	ConnectTimeout time.Duration
+	// DrainTimeout is how long a connection from DialContext stays usable after its instance
+	// has begun to drain or has left. The default is 30 s.
+	DrainTimeout time.Duration
+
 	client  *Client
 	service string
 	begin   sync.Once
-	known   chan struct{} // closed when there is a first list
+	known   chan struct{} // closed when there is a first list or error
 
-	mu        sync.Mutex // protects instances
+	mu        sync.Mutex // protects the following
 	instances []Instance
+	err       error                // why there has been no list yet
+	avoided   map[string]time.Time // until when, by address
+	conns     map[*instanceConn]struct{}
 }
 
 // Balancer returns a balancer for a service. Keep it: each one follows the service.
 func (c *Client) Balancer(service string) *Balancer {
-	return &Balancer{client: c, service: service, known: make(chan struct{})}
+	return &Balancer{
+		client: c, service: service, known: make(chan struct{}),
+		avoided: make(map[string]time.Time), conns: make(map[*instanceConn]struct{}),
+	}
 }
 
-// Pick returns an instance that serves, but none with one of the given IDs. It fails with
-// ErrNoInstance if there is none.
+// Pick returns an instance that serves or, failing that, one with a warning, but none with one of
+// the given IDs. It fails with ErrNoInstance if there is none.
 func (b *Balancer) Pick(ctx context.Context, except ...string) (Instance, error) {
-	b.begin.Do(func() { b.client.start(b.follow) })
-	select {
-	case <-b.known:
-	case <-ctx.Done():
-		return Instance{}, withOp(interrupted(ctx, nil, false), "find service %q", b.service)
-	case <-b.client.ctx.Done():
-		return Instance{}, context.Cause(b.client.ctx)
+	if err := b.ready(ctx); err != nil {
+		return Instance{}, err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	total := 0
-	for _, i := range b.instances {
-		if !slices.Contains(except, i.ID) {
-			total += i.Weight
-		}
+	return b.choose(func(i *Instance) bool { return !slices.Contains(except, i.ID) })
+}
+
+// ready waits for the first list of instances.
+func (b *Balancer) ready(ctx context.Context) error {
+	if b.service == "" { // which would watch all services
+		return invalid("the balancer's service name is empty")
 	}
-	if total == 0 {
-		return Instance{}, ErrNoInstance
+	b.begin.Do(func() { b.client.start(b.follow) })
+	select {
+	case <-b.known:
+		return nil
+	case <-ctx.Done():
+		return withOp(interrupted(ctx, nil, false), "find service %q", b.service)
+	case <-b.client.ctx.Done():
+		return context.Cause(b.client.ctx)
 	}
-	at := rand.IntN(total)
-	for _, i := range b.instances {
-		if slices.Contains(except, i.ID) {
+}
+
+// choose returns one of the best eligible instances, at random by weight. b.mu is held.
+func (b *Balancer) choose(eligible func(*Instance) bool) (Instance, error) {
+	if b.err != nil {
+		return Instance{}, b.err
+	}
+	var (
+		chosen      *Instance
+		best, total int
+		now         = time.Now()
+	)
+	for n := range b.instances {
+		i := &b.instances[n]
+		if !usable(i) || !eligible(i) {
 			continue
 		}
-		if at -= i.Weight; at < 0 {
-			return i, nil
+		rank := 1
+		if i.Status == InstanceServing {
+			rank++
+		}
+		if !now.Before(b.avoided[i.Address]) {
+			rank += 2
+		}
+		if rank > best {
+			best, total = rank, 0
+		}
+		if rank == best {
+			if total += i.Weight; rand.IntN(total) < i.Weight {
+				chosen = i
+			}
 		}
 	}
-	panic("conclave: weights have changed") // b.mu is held
-}
-
-// DialContext connects to an instance, whatever the address says, and to the next one if it does
-// not answer. It has the form that http.Transport.DialContext and gRPC need.
-func (b *Balancer) DialContext(ctx context.Context, network, _ string) (net.Conn, error) {
-	var (
-		tried  []string
-		failed error
-	)
-	for {
-		instance, err := b.Pick(ctx, tried...)
-		if err != nil {
-			return nil, errors.Join(failed, err)
-		}
-		conn, err := (&net.Dialer{}).DialContext(ctx, network, instance.Address)
-		if err == nil || ctx.Err() != nil {
-			return conn, err
-		}
-		tried, failed = append(tried, instance.ID), err
+	if chosen == nil {
+		return Instance{}, ErrNoInstance
 	}
+	return *chosen, nil
 }
 
-// follow keeps the list current.
+// usable reports whether an instance may get new traffic.
+func usable(i *Instance) bool {
+	return i.Weight > 0 && (i.Status == InstanceServing || i.Status == InstanceWarning)
+}
+
+// follow keeps the list current. While it cannot, the last list stays in use.
 func (b *Balancer) follow() {
 	ctx, first := b.client.ctx, sync.OnceFunc(func() { close(b.known) })
+	listed := false
 	for failures := (backoff{}); ctx.Err() == nil; pause.For(ctx, failures.next(0)) {
 		for update, err := range b.client.WatchInstances(ctx, b.service) {
-			if err != nil {
-				if ctx.Err() == nil {
-					b.client.log.Warn("the instances of a service are not current", "service", b.service, "error", err)
-				}
-				break
+			if ctx.Err() != nil {
+				return
 			}
-			failures.reset()
 			b.mu.Lock()
-			b.instances = usable(update.Instances)
+			if err == nil {
+				b.apply(update)
+			} else if !listed {
+				b.err = err // such as a missing permission
+			}
 			b.mu.Unlock()
 			first()
+			if err != nil {
+				b.client.log.Warn("the instances of a service are not current", "service", b.service, "error", err)
+				break
+			}
+			listed = true
+			failures.reset()
 		}
 	}
 }
 
-// usable returns the instances to call: those that serve, or if there are none, those with a
-// warning.
-func usable(all []Instance) []Instance {
-	for _, status := range []InstanceStatus{InstanceServing, InstanceWarning} {
-		with := slices.DeleteFunc(slices.Clone(all), func(i Instance) bool { return i.Status != status || i.Weight == 0 })
-		if len(with) > 0 {
-			return with
+// apply takes a new list. b.mu is held.
+func (b *Balancer) apply(update InstancesUpdate) {
+	b.instances, b.err = update.Instances, nil
+	if update.Snapshot {
+		clear(b.avoided)
+	}
+	for _, change := range update.Changes {
+		delete(b.avoided, change.Instance.Address) // it may have been restarted
+	}
+	if len(b.conns) > 0 {
+		conditions := conditionsOf(update)
+		for conn := range b.conns {
+			conn.setCondition(conditions)
 		}
 	}
-	return nil
 }

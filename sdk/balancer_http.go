@@ -1,99 +1,194 @@
 package conclave
 
 import (
+	"cmp"
+	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"slices"
 	"sync"
+	"time"
 )
 
-// Transport returns a transport that sends each request to an instance of the service, and to
-// the next one if it cannot connect, so that the request has not happened. The host of the URL
-// does not matter, as in http://web/users, and becomes the Host header. base is nil for
+// maxReplays is how often an idempotent request is sent again after it may have reached an
+// instance. It keeps a request that crashes its server from crashing all of them.
+const maxReplays = 2
+
+// Transport returns a transport that chooses an instance of the service for each request. The
+// host of the URL, as in http://web/users, becomes the Host header. base is nil for
 // http.DefaultTransport.
+//
+// A request goes to the next instance if there is no connection within ConnectTimeout, so that
+// nothing was sent. If the connection fails before a response arrives, only a request that
+// net/http considers idempotent is sent again, at most twice.
+//
+// With https, the certificate must be valid for the host of the URL or for the instance's address.
+// Set ServerName in base's TLSClientConfig to accept only one name. The host of the URL applies only
+// if base is an *http.Transport, so put middleware around the returned transport, not around base.
 func (b *Balancer) Transport(base http.RoundTripper) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
 	}
-	return &balanced{b, base}
+	return &balanced{balancer: b, names: serverNames{base: base}}
 }
 
 type balanced struct {
 	balancer *Balancer
-	base     http.RoundTripper
+	names    serverNames
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *balanced) RoundTrip(req *http.Request) (*http.Response, error) {
-	var (
-		body   = &keptBody{ReadCloser: req.Body}
-		tried  []string
-		failed error
-	)
-	defer body.let()
-	for {
-		instance, err := t.balancer.Pick(req.Context(), tried...)
-		if err != nil {
-			_ = body.Close()
-			return nil, errors.Join(failed, err)
+func (t *balanced) RoundTrip(req *http.Request) (res *http.Response, err error) {
+	call := &balancedCall{req: req, body: req.Body}
+	err = t.balancer.try(req.Context(), func(address string, timeout time.Duration) (result outcome, err error) {
+		var handshakes []error
+		for _, transport := range t.names.transports(req.URL, address) {
+			if res, result, err = call.send(transport, address, timeout); err == nil {
+				t.names.worked(req.URL, address, transport)
+				return attemptFinal, nil
+			}
+			if result != attemptFailed || !call.handshakeFailed {
+				return result, err
+			}
+			handshakes = append(handshakes, err)
 		}
-		sent := req.Clone(req.Context())
-		if sent.URL.Host = instance.Address; sent.Host == "" {
-			sent.Host = req.URL.Host
-		}
-		if req.Body != nil && req.Body != http.NoBody {
-			sent.Body = body
-		}
-		res, err := t.base.RoundTrip(sent)
-		refused, ok := errors.AsType[*net.OpError](err)
-		if err == nil || !ok || refused.Op != "dial" || body.begun() {
-			return res, err
-		}
-		tried, failed = append(tried, instance.ID), err
+		return attemptFailed, errors.Join(handshakes...)
+	})
+	if call.body != nil {
+		_ = call.body.Close() // no attempt has used it
 	}
+	return res, err
 }
 
-// keptBody is the body of a request that may be sent again if nothing of it was read: it is not
-// closed before let.
-type keptBody struct {
-	io.ReadCloser
+// CloseIdleConnections is called by http.Client.CloseIdleConnections.
+func (t *balanced) CloseIdleConnections() { t.names.closeIdle() }
 
-	mu                 sync.Mutex
-	read, closed, free bool
+// balancedCall is a request across its attempts.
+type balancedCall struct {
+	req             *http.Request
+	body            io.ReadCloser // unread; nil after an attempt has taken it over
+	replays         int
+	handshakeFailed bool // in the last attempt
 }
 
-func (b *keptBody) Read(p []byte) (int, error) {
-	b.mu.Lock()
-	b.read = true
-	b.mu.Unlock()
-	return b.ReadCloser.Read(p)
-}
-
-func (b *keptBody) begun() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.read
-}
-
-// Close closes the body, at once or with let.
-func (b *keptBody) Close() error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.closed = true
-	if !b.free || b.ReadCloser == nil {
-		return nil
+// send makes one attempt.
+func (c *balancedCall) send(transport http.RoundTripper, address string, timeout time.Duration) (*http.Response, outcome, error) {
+	ctx, watch := watchConnect(c.req.Context(), timeout)
+	sent := c.req.Clone(ctx)
+	sent.URL.Host, sent.Host = address, cmp.Or(c.req.Host, c.req.URL.Host)
+	body := &lentBody{body: c.body}
+	hasBody := c.req.Body != nil && c.req.Body != http.NoBody
+	if hasBody {
+		sent.Body, c.body = body, nil
 	}
-	return b.ReadCloser.Close()
+	res, err := transport.RoundTrip(sent)
+	progress := watch.stop()
+	if err == nil {
+		body.release()
+		res.Body = withRelease(res.Body, watch.cancel)
+		return res, attemptFinal, nil
+	}
+	watch.cancel()
+	c.handshakeFailed = progress.handshakeFailed
+
+	result := attemptFinal
+	dial, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case progress.connecting && progress.timedOut:
+		result = attemptTimedOut
+	case progress.connecting, dial != nil && dial.Op == "dial":
+		result = attemptFailed
+	case progress.connected && idempotent(c.req) && c.replays < maxReplays:
+		result = attemptFailed
+		c.replays++
+	}
+	if !hasBody {
+		return nil, result, err
+	}
+	if body.reclaim() {
+		c.body = body.body
+		return nil, result, err
+	}
+	if result == attemptFinal || c.req.GetBody == nil {
+		return nil, attemptFinal, err
+	}
+	again, bodyErr := c.req.GetBody()
+	if bodyErr != nil {
+		return nil, attemptFinal, errors.Join(err, bodyErr)
+	}
+	c.body = again
+	return nil, result, err
 }
 
-// let says that the body is not sent again.
-func (b *keptBody) let() {
-	b.mu.Lock()
-	b.free = true
-	closed := b.closed
-	b.mu.Unlock()
-	if closed {
-		_ = b.Close()
+// idempotent is net/http's rule for the requests that it sends again by itself.
+func idempotent(req *http.Request) bool {
+	_, keyed := req.Header["Idempotency-Key"]
+	_, xKeyed := req.Header["X-Idempotency-Key"]
+	return keyed || xKeyed || slices.Contains([]string{"", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace}, req.Method)
+}
+
+// connectProgress is how far an attempt has come.
+type connectProgress struct {
+	// connecting means that the transport waits for a connection. It has then sent nothing, or
+	// has itself decided that it is safe to send the request again.
+	connecting, connected     bool
+	timedOut, handshakeFailed bool
+}
+
+// connectWatch cancels an attempt that gets no connection in time.
+type connectWatch struct {
+	cancel context.CancelFunc
+
+	mu       sync.Mutex
+	timer    *time.Timer
+	progress connectProgress
+}
+
+func watchConnect(ctx context.Context, timeout time.Duration) (context.Context, *connectWatch) {
+	w := &connectWatch{}
+	ctx, w.cancel = context.WithCancel(ctx)
+	expire := func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.progress.connecting {
+			w.progress.timedOut = true
+			w.cancel()
+		}
 	}
+	enter := func(connecting bool) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.progress.connecting, w.progress.connected = connecting, !connecting
+		if w.timer != nil {
+			w.timer.Stop()
+		}
+		if connecting {
+			w.timer = time.AfterFunc(timeout, expire)
+		}
+	}
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { enter(true) },
+		GotConn: func(httptrace.GotConnInfo) { enter(false) },
+		TLSHandshakeDone: func(_ tls.ConnectionState, err error) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.progress.handshakeFailed = err != nil
+		},
+	}), w
+}
+
+// stop ends the watch when the transport has returned.
+func (w *connectWatch) stop() connectProgress {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timer != nil {
+		w.timer.Stop()
+	}
+	progress := w.progress
+	w.progress.connecting = false
+	return progress
 }

@@ -35,8 +35,9 @@ type Client struct {
 	quickIDs *requestIDs
 	waitIDs  *requestIDs
 
-	lapsed   lapsed
-	suspends suspendWatch
+	lapsed        lapsed
+	registrations registrations
+	suspends      suspendWatch
 
 	// heard is when a node last answered, and silent since when calls have failed without an
 	// answer from any node, both in Unix nanoseconds. silent is 0 if the last one was answered.

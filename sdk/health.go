@@ -2,9 +2,12 @@ package conclave
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -20,6 +23,7 @@ func CheckHTTP(url string) Check {
 		if err != nil {
 			return err
 		}
+		req.Close = true // a pooled connection would hide that the server accepts no new ones
 		res, err := http.DefaultClient.Do(req)
 		if err != nil {
 			return err
@@ -43,50 +47,159 @@ func CheckTCP(address string) Check {
 	}
 }
 
-// KeepChecked runs a check again and again while the instance is registered, and sets its
-// status: InstanceServing after a success, InstanceDown after two failures in a row. A check may
-// take as long as the time between two. An instance that drains stays as it is.
+const (
+	// failuresUntilDown is how many consecutive failures of a check set InstanceDown.
+	failuresUntilDown = 2
+	// defaultCheckInterval replaces an interval that is not positive.
+	defaultCheckInterval = 5 * time.Second
+)
+
+// KeepChecked runs a check at an interval while the instance is registered, and sets its
+// status: InstanceServing after a success, InstanceDown after two failures in a row. That
+// also corrects a status that somebody else set, except InstanceDraining. Register the
+// instance as InstanceStarting, so that it gets no traffic before the first success.
+//
+// A check fails if it panics or takes longer than the interval; it is not called again until
+// it has returned. An interval of 0 or less means 5 s.
+//
+// After several calls, the instance serves while all checks pass. If the session registers the
+// instance again, a call on the new Registration replaces the checks of the old one.
 func (r *Registration) KeepChecked(every time.Duration, check Check) {
+	if every <= 0 {
+		every = defaultCheckInterval
+	}
+	ctx, p := r.health.add(r, check)
 	r.session.start(func() {
-		for failures := 0; r.ctx.Err() == nil; pause.For(r.ctx, every) {
-			err := r.checkOnce(every, check)
-			if failures++; err == nil {
-				failures = 0
+		for ; ctx.Err() == nil; pause.For(ctx, every) {
+			result := p.run(ctx, every)
+			if ctx.Err() != nil {
+				return
 			}
-			status := InstanceServing
-			if failures > 0 {
-				status = InstanceDown
-			}
-			if failures == 1 || r.Instance().Status == status || r.ctx.Err() != nil {
-				continue
-			}
-			if changed := r.setHealth(status, err); changed != nil {
-				r.session.client.log.Warn("the status of an instance is not current", "error", changed) // the next check tries again
+			r.health.record(p, result)
+			if err := r.exclusively(ctx, func() error { return r.reportHealth(ctx) }); err != nil && ctx.Err() == nil {
+				r.session.client.log.Warn("the status of an instance is not current", "error", err) // the next check tries again
 			}
 		}
 	})
 }
 
-// setHealth sets the status after a check with this result, unless the instance drains.
-func (r *Registration) setHealth(status InstanceStatus, result error) error {
-	if err := r.Update(r.ctx); err != nil { // changes nothing, and returns what others have changed
+// reportHealth sets the status that follows from the checks, unless the instance drains.
+func (r *Registration) reportHealth(ctx context.Context) error {
+	status, failure := r.health.status()
+	// The known status may lag by a renewal interval. That is too long only for a failing instance.
+	if status == 0 || status == InstanceServing && !overridden(r.Instance().Status, status) {
+		return nil
+	}
+	if err := r.update(ctx); err != nil {
 		return err
 	}
 	now := r.Instance()
-	if now.Status == status || now.Status == InstanceDraining {
+	if !overridden(now.Status, status) {
 		return nil
 	}
 	log := r.session.client.log.With("service", now.Service, "instance", now.ID)
-	if result != nil {
-		log.Warn("an instance is down: its health check fails", "error", result)
+	if failure != nil {
+		log.Warn("an instance is down: its health check fails", "error", failure)
 	} else {
 		log.Info("an instance serves: its health check succeeds")
 	}
-	return r.Update(r.ctx, SetStatus(status))
+	return r.update(ctx, SetStatus(status))
 }
 
-func (r *Registration) checkOnce(patience time.Duration, check Check) error {
-	ctx, cancel := context.WithTimeout(r.ctx, patience)
+// overridden reports whether the status from the checks replaces the current one.
+func overridden(current, checked InstanceStatus) bool {
+	return current != checked && current != InstanceDraining
+}
+
+// health combines the checks of an instance. Registrations that replace each other share it.
+type health struct {
+	mu     sync.Mutex
+	owner  *Registration // that added the probes
+	probes []*probe
+}
+
+// add adds a check, and returns the context that ends it.
+func (h *health) add(r *Registration, check Check) (context.Context, *probe) {
+	ctx, stop := context.WithCancel(r.Context())
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.owner != r {
+		for _, p := range h.probes {
+			p.stop()
+		}
+		h.owner, h.probes = r, nil
+	}
+	p := &probe{check: check, stop: stop}
+	h.probes = append(h.probes, p)
+	return ctx, p
+}
+
+func (h *health) record(p *probe, result error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	p.passed, p.failure = result == nil, result
+	if p.failures++; p.passed {
+		p.failures = 0
+	}
+}
+
+// status returns the status that follows from the checks, or 0 if they are inconclusive.
+func (h *health) status() (status InstanceStatus, failure error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	status = InstanceServing
+	for _, p := range h.probes {
+		if p.failures >= failuresUntilDown {
+			return InstanceDown, p.failure
+		}
+		if !p.passed {
+			status = 0
+		}
+	}
+	return status, nil
+}
+
+// probe is a check and its recent results.
+type probe struct {
+	check   Check
+	stop    context.CancelFunc
+	overdue chan error // of a call that has not returned in time
+
+	// Protected by health.mu.
+	passed   bool
+	failures int
+	failure  error
+}
+
+// run calls the check and waits for at most the timeout. The call is not one of the session's
+// tasks, because closing the session would wait for it.
+func (p *probe) run(ctx context.Context, timeout time.Duration) error {
+	if p.overdue != nil {
+		select {
+		case <-p.overdue:
+			p.overdue = nil
+		default:
+			return errors.New("the previous check has not returned")
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return check(ctx)
+	result := make(chan error, 1)
+	go func() {
+		err := errors.New("the check exited its goroutine")
+		defer func() {
+			if v := recover(); v != nil {
+				err = fmt.Errorf("the check panicked: %v\n%s", v, debug.Stack())
+			}
+			result <- err
+		}()
+		err = p.check(ctx)
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		p.overdue = result
+		return fmt.Errorf("the check has not returned within %s", timeout)
+	}
 }

@@ -8,15 +8,22 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
+const registeredAgain = "somebody deregistered it, and it has been registered again"
+
 // Registration is an instance registered by this session.
 type Registration struct {
 	session  *Session
 	watching sync.Once
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
+	health   *health
 
-	mu       sync.Mutex // protects instance
+	// updating admits one update at a time, so that a health check cannot overwrite a drain.
+	updating chan struct{}
+
+	mu       sync.Mutex // protects the following
 	instance Instance
+	ownDrain bool // the last status that r requested is InstanceDraining
 }
 
 func newRegistration(s *Session, instance Instance) *Registration {
@@ -25,21 +32,37 @@ func newRegistration(s *Session, instance Instance) *Registration {
 		session:  s,
 		ctx:      &liveContext{ctx, func() { s.deadline.passed() }},
 		cancel:   cancel,
+		health:   &health{},
+		updating: make(chan struct{}, 1),
 		instance: instance,
 	}
 }
 
-// Instance returns the instance as of the last change through r.
+// Instance returns the last known state of the instance. It includes changes by others
+// once Context or KeepChecked has been called.
 func (r *Registration) Instance() Instance {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.instance
 }
 
+// observe records a state of the instance, unless a later one is known.
+func (r *Registration) observe(now Instance) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Created != r.instance.Created || now.Modified < r.instance.Modified {
+		return
+	}
+	if r.instance.Status == InstanceDraining && now.Status != InstanceDraining {
+		r.ownDrain = false
+	}
+	r.instance = now
+}
+
 // Context is done when the instance is deregistered, by anybody, or the session
 // ends; context.Cause returns the reason. The first call opens a stream to watch
-// for that. Without read permission for the service, it checks once per renewal
-// interval instead.
+// for that, and for changes by others. Without read permission for the service,
+// it checks once per renewal interval instead.
 func (r *Registration) Context() context.Context {
 	r.watching.Do(func() {
 		if !r.session.start(r.watch) {
@@ -50,16 +73,50 @@ func (r *Registration) Context() context.Context {
 }
 
 // Update changes the instance. It fails with ErrInstanceNotFound if the instance
-// is gone.
+// is gone. While an administrator's drain is in effect, the status stays
+// InstanceDraining, as Instance shows afterwards.
 func (r *Registration) Update(ctx context.Context, opts ...UpdateOption) error {
-	was := r.Instance()
-	updated, err := r.session.client.updateInstance(ctx, was.Service, was.ID, r.session.id, opts)
+	return r.exclusively(ctx, func() error { return r.update(ctx, opts...) })
+}
+
+// exclusively runs do when no other update through r is in progress.
+func (r *Registration) exclusively(ctx context.Context, do func() error) error {
+	select {
+	case r.updating <- struct{}{}:
+		defer func() { <-r.updating }()
+		return do()
+	case <-ctx.Done():
+		own := r.Instance()
+		return withOp(interrupted(ctx, nil, false), "update %s of service %q", own.ID, own.Service)
+	}
+}
+
+// update sends an update. Without options it only reads the instance, for which it needs
+// no read permission.
+func (r *Registration) update(ctx context.Context, opts ...UpdateOption) error {
+	var req conclavev1.UpdateInstanceRequest
+	for _, opt := range opts {
+		opt.applyUpdate(&req)
+	}
+	status := InstanceStatus(req.GetStatus())
+	r.mu.Lock()
+	own := r.instance
+	if status == InstanceDraining && own.Status != InstanceDraining {
+		r.ownDrain = true
+	}
+	r.mu.Unlock()
+	if r.superseded() {
+		return withOp(&Error{Reason: "INSTANCE_NOT_FOUND", Message: registeredAgain}, "update %s of service %q", own.ID, own.Service)
+	}
+	now, err := r.session.client.updateInstance(ctx, own.Service, own.ID, r.session.id, opts)
 	if err != nil {
 		return err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.instance = updated
+	r.observe(now)
+	if status != 0 && now.Status != status {
+		r.session.client.log.Warn("registry: the status is unchanged because an administrator drained the instance",
+			"service", own.Service, "instance", own.ID, "requested", status)
+	}
 	return nil
 }
 
@@ -70,12 +127,16 @@ func (r *Registration) Drain(ctx context.Context) error {
 }
 
 // Deregister cancels the registration's context and removes the instance.
-// Removing a missing instance is not an error.
+// Removing a missing instance is not an error, and leaves a later registration of
+// the same ID alone.
 func (r *Registration) Deregister(ctx context.Context) error {
 	r.cancel(&Error{Reason: reasonReleased, Message: "the instance is deregistered"})
-	was := r.Instance()
-	err := r.session.client.deregisterInstance(ctx, was.Service, was.ID, r.session.id)
-	if isReason(err, "INSTANCE_NOT_FOUND") {
+	own := r.Instance()
+	if r.superseded() {
+		return nil
+	}
+	err := r.session.client.deregisterInstance(ctx, own.Service, own.ID, r.session.id)
+	if isReason(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS") {
 		return nil
 	}
 	return err
@@ -115,12 +176,14 @@ func (r *Registration) poll(own Instance) error {
 			r.cancel(&Error{Reason: reasonLost, Message: "somebody deregistered it"})
 		case err != nil:
 			return err
+		default:
+			r.observe(now)
 		}
 	}
 	return nil
 }
 
-// lossIn returns the loss of the instance, or nil if res shows none.
+// lossIn returns the loss of the instance, or nil if res shows none. It records other changes.
 func (r *Registration) lossIn(res *conclavev1.WatchInstancesResponse, own Instance) error {
 	if Revision(res.GetRevision()) < own.Created {
 		return nil // the node is behind
@@ -132,8 +195,9 @@ func (r *Registration) lossIn(res *conclavev1.WatchInstancesResponse, own Instan
 			continue
 		case !change.GetRemoved():
 			if Revision(now.GetCreateRevision()) > own.Created {
-				return &Error{Reason: reasonLost, Message: "somebody deregistered it, and it has been registered again"}
+				return &Error{Reason: reasonLost, Message: registeredAgain}
 			}
+			r.observe(instanceFrom(now))
 			return nil
 		case Revision(now.GetCreateRevision()) != own.Created:
 			return nil // an earlier registration

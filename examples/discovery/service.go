@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"net"
@@ -13,7 +14,7 @@ import (
 )
 
 // grace is how long clients have to learn that an instance drains.
-const grace = 300 * time.Millisecond
+const grace = time.Second
 
 // serve runs an instance of the service until ctx ends.
 func serve(ctx context.Context, client *conclave.Client, name string, out *log.Logger) error {
@@ -39,7 +40,8 @@ func serve(ctx context.Context, client *conclave.Client, name string, out *log.L
 
 	address := listener.Addr().String()
 	return client.WithSession(ctx, func(live context.Context, s *conclave.Session) error {
-		entry, err := s.Register(live, conclave.Instance{Service: "greeter", ID: name, Address: address})
+		// The first successful check makes it serve.
+		entry, err := s.Register(live, conclave.Instance{Service: "greeter", ID: name, Address: address, Status: conclave.InstanceStarting})
 		if err != nil {
 			return err
 		}
@@ -52,10 +54,11 @@ func serve(ctx context.Context, client *conclave.Client, name string, out *log.L
 		out.Printf("%s drains", name)
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
-		if err := entry.Drain(last); err != nil {
-			return err
-		}
+		drainErr := entry.Drain(last)
 		<-time.After(grace)
-		return server.Shutdown(last)
+		// Requests in progress finish even if the drain has failed.
+		finishing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+		defer cancel()
+		return errors.Join(drainErr, server.Shutdown(finishing))
 	}, conclave.WithIdentity(name))
 }

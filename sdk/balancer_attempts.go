@@ -1,0 +1,92 @@
+package conclave
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+const (
+	defaultConnectTimeout = time.Second
+	// connectRounds is how often a call tries the instances that time out.
+	connectRounds = 5
+)
+
+// outcome is the result of an attempt at one instance.
+type outcome int
+
+const (
+	attemptFinal    outcome = iota // it succeeded, or must not be repeated
+	attemptFailed                  // the instance failed, and another one may be tried
+	attemptTimedOut                // it did not connect in time, and nothing was sent
+)
+
+// try calls attempt with the address of one instance after the other, until the outcome is final.
+// Instances that time out are tried again with twice the time, because the network may be slow.
+func (b *Balancer) try(ctx context.Context, attempt func(address string, timeout time.Duration) (outcome, error)) error {
+	if err := b.ready(ctx); err != nil {
+		return err
+	}
+	timeout := b.ConnectTimeout
+	if timeout <= 0 {
+		timeout = defaultConnectTimeout
+	}
+	var (
+		failed, slow []string
+		last         error
+	)
+	for round := 1; ; {
+		address, err := b.nextAddress(slices.Concat(failed, slow))
+		if err != nil {
+			if len(slow) == 0 || round == connectRounds {
+				return errors.Join(last, err)
+			}
+			round, timeout, slow = round+1, 2*timeout, nil
+			continue
+		}
+		result, err := attempt(address, timeout)
+		switch {
+		case err == nil:
+			b.reached(address)
+			return nil
+		case result == attemptFinal || ctx.Err() != nil:
+			return err
+		case result == attemptTimedOut:
+			slow, last = append(slow, address), fmt.Errorf("conclave: no connection to %s within %s", address, timeout)
+		default:
+			failed, last = append(failed, address), err
+		}
+		b.avoid(address, last)
+	}
+}
+
+// nextAddress chooses an instance to connect to.
+func (b *Balancer) nextAddress(except []string) (string, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	i, err := b.choose(func(i *Instance) bool { return i.Address != "" && !slices.Contains(except, i.Address) })
+	if _, ok := b.avoided[i.Address]; ok {
+		b.avoided[i.Address] = time.Now().Add(avoidFor) // only this call finds out whether it is back
+	}
+	return i.Address, err
+}
+
+func (b *Balancer) reached(address string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.avoided, address)
+}
+
+func (b *Balancer) avoid(address string, cause error) {
+	b.mu.Lock()
+	_, known := b.avoided[address]
+	if slices.ContainsFunc(b.instances, func(i Instance) bool { return i.Address == address }) {
+		b.avoided[address] = time.Now().Add(avoidFor)
+	}
+	b.mu.Unlock()
+	if !known {
+		b.client.log.Warn("an instance is unreachable; trying the others", "service", b.service, "address", address, "error", cause)
+	}
+}
