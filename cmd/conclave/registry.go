@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os/exec"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -34,6 +35,7 @@ const statusNames = "starting, serving, warning, draining, down"
 
 type registerFlags struct {
 	session  sessionFlags
+	traffic  trafficFlags
 	id       string
 	zone     string
 	status   string
@@ -55,10 +57,17 @@ is the command's. If the registration is lost (somebody deregistered the instanc
 Conclave did not answer within the TTL), the command gets SIGTERM, 5 s later SIGKILL,
 and the exit code is 4.
 
+With --check, the instance is starting until the check succeeds, and down after two
+failures in a row. Without it, the instance is serving from the start.
+
+On SIGTERM, SIGINT or SIGQUIT, the instance drains for --drain before the command gets
+the signal; a second signal ends that wait. Ctrl-C in a terminal reaches the command at once.
+
 If another session has the instance's ID, such as that of a process that crashed less
 than its TTL ago, the command waits until that session ends, for at most --wait.`,
 		Example: `  conclave service register web 10.0.0.7:80 --zone eu-1 --meta version=1.2 -- ./web
-  conclave service register db 10.0.0.9:5432 --id db-1 --weight 2`,
+  conclave service register web 10.0.0.7:80 --check http://10.0.0.7/healthz -- ./web
+  conclave service register db 10.0.0.9:5432 --id db-1 --weight 2 --check tcp`,
 		Args:              takesCommand("SERVICE", "ADDRESS"),
 		ValidArgsFunction: a.complete(serviceNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -70,10 +79,18 @@ than its TTL ago, the command waits until that session ends, for at most --wait.
 			if err != nil {
 				return err
 			}
-			return a.register(cmd.Context(), instance, flags.session, wait, command)
+			check, err := flags.traffic.read(cmd, instance.Address)
+			if err != nil {
+				return err
+			}
+			if check != nil && instance.Status == conclave.InstanceServing {
+				instance.Status = conclave.InstanceStarting
+			}
+			return a.register(cmd.Context(), instance, check, &flags, wait, command)
 		},
 	}
 	flags.session.define(cmd)
+	flags.traffic.define(cmd)
 	wait.define(cmd)
 	set := cmd.Flags()
 	set.StringVar(&flags.id, "id", "", "ID of the instance within the service (default: the address)")
@@ -101,8 +118,13 @@ func (f *registerFlags) instance(args []string) (conclave.Instance, error) {
 	return instance, err
 }
 
-func (a *app) register(ctx context.Context, instance conclave.Instance, flags sessionFlags, wait waitFlag, command []string) error {
-	s, err := flags.open(ctx, a)
+func (a *app) register(ctx context.Context, instance conclave.Instance, check conclave.Check, flags *registerFlags, wait waitFlag, command []string) error {
+	if command != nil {
+		if _, err := exec.LookPath(command[0]); err != nil { // before clients see the instance
+			return &exitError{exitNoCommand, "cannot start the command: " + startFailure(err)}
+		}
+	}
+	s, err := flags.session.open(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -111,7 +133,12 @@ func (a *app) register(ctx context.Context, instance conclave.Instance, flags se
 	if err != nil {
 		return err
 	}
-	if command == nil {
+	if check != nil {
+		registered.KeepChecked(flags.traffic.every, a.noted(check))
+	}
+	if command != nil {
+		defer a.drainBeforeStop(registered, flags.traffic.drain)()
+	} else {
 		view := instanceView(registered.Instance())
 		err := a.printOne(view, fmt.Sprintf("registered %s/%s", view.Service, view.ID), instanceHead, instanceRow(registered.Instance())...)
 		if err != nil {
@@ -173,8 +200,10 @@ func (a *app) listInstances(ctx context.Context, c *conclave.Client, service str
 
 func newServiceDrainCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:               "drain SERVICE INSTANCE",
-		Short:             "Mark an instance as draining, so that it gets no new work",
+		Use:   "drain SERVICE INSTANCE",
+		Short: "Mark an instance as draining, so that it gets no new work",
+		Long: `Mark an instance as draining, so that it gets no new work. The instance's own status
+reports do not end the drain; "conclave service update --status serving" does.`,
 		Args:              takes("SERVICE", "INSTANCE"),
 		ValidArgsFunction: a.complete(serviceNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
