@@ -48,8 +48,7 @@ type enqueueFlags struct {
 func newQueuePutCommand(a *app) *cobra.Command {
 	var (
 		flags enqueueFlags
-		file  string
-		skip  int
+		file  fileFlags
 	)
 	cmd := &cobra.Command{
 		Use:     "put QUEUE [BODY]",
@@ -63,7 +62,8 @@ have no effect among them, and a job that is delayed or tried again blocks those
 only some jobs of a group have --any-order, the others keep their order among themselves.
 
 With --file, each line of a file is a job, or each value of a .json file. Of a table (.csv,
-.tsv), each row is one, as a JSON object with the names in the first row.`,
+.tsv), each row is one, as a JSON object with the names in the first row. A regular file is
+checked completely before any job is added; the jobs of a pipe are added as they arrive.`,
 		Args:              takes("QUEUE", "[BODY]"),
 		ValidArgsFunction: a.complete(queueNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -71,14 +71,11 @@ With --file, each line of a file is a job, or each value of a .json file. Of a t
 			if err != nil {
 				return err
 			}
-			if file != "" {
-				if len(args) > 1 || flags.dedup != "" || skip < 0 {
-					return usageErrorf("--file goes neither with BODY nor with --dedup, and --skip must be 0 or more")
-				}
-				return a.putFile(cmd.Context(), args[0], file, skip, options)
+			if err := file.read(cmd, len(args) > 1 || flags.dedup != ""); err != nil {
+				return err
 			}
-			if skip != 0 {
-				return usageErrorf("--skip needs --file")
+			if file.path != "" {
+				return a.putFile(cmd.Context(), args[0], file, options)
 			}
 			body := ""
 			if len(args) > 1 {
@@ -100,8 +97,7 @@ With --file, each line of a file is a job, or each value of a .json file. Of a t
 	}
 	cmd.Flags().DurationVar(&flags.delay, "delay", 0, "make it ready after this long")
 	cmd.Flags().StringVar(&flags.dedup, "dedup", "", "if a job with this deduplication ID is unfinished or dead, print its ID and add none")
-	cmd.Flags().StringVar(&file, "file", "", "add the jobs of this file; - for the lines of standard input")
-	cmd.Flags().IntVar(&skip, "skip", 0, "leave out the first jobs of the file, which have been added")
+	file.define(cmd)
 	flags.define(cmd)
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/conclavehq/conclave/internal/jobfile"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -16,116 +17,188 @@ import (
 const (
 	batchJobs  = 100
 	batchBytes = 2 << 20
-	maxBody    = 1 << 20  // the limit of the service
 	pipeBytes  = 64 << 10 // what a pipe holds
 )
 
-// putFile adds a job for each line of a file, or each row of a table, but the first skip.
-func (a *app) putFile(ctx context.Context, queue, path string, skip int, options []conclave.EnqueueOption) error {
-	file, size, err := a.open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	var (
-		read    = &countedReader{Reader: interruptible{ctx, file}}
-		unsent  error // of a batch that was added while reading
-		show    = a.newProgress()
-		batch   []conclave.Op
-		bytes   int
-		at      int // jobs read
-		added   int
-		last    conclave.JobID
-		finally = func(err error) error {
-			unknown := mayBeThere(err)
-			if added == 0 && !unknown {
-				return err
-			}
-			text, code := a.explain(ctx, err)
-			if code == exitUsage {
-				code = exitFailed // most of the file was fine
-			}
-			if unknown {
-				return &exitError{code, fmt.Sprintf("%s; %d jobs were added before, and maybe %d more: see which are there with %s queue stats %s, and go on with --skip %d or %d",
-					text, added, len(batch), a.command(), shellWord(queue), skip+added, skip+added+len(batch))}
-			}
-			return &exitError{code, fmt.Sprintf("%s; %d jobs were added before: go on with --skip %d", text, added, skip+added)}
-		}
-	)
-	defer show.end()
-	add := func() error {
-		if len(batch) == 0 {
-			return nil
-		}
-		// An interruption waits for the batch, so that it is known how far the file was added.
-		return a.call(context.WithoutCancel(ctx), func(ctx context.Context, c *conclave.Client) error {
-			done, err := c.Txn().Then(batch...).Commit(ctx)
-			if err == nil {
-				last = done.Results[len(batch)-1].Job
-				added += len(batch)
-				batch, bytes = nil, 0
-				show.size("adding", read.read, max(size, read.read))
-			}
-			return err
-		})
-	}
-	if path == "-" {
-		// Who writes into a pipe may pause: what has come is added before more is waited for.
-		read.before = func() error {
-			if unsent == nil {
-				unsent = add()
-			}
-			return unsent
-		}
-	}
-	for body, err := range bodies(path, bufio.NewReaderSize(read, pipeBytes)) {
-		if err := cmp.Or(ctx.Err(), unsent); err != nil {
-			return finally(err)
-		}
+// putFile adds the jobs of a file. It checks a regular file completely before it adds any.
+func (a *app) putFile(ctx context.Context, queue string, flags fileFlags, options []conclave.EnqueueOption) error {
+	in := a.in
+	if flags.path != "-" {
+		file, err := openJobFile(ctx, flags.path)
 		if err != nil {
-			return finally(usageErrorf("%s: %w", path, err))
+			return err
 		}
-		if at++; at <= skip {
-			continue
-		}
-		if len(body) > maxBody {
-			return finally(usageErrorf("%s: job %d has %d bytes, and at most %d are possible", path, at, len(body), maxBody))
-		}
-		if len(batch) == batchJobs || bytes+len(body) > batchBytes {
-			if err := add(); err != nil {
-				return finally(err)
-			}
-		}
-		batch, bytes = append(batch, conclave.OpEnqueue(queue, body, options...)), bytes+len(body)
+		defer file.Close()
+		in = file
 	}
-	if skip > at {
-		return usageErrorf("--skip %d: %s has only %d jobs", skip, path, at)
+	load := &fileLoad{app: a, queue: queue, file: flags, options: options, show: a.newProgress()}
+	defer load.show.end()
+	content, err := regularContent(in)
+	if err != nil {
+		return usageErrorf("--file: %w", err)
 	}
-	if err := add(); err != nil {
-		return finally(err)
+	if content != nil {
+		if err := load.check(ctx, content); err != nil {
+			return load.failure(ctx, err)
+		}
+		in, load.size = content, content.Size()
+	} else {
+		// A pipe's writer may pause: the jobs that have arrived are added before the next read.
+		load.in.before = func() error { return load.flush(ctx) }
 	}
-	show.end()
-	return a.printOne(map[string]any{"queue": queue, "jobs": added, "last_job_id": last}, "added "+counted(int64(added), "job"),
-		[]string{"QUEUE", "JOBS", "LAST JOB"}, queue, fmt.Sprint(added), last.String())
+	load.in.Reader = interruptible{ctx, in}
+	if err := load.run(ctx); err != nil {
+		return load.failure(ctx, err)
+	}
+	load.show.end()
+	return a.printOne(map[string]any{"queue": queue, "jobs": load.added, "last_job_id": load.last}, "added "+counted(int64(load.added), "job"),
+		[]string{"QUEUE", "JOBS", "LAST JOB"}, queue, fmt.Sprint(load.added), load.last.String())
 }
 
-// open opens a file, or standard input for "-", whose size is not known.
-func (a *app) open(path string) (io.ReadCloser, int64, error) {
-	if path == "-" {
-		return io.NopCloser(a.in), 0, nil
+func openJobFile(ctx context.Context, path string) (*os.File, error) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return nil, usageErrorf("--file: %s is a directory", path)
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, 0, usageErrorf("--file: %w", err)
+	file, err := untilDone(ctx, func() (*os.File, error) { return os.Open(path) }) // a named pipe waits for its writer
+	if err != nil && ctx.Err() == nil {
+		err = usageErrorf("--file: %w", err)
+	}
+	return file, err
+}
+
+// regularContent consumes the rest of a regular file, and returns it for reading any number of
+// times. It returns nil for anything else.
+func regularContent(in io.Reader) (*io.SectionReader, error) {
+	file, ok := in.(*os.File)
+	if !ok {
+		return nil, nil
 	}
 	info, err := file.Stat()
-	if err == nil && info.IsDir() {
-		err = fmt.Errorf("%s is a directory", path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 { // files in /proc have no size
+		return nil, err
+	}
+	start, err := file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return nil, err
+	}
+	end, err := file.Seek(0, io.SeekEnd)
+	return io.NewSectionReader(file, start, end-start), err
+}
+
+// fileLoad adds the jobs of a file in batches, and knows how far it has come.
+type fileLoad struct {
+	app     *app
+	queue   string
+	file    fileFlags
+	options []conclave.EnqueueOption
+	show    *progress
+	in      countedReader
+	size    int64 // 0 if unknown
+
+	batch      []conclave.Op
+	batchBytes int
+	batchLines lineRange
+	unsent     error // why the batch was not added
+
+	added      int
+	addedLines lineRange
+	last       conclave.JobID
+}
+
+// lineRange has the lines in which the first and the last of some jobs start.
+type lineRange struct{ first, last int }
+
+func (r lineRange) String() string {
+	if r.first == r.last {
+		return fmt.Sprintf("line %d", r.first)
+	}
+	return fmt.Sprintf("lines %d to %d", r.first, r.last)
+}
+
+// check reads a whole file, and settles its layout.
+func (l *fileLoad) check(ctx context.Context, content *io.SectionReader) error {
+	report, err := jobfile.Check(l.file.path, l.file.layout, func() io.Reader {
+		return bufio.NewReaderSize(interruptible{ctx, io.NewSectionReader(content, 0, content.Size())}, pipeBytes)
+	})
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
 	if err != nil {
-		return nil, 0, errors.Join(usageErrorf("--file: %w", err), file.Close())
+		return usageErrorf("%s: %w", l.file.path, err)
 	}
-	return file, info.Size(), nil
+	if report.Index {
+		l.app.note("%s: leaving out the first column, which has no name and only row numbers", l.file.path)
+	}
+	l.file.layout = report.Layout
+	return nil
+}
+
+// run adds the jobs up to the end or the first invalid one.
+func (l *fileLoad) run(ctx context.Context) error {
+	read := 0
+	for job, err := range jobfile.Jobs(l.file.path, l.file.layout, bufio.NewReaderSize(&l.in, pipeBytes)) {
+		if err := cmp.Or(l.unsent, ctx.Err()); err != nil {
+			return err
+		}
+		if err != nil {
+			return cmp.Or(l.flush(ctx), usageErrorf("%s: %w", l.file.path, err))
+		}
+		if read++; read <= l.file.skip {
+			continue
+		}
+		if len(l.batch) == batchJobs || l.batchBytes+len(job.Body) > batchBytes {
+			if err := l.flush(ctx); err != nil {
+				return err
+			}
+		}
+		l.batch = append(l.batch, conclave.OpEnqueue(l.queue, job.Body, l.options...))
+		l.batchBytes += len(job.Body)
+		l.batchLines = lineRange{cmp.Or(l.batchLines.first, job.Line), job.Line}
+	}
+	if l.file.skip > read {
+		return usageErrorf("--skip %d: %s has only %d jobs", l.file.skip, l.file.path, read)
+	}
+	return l.flush(ctx)
+}
+
+// flush adds the batch. An interruption waits for it, so that its outcome is known.
+func (l *fileLoad) flush(ctx context.Context) error {
+	if len(l.batch) == 0 || l.unsent != nil {
+		return l.unsent
+	}
+	l.unsent = l.app.call(context.WithoutCancel(ctx), func(ctx context.Context, c *conclave.Client) error {
+		done, err := c.Txn().Then(l.batch...).Commit(ctx)
+		if err != nil {
+			return err
+		}
+		l.last = done.Results[len(l.batch)-1].Job
+		l.added += len(l.batch)
+		l.addedLines = lineRange{cmp.Or(l.addedLines.first, l.batchLines.first), l.batchLines.last}
+		l.batch, l.batchBytes, l.batchLines = nil, 0, lineRange{}
+		l.show.size("adding", l.in.read, max(l.size, l.in.read))
+		return nil
+	})
+	return l.unsent
+}
+
+// failure adds to an error which jobs were added, and how to continue.
+func (l *fileLoad) failure(ctx context.Context, err error) error {
+	text, code := l.app.explain(ctx, err)
+	added, next := "no jobs were added", l.file.skip+l.added
+	if l.added > 0 {
+		added = fmt.Sprintf("added %s (%s)", counted(int64(l.added), "job"), l.addedLines)
+		if code == exitUsage {
+			code = exitFailed // the command line was fine
+		}
+	}
+	switch {
+	case mayBeThere(l.unsent):
+		added += fmt.Sprintf(", and either all or none of the next %d (%s): check with %s queue stats %s, and continue with --skip %d or %d",
+			len(l.batch), l.batchLines, l.app.command(), shellWord(l.queue), next+len(l.batch), next)
+	case l.added > 0:
+		added += fmt.Sprintf(": continue with --skip %d", next)
+	}
+	return &exitError{code, text + "; " + added}
 }
 
 // mayBeThere reports whether a batch that failed like that may have been added.

@@ -6,9 +6,10 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"io"
 	"os"
-	"strings"
+	"unicode"
 	"unicode/utf16"
 )
 
@@ -41,27 +42,58 @@ func Text(in io.Reader) io.Reader {
 	return text
 }
 
-// fromUTF16 reads all of in with the first call, and returns it as UTF-8.
+var errUTF16 = errors.New("invalid UTF-16: the text may be cut off")
+
+// fromUTF16 returns UTF-16 as UTF-8. It waits for no more than one character.
 type fromUTF16 struct {
-	in    io.Reader
+	in    *bufio.Reader
 	order binary.ByteOrder
-	out   *strings.Reader
+	begun bool
+	out   bytes.Buffer
+	err   error
 }
 
 // Read implements io.Reader.
 func (f *fromUTF16) Read(p []byte) (int, error) {
-	if f.out == nil {
-		raw, err := io.ReadAll(f.in)
-		if err != nil {
-			return 0, err
+	for f.err == nil && (f.out.Len() == 0 || f.out.Len() < len(p) && f.in.Buffered() >= 4) {
+		var r rune
+		if r, f.err = f.next(); f.err == nil && (f.begun || r != '\ufeff') {
+			f.out.WriteRune(r)
 		}
-		units := make([]uint16, len(raw)/2)
-		for i := range units {
-			units[i] = f.order.Uint16(raw[2*i:])
-		}
-		f.out = strings.NewReader(strings.TrimPrefix(string(utf16.Decode(units)), "\ufeff"))
+		f.begun = true
 	}
-	return f.out.Read(p)
+	if f.out.Len() > 0 {
+		return f.out.Read(p)
+	}
+	return 0, f.err
+}
+
+func (f *fromUTF16) next() (rune, error) {
+	first, err := f.unit()
+	if err != nil || !utf16.IsSurrogate(first) {
+		return first, err
+	}
+	second, err := f.unit()
+	if err != nil && !errors.Is(err, io.EOF) {
+		return 0, err
+	}
+	if r := utf16.DecodeRune(first, second); r != unicode.ReplacementChar {
+		return r, nil
+	}
+	return 0, errUTF16
+}
+
+func (f *fromUTF16) unit() (rune, error) {
+	raw, err := f.in.Peek(2)
+	if errors.Is(err, io.EOF) && len(raw) == 1 && raw[0] != '\n' { // line-based tools append one
+		err = errUTF16
+	}
+	if err != nil {
+		return 0, err
+	}
+	unit := rune(f.order.Uint16(raw))
+	_, err = f.in.Discard(2)
+	return unit, err
 }
 
 // Lines returns a scanner for the lines of a text. They end with \n or \r\n or,

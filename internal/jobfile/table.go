@@ -1,0 +1,192 @@
+package jobfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// headerHint ends the errors that a title above the header causes.
+const headerHint = "if the column names are in another line, set --header-line"
+
+var (
+	rowNumber = regexp.MustCompile(`^\s*\d+$`)
+	// datum matches values that are rarely names: numbers, dates, e-mail addresses and URLs.
+	datum = regexp.MustCompile(`^[-+]?\d[\d.,:/ -]*$|^\S+@\S+\.\S+$|^\w+://`)
+)
+
+// table turns rows into JSON objects with the names in the header.
+type table struct {
+	*records
+	kind  string
+	names []string // without the unnamed columns at the end
+	index bool     // the first column has no name and has had row numbers
+	rows  int
+}
+
+func openTable(kind string, layout Layout, in io.Reader) (*table, error) {
+	rows, err := openRecords(kind, layout, in)
+	if err != nil {
+		return nil, err
+	}
+	header, err := rows.next()
+	if err != nil {
+		return nil, err
+	}
+	if err := checkText(header); err != nil {
+		return nil, err
+	}
+	t := &table{records: rows, kind: kind}
+	seen := make(map[string]bool)
+	for i, name := range header.cells {
+		name = strings.TrimSpace(name) // people type a space after a separator
+		if name == "" {
+			continue
+		}
+		if seen[name] {
+			return nil, atLine(header.line, "two columns have the name %q: rename one", name)
+		}
+		seen[name] = true
+		t.names = append(append(t.names, make([]string, i-len(t.names))...), name)
+	}
+	if len(t.names) == 0 {
+		return nil, atLine(header.line, "there are no column names; %s", headerHint)
+	}
+	// pandas numbers unnamed columns from 0.
+	if first := t.names[0]; layout.HeaderLine == 0 && first != "0" && datum.MatchString(first) {
+		return nil, atLine(header.line, "%q looks like a value, not like a column name: add a line with the names, or set --header-line to the line that has them", first)
+	}
+	return t, nil
+}
+
+func checkText(row record) error {
+	for _, cell := range row.cells {
+		if strings.ContainsRune(cell, 0) {
+			return atLine(row.line, nulProblem)
+		}
+		if !utf8.ValidString(cell) {
+			return atLine(row.line, `not UTF-8: save the table as "CSV UTF-8"`)
+		}
+	}
+	return nil
+}
+
+// nextRow returns the next row that is not blank and has a value for each name, or io.EOF.
+func (t *table) nextRow() (record, error) {
+	row, err := t.next()
+	for err == nil && row.blank() {
+		row, err = t.next()
+	}
+	if err == nil {
+		err = checkText(row)
+	}
+	if err == nil {
+		err = t.checkColumns(row)
+	}
+	if err == nil && len(t.names) > 1 && slices.EqualFunc(t.names, row.cells[:len(t.names)], sameName) {
+		err = atLine(row.line, "repeats the column names: remove this line")
+	}
+	t.rows++
+	return row, err
+}
+
+func sameName(name, cell string) bool {
+	return name == strings.TrimSpace(strings.TrimPrefix(cell, bom))
+}
+
+func (t *table) checkColumns(row record) error {
+	header := t.layout.HeaderLine
+	failure := func(format string, args ...any) error {
+		if t.rows < titleRows {
+			format += "; " + headerHint
+		}
+		return atLine(row.line, format, args...)
+	}
+	if len(row.cells) < len(t.names) {
+		return failure("has only %d of the %d columns in line %d, so it may be cut off: complete or remove it", len(row.cells), len(t.names), header)
+	}
+	for i, cell := range row.cells {
+		switch {
+		case i < len(t.names) && t.names[i] != "", strings.TrimSpace(cell) == "":
+		case i == 0 && rowNumber.MatchString(cell):
+			t.index = true
+		default:
+			return failure("column %d has a value, but no name in line %d", i+1, header)
+		}
+	}
+	return nil
+}
+
+// job returns a row as a JSON object in the order of its columns.
+func (t *table) job(row record) Job {
+	var body bytes.Buffer
+	encoder := json.NewEncoder(&body)
+	encoder.SetEscapeHTML(false)
+	put := func(before byte, text string) {
+		body.WriteByte(before)
+		_ = encoder.Encode(text)      // a string always encodes
+		body.Truncate(body.Len() - 1) // the newline
+	}
+	before := byte('{')
+	for i, name := range t.names {
+		if name != "" {
+			put(before, name)
+			put(':', row.cells[i])
+			before = ','
+		}
+	}
+	body.WriteByte('}')
+	return Job{row.line, body.Bytes()}
+}
+
+// nextOfStream returns the next job. It cannot look ahead, so it rejects the first row that casts
+// doubt on a guessed layout.
+func (t *table) nextOfStream() (Job, error) {
+	row, err := t.nextRow()
+	if err != nil {
+		return Job{}, err
+	}
+	if t.guessed.quotes && slices.ContainsFunc(row.cells, func(cell string) bool { return strings.HasPrefix(cell, `"`) }) {
+		return Job{}, ambiguousQuotes(row.line)
+	}
+	if separator := t.foreignSeparator(row); separator != 0 {
+		return Job{}, t.ambiguousSeparator(row.line, separator)
+	}
+	return t.job(row), nil
+}
+
+// foreignSeparator returns a separator in a row of a table that was guessed to have one column.
+func (t *table) foreignSeparator(row record) rune {
+	if len(t.names) > 1 || !t.guessed.separator {
+		return 0
+	}
+	for _, separator := range separators {
+		// Commas in the single column of a .tsv are ordinary, unless the header has them too.
+		plausible := t.kind != ".tsv" || strings.ContainsRune(t.names[0], separator)
+		if plausible && separator != t.layout.Separator && strings.ContainsRune(row.cells[0], separator) {
+			return separator
+		}
+	}
+	return 0
+}
+
+func (t *table) ambiguousSeparator(line int, separator rune) error {
+	return atLine(line, "contains %q, but the table is read as one column: set --separator %s if that is right, or else --separator %s; %s",
+		separator, flagValue(t.layout.Separator), flagValue(separator), headerHint)
+}
+
+func flagValue(separator rune) string {
+	if separator == '\t' {
+		return "tab"
+	}
+	return fmt.Sprintf("'%c'", separator)
+}
+
+func ambiguousQuotes(line int) error {
+	return atLine(line, "the quotes may enclose a value or be part of it: set --quotes csv or --quotes text")
+}
