@@ -64,14 +64,14 @@ func (o *leaseOwner) grant() (lease int64, ttl time.Duration, ok bool) {
 		o.changed(&r, err)
 		return r.Lease, r.TTL, r.Outcome == history.OK
 	}
-	opts := []conclave.SessionOption{conclave.WithTTL(ttl)}
 	if o.chance(2) {
 		r.Lease = leaseFirstID + o.load.unique()
-		opts = append(opts, conclave.WithLeaseID(conclave.LeaseID(r.Lease)))
 	}
-	id, err := o.sdk.GrantLease(ctx, opts...)
+	at := o.choose(o.rig.singles)
+	r.Node = at.url
+	id, err := at.grant(ctx, o.namespace, r.Lease, ttl)
 	if err == nil {
-		r.Lease = int64(id)
+		r.Lease = id
 	}
 	o.changed(&r, err)
 	return r.Lease, r.TTL, r.Outcome == history.OK

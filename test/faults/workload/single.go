@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
@@ -89,6 +91,13 @@ func (c *client) choose(singles []single) single {
 		singles = singles[nodes:]
 	}
 	return singles[c.rand.IntN(nodes)]
+}
+
+// grant asks one node for a lease, with an ID of the node's choice if lease is 0. The SDK's
+// GrantLease would follow a slow grant with a renewal that the history does not show.
+func (s single) grant(ctx context.Context, namespace string, lease int64, ttl time.Duration) (int64, error) {
+	res, err := s.leases.GrantLease(ctx, &conclavev1.GrantLeaseRequest{Namespace: namespace, LeaseId: lease, Ttl: durationpb.New(ttl)})
+	return res.GetLeaseId(), toldBy(err)
 }
 
 // renew asks one node for one renewal.
