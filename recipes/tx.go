@@ -60,9 +60,6 @@ type Tx interface {
 	// WallMS returns the leader's wall clock in Unix milliseconds, only to show to
 	// people.
 	WallMS() int64
-	// Format returns the command format of the running command's batch, 0 if it is below 7.
-	// See since.
-	Format() uint32
 	// Floor returns the revision of the rights below which the shard refuses commands, 0
 	// if users are off. SetFloor raises it, or takes it down if users are off. Only a
 	// later revision than the last one counts, or the same one when users are on again:

@@ -47,7 +47,7 @@ type txMark struct {
 	events    int
 }
 
-var _ recipes.Tx = (*tx)(nil)
+var _ recipes.Versioned = (*tx)(nil)
 
 // command begins a command of a user.
 func (t *tx) command(command *logv1.Command, shard *storagev1.ShardRecord) {
