@@ -202,3 +202,12 @@ func (h *hosted) Close() error {
 	})
 	return err
 }
+
+// nextLeaseDue returns the first lease deadline, or the first timer of any kind if the machine
+// does not distinguish them.
+func (h *hosted) nextLeaseDue() (ms int64, ok bool) {
+	if leases, ok := h.Machine.(interface{ NextLeaseDue() (int64, bool) }); ok {
+		return leases.NextLeaseDue()
+	}
+	return h.NextDue()
+}

@@ -80,7 +80,7 @@ func newShard(id, replica uint64, alone *atomic.Bool, room *room, format func() 
 	}), s, cfg.SnapshotBytes)
 	s.asLeader = leader.New(raftLog{s}, s.machine, leader.Config{
 		Node: cfg.Name, MaxOps: cfg.MaxQueuedOps, MaxBytes: cfg.MaxQueuedBytes, Now: cfg.Clock.Now, Log: s.log,
-		Floor: s.machine.Floor, Format: format,
+		Floor: s.machine.Floor, Format: format, NextLeaseDue: s.machine.nextLeaseDue,
 	})
 	return s
 }

@@ -63,6 +63,10 @@ func NextDue(r Reader) (Clock, bool) {
 	return due, found
 }
 
+// NextLeaseDue returns the first deadline of a lease in the reader's namespace, and false if there
+// is none.
+func NextLeaseDue(r Reader) (Clock, bool) { return firstDue(r, keys.DerivedTimer) }
+
 func firstDue(r Reader, table keys.Table) (due Clock, found bool) {
 	prefix := keys.Prefix(r.Namespace(), table)
 	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {

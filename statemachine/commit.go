@@ -12,7 +12,7 @@ import (
 func (m *Machine) commit() error {
 	a := m.applier
 	a.saveHeads()
-	dues, wakes := a.nextDues(), a.nextWakes(false)
+	dues, leaseDues, wakes := a.nextDues(), a.nextLeaseDues(), a.nextWakes(false)
 	m.progress.raiseFloor(a.shard)
 	if err := a.batch.Commit(); err != nil {
 		return err
@@ -22,6 +22,7 @@ func (m *Machine) commit() error {
 	for i, ns := range a.touched {
 		progress[i] = feed.Progress{Namespace: uint32(ns.id), Revision: ns.revision, KeysUntold: !ns.watched || ns.restarted}
 		m.due.set(uint32(ns.id), dues[i].at, dues[i].found)
+		m.leaseDue.set(uint32(ns.id), leaseDues[i].at, leaseDues[i].found)
 		if ns.rescheduled || ns.dropped {
 			m.wakes.set(uint32(ns.id), wakes[i].at, wakes[i].found)
 		}
@@ -64,6 +65,16 @@ func (a *applier) saveHeads() {
 type firstDue struct {
 	at    int64
 	found bool
+}
+
+// nextLeaseDues returns the first lease deadlines of the touched namespaces, in their order.
+func (a *applier) nextLeaseDues() []firstDue {
+	dues := make([]firstDue, len(a.touched))
+	for i, ns := range a.touched {
+		at, found := recipes.NextLeaseDue(a.tx.begin(a.batch, ns, a.clock(ns), 0))
+		dues[i] = firstDue{at: int64(at) - ns.ahead, found: found && !restoring(ns.restoration)}
+	}
+	return dues
 }
 
 // nextDues returns the first due times of the touched namespaces, in their order.

@@ -93,6 +93,9 @@ func (t *dueTable) signal() {
 // namespace is due; ok is false if there is none.
 func (m *Machine) NextDue() (due int64, ok bool) { return m.due.first() }
 
+// NextLeaseDue is NextDue for the deadlines of leases alone.
+func (m *Machine) NextLeaseDue() (due int64, ok bool) { return m.leaseDue.first() }
+
 // first returns the earliest due time.
 func (t *dueTable) first() (due int64, ok bool) {
 	next := t.next.Load()

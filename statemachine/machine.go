@@ -24,6 +24,7 @@ type Machine struct {
 	feed     *feed.Feed
 	progress progress
 	due      *dueTable
+	leaseDue *dueTable // only the deadlines of leases
 	wakes    *dueTable // of schedules, by the wall clock
 	old      oldSchedules
 	hashes   hashes
@@ -50,12 +51,13 @@ var _ dbsm.IOnDiskStateMachine = (*Machine)(nil)
 // New returns the machine of a replica. Dragonboat opens it.
 func New(config Config) *Machine {
 	return &Machine{
-		config: config,
-		dir:    directory{path: config.Dir, existing: config.Existing},
-		feed:   feed.New(config.FeedBuffer),
-		due:    newDueTable(),
-		wakes:  newDueTable(),
-		hashes: hashes{stop: make(chan struct{})},
+		config:   config,
+		dir:      directory{path: config.Dir, existing: config.Existing},
+		feed:     feed.New(config.FeedBuffer),
+		due:      newDueTable(),
+		leaseDue: newDueTable(),
+		wakes:    newDueTable(),
+		hashes:   hashes{stop: make(chan struct{})},
 
 		historyEvents: defaultHistoryEvents,
 	}
@@ -139,12 +141,14 @@ func newApplier(db *store.DB) (*applier, error) {
 // install makes a DB the current one and returns the one before.
 func (m *Machine) install(a *applier) (old *store.DB) {
 	a.feed, a.batch = m.feed, a.db.NewBatch()
-	dues, wakes := a.nextDues(), a.nextWakes(true)
+	dues, leaseDues, wakes := a.nextDues(), a.nextLeaseDues(), a.nextWakes(true)
 	m.due.clear()
+	m.leaseDue.clear()
 	m.wakes.clear()
 	var progress []feed.Progress
 	for i, ns := range a.touched {
 		m.due.set(uint32(ns.id), dues[i].at, dues[i].found)
+		m.leaseDue.set(uint32(ns.id), leaseDues[i].at, leaseDues[i].found)
 		m.wakes.set(uint32(ns.id), wakes[i].at, wakes[i].found)
 		m.old.add(uint32(ns.id))
 		progress = append(progress, feed.Progress{Namespace: uint32(ns.id), Revision: ns.revision})

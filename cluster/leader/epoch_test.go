@@ -170,3 +170,22 @@ func TestNoTimerIsEarly(t *testing.T) {
 		}
 	})
 }
+
+// Promise T3: an entry in the last millisecond of a lease does not end it early.
+func TestStampWaitsForALeaseDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &shard{}
+		l, began := New(s, s, Config{NextLeaseDue: s.NextDue}), time.Now()
+		l.clock.start(0)
+		s.due.Store(100)
+		for _, step := range []struct {
+			at, returns time.Duration
+			stamp       int64
+		}{{98200 * time.Microsecond, 98200 * time.Microsecond, 99}, {99200 * time.Microsecond, 100 * time.Millisecond, 100}} {
+			<-time.After(step.at - time.Since(began))
+			if stamp := l.stamp(); stamp != step.stamp || time.Since(began) != step.returns {
+				t.Errorf("at %v: stamp %d at %v, want %d at %v", step.at, stamp, time.Since(began), step.stamp, step.returns)
+			}
+		}
+	})
+}

@@ -80,7 +80,9 @@ type Config struct {
 	Floor func() uint64
 	// Format returns the newest command format that all nodes know. Default: 1.
 	Format func() uint32
-	Log    zerolog.Logger
+	// NextLeaseDue returns the log clock of the first lease deadline. Default: none.
+	NextLeaseDue func() (ms int64, ok bool)
+	Log          zerolog.Logger
 }
 
 // Leader is the part of a replica that works while the replica leads. It is safe for
@@ -134,6 +136,9 @@ func New(raft Raft, state State, config Config) *Leader {
 	}
 	if config.Format == nil {
 		config.Format = func() uint32 { return 1 }
+	}
+	if config.NextLeaseDue == nil {
+		config.NextLeaseDue = func() (int64, bool) { return 0, false }
 	}
 	l := &Leader{
 		raft:      raft,

@@ -66,8 +66,18 @@ func (l *Leader) encode(next *batch) []byte {
 	if cap(l.buffer) > 2*MaxBatchBytes {
 		l.buffer = nil
 	}
-	l.buffer = next.encode(l.buffer[:0], l.clock.stamp(), l.config.Format())
+	l.buffer = next.encode(l.buffer[:0], l.stamp(), l.config.Format())
 	return l.buffer
+}
+
+// stamp returns the log clock of the next entry. It is rounded up, so if a lease ends by then, stamp
+// first waits for the rest of the millisecond: the lease must not end early (promise T3).
+func (l *Leader) stamp() int64 {
+	stamp := l.clock.stamp()
+	if due, ok := l.config.NextLeaseDue(); ok && due <= stamp {
+		time.Sleep(min(l.clock.timeUntil(stamp), time.Millisecond))
+	}
+	return stamp
 }
 
 // launched records the result of a proposal. If Raft did not accept it, repair retries
