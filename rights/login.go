@@ -135,7 +135,7 @@ func (l *logins) try(ctx context.Context, t *table, name string, u *user, passwo
 		hash = l.nobody
 	}
 	err := bcrypt.CompareHashAndPassword(hash, []byte(password))
-	if err == nil && u.hash() != nil {
+	if err == nil && u.hash() != nil && len(password) <= maxPasswordBytes {
 		return true, nil
 	}
 	byUser.Allow()
@@ -196,6 +196,9 @@ func (l *logins) guesser(key string, tries int) *rate.Limiter {
 	}
 	return known
 }
+
+// maxPasswordBytes is how much of a password bcrypt compares. It ignores the rest.
+const maxPasswordBytes = 72
 
 // hashPassword hashes a password for storing; an empty one is none.
 func (l *logins) hashPassword(ctx context.Context, password string) ([]byte, error) {

@@ -2,6 +2,7 @@ package rights
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 
@@ -68,6 +69,20 @@ func TestOrigin(t *testing.T) {
 	} {
 		if got := origin(from); got != want {
 			t.Errorf("%q counts as %q, want %q", from, got, want)
+		}
+	}
+}
+
+func TestLongPasswordIsComparedInFull(t *testing.T) {
+	l, password := newLogins(bcrypt.MinCost), strings.Repeat("x", maxPasswordBytes)
+	hash, err := l.hashPassword(t.Context(), password)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ada := &user{User: &queryv1.User{Name: "ada", PasswordHash: hash}}
+	for tried, want := range map[string]bool{password: true, password + "y": false} {
+		if got, err := l.try(t.Context(), newTable(&queryv1.Rights{}), "ada", ada, tried); got != want || err != nil {
+			t.Errorf("a password of %d bytes: %v, %v", len(tried), got, err)
 		}
 	}
 }
