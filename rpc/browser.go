@@ -62,22 +62,23 @@ func GuardBrowsers(next http.Handler, hosts []string) http.Handler {
 
 // cross answers pages of other sites if they are among the origins.
 func (b browsers) cross(next http.Handler) http.Handler {
+	protected := http.NewCrossOriginProtection().Handler(next)
 	if len(b.origins) == 0 {
-		return http.NewCrossOriginProtection().Handler(next)
+		return protected
 	}
-	if !slices.Contains(b.origins, "*") {
-		protection := http.NewCrossOriginProtection()
-		for _, origin := range b.origins {
-			_ = protection.AddTrustedOrigin(origin) // the settings are valid
-		}
-		next = protection.Handler(next)
-	}
-	return cors.New(cors.Options{
+	allowed := cors.New(cors.Options{
 		AllowedOrigins: b.origins,
 		AllowedMethods: []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete},
 		AllowedHeaders: []string{"*"},
 		ExposedHeaders: []string{"Grpc-Status", "Grpc-Message", "Grpc-Status-Details-Bin"},
-	}).Handler(next)
+	})
+	return allowed.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if allowed.OriginAllowed(r) {
+			next.ServeHTTP(w, r)
+		} else {
+			protected.ServeHTTP(w, r)
+		}
+	}))
 }
 
 func (b browsers) knows(host string) bool {

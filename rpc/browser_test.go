@@ -50,3 +50,19 @@ func TestPagesOfOtherSites(t *testing.T) {
 		}
 	}
 }
+
+func TestOriginsWithWildcardsAndCapitals(t *testing.T) {
+	guarded := browsers{origins: []string{"https://*.example.com", "https://App.Example"}}.guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	for origin, want := range map[string]int{
+		"https://a.example.com": 200, "https://app.example": 200,
+		"https://example.com": 403, "http://a.example.com": 403, "https://a.example.com.other.test": 403,
+	} {
+		r := httptest.NewRequestWithContext(t.Context(), "POST", "http://127.0.0.1:7400/v3/kv/put", nil)
+		r.Header.Set("Origin", origin)
+		r.Header.Set("Sec-Fetch-Site", "cross-site")
+		w := httptest.NewRecorder()
+		if guarded.ServeHTTP(w, r); w.Code != want {
+			t.Errorf("%s: status %d, want %d", origin, w.Code, want)
+		}
+	}
+}
