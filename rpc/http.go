@@ -28,7 +28,7 @@ func HTTPServer(handler http.Handler) *http.Server {
 			SendPingTimeout:               15 * time.Second,
 			PingTimeout:                   10 * time.Second,
 			WriteByteTimeout:              30 * time.Second,
-			MaxReceiveBufferPerConnection: 4 << 20,
+			MaxReceiveBufferPerConnection: 4<<20 - 1, // net/http requires less than 4 MiB
 			MaxReceiveBufferPerStream:     1 << 20,
 		},
 	}

@@ -75,9 +75,10 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 	}
 	logger := &logger{log: o.Log, fatal: o.Fatal}
 	opts := &pebble.Options{
-		Cache:              o.Cache,
-		CacheSize:          DefaultCacheBytes,
-		FormatMajorVersion: pebble.FormatNewest,
+		Cache:     o.Cache,
+		CacheSize: DefaultCacheBytes,
+		// Not FormatNewest: upgrading Pebble must not change the format on disk.
+		FormatMajorVersion: pebble.FormatValueSeparation,
 		// The Raft log has every commit until Sync has made it durable here.
 		DisableWAL:                  true,
 		MemTableSize:                memTable,
