@@ -180,3 +180,12 @@ func TestUnixURLs(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyFileIsReported(t *testing.T) {
+	for _, text := range []string{"", "# name: n1\n", "---\n", "name:\n"} {
+		s, err := load(t, nil, "--config-file", savedFile(t, text))
+		if err != nil || !strings.Contains(strings.Join(s.Notes, "\n"), "has no settings") {
+			t.Errorf("%q: notes %q, error %v", text, s.Notes, err)
+		}
+	}
+}

@@ -24,7 +24,11 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 		}
 		return fmt.Errorf("--config-file %s is not valid YAML: %w", file, err)
 	}
-	for key, value := range flatten("", content) {
+	settings := flatten("", content)
+	if len(settings) == 0 {
+		g.notes = append(g.notes, fmt.Sprintf("--config-file %s has no settings, so the node uses the defaults; check that it is the right file", file))
+	}
+	for key, value := range settings {
 		f := flags.Lookup(flagOfKey(key))
 		switch {
 		case f != nil && f.Name != "config-file":
