@@ -157,7 +157,10 @@ func newCounterWaitCommand(a *app, late func(name string, n int64, bound time.Du
 			}
 			value, err := s.WaitForCounter(ctx, args[0], n)
 			if err != nil && ctx.Err() != nil && cmd.Context().Err() == nil {
-				return &exitError{exitFailed, late(args[0], n, wait)}
+				// A short --wait, such as 0, can end before the first response.
+				if value, err = a.counterValue(cmd.Context(), args[0]); err == nil && value < n {
+					return &exitError{exitFailed, late(args[0], n, wait)}
+				}
 			}
 			if err != nil {
 				return err
@@ -168,6 +171,17 @@ func newCounterWaitCommand(a *app, late func(name string, n int64, bound time.Du
 	session.define(cmd)
 	cmd.Flags().DurationVar(&wait, "wait", 0, "the longest wait (default: no limit)")
 	return cmd
+}
+
+func (a *app) counterValue(ctx context.Context, name string) (value int64, err error) {
+	err = a.call(ctx, func(ctx context.Context, c *conclave.Client) error {
+		info, err := c.Counter(name).Info(ctx)
+		if err == nil {
+			value = info.Value
+		}
+		return err
+	})
+	return value, err
 }
 
 var counters = kind[*conclave.CounterInfo, counterJSON]{

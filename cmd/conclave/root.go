@@ -108,6 +108,7 @@ func newRootCommand(a *app) *cobra.Command {
 		}
 	}
 	strict(root)
+	decimalFlags(root)
 	return root
 }
 

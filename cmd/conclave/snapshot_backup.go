@@ -176,6 +176,9 @@ func (a *app) restoreNamespace(ctx context.Context, path string, bump int64) err
 // backupIn returns the header of a backup, nil if a file is none.
 func backupIn(path string) (*backup.Header, error) {
 	in, err := os.Open(path)
+	if path == "-" && errors.Is(err, os.ErrNotExist) {
+		return nil, usageErrorf("a snapshot cannot come from standard input: it is read more than once, so save it to a file first")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -128,6 +128,7 @@ func (o operation) build() (op conclave.Op, err error) {
 			continue
 		}
 		cmd.Hidden = true
+		decimalFlags(cmd)
 		if err := cmd.ParseFlags(o.words[1:]); err != nil {
 			return op, wrongFlag(cmd, err)
 		}
