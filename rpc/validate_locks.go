@@ -21,7 +21,7 @@ func (c *check) acquireLocks(req *conclavev1.AcquireLocksRequest) {
 	between(c, "parts", len(req.GetParts()), 1, maxParts)
 	seen := map[string]bool{}
 	for i, part := range req.GetParts() {
-		c.within(fmt.Sprintf("parts[%d]", i), func() {
+		c.within(fmt.Sprintf("parts[%d].", i), func() {
 			c.name("name", part.GetName())
 			between(c, "units", part.GetUnits(), 0, maxUnits)
 			between(c, "room", part.GetRoom(), 0, maxUnits)
@@ -54,7 +54,7 @@ func (c *check) ask(ask uint64) {
 func (c *check) holds(field string, holds []*conclavev1.HoldRef) {
 	between(c, field, len(holds), 1, maxParts)
 	for i, hold := range holds {
-		c.within(fmt.Sprintf("%s[%d]", field, i), func() { c.hold(hold) })
+		c.within(fmt.Sprintf("%s[%d].", field, i), func() { c.hold(hold) })
 	}
 }
 
@@ -68,7 +68,7 @@ func (c *check) keeps(holds []*conclavev1.HoldRef) {
 		between(c, "keeps", len(holds), 1, maxKeeps)
 	}
 	for i, hold := range holds {
-		c.within(fmt.Sprintf("keeps[%d]", i), func() { c.hold(hold) })
+		c.within(fmt.Sprintf("keeps[%d].", i), func() { c.hold(hold) })
 	}
 }
 
@@ -82,7 +82,7 @@ func (c *check) cancelLocks(req *conclavev1.CancelLocksRequest) {
 }
 
 func (c *check) changeLock(req *conclavev1.ChangeLockRequest) {
-	c.within("hold", func() { c.hold(req.GetHold()) })
+	c.within("hold.", func() { c.hold(req.GetHold()) })
 	c.wait(req.GetWait(), req.GetWaitForever())
 	if req.GetWait() != nil || req.GetWaitForever() {
 		c.ask(req.GetAsk())

@@ -62,7 +62,7 @@ type Round struct {
 func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 	s := b.session
 	req := &conclavev1.EnterBarrierRequest{
-		Namespace: s.client.namespaceAddress(), Name: b.name, Parties: int32(min(b.parties, maxParties+1)), OnLoss: conclavev1.OnLoss(b.onLoss),
+		Namespace: s.client.namespaceAddress(), Name: b.name, Parties: narrow(b.parties), OnLoss: conclavev1.OnLoss(b.onLoss),
 		LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
 	}
 	enter := standing[conclavev1.EnterBarrierRequest, conclavev1.EnterBarrierResponse]{

@@ -37,7 +37,7 @@ func ClaimGuard(queue string, id JobID, receipt Token) Guard {
 // token; see Partition.Guard.
 func PartitionGuard(group string, partition int, token Token) Guard {
 	return Guard{&conclavev1.Guard{Hold: &conclavev1.Guard_Partition{
-		Partition: &conclavev1.PartitionGuard{Name: group, Partition: uint32(partition), Token: int64(token)},
+		Partition: &conclavev1.PartitionGuard{Name: group, Partition: uint32(narrow(partition)), Token: int64(token)},
 	}}}
 }
 

@@ -189,12 +189,12 @@ type HoldRef struct {
 }
 
 func (r HoldRef) proto() *conclavev1.HoldRef {
-	return &conclavev1.HoldRef{Name: r.Name, Slot: uint32(r.Slot), Token: int64(r.Token)}
+	return &conclavev1.HoldRef{Name: r.Name, Slot: uint32(narrow(r.Slot)), Token: int64(r.Token)}
 }
 
 // Guard makes a transaction fail with ErrGuardFailed unless the hold is current.
 func (r HoldRef) Guard() Guard {
 	return Guard{&conclavev1.Guard{Hold: &conclavev1.Guard_Mutex{
-		Mutex: &conclavev1.MutexGuard{Name: r.Name, Token: int64(r.Token), Slot: uint32(r.Slot)},
+		Mutex: &conclavev1.MutexGuard{Name: r.Name, Token: int64(r.Token), Slot: uint32(narrow(r.Slot))},
 	}}}
 }

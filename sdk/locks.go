@@ -29,18 +29,25 @@ func Upgradable() MutexOption {
 // Semaphore returns a mutex that is shared by at most slots sessions at a time.
 // Each Hold has a Slot from 0 to slots-1, e.g. the number of a GPU. Programs with
 // different slots can use the same name: each waits until there is room for it.
-// MutexAdmin.SetLimit limits them all.
+// MutexAdmin.SetLimit limits them all. If slots is below 1, locking fails with ErrInvalid.
 func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex {
 	m := s.Mutex(name, opts...)
 	m.units, m.room = max(m.units, 1), int64(slots)
+	if slots < 1 { // to the service, 0 means no limit
+		m.invalid = invalid("a semaphore must have at least 1 slot, not %d", slots)
+	}
 	return m
 }
 
 // Take makes the mutex of a semaphore take n of its slots at once, or none. The
 // Slot of the Hold is a single one all the same. A large request is not starved by
-// small ones.
+// small ones. If n is below 1, locking fails with ErrInvalid.
 func Take(n int) MutexOption {
-	return mutexOptionFunc(func(m *Mutex) { m.units = int64(n) })
+	return mutexOptionFunc(func(m *Mutex) {
+		if m.units = int64(n); n < 1 {
+			m.invalid = invalid("Take(%d): must be at least 1", n)
+		}
+	})
 }
 
 // Locks are several mutexes that are locked together.
@@ -157,6 +164,9 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 	var delay, bound time.Duration
 	purpose := ""
 	for _, m := range l.mutexes {
+		if m.invalid != nil {
+			return nil, m.invalid
+		}
 		req.Parts = append(req.Parts, &conclavev1.LockPart{Name: m.name, Units: m.units, Room: m.room, Upgradable: m.upgradable})
 		delay = max(delay, m.lockDelay)
 		if bound == 0 || 0 < m.wait && m.wait < bound {

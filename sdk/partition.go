@@ -175,7 +175,7 @@ func (g *Group) join(ctx context.Context) error {
 		return invalid("%d partitions with weight %d: both must be 1 or more", g.of, g.weight)
 	}
 	req := &conclavev1.JoinGroupRequest{
-		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(g.of), Weight: uint32(g.weight), LeaseId: int64(s.id), Card: s.describe(""),
+		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(narrow(g.of)), Weight: uint32(narrow(g.weight)), LeaseId: int64(s.id), Card: s.describe(""),
 	}
 	_, err := standing[conclavev1.JoinGroupRequest, conclavev1.JoinGroupResponse]{
 		session: s, key: g.line(), method: procedures.JoinGroup, req: req, slot: &req.RequestId,

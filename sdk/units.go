@@ -1,6 +1,7 @@
 package conclave
 
 import (
+	"math"
 	"strconv"
 	"time"
 
@@ -89,6 +90,10 @@ func optional(d time.Duration) *durationpb.Duration {
 	}
 	return durationpb.New(d)
 }
+
+// narrow converts n for a 32-bit field of a request. A number out of range stays out of the
+// service's range, instead of wrapping around to a valid one.
+func narrow(n int) int32 { return int32(min(max(n, math.MinInt32), math.MaxInt32)) }
 
 // each converts the items of a list.
 func each[From, To any](list []From, translate func(From) To) []To {
