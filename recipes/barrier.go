@@ -58,6 +58,7 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 		b.Rounds = append(b.Rounds, r)
 	}
 	r.Inside++
+	b.readmit(tx, r, card)
 	if complete(r) {
 		b.begin(tx, r)
 		b.admit(tx, r, leaseID, &storagev1.BarrierPartyRecord{Card: card})

@@ -75,13 +75,18 @@ func over(r *storagev1.BarrierRound) bool {
 
 // begin lets in everybody who waits for a round.
 func (b *barrier) begin(tx Tx, r *storagev1.BarrierRound) {
-	r.Begun = true
+	r.Begun, r.Absent = true, nil
 	for _, at := range placeEntering.at(tx, b.name, r.GetRound()) {
-		placeEntering.leave(tx, b.name, at, &storagev1.TicketRecord{
-			Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: r.GetRound(),
-		})
-		b.admit(tx, r, at.waiter.GetLeaseId(), &storagev1.BarrierPartyRecord{Card: at.waiter.GetCard(), Ticket: at.ticket})
+		b.grant(tx, r, at)
 	}
+}
+
+// grant ends a wait to enter, and admits the waiter to a round.
+func (b *barrier) grant(tx Tx, r *storagev1.BarrierRound, at spot) {
+	placeEntering.leave(tx, b.name, at, &storagev1.TicketRecord{
+		Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: r.GetRound(),
+	})
+	b.admit(tx, r, at.waiter.GetLeaseId(), &storagev1.BarrierPartyRecord{Card: at.waiter.GetCard(), Ticket: at.ticket})
 }
 
 // admit records a party that is in a round which has begun.
@@ -119,6 +124,7 @@ func (b *barrier) lose(tx Tx, r *storagev1.BarrierRound, card *logv1.Card, why s
 // settle begins a round that is complete, or lets those go who have left one that is over.
 func (b *barrier) settle(tx Tx, r *storagev1.BarrierRound) {
 	lapsed := func(at spot) bool { return !leaseExists(tx, at.waiter.GetLeaseId()) }
+	b.readmit(tx, r, nil)
 	// Whoever has lapsed is about to be lost, and then the round is settled again.
 	if complete(r) && !slices.ContainsFunc(placeEntering.at(tx, b.name, r.GetRound()), lapsed) {
 		b.begin(tx, r)
@@ -174,7 +180,7 @@ func (b *barrier) eachParty(r Reader, round int64, visit func(leaseID int64, par
 func loseParty(tx Tx, p possession, end sessionEnd) {
 	b := loadBarrier(tx, p.name)
 	r := b.round(p.ticket)
-	if party := b.dismiss(tx, r, end.leaseID); party != nil {
+	if party := b.dismiss(tx, r, end.leaseID); party != nil && !b.replace(tx, r, party.GetCard()) {
 		b.lose(tx, r, party.GetCard(), "was lost: "+end.cause)
 	}
 }
@@ -184,6 +190,7 @@ func leftBarrier(tx Tx, kind placeKind, name string, at spot) {
 	b := loadBarrier(tx, name)
 	r := b.round(at.order)
 	if kind == placeEntering {
+		markAbsent(tx, r, at)
 		b.lose(tx, r, at.waiter.GetCard(), "does not wait any more")
 		return
 	}

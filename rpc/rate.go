@@ -2,6 +2,9 @@ package rpc
 
 import (
 	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/procedures"
@@ -22,6 +25,7 @@ const (
 func rateCalls() []*procedure {
 	return []*procedure{
 		changing(procedures.TakeRate, planTakeRate),
+		changing(procedures.CancelRate, planCancelRate),
 		changing(procedures.SetRate, planSetRate),
 		asking(procedures.GetRate, planGetRate),
 		asking(procedures.ListRates, planListRates),
@@ -42,9 +46,45 @@ func planTakeRate(req *conclavev1.TakeRateRequest) (out change[conclavev1.TakeRa
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_TakeRate{TakeRate: take}}
 	out.respond = func(result *logv1.Result) *conclavev1.TakeRateResponse {
 		taken := result.GetTakeRate()
-		return &conclavev1.TakeRateResponse{Wait: translate.OptionalDuration(taken.GetWaitMs()), Left: taken.GetLeft()}
+		return &conclavev1.TakeRateResponse{
+			Wait: translate.OptionalDuration(taken.GetWaitMs()), Left: taken.GetLeft(), Reservation: formatReservation(taken.GetReservation()),
+		}
 	}
 	return out, err
+}
+
+func planCancelRate(req *conclavev1.CancelRateRequest) (out change[conclavev1.CancelRateResponse], err error) {
+	reservation := parseReservation(req.GetReservation())
+	err = validated(req, func(c *check) {
+		c.name("name", req.GetName())
+		if c.utf8("reservation", req.GetReservation()) && reservation == nil {
+			c.invalid("reservation", "must be the reservation of a TakeRate response")
+		}
+	})
+	cancel := &logv1.CancelRate{Name: req.GetName(), Reservation: reservation}
+	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_CancelRate{CancelRate: cancel}}
+	out.respond = func(result *logv1.Result) *conclavev1.CancelRateResponse {
+		return &conclavev1.CancelRateResponse{Canceled: result.GetCancelRate().GetCanceled()}
+	}
+	return out, err
+}
+
+func formatReservation(r *logv1.RateReservation) string {
+	if r == nil {
+		return ""
+	}
+	return fmt.Sprintf("%d-%d", r.GetDueMs(), r.GetSerial())
+}
+
+// parseReservation returns nil unless formatReservation has made the text.
+func parseReservation(text string) *logv1.RateReservation {
+	first, second, _ := strings.Cut(text, "-")
+	due, badDue := strconv.ParseInt(first, 10, 64)
+	serial, badSerial := strconv.ParseInt(second, 10, 64)
+	if badDue != nil || badSerial != nil {
+		return nil
+	}
+	return &logv1.RateReservation{DueMs: due, Serial: serial}
 }
 
 func planSetRate(req *conclavev1.SetRateRequest) (out change[conclavev1.SetRateResponse], err error) {

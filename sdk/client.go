@@ -38,6 +38,7 @@ type Client struct {
 	lapsed        lapsed
 	registrations registrations
 	suspends      suspendWatch
+	rateWaits     rateWaits
 
 	// heard is when a node last answered, and silent since when calls have failed without an
 	// answer from any node, both in Unix nanoseconds. silent is 0 if the last one was answered.
@@ -123,6 +124,7 @@ const flushTimeout = time.Second
 // taken until the TTL expires, so close sessions first. Closing twice does
 // nothing. Calls on a closed client fail with ErrClosed.
 func (c *Client) Close() error {
+	c.rateWaits.awaitCanceled()
 	// Cancel first: when start fails, its caller reports the cause of a context.
 	c.cancel(&Error{Reason: reasonClosed, Message: "the client is closed"})
 	c.mu.Lock()

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
@@ -15,9 +14,6 @@ import (
 // ErrLimited means that a rate limit is reached; RetryAfter is how long to wait before
 // trying again. Nothing was taken.
 var ErrLimited = newSentinel("the rate limit is reached", "RATE_LIMITED")
-
-// longestReservation is the longest wait that the service accepts.
-const longestReservation = 24 * time.Hour
 
 // Rate limits how often something is done, by all programs that use its name. It is a
 // bucket of tokens that fills at a steady rate; who takes a token may go on.
@@ -73,35 +69,23 @@ func (r *Rate) Take(ctx context.Context) error {
 	return err
 }
 
-// Wait takes a token and returns when the caller may go on, first come, first served. If
-// that would be after the deadline of ctx, it fails with ErrLimited at once and takes
-// nothing. If ctx ends during the wait, the token is lost.
-func (r *Rate) Wait(ctx context.Context) error {
-	within := longestReservation
-	if deadline, ok := ctx.Deadline(); ok {
-		within = min(within, max(0, time.Until(deadline)))
-	}
-	taken, err := r.Reserve(ctx, 1, within)
-	if err != nil {
-		return err
-	}
-	if !pause.For(ctx, taken.Wait) {
-		return withOp(interrupted(ctx, nil, false), "take from %q", r.name)
-	}
-	return nil
-}
-
 // Reservation is what Reserve has taken.
 type Reservation struct {
 	// Wait is how long the caller has to wait before it goes on.
 	Wait time.Duration
 	// Left is how many tokens are left.
 	Left int64
+	// ID identifies the wait to Cancel. It is empty if there is no wait, or it cannot be canceled.
+	ID string
 }
 
 // Reserve takes n tokens at once, if the caller does not have to wait for longer than
-// within. It returns at once; the caller waits by itself.
+// within. It returns at once; the caller waits by itself, or calls Cancel. If n is 0, it sends
+// nothing.
 func (r *Rate) Reserve(ctx context.Context, n int, within time.Duration) (Reservation, error) {
+	if n == 0 {
+		return Reservation{}, nil // to the service, 0 means 1
+	}
 	req := &conclavev1.TakeRateRequest{
 		Namespace: r.client.namespaceAddress(), Name: r.name, Tokens: int64(n), Rate: r.rate, Wait: optional(within),
 	}
@@ -109,7 +93,18 @@ func (r *Rate) Reserve(ctx context.Context, n int, within time.Duration) (Reserv
 	if err != nil {
 		return Reservation{}, withOp(err, "take from %q", r.name)
 	}
-	return Reservation{Wait: res.GetWait().AsDuration(), Left: res.GetLeft()}, nil
+	return Reservation{Wait: res.GetWait().AsDuration(), Left: res.GetLeft(), ID: res.GetReservation()}, nil
+}
+
+// Cancel returns the tokens of a reservation that the caller will not use. It has no effect if the
+// wait is over or was already canceled.
+func (r *Rate) Cancel(ctx context.Context, taken Reservation) error {
+	if taken.ID == "" {
+		return nil
+	}
+	req := &conclavev1.CancelRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name, Reservation: taken.ID}
+	_, err := mutate(ctx, r.client, procedures.CancelRate, req, &req.RequestId)
+	return withOp(err, "cancel a wait for %q", r.name)
 }
 
 // RateInfo describes a rate limit.

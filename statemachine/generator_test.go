@@ -23,6 +23,8 @@ type generator struct {
 	holds   map[string]int64
 	retries []*logv1.Command
 	next    map[string]uint64
+	// reservation is that of the last wait for a rate limit.
+	reservation *logv1.RateReservation
 	// imported is the revision and the keys of the imported namespace.
 	imported int64
 	copied   map[string]*logv1.KeyValue
@@ -196,6 +198,9 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	"take_rate": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_TakeRate{TakeRate: &logv1.TakeRate{
 			Name: g.mutex(), Tokens: 1, Rate: &logv1.Rate{Tokens: 1, PeriodMs: 900, Burst: int64(g.small(4))}, MaxWaitMs: g.wait()}}
+	},
+	"cancel_rate": func(g *generator, c *logv1.Command) {
+		c.Body = &logv1.Command_CancelRate{CancelRate: &logv1.CancelRate{Name: g.mutex(), Reservation: g.reservation}}
 	},
 	"set_rate": func(g *generator, c *logv1.Command) {
 		set := &logv1.SetRate{Name: g.mutex()}
@@ -636,6 +641,9 @@ func (g *generator) command(kinds []string) *logv1.Command {
 
 // learn records tokens and jobs of a result for later commands.
 func (g *generator) learn(command *logv1.Command, result *logv1.Result) {
+	if reservation := result.GetTakeRate().GetReservation(); reservation != nil {
+		g.reservation = reservation
+	}
 	for _, n := range []int64{
 		result.GetAcquireMutex().GetToken(), result.GetAcquireMutex().GetTicket(),
 		result.GetCampaign().GetTerm(), result.GetCampaign().GetTicket(),

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -54,15 +56,36 @@ func (f *rateFlags) options(cmd *cobra.Command) ([]conclave.RateOption, error) {
 		return nil, usageErrorf("--burst %d: must be 1 or more", f.burst)
 	}
 	count, span, _ := strings.Cut(f.rate, "/")
-	if !strings.ContainsAny(span, "0123456789") {
-		span = "1" + span
-	}
-	tokens, err := strconv.Atoi(count)
-	period, bad := time.ParseDuration(span)
+	tokens, err := strconv.Atoi(strings.TrimSpace(count))
+	period, bad := parsePeriod(strings.TrimSpace(span))
 	if err != nil || bad != nil || tokens < 1 || period < time.Millisecond {
 		return nil, usageErrorf("--rate %q: %s", f.rate, rateRule)
 	}
 	return []conclave.RateOption{conclave.Per(period, tokens), conclave.Burst(f.burst)}, nil
+}
+
+// periodUnits are the units of a period that time.ParseDuration lacks, in the singular.
+var periodUnits = map[string]time.Duration{
+	"sec": time.Second, "second": time.Second, "min": time.Minute, "minute": time.Minute, "hr": time.Hour, "hour": time.Hour,
+	"d": 24 * time.Hour, "day": 24 * time.Hour, "w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
+}
+
+// parsePeriod reads the time of a rate: s, 10m, 1h30m, min, 2 days.
+func parsePeriod(text string) (time.Duration, error) {
+	name := strings.TrimLeft(text, "0123456789")
+	count := cmp.Or(strings.TrimSuffix(text, name), "1")
+	unit, ok := periodUnits[strings.TrimSuffix(strings.ToLower(strings.TrimSpace(name)), "s")]
+	if !ok {
+		if !strings.ContainsAny(text, "0123456789") {
+			text = "1" + text
+		}
+		return time.ParseDuration(text)
+	}
+	n, err := strconv.ParseInt(count, 10, 64)
+	if err == nil && n > math.MaxInt64/int64(unit) {
+		err = strconv.ErrRange
+	}
+	return time.Duration(n) * unit, err
 }
 
 func newLimitTakeCommand(a *app) *cobra.Command {
@@ -89,16 +112,9 @@ back. With --wait, wait for it instead, unless that would take longer: then fail
 			if wait < 0 || wait > maxTTL {
 				return usageErrorf("--wait %s: must be 0s to %s", short(wait), short(maxTTL))
 			}
-			var taken conclave.Reservation
-			err = a.call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				taken, err = c.Rate(args[0], options...).Reserve(ctx, tokens, wait)
-				return err
-			})
+			taken, err := a.takeTokens(cmd.Context(), args[0], options, tokens, wait)
 			if err != nil {
 				return err
-			}
-			if !pause.For(cmd.Context(), taken.Wait) {
-				return cmd.Context().Err()
 			}
 			return a.printOne(map[string]any{"name": args[0], "tokens": tokens, "left": taken.Left, "waited": span(taken.Wait)},
 				fmt.Sprintf("took %d of %s, %d left", tokens, args[0], taken.Left),
@@ -109,6 +125,22 @@ back. With --wait, wait for it instead, unless that would take longer: then fail
 	cmd.Flags().IntVar(&tokens, "tokens", 1, "how many tokens to take")
 	cmd.Flags().DurationVar(&wait, "wait", 0, "the longest wait")
 	return cmd
+}
+
+// takeTokens takes tokens and waits until they are due. If it is interrupted, it returns them.
+func (a *app) takeTokens(ctx context.Context, name string, options []conclave.RateOption, tokens int, wait time.Duration) (taken conclave.Reservation, err error) {
+	err = a.call(ctx, func(ctx context.Context, c *conclave.Client) error {
+		taken, err = c.Rate(name, options...).Reserve(ctx, tokens, wait)
+		return err
+	})
+	if err != nil || pause.For(ctx, taken.Wait) {
+		return taken, err
+	}
+	err = a.call(context.WithoutCancel(ctx), func(ctx context.Context, c *conclave.Client) error { return c.Rate(name).Cancel(ctx, taken) })
+	if err != nil {
+		a.note("the tokens were not returned: %v", err)
+	}
+	return taken, ctx.Err()
 }
 
 func newLimitSetCommand(a *app) *cobra.Command {

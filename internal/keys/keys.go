@@ -45,7 +45,8 @@ const (
 	MutexShare  Table = 0x32 // name, slot u32
 	MutexKept   Table = 0x33 // name, ticket i64
 
-	Rate Table = 0x34 // name
+	Rate     Table = 0x34 // name
+	RateWait Table = 0x35 // name, canceled u8, due i64 (negated unless canceled), serial i64
 
 	Election          Table = 0x38 // name
 	ElectionCandidate Table = 0x39 // name, inverted priority u32, ticket i64

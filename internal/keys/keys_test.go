@@ -39,6 +39,7 @@ func TestKeysMatchTheGoldenFile(t *testing.T) {
 		{"Mutex", named(keys.Mutex)},
 		{"MutexWaiter", keys.I64(named(keys.MutexWaiter), 9)},
 		{"Rate", named(keys.Rate)},
+		{"RateWait", keys.I64(keys.I64(keys.U8(named(keys.RateWait), 1), 5), 9)},
 		{"MutexShare", keys.U32(named(keys.MutexShare), 9)},
 		{"MutexKept", keys.I64(named(keys.MutexKept), 9)},
 		{"Counter", named(keys.Counter)},

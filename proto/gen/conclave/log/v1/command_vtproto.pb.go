@@ -686,6 +686,15 @@ func (m *Command_SetRate) CloneVT() isCommand_Body {
 	return r
 }
 
+func (m *Command_CancelRate) CloneVT() isCommand_Body {
+	if m == nil {
+		return (*Command_CancelRate)(nil)
+	}
+	r := new(Command_CancelRate)
+	r.CancelRate = m.CancelRate.CloneVT()
+	return r
+}
+
 func (m *Command_AddCounter) CloneVT() isCommand_Body {
 	if m == nil {
 		return (*Command_AddCounter)(nil)
@@ -1480,6 +1489,15 @@ func (m *Result_SetRate) CloneVT() isResult_Body {
 	}
 	r := new(Result_SetRate)
 	r.SetRate = m.SetRate.CloneVT()
+	return r
+}
+
+func (m *Result_CancelRate) CloneVT() isResult_Body {
+	if m == nil {
+		return (*Result_CancelRate)(nil)
+	}
+	r := new(Result_CancelRate)
+	r.CancelRate = m.CancelRate.CloneVT()
 	return r
 }
 
@@ -3332,6 +3350,31 @@ func (this *Command_SetRate) EqualVT(thatIface isCommand_Body) bool {
 		}
 		if q == nil {
 			q = &SetRate{}
+		}
+		if !p.EqualVT(q) {
+			return false
+		}
+	}
+	return true
+}
+
+func (this *Command_CancelRate) EqualVT(thatIface isCommand_Body) bool {
+	that, ok := thatIface.(*Command_CancelRate)
+	if !ok {
+		return false
+	}
+	if this == that {
+		return true
+	}
+	if this == nil && that != nil || this != nil && that == nil {
+		return false
+	}
+	if p, q := this.CancelRate, that.CancelRate; p != q {
+		if p == nil {
+			p = &CancelRate{}
+		}
+		if q == nil {
+			q = &CancelRate{}
 		}
 		if !p.EqualVT(q) {
 			return false
@@ -5528,6 +5571,31 @@ func (this *Result_SetRate) EqualVT(thatIface isResult_Body) bool {
 	return true
 }
 
+func (this *Result_CancelRate) EqualVT(thatIface isResult_Body) bool {
+	that, ok := thatIface.(*Result_CancelRate)
+	if !ok {
+		return false
+	}
+	if this == that {
+		return true
+	}
+	if this == nil && that != nil || this != nil && that == nil {
+		return false
+	}
+	if p, q := this.CancelRate, that.CancelRate; p != q {
+		if p == nil {
+			p = &CancelRateResult{}
+		}
+		if q == nil {
+			q = &CancelRateResult{}
+		}
+		if !p.EqualVT(q) {
+			return false
+		}
+	}
+	return true
+}
+
 func (this *Result_AddCounter) EqualVT(thatIface isResult_Body) bool {
 	that, ok := thatIface.(*Result_AddCounter)
 	if !ok {
@@ -7574,6 +7642,27 @@ func (m *Command_SetRate) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Command_CancelRate) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Command_CancelRate) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.CancelRate != nil {
+		size, err := m.CancelRate.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x7
+		i--
+		dAtA[i] = 0x82
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Command_AddCounter) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -9440,6 +9529,27 @@ func (m *Result_SetRate) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Result_CancelRate) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Result_CancelRate) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.CancelRate != nil {
+		size, err := m.CancelRate.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x7
+		i--
+		dAtA[i] = 0x82
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Result_AddCounter) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -10737,6 +10847,18 @@ func (m *Command_SetRate) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Command_CancelRate) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.CancelRate != nil {
+		l = m.CancelRate.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Command_AddCounter) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -11791,6 +11913,18 @@ func (m *Result_SetRate) SizeVT() (n int) {
 	_ = l
 	if m.SetRate != nil {
 		l = m.SetRate.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Result_CancelRate) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.CancelRate != nil {
+		l = m.CancelRate.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -15055,6 +15189,47 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Command_SetRate{SetRate: v}
+			}
+			iNdEx = postIndex
+		case 112:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CancelRate", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Command_CancelRate); ok {
+				if err := oneof.CancelRate.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &CancelRate{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_CancelRate{CancelRate: v}
 			}
 			iNdEx = postIndex
 		case 115:
@@ -18726,6 +18901,47 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Result_SetRate{SetRate: v}
+			}
+			iNdEx = postIndex
+		case 112:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CancelRate", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Result_CancelRate); ok {
+				if err := oneof.CancelRate.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &CancelRateResult{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Result_CancelRate{CancelRate: v}
 			}
 			iNdEx = postIndex
 		case 115:
@@ -22654,6 +22870,47 @@ func (m *Command) UnmarshalVTUnsafe(dAtA []byte) error {
 				m.Body = &Command_SetRate{SetRate: v}
 			}
 			iNdEx = postIndex
+		case 112:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CancelRate", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Command_CancelRate); ok {
+				if err := oneof.CancelRate.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &CancelRate{}
+				if err := v.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_CancelRate{CancelRate: v}
+			}
+			iNdEx = postIndex
 		case 115:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field AddCounter", wireType)
@@ -26323,6 +26580,47 @@ func (m *Result) UnmarshalVTUnsafe(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Result_SetRate{SetRate: v}
+			}
+			iNdEx = postIndex
+		case 112:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CancelRate", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Result_CancelRate); ok {
+				if err := oneof.CancelRate.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &CancelRateResult{}
+				if err := v.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Result_CancelRate{CancelRate: v}
 			}
 			iNdEx = postIndex
 		case 115:

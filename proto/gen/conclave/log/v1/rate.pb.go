@@ -159,7 +159,9 @@ type TakeRateResult struct {
 	// How long the caller has to wait before it goes on.
 	WaitMs int64 `protobuf:"varint,1,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	// How many whole tokens are left.
-	Left          int64 `protobuf:"varint,2,opt,name=left,proto3" json:"left,omitempty"`
+	Left int64 `protobuf:"varint,2,opt,name=left,proto3" json:"left,omitempty"`
+	// Set if the wait can be canceled.
+	Reservation   *RateReservation `protobuf:"bytes,3,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -208,6 +210,164 @@ func (x *TakeRateResult) GetLeft() int64 {
 	return 0
 }
 
+func (x *TakeRateResult) GetReservation() *RateReservation {
+	if x != nil {
+		return x.Reservation
+	}
+	return nil
+}
+
+// RateReservation identifies a wait for tokens.
+type RateReservation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The log clock at which the wait ends.
+	DueMs         int64 `protobuf:"varint,1,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	Serial        int64 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RateReservation) Reset() {
+	*x = RateReservation{}
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RateReservation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RateReservation) ProtoMessage() {}
+
+func (x *RateReservation) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RateReservation.ProtoReflect.Descriptor instead.
+func (*RateReservation) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_rate_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RateReservation) GetDueMs() int64 {
+	if x != nil {
+		return x.DueMs
+	}
+	return 0
+}
+
+func (x *RateReservation) GetSerial() int64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+// CancelRate returns the tokens of a wait that is not over.
+type CancelRate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Reservation   *RateReservation       `protobuf:"bytes,2,opt,name=reservation,proto3" json:"reservation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelRate) Reset() {
+	*x = CancelRate{}
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelRate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelRate) ProtoMessage() {}
+
+func (x *CancelRate) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelRate.ProtoReflect.Descriptor instead.
+func (*CancelRate) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_rate_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CancelRate) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CancelRate) GetReservation() *RateReservation {
+	if x != nil {
+		return x.Reservation
+	}
+	return nil
+}
+
+type CancelRateResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Canceled      bool                   `protobuf:"varint,1,opt,name=canceled,proto3" json:"canceled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelRateResult) Reset() {
+	*x = CancelRateResult{}
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelRateResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelRateResult) ProtoMessage() {}
+
+func (x *CancelRateResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelRateResult.ProtoReflect.Descriptor instead.
+func (*CancelRateResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_rate_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CancelRateResult) GetCanceled() bool {
+	if x != nil {
+		return x.Canceled
+	}
+	return false
+}
+
 // SetRate sets the rate of a name, whatever its callers ask for.
 type SetRate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -220,7 +380,7 @@ type SetRate struct {
 
 func (x *SetRate) Reset() {
 	*x = SetRate{}
-	mi := &file_conclave_log_v1_rate_proto_msgTypes[3]
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -232,7 +392,7 @@ func (x *SetRate) String() string {
 func (*SetRate) ProtoMessage() {}
 
 func (x *SetRate) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_rate_proto_msgTypes[3]
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -245,7 +405,7 @@ func (x *SetRate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRate.ProtoReflect.Descriptor instead.
 func (*SetRate) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_rate_proto_rawDescGZIP(), []int{3}
+	return file_conclave_log_v1_rate_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SetRate) GetName() string {
@@ -270,7 +430,7 @@ type SetRateResult struct {
 
 func (x *SetRateResult) Reset() {
 	*x = SetRateResult{}
-	mi := &file_conclave_log_v1_rate_proto_msgTypes[4]
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -282,7 +442,7 @@ func (x *SetRateResult) String() string {
 func (*SetRateResult) ProtoMessage() {}
 
 func (x *SetRateResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_rate_proto_msgTypes[4]
+	mi := &file_conclave_log_v1_rate_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -295,7 +455,7 @@ func (x *SetRateResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRateResult.ProtoReflect.Descriptor instead.
 func (*SetRateResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_rate_proto_rawDescGZIP(), []int{4}
+	return file_conclave_log_v1_rate_proto_rawDescGZIP(), []int{7}
 }
 
 var File_conclave_log_v1_rate_proto protoreflect.FileDescriptor
@@ -311,10 +471,20 @@ const file_conclave_log_v1_rate_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06tokens\x18\x02 \x01(\x03R\x06tokens\x12)\n" +
 	"\x04rate\x18\x03 \x01(\v2\x15.conclave.log.v1.RateR\x04rate\x12\x1e\n" +
-	"\vmax_wait_ms\x18\x04 \x01(\x03R\tmaxWaitMs\"=\n" +
+	"\vmax_wait_ms\x18\x04 \x01(\x03R\tmaxWaitMs\"\x81\x01\n" +
 	"\x0eTakeRateResult\x12\x17\n" +
 	"\await_ms\x18\x01 \x01(\x03R\x06waitMs\x12\x12\n" +
-	"\x04left\x18\x02 \x01(\x03R\x04left\"H\n" +
+	"\x04left\x18\x02 \x01(\x03R\x04left\x12B\n" +
+	"\vreservation\x18\x03 \x01(\v2 .conclave.log.v1.RateReservationR\vreservation\"@\n" +
+	"\x0fRateReservation\x12\x15\n" +
+	"\x06due_ms\x18\x01 \x01(\x03R\x05dueMs\x12\x16\n" +
+	"\x06serial\x18\x02 \x01(\x03R\x06serial\"d\n" +
+	"\n" +
+	"CancelRate\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12B\n" +
+	"\vreservation\x18\x02 \x01(\v2 .conclave.log.v1.RateReservationR\vreservation\".\n" +
+	"\x10CancelRateResult\x12\x1a\n" +
+	"\bcanceled\x18\x01 \x01(\bR\bcanceled\"H\n" +
 	"\aSetRate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04rate\x18\x02 \x01(\v2\x15.conclave.log.v1.RateR\x04rate\"\x0f\n" +
@@ -333,22 +503,27 @@ func file_conclave_log_v1_rate_proto_rawDescGZIP() []byte {
 	return file_conclave_log_v1_rate_proto_rawDescData
 }
 
-var file_conclave_log_v1_rate_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_conclave_log_v1_rate_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_conclave_log_v1_rate_proto_goTypes = []any{
-	(*Rate)(nil),           // 0: conclave.log.v1.Rate
-	(*TakeRate)(nil),       // 1: conclave.log.v1.TakeRate
-	(*TakeRateResult)(nil), // 2: conclave.log.v1.TakeRateResult
-	(*SetRate)(nil),        // 3: conclave.log.v1.SetRate
-	(*SetRateResult)(nil),  // 4: conclave.log.v1.SetRateResult
+	(*Rate)(nil),             // 0: conclave.log.v1.Rate
+	(*TakeRate)(nil),         // 1: conclave.log.v1.TakeRate
+	(*TakeRateResult)(nil),   // 2: conclave.log.v1.TakeRateResult
+	(*RateReservation)(nil),  // 3: conclave.log.v1.RateReservation
+	(*CancelRate)(nil),       // 4: conclave.log.v1.CancelRate
+	(*CancelRateResult)(nil), // 5: conclave.log.v1.CancelRateResult
+	(*SetRate)(nil),          // 6: conclave.log.v1.SetRate
+	(*SetRateResult)(nil),    // 7: conclave.log.v1.SetRateResult
 }
 var file_conclave_log_v1_rate_proto_depIdxs = []int32{
 	0, // 0: conclave.log.v1.TakeRate.rate:type_name -> conclave.log.v1.Rate
-	0, // 1: conclave.log.v1.SetRate.rate:type_name -> conclave.log.v1.Rate
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 1: conclave.log.v1.TakeRateResult.reservation:type_name -> conclave.log.v1.RateReservation
+	3, // 2: conclave.log.v1.CancelRate.reservation:type_name -> conclave.log.v1.RateReservation
+	0, // 3: conclave.log.v1.SetRate.rate:type_name -> conclave.log.v1.Rate
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_rate_proto_init() }
@@ -362,7 +537,7 @@ func file_conclave_log_v1_rate_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_rate_proto_rawDesc), len(file_conclave_log_v1_rate_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

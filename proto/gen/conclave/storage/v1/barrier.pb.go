@@ -83,7 +83,10 @@ type BarrierRound struct {
 	// How many have left, and wait for the others.
 	Leaving int32 `protobuf:"varint,7,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// The identities of lost parties that the others wait for.
-	Missing       []string `protobuf:"bytes,8,rep,name=missing,proto3" json:"missing,omitempty"`
+	Missing []string `protobuf:"bytes,8,rep,name=missing,proto3" json:"missing,omitempty"`
+	// The parties counted in without that may still return, until the round begins. Since command
+	// format 7.
+	Absent        []*AbsentParty `protobuf:"bytes,9,rep,name=absent,proto3" json:"absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -174,6 +177,67 @@ func (x *BarrierRound) GetMissing() []string {
 	return nil
 }
 
+func (x *BarrierRound) GetAbsent() []*AbsentParty {
+	if x != nil {
+		return x.Absent
+	}
+	return nil
+}
+
+// AbsentParty is a party that was lost before its round began.
+type AbsentParty struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Identity string                 `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
+	// A waiter with this identity and a greater ticket is the same party.
+	AfterTicket   int64 `protobuf:"varint,2,opt,name=after_ticket,json=afterTicket,proto3" json:"after_ticket,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbsentParty) Reset() {
+	*x = AbsentParty{}
+	mi := &file_conclave_storage_v1_barrier_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbsentParty) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbsentParty) ProtoMessage() {}
+
+func (x *AbsentParty) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_barrier_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbsentParty.ProtoReflect.Descriptor instead.
+func (*AbsentParty) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_barrier_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AbsentParty) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *AbsentParty) GetAfterTicket() int64 {
+	if x != nil {
+		return x.AfterTicket
+	}
+	return 0
+}
+
 // BarrierPartyRecord is a party in a round that has begun.
 type BarrierPartyRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -186,7 +250,7 @@ type BarrierPartyRecord struct {
 
 func (x *BarrierPartyRecord) Reset() {
 	*x = BarrierPartyRecord{}
-	mi := &file_conclave_storage_v1_barrier_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_barrier_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -198,7 +262,7 @@ func (x *BarrierPartyRecord) String() string {
 func (*BarrierPartyRecord) ProtoMessage() {}
 
 func (x *BarrierPartyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_barrier_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_barrier_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -211,7 +275,7 @@ func (x *BarrierPartyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BarrierPartyRecord.ProtoReflect.Descriptor instead.
 func (*BarrierPartyRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_barrier_proto_rawDescGZIP(), []int{2}
+	return file_conclave_storage_v1_barrier_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BarrierPartyRecord) GetCard() *v1.Card {
@@ -234,7 +298,7 @@ const file_conclave_storage_v1_barrier_proto_rawDesc = "" +
 	"\n" +
 	"!conclave/storage/v1/barrier.proto\x12\x13conclave.storage.v1\x1a\x1dconclave/log/v1/barrier.proto\x1a\x1bconclave/log/v1/types.proto\"J\n" +
 	"\rBarrierRecord\x129\n" +
-	"\x06rounds\x18\x01 \x03(\v2!.conclave.storage.v1.BarrierRoundR\x06rounds\"\xec\x01\n" +
+	"\x06rounds\x18\x01 \x03(\v2!.conclave.storage.v1.BarrierRoundR\x06rounds\"\xa6\x02\n" +
 	"\fBarrierRound\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x03R\x05round\x12\x18\n" +
 	"\aparties\x18\x02 \x01(\x05R\aparties\x12\x18\n" +
@@ -243,7 +307,11 @@ const file_conclave_storage_v1_barrier_proto_rawDesc = "" +
 	"\x05begun\x18\x05 \x01(\bR\x05begun\x12\x16\n" +
 	"\x06inside\x18\x06 \x01(\x05R\x06inside\x12\x18\n" +
 	"\aleaving\x18\a \x01(\x05R\aleaving\x12\x18\n" +
-	"\amissing\x18\b \x03(\tR\amissing\"W\n" +
+	"\amissing\x18\b \x03(\tR\amissing\x128\n" +
+	"\x06absent\x18\t \x03(\v2 .conclave.storage.v1.AbsentPartyR\x06absent\"L\n" +
+	"\vAbsentParty\x12\x1a\n" +
+	"\bidentity\x18\x01 \x01(\tR\bidentity\x12!\n" +
+	"\fafter_ticket\x18\x02 \x01(\x03R\vafterTicket\"W\n" +
 	"\x12BarrierPartyRecord\x12)\n" +
 	"\x04card\x18\x01 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticketB\xdd\x01\n" +
@@ -261,23 +329,25 @@ func file_conclave_storage_v1_barrier_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_barrier_proto_rawDescData
 }
 
-var file_conclave_storage_v1_barrier_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_conclave_storage_v1_barrier_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_conclave_storage_v1_barrier_proto_goTypes = []any{
 	(*BarrierRecord)(nil),      // 0: conclave.storage.v1.BarrierRecord
 	(*BarrierRound)(nil),       // 1: conclave.storage.v1.BarrierRound
-	(*BarrierPartyRecord)(nil), // 2: conclave.storage.v1.BarrierPartyRecord
-	(v1.OnLoss)(0),             // 3: conclave.log.v1.OnLoss
-	(*v1.Card)(nil),            // 4: conclave.log.v1.Card
+	(*AbsentParty)(nil),        // 2: conclave.storage.v1.AbsentParty
+	(*BarrierPartyRecord)(nil), // 3: conclave.storage.v1.BarrierPartyRecord
+	(v1.OnLoss)(0),             // 4: conclave.log.v1.OnLoss
+	(*v1.Card)(nil),            // 5: conclave.log.v1.Card
 }
 var file_conclave_storage_v1_barrier_proto_depIdxs = []int32{
 	1, // 0: conclave.storage.v1.BarrierRecord.rounds:type_name -> conclave.storage.v1.BarrierRound
-	3, // 1: conclave.storage.v1.BarrierRound.on_loss:type_name -> conclave.log.v1.OnLoss
-	4, // 2: conclave.storage.v1.BarrierPartyRecord.card:type_name -> conclave.log.v1.Card
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 1: conclave.storage.v1.BarrierRound.on_loss:type_name -> conclave.log.v1.OnLoss
+	2, // 2: conclave.storage.v1.BarrierRound.absent:type_name -> conclave.storage.v1.AbsentParty
+	5, // 3: conclave.storage.v1.BarrierPartyRecord.card:type_name -> conclave.log.v1.Card
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_barrier_proto_init() }
@@ -291,7 +361,7 @@ func file_conclave_storage_v1_barrier_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_barrier_proto_rawDesc), len(file_conclave_storage_v1_barrier_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -35,7 +35,18 @@ type RateRecord struct {
 	// An administrator has set the rate.
 	Fixed bool `protobuf:"varint,4,opt,name=fixed,proto3" json:"fixed,omitempty"`
 	// When a timer looks whether the bucket is full; 0: there is none.
-	LookMs        int64 `protobuf:"varint,5,opt,name=look_ms,json=lookMs,proto3" json:"look_ms,omitempty"`
+	LookMs int64 `protobuf:"varint,5,opt,name=look_ms,json=lookMs,proto3" json:"look_ms,omitempty"`
+	// Missing tokens that do not fit the current rate's burst, in the unit of missing. They delay
+	// nobody, but count again if the burst is raised.
+	Excess int64 `protobuf:"varint,6,opt,name=excess,proto3" json:"excess,omitempty"`
+	// Increases with each reservation and each change of rate.
+	Serial int64 `protobuf:"varint,7,opt,name=serial,proto3" json:"serial,omitempty"`
+	// The serial of the last change of rate.
+	ChangedSerial int64 `protobuf:"varint,8,opt,name=changed_serial,json=changedSerial,proto3" json:"changed_serial,omitempty"`
+	// The number of RateWait records.
+	Waits int32 `protobuf:"varint,9,opt,name=waits,proto3" json:"waits,omitempty"`
+	// The log clock at which the last wait without a reservation ends.
+	PinnedMs      int64 `protobuf:"varint,10,opt,name=pinned_ms,json=pinnedMs,proto3" json:"pinned_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -105,18 +116,106 @@ func (x *RateRecord) GetLookMs() int64 {
 	return 0
 }
 
+func (x *RateRecord) GetExcess() int64 {
+	if x != nil {
+		return x.Excess
+	}
+	return 0
+}
+
+func (x *RateRecord) GetSerial() int64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *RateRecord) GetChangedSerial() int64 {
+	if x != nil {
+		return x.ChangedSerial
+	}
+	return 0
+}
+
+func (x *RateRecord) GetWaits() int32 {
+	if x != nil {
+		return x.Waits
+	}
+	return 0
+}
+
+func (x *RateRecord) GetPinnedMs() int64 {
+	if x != nil {
+		return x.PinnedMs
+	}
+	return 0
+}
+
+// RateWaitRecord is a reservation, pending or canceled.
+type RateWaitRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tokens        int64                  `protobuf:"varint,1,opt,name=tokens,proto3" json:"tokens,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RateWaitRecord) Reset() {
+	*x = RateWaitRecord{}
+	mi := &file_conclave_storage_v1_rate_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RateWaitRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RateWaitRecord) ProtoMessage() {}
+
+func (x *RateWaitRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_rate_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RateWaitRecord.ProtoReflect.Descriptor instead.
+func (*RateWaitRecord) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_rate_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RateWaitRecord) GetTokens() int64 {
+	if x != nil {
+		return x.Tokens
+	}
+	return 0
+}
+
 var File_conclave_storage_v1_rate_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_rate_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/storage/v1/rate.proto\x12\x13conclave.storage.v1\x1a\x1aconclave/log/v1/rate.proto\"\x95\x01\n" +
+	"\x1econclave/storage/v1/rate.proto\x12\x13conclave.storage.v1\x1a\x1aconclave/log/v1/rate.proto\"\x9f\x02\n" +
 	"\n" +
 	"RateRecord\x12\x18\n" +
 	"\amissing\x18\x01 \x01(\x03R\amissing\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12)\n" +
 	"\x04rate\x18\x03 \x01(\v2\x15.conclave.log.v1.RateR\x04rate\x12\x14\n" +
 	"\x05fixed\x18\x04 \x01(\bR\x05fixed\x12\x17\n" +
-	"\alook_ms\x18\x05 \x01(\x03R\x06lookMsB\xda\x01\n" +
+	"\alook_ms\x18\x05 \x01(\x03R\x06lookMs\x12\x16\n" +
+	"\x06excess\x18\x06 \x01(\x03R\x06excess\x12\x16\n" +
+	"\x06serial\x18\a \x01(\x03R\x06serial\x12%\n" +
+	"\x0echanged_serial\x18\b \x01(\x03R\rchangedSerial\x12\x14\n" +
+	"\x05waits\x18\t \x01(\x05R\x05waits\x12\x1b\n" +
+	"\tpinned_ms\x18\n" +
+	" \x01(\x03R\bpinnedMs\"(\n" +
+	"\x0eRateWaitRecord\x12\x16\n" +
+	"\x06tokens\x18\x01 \x01(\x03R\x06tokensB\xda\x01\n" +
 	"\x17com.conclave.storage.v1B\tRateProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
 var (
@@ -131,13 +230,14 @@ func file_conclave_storage_v1_rate_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_rate_proto_rawDescData
 }
 
-var file_conclave_storage_v1_rate_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_conclave_storage_v1_rate_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_conclave_storage_v1_rate_proto_goTypes = []any{
-	(*RateRecord)(nil), // 0: conclave.storage.v1.RateRecord
-	(*v1.Rate)(nil),    // 1: conclave.log.v1.Rate
+	(*RateRecord)(nil),     // 0: conclave.storage.v1.RateRecord
+	(*RateWaitRecord)(nil), // 1: conclave.storage.v1.RateWaitRecord
+	(*v1.Rate)(nil),        // 2: conclave.log.v1.Rate
 }
 var file_conclave_storage_v1_rate_proto_depIdxs = []int32{
-	1, // 0: conclave.storage.v1.RateRecord.rate:type_name -> conclave.log.v1.Rate
+	2, // 0: conclave.storage.v1.RateRecord.rate:type_name -> conclave.log.v1.Rate
 	1, // [1:1] is the sub-list for method output_type
 	1, // [1:1] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
@@ -156,7 +256,7 @@ func file_conclave_storage_v1_rate_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_rate_proto_rawDesc), len(file_conclave_storage_v1_rate_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

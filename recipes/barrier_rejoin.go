@@ -1,0 +1,78 @@
+package recipes
+
+import (
+	"slices"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+)
+
+// A lost party that enters again takes its own place, also if it was restarted before its previous
+// session expired. Parties are recognized by their identity.
+
+// markAbsent records a waiter that a round is about to shrink for.
+func markAbsent(tx Tx, r *storagev1.BarrierRound, at spot) {
+	if !since(tx, format7) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_SHRINK {
+		return
+	}
+	after := int64(tx.Revision())
+	if !leaseExists(tx, at.waiter.GetLeaseId()) {
+		after = at.ticket // it may have crashed at any time since
+	}
+	r.Absent = append(r.Absent, &storagev1.AbsentParty{Identity: at.waiter.GetCard().GetIdentity(), AfterTicket: after})
+}
+
+// readmit undoes the shrinking of a round for the absent parties that have returned. entering is
+// the card of a party that has no place yet, or nil.
+//
+// Identities need not be unique, and by default they are not. One that several waiters share does
+// not identify a party.
+func (b *barrier) readmit(r Reader, round *storagev1.BarrierRound, entering *logv1.Card) {
+	returns := func(p *storagev1.AbsentParty) bool {
+		return entering != nil && p.GetIdentity() == entering.GetIdentity()
+	}
+	if len(round.GetAbsent()) == 0 || !complete(round) && !slices.ContainsFunc(round.GetAbsent(), returns) {
+		return
+	}
+	tickets := make(map[string][]int64)
+	for _, at := range placeEntering.at(r, b.name, round.GetRound()) {
+		identity := at.waiter.GetCard().GetIdentity()
+		tickets[identity] = append(tickets[identity], at.ticket)
+	}
+	if entering != nil {
+		tickets[entering.GetIdentity()] = append(tickets[entering.GetIdentity()], newest)
+	}
+	round.Absent = slices.DeleteFunc(round.Absent, func(p *storagev1.AbsentParty) bool {
+		same := tickets[p.GetIdentity()]
+		back := len(same) == 1 && same[0] > p.GetAfterTicket()
+		if back {
+			round.Without--
+		}
+		return back
+	})
+}
+
+// replace gives the place of a party whose session has ended to a waiter of the next round with the
+// same identity, and reports whether there is one. Otherwise each round would wait for the other.
+func (b *barrier) replace(tx Tx, r *storagev1.BarrierRound, lost *logv1.Card) bool {
+	next := b.gathering()
+	alone := r.GetInside() == 1 && r.GetLeaving() == 0
+	if !since(tx, format7) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_UNSPECIFIED || next == nil || alone {
+		return false
+	}
+	var successor spot
+	placeEntering.between(tx, b.name, next.GetRound(), next.GetRound(), func(at spot) bool {
+		id := at.waiter.GetLeaseId()
+		if at.waiter.GetCard().GetIdentity() == lost.GetIdentity() && leaseExists(tx, id) && tx.Get(partyKey(tx, b.name, r.GetRound(), id)) == nil {
+			successor = at
+		}
+		return successor.waiter == nil
+	})
+	if successor.waiter == nil {
+		return false
+	}
+	next.Inside--
+	b.grant(tx, r, successor)
+	b.save(tx)
+	return true
+}

@@ -1,0 +1,137 @@
+package recipes
+
+import (
+	"math/bits"
+
+	"github.com/conclavehq/conclave/internal/keys"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+)
+
+// A bucket is what is missing in it at some log clock, in units of which one token is as
+// many as its period has milliseconds. So the rate's tokens are the units that come back
+// in each millisecond, and nothing is ever rounded. A full bucket has no record.
+
+// maxMissing limits the units that a change of rate carries over.
+const maxMissing = 1 << 62
+
+// bucket is the bucket of a name.
+type bucket struct {
+	storagev1.RateRecord
+	name string
+	// tracked selects the rules of format 7: waits have reservations, and a change of rate leaves
+	// an empty bucket at worst.
+	tracked bool
+}
+
+func rateKey(r Reader, name string) []byte {
+	return keys.Name(keys.Prefix(r.Namespace(), keys.Rate), name)
+}
+
+func loadRate(r Reader, name string) *bucket {
+	b := &bucket{name: name}
+	load(r, rateKey(r, name), &b.RateRecord)
+	return b
+}
+
+// openRate loads a bucket for a command. A record with a serial stays tracked, so that no wait
+// is granted without being recorded.
+func openRate(tx Tx, name string) *bucket {
+	b := loadRate(tx, name)
+	b.tracked = since(tx, format7) || b.Serial != 0
+	if b.tracked && b.Serial == 0 {
+		b.Serial, b.PinnedMs = 1, b.AtMs+b.without(b.GetRate().GetBurst())
+	}
+	return b
+}
+
+// fill adds what has come since the record was written. What overflows reduces the excess.
+func (b *bucket) fill(now Clock) {
+	passed, full := int64(now)-b.AtMs, b.without(0)
+	switch {
+	case passed < full:
+		b.Missing -= passed * b.GetRate().GetTokens()
+	case passed-full < b.timeFor(b.Excess):
+		b.Missing, b.Excess = 0, b.Excess-(passed-full)*b.GetRate().GetTokens()
+	default:
+		b.Missing, b.Excess = 0, 0
+	}
+	b.AtMs = int64(now)
+}
+
+// without returns the milliseconds until no more than so many tokens are missing.
+func (b *bucket) without(tokens int64) int64 {
+	return b.timeFor(b.Missing - tokens*b.GetRate().GetPeriodMs())
+}
+
+// timeFor returns the milliseconds in which so many units come back.
+func (b *bucket) timeFor(units int64) int64 {
+	if units <= 0 {
+		return 0
+	}
+	return (units-1)/b.GetRate().GetTokens() + 1
+}
+
+// left returns how many whole tokens are in the bucket.
+func (b *bucket) left() int64 {
+	rate := b.GetRate()
+	return max(0, rate.GetBurst()*rate.GetPeriodMs()-b.Missing) / max(1, rate.GetPeriodMs())
+}
+
+// change gives the bucket another rate. As many tokens are missing as before, but a tracked bucket
+// is at worst empty when the waits that it has granted end.
+func (b *bucket) change(rate *logv1.Rate) {
+	if b.GetRate() == nil || b.GetRate().EqualVT(rate) {
+		b.Rate = rate
+		return
+	}
+	granted := b.without(b.GetRate().GetBurst())
+	if units := b.Missing + b.Excess; units > 0 {
+		missing := (units-1)/b.GetRate().GetPeriodMs() + 1
+		b.Missing, b.Excess = min(missing, maxMissing/rate.GetPeriodMs())*rate.GetPeriodMs(), 0
+	}
+	b.Rate = rate
+	if b.tracked {
+		b.Serial++
+		b.ChangedSerial = b.Serial
+		b.emptyAfter(granted)
+	}
+}
+
+// emptyAfter moves missing units to the excess, so that the bucket is at worst empty after ms.
+func (b *bucket) emptyAfter(ms int64) {
+	rate := b.GetRate()
+	overflow, coming := bits.Mul64(uint64(ms), uint64(rate.GetTokens()))
+	if debt := b.Missing - rate.GetBurst()*rate.GetPeriodMs(); overflow == 0 && debt > 0 && uint64(debt) > coming {
+		b.Missing -= debt - int64(coming)
+		b.Excess += debt - int64(coming)
+	}
+}
+
+// save writes the record, or removes it if the bucket is full and has no rate of its own.
+// A timer looks when that will be the case; one per record is enough, as it can look again.
+func (b *bucket) save(tx Tx) {
+	full := b.Missing == 0 && b.Excess == 0
+	if full {
+		b.dropAllWaits(tx)
+	}
+	if !b.Fixed && full {
+		clearTimer(tx, Clock(b.LookMs), timerRate, nameColumn(b.name))
+		tx.Delete(rateKey(tx, b.name))
+		return
+	}
+	if (!b.Fixed || b.Waits > 0) && b.LookMs == 0 {
+		b.LookMs = int64(later(tx, b.without(0)+b.timeFor(b.Excess)))
+		setTimer(tx, Clock(b.LookMs), timerRate, nameColumn(b.name))
+	}
+	save(tx, rateKey(tx, b.name), &b.RateRecord)
+}
+
+// forgetRate removes the records of a bucket that is full again.
+func forgetRate(tx Tx, name string) {
+	b := loadRate(tx, name)
+	b.fill(tx.Clock())
+	b.dropPassedWaits(tx)
+	b.LookMs = 0
+	b.save(tx)
+}
