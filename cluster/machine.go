@@ -47,9 +47,6 @@ type Machine interface {
 	NextWake() (ms int64, ok bool)
 	WakeMoved() <-chan struct{}
 	DueSchedules(ctx context.Context, wallMS int64) ([]*queryv1.ScheduleInfo, error)
-	// OldSchedules visits the schedules that an earlier command format may have stored, except
-	// those that the call that returned after has visited.
-	OldSchedules(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)
 	// Subscribe subscribes to committed events. Watch watches keys, and can start in
 	// their history.
 	Subscribe(f feed.Filter) *feed.Subscription
@@ -203,11 +200,9 @@ func (h *hosted) Close() error {
 	return err
 }
 
-// nextLeaseDue returns the first lease deadline, or the first timer of any kind if the machine
-// does not distinguish them.
-func (h *hosted) nextLeaseDue() (ms int64, ok bool) {
-	if leases, ok := h.Machine.(interface{ NextLeaseDue() (int64, bool) }); ok {
-		return leases.NextLeaseDue()
-	}
-	return h.NextDue()
+// leaderMachine is what the leader uses of a Machine that also has it. These methods are not in
+// Machine because that interface is released.
+type leaderMachine interface {
+	NextLeaseDue() (ms int64, ok bool)
+	OldSchedules(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)
 }

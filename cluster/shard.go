@@ -78,10 +78,14 @@ func newShard(id, replica uint64, alone *atomic.Bool, room *room, format func() 
 		Results: func(batchID uint64, results []*logv1.Result) { s.asLeader.Applied(batchID, results) },
 		Log:     s.log,
 	}), s, cfg.SnapshotBytes)
-	s.asLeader = leader.New(raftLog{s}, s.machine, leader.Config{
+	leading := leader.Config{
 		Node: cfg.Name, MaxOps: cfg.MaxQueuedOps, MaxBytes: cfg.MaxQueuedBytes, Now: cfg.Clock.Now, Log: s.log,
-		Floor: s.machine.Floor, Format: format, NextLeaseDue: s.machine.nextLeaseDue,
-	})
+		Floor: s.machine.Floor, Format: format,
+	}
+	if m, ok := s.machine.Machine.(leaderMachine); ok {
+		leading.NextLeaseDue, leading.OldSchedules = m.NextLeaseDue, m.OldSchedules
+	}
+	s.asLeader = leader.New(raftLog{s}, s.machine, leading)
 	return s
 }
 

@@ -45,10 +45,6 @@ func (s *shard) DueSchedules(context.Context, int64) ([]*queryv1.ScheduleInfo, e
 	return nil, nil
 }
 
-func (s *shard) OldSchedules(context.Context, uint64, func([]*queryv1.ScheduleInfo) error) (uint64, error) {
-	return 0, nil
-}
-
 func (s *shard) DueNamespaces(clock int64) []uint32 {
 	if due, ok := s.NextDue(); !ok || due > clock {
 		return nil

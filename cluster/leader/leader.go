@@ -62,9 +62,6 @@ type State interface {
 	NextWake() (ms int64, ok bool)
 	WakeMoved() <-chan struct{}
 	DueSchedules(ctx context.Context, wallMS int64) ([]*queryv1.ScheduleInfo, error)
-	// OldSchedules visits the schedules that an earlier command format may have stored, except
-	// those that the call that returned after has visited.
-	OldSchedules(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)
 }
 
 // Config is the configuration of a Leader.
@@ -82,6 +79,9 @@ type Config struct {
 	Format func() uint32
 	// NextLeaseDue returns the log clock of the first lease deadline. Default: none.
 	NextLeaseDue func() (ms int64, ok bool)
+	// OldSchedules visits the schedules that an earlier command format may have stored, except
+	// those that the call that returned after has visited. Default: none.
+	OldSchedules func(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)
 	Log          zerolog.Logger
 }
 

@@ -19,7 +19,7 @@ var errNotConverted = errors.New("a conversion was not committed")
 // once all nodes know that meaning, so that a schedule's times do not depend on which node leads.
 type converter struct {
 	duty
-	visited uint64              // see State.OldSchedules
+	visited uint64              // see Config.OldSchedules
 	warned  map[scheduleID]bool // until a pass succeeds
 	retryAt time.Time
 }
@@ -32,10 +32,13 @@ type scheduleID struct {
 // run converts the schedules that need it. It returns false if the caller must call it again.
 func (c *converter) run(ctx context.Context) bool {
 	l := c.leader
+	if l.config.OldSchedules == nil {
+		return true
+	}
 	if l.config.Format() < schedules.CrontabFormat || time.Now().Before(c.retryAt) {
 		return false
 	}
-	visited, err := l.state.OldSchedules(ctx, c.visited, func(page []*queryv1.ScheduleInfo) error {
+	visited, err := l.config.OldSchedules(ctx, c.visited, func(page []*queryv1.ScheduleInfo) error {
 		var commands []*logv1.Command
 		for _, s := range page {
 			if schedules.NeedsConversion(s) {
