@@ -21,7 +21,7 @@ const (
 	maxRatePeriod = 366 * 24 * time.Hour
 )
 
-// rateCalls are the unary calls of RateService.
+// rateCalls are the unary calls of RateService and RateWaitService.
 func rateCalls() []*procedure {
 	return []*procedure{
 		changing(procedures.TakeRate, planTakeRate),

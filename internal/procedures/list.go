@@ -90,10 +90,10 @@ var (
 	GrantPermission    = Procedure[conclavev1.GrantPermissionRequest, conclavev1.GrantPermissionResponse]{conclavev1.Procedure_PROCEDURE_AUTH_GRANT_PERMISSION, conclavev1connect.AuthServiceGrantPermissionProcedure}
 	RevokePermission   = Procedure[conclavev1.RevokePermissionRequest, conclavev1.RevokePermissionResponse]{conclavev1.Procedure_PROCEDURE_AUTH_REVOKE_PERMISSION, conclavev1connect.AuthServiceRevokePermissionProcedure}
 	TakeRate           = Procedure[conclavev1.TakeRateRequest, conclavev1.TakeRateResponse]{conclavev1.Procedure_PROCEDURE_RATE_TAKE_RATE, conclavev1connect.RateServiceTakeRateProcedure}
-	CancelRate         = Procedure[conclavev1.CancelRateRequest, conclavev1.CancelRateResponse]{conclavev1.Procedure_PROCEDURE_RATE_CANCEL_RATE, conclavev1connect.RateServiceCancelRateProcedure}
 	SetRate            = Procedure[conclavev1.SetRateRequest, conclavev1.SetRateResponse]{conclavev1.Procedure_PROCEDURE_RATE_SET_RATE, conclavev1connect.RateServiceSetRateProcedure}
 	GetRate            = Procedure[conclavev1.GetRateRequest, conclavev1.GetRateResponse]{conclavev1.Procedure_PROCEDURE_RATE_GET_RATE, conclavev1connect.RateServiceGetRateProcedure}
 	ListRates          = Procedure[conclavev1.ListRatesRequest, conclavev1.ListRatesResponse]{conclavev1.Procedure_PROCEDURE_RATE_LIST_RATES, conclavev1connect.RateServiceListRatesProcedure}
+	CancelRate         = Procedure[conclavev1.CancelRateRequest, conclavev1.CancelRateResponse]{conclavev1.Procedure_PROCEDURE_RATEWAIT_CANCEL_RATE, conclavev1connect.RateWaitServiceCancelRateProcedure}
 	AddCounter         = Procedure[conclavev1.AddCounterRequest, conclavev1.AddCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_ADD_COUNTER, conclavev1connect.CounterServiceAddCounterProcedure}
 	SetCounter         = Procedure[conclavev1.SetCounterRequest, conclavev1.SetCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_SET_COUNTER, conclavev1connect.CounterServiceSetCounterProcedure}
 	TakeIds            = Procedure[conclavev1.TakeIdsRequest, conclavev1.TakeIdsResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_TAKE_IDS, conclavev1connect.CounterServiceTakeIdsProcedure}

@@ -333,7 +333,7 @@ var native = []row{
 	{call: "conclave.v1.ScheduleService/ListSchedules", body: `{}`, needs: "user", before: hasSchedule, item: `"name":"$name"`, lists: "read queue"},
 
 	{call: "conclave.v1.RateService/TakeRate", body: `{"name":"$name","rate":{"tokens":1}}`, needs: "write rate", before: freeRate},
-	{call: "conclave.v1.RateService/CancelRate", body: `{"name":"$name","reservation":"1-1"}`, needs: "write rate"},
+	{call: "conclave.v1.RateWaitService/CancelRate", body: `{"name":"$name","reservation":"1-1"}`, needs: "write rate"},
 	{call: "conclave.v1.RateService/SetRate", body: `{"name":"$name","rate":{"tokens":7}}`, needs: "admin rate", before: freeRate},
 	{call: "conclave.v1.RateService/GetRate", body: `{"name":"$name"}`, needs: "read rate", before: hasRate, shows: `"burst":"4711"`},
 	{call: "conclave.v1.RateService/ListRates", body: `{}`, needs: "user", before: hasRate, item: `"name":"$name"`, lists: "read rate"},

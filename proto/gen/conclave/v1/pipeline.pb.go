@@ -114,7 +114,7 @@ const (
 	Procedure_PROCEDURE_RATE_SET_RATE                 Procedure = 151
 	Procedure_PROCEDURE_RATE_GET_RATE                 Procedure = 152
 	Procedure_PROCEDURE_RATE_LIST_RATES               Procedure = 153
-	Procedure_PROCEDURE_RATE_CANCEL_RATE              Procedure = 154
+	Procedure_PROCEDURE_RATEWAIT_CANCEL_RATE          Procedure = 154
 	Procedure_PROCEDURE_MUTEX_SET_MUTEX_LIMIT         Procedure = 130
 	Procedure_PROCEDURE_COUNTER_ADD_COUNTER           Procedure = 160
 	Procedure_PROCEDURE_COUNTER_SET_COUNTER           Procedure = 161
@@ -234,7 +234,7 @@ var (
 		151: "PROCEDURE_RATE_SET_RATE",
 		152: "PROCEDURE_RATE_GET_RATE",
 		153: "PROCEDURE_RATE_LIST_RATES",
-		154: "PROCEDURE_RATE_CANCEL_RATE",
+		154: "PROCEDURE_RATEWAIT_CANCEL_RATE",
 		130: "PROCEDURE_MUTEX_SET_MUTEX_LIMIT",
 		160: "PROCEDURE_COUNTER_ADD_COUNTER",
 		161: "PROCEDURE_COUNTER_SET_COUNTER",
@@ -351,7 +351,7 @@ var (
 		"PROCEDURE_RATE_SET_RATE":                 151,
 		"PROCEDURE_RATE_GET_RATE":                 152,
 		"PROCEDURE_RATE_LIST_RATES":               153,
-		"PROCEDURE_RATE_CANCEL_RATE":              154,
+		"PROCEDURE_RATEWAIT_CANCEL_RATE":          154,
 		"PROCEDURE_MUTEX_SET_MUTEX_LIMIT":         130,
 		"PROCEDURE_COUNTER_ADD_COUNTER":           160,
 		"PROCEDURE_COUNTER_SET_COUNTER":           161,
@@ -1002,7 +1002,7 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\tCallError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
-	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\x94\x1f\n" +
+	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\x98\x1f\n" +
 	"\tProcedure\x12\x19\n" +
 	"\x15PROCEDURE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10PROCEDURE_KV_PUT\x10\x01\x12\x14\n" +
@@ -1092,8 +1092,8 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\x18PROCEDURE_RATE_TAKE_RATE\x10\x96\x01\x12\x1c\n" +
 	"\x17PROCEDURE_RATE_SET_RATE\x10\x97\x01\x12\x1c\n" +
 	"\x17PROCEDURE_RATE_GET_RATE\x10\x98\x01\x12\x1e\n" +
-	"\x19PROCEDURE_RATE_LIST_RATES\x10\x99\x01\x12\x1f\n" +
-	"\x1aPROCEDURE_RATE_CANCEL_RATE\x10\x9a\x01\x12$\n" +
+	"\x19PROCEDURE_RATE_LIST_RATES\x10\x99\x01\x12#\n" +
+	"\x1ePROCEDURE_RATEWAIT_CANCEL_RATE\x10\x9a\x01\x12$\n" +
 	"\x1fPROCEDURE_MUTEX_SET_MUTEX_LIMIT\x10\x82\x01\x12\"\n" +
 	"\x1dPROCEDURE_COUNTER_ADD_COUNTER\x10\xa0\x01\x12\"\n" +
 	"\x1dPROCEDURE_COUNTER_SET_COUNTER\x10\xa1\x01\x12\x1f\n" +

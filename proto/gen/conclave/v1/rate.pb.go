@@ -179,7 +179,7 @@ type TakeRateResponse struct {
 	Wait *durationpb.Duration `protobuf:"bytes,1,opt,name=wait,proto3" json:"wait,omitempty"`
 	// How many tokens are left.
 	Left int64 `protobuf:"varint,2,opt,name=left,proto3" json:"left,omitempty"`
-	// Identifies the wait to CancelRate. Empty if there is no wait, or it cannot be canceled.
+	// Identifies the wait to RateWaitService.CancelRate. Empty if there is no wait, or it cannot be canceled.
 	Reservation   string `protobuf:"bytes,3,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -236,120 +236,6 @@ func (x *TakeRateResponse) GetReservation() string {
 	return ""
 }
 
-type CancelRateRequest struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// From TakeRateResponse.
-	Reservation   string `protobuf:"bytes,4,opt,name=reservation,proto3" json:"reservation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CancelRateRequest) Reset() {
-	*x = CancelRateRequest{}
-	mi := &file_conclave_v1_rate_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CancelRateRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CancelRateRequest) ProtoMessage() {}
-
-func (x *CancelRateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_rate_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CancelRateRequest.ProtoReflect.Descriptor instead.
-func (*CancelRateRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *CancelRateRequest) GetNamespace() string {
-	if x != nil {
-		return x.Namespace
-	}
-	return ""
-}
-
-func (x *CancelRateRequest) GetRequestId() *RequestId {
-	if x != nil {
-		return x.RequestId
-	}
-	return nil
-}
-
-func (x *CancelRateRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *CancelRateRequest) GetReservation() string {
-	if x != nil {
-		return x.Reservation
-	}
-	return ""
-}
-
-type CancelRateResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// False if the wait is over or was already canceled.
-	Canceled      bool `protobuf:"varint,1,opt,name=canceled,proto3" json:"canceled,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CancelRateResponse) Reset() {
-	*x = CancelRateResponse{}
-	mi := &file_conclave_v1_rate_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CancelRateResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CancelRateResponse) ProtoMessage() {}
-
-func (x *CancelRateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_rate_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CancelRateResponse.ProtoReflect.Descriptor instead.
-func (*CancelRateResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *CancelRateResponse) GetCanceled() bool {
-	if x != nil {
-		return x.Canceled
-	}
-	return false
-}
-
 type SetRateRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -363,7 +249,7 @@ type SetRateRequest struct {
 
 func (x *SetRateRequest) Reset() {
 	*x = SetRateRequest{}
-	mi := &file_conclave_v1_rate_proto_msgTypes[5]
+	mi := &file_conclave_v1_rate_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -375,7 +261,7 @@ func (x *SetRateRequest) String() string {
 func (*SetRateRequest) ProtoMessage() {}
 
 func (x *SetRateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_rate_proto_msgTypes[5]
+	mi := &file_conclave_v1_rate_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -388,7 +274,7 @@ func (x *SetRateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRateRequest.ProtoReflect.Descriptor instead.
 func (*SetRateRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{5}
+	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SetRateRequest) GetNamespace() string {
@@ -427,7 +313,7 @@ type SetRateResponse struct {
 
 func (x *SetRateResponse) Reset() {
 	*x = SetRateResponse{}
-	mi := &file_conclave_v1_rate_proto_msgTypes[6]
+	mi := &file_conclave_v1_rate_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +325,7 @@ func (x *SetRateResponse) String() string {
 func (*SetRateResponse) ProtoMessage() {}
 
 func (x *SetRateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_rate_proto_msgTypes[6]
+	mi := &file_conclave_v1_rate_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +338,7 @@ func (x *SetRateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRateResponse.ProtoReflect.Descriptor instead.
 func (*SetRateResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{6}
+	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{4}
 }
 
 // RateState is what is in a bucket.
@@ -473,7 +359,7 @@ type RateState struct {
 
 func (x *RateState) Reset() {
 	*x = RateState{}
-	mi := &file_conclave_v1_rate_proto_msgTypes[7]
+	mi := &file_conclave_v1_rate_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +371,7 @@ func (x *RateState) String() string {
 func (*RateState) ProtoMessage() {}
 
 func (x *RateState) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_rate_proto_msgTypes[7]
+	mi := &file_conclave_v1_rate_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +384,7 @@ func (x *RateState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateState.ProtoReflect.Descriptor instead.
 func (*RateState) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{7}
+	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RateState) GetName() string {
@@ -546,7 +432,7 @@ type GetRateRequest struct {
 
 func (x *GetRateRequest) Reset() {
 	*x = GetRateRequest{}
-	mi := &file_conclave_v1_rate_proto_msgTypes[8]
+	mi := &file_conclave_v1_rate_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -558,7 +444,7 @@ func (x *GetRateRequest) String() string {
 func (*GetRateRequest) ProtoMessage() {}
 
 func (x *GetRateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_rate_proto_msgTypes[8]
+	mi := &file_conclave_v1_rate_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -571,7 +457,7 @@ func (x *GetRateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRateRequest.ProtoReflect.Descriptor instead.
 func (*GetRateRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{8}
+	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetRateRequest) GetNamespace() string {
@@ -597,7 +483,7 @@ type GetRateResponse struct {
 
 func (x *GetRateResponse) Reset() {
 	*x = GetRateResponse{}
-	mi := &file_conclave_v1_rate_proto_msgTypes[9]
+	mi := &file_conclave_v1_rate_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -609,7 +495,7 @@ func (x *GetRateResponse) String() string {
 func (*GetRateResponse) ProtoMessage() {}
 
 func (x *GetRateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_rate_proto_msgTypes[9]
+	mi := &file_conclave_v1_rate_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -622,7 +508,7 @@ func (x *GetRateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRateResponse.ProtoReflect.Descriptor instead.
 func (*GetRateResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{9}
+	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetRateResponse) GetRate() *RateState {
@@ -646,7 +532,7 @@ type ListRatesRequest struct {
 
 func (x *ListRatesRequest) Reset() {
 	*x = ListRatesRequest{}
-	mi := &file_conclave_v1_rate_proto_msgTypes[10]
+	mi := &file_conclave_v1_rate_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +544,7 @@ func (x *ListRatesRequest) String() string {
 func (*ListRatesRequest) ProtoMessage() {}
 
 func (x *ListRatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_rate_proto_msgTypes[10]
+	mi := &file_conclave_v1_rate_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +557,7 @@ func (x *ListRatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRatesRequest.ProtoReflect.Descriptor instead.
 func (*ListRatesRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{10}
+	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListRatesRequest) GetNamespace() string {
@@ -719,7 +605,7 @@ type ListRatesResponse struct {
 
 func (x *ListRatesResponse) Reset() {
 	*x = ListRatesResponse{}
-	mi := &file_conclave_v1_rate_proto_msgTypes[11]
+	mi := &file_conclave_v1_rate_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +617,7 @@ func (x *ListRatesResponse) String() string {
 func (*ListRatesResponse) ProtoMessage() {}
 
 func (x *ListRatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_rate_proto_msgTypes[11]
+	mi := &file_conclave_v1_rate_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +630,7 @@ func (x *ListRatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRatesResponse.ProtoReflect.Descriptor instead.
 func (*ListRatesResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{11}
+	return file_conclave_v1_rate_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListRatesResponse) GetRates() []*RateState {
@@ -781,15 +667,7 @@ const file_conclave_v1_rate_proto_rawDesc = "" +
 	"\x10TakeRateResponse\x12-\n" +
 	"\x04wait\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x12\n" +
 	"\x04left\x18\x02 \x01(\x03R\x04left\x12 \n" +
-	"\vreservation\x18\x03 \x01(\tR\vreservation\"\x9e\x01\n" +
-	"\x11CancelRateRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
-	"\n" +
-	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\x12 \n" +
-	"\vreservation\x18\x04 \x01(\tR\vreservation\"0\n" +
-	"\x12CancelRateResponse\x12\x1a\n" +
-	"\bcanceled\x18\x01 \x01(\bR\bcanceled\"\xa0\x01\n" +
+	"\vreservation\x18\x03 \x01(\tR\vreservation\"\xa0\x01\n" +
 	"\x0eSetRateRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -816,11 +694,9 @@ const file_conclave_v1_rate_proto_rawDesc = "" +
 	"\x03set\x18\x05 \x01(\bR\x03set\"U\n" +
 	"\x11ListRatesResponse\x12,\n" +
 	"\x05rates\x18\x01 \x03(\v2\x16.conclave.v1.RateStateR\x05rates\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more2\x87\x03\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more2\xb8\x02\n" +
 	"\vRateService\x12G\n" +
-	"\bTakeRate\x12\x1c.conclave.v1.TakeRateRequest\x1a\x1d.conclave.v1.TakeRateResponse\x12M\n" +
-	"\n" +
-	"CancelRate\x12\x1e.conclave.v1.CancelRateRequest\x1a\x1f.conclave.v1.CancelRateResponse\x12D\n" +
+	"\bTakeRate\x12\x1c.conclave.v1.TakeRateRequest\x1a\x1d.conclave.v1.TakeRateResponse\x12D\n" +
 	"\aSetRate\x12\x1b.conclave.v1.SetRateRequest\x1a\x1c.conclave.v1.SetRateResponse\x12I\n" +
 	"\aGetRate\x12\x1b.conclave.v1.GetRateRequest\x1a\x1c.conclave.v1.GetRateResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\tListRates\x12\x1d.conclave.v1.ListRatesRequest\x1a\x1e.conclave.v1.ListRatesResponse\"\x03\x90\x02\x01B\xaa\x01\n" +
@@ -838,51 +714,46 @@ func file_conclave_v1_rate_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_rate_proto_rawDescData
 }
 
-var file_conclave_v1_rate_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_conclave_v1_rate_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_conclave_v1_rate_proto_goTypes = []any{
 	(*Rate)(nil),                // 0: conclave.v1.Rate
 	(*TakeRateRequest)(nil),     // 1: conclave.v1.TakeRateRequest
 	(*TakeRateResponse)(nil),    // 2: conclave.v1.TakeRateResponse
-	(*CancelRateRequest)(nil),   // 3: conclave.v1.CancelRateRequest
-	(*CancelRateResponse)(nil),  // 4: conclave.v1.CancelRateResponse
-	(*SetRateRequest)(nil),      // 5: conclave.v1.SetRateRequest
-	(*SetRateResponse)(nil),     // 6: conclave.v1.SetRateResponse
-	(*RateState)(nil),           // 7: conclave.v1.RateState
-	(*GetRateRequest)(nil),      // 8: conclave.v1.GetRateRequest
-	(*GetRateResponse)(nil),     // 9: conclave.v1.GetRateResponse
-	(*ListRatesRequest)(nil),    // 10: conclave.v1.ListRatesRequest
-	(*ListRatesResponse)(nil),   // 11: conclave.v1.ListRatesResponse
-	(*durationpb.Duration)(nil), // 12: google.protobuf.Duration
-	(*RequestId)(nil),           // 13: conclave.v1.RequestId
+	(*SetRateRequest)(nil),      // 3: conclave.v1.SetRateRequest
+	(*SetRateResponse)(nil),     // 4: conclave.v1.SetRateResponse
+	(*RateState)(nil),           // 5: conclave.v1.RateState
+	(*GetRateRequest)(nil),      // 6: conclave.v1.GetRateRequest
+	(*GetRateResponse)(nil),     // 7: conclave.v1.GetRateResponse
+	(*ListRatesRequest)(nil),    // 8: conclave.v1.ListRatesRequest
+	(*ListRatesResponse)(nil),   // 9: conclave.v1.ListRatesResponse
+	(*durationpb.Duration)(nil), // 10: google.protobuf.Duration
+	(*RequestId)(nil),           // 11: conclave.v1.RequestId
 }
 var file_conclave_v1_rate_proto_depIdxs = []int32{
-	12, // 0: conclave.v1.Rate.period:type_name -> google.protobuf.Duration
-	13, // 1: conclave.v1.TakeRateRequest.request_id:type_name -> conclave.v1.RequestId
+	10, // 0: conclave.v1.Rate.period:type_name -> google.protobuf.Duration
+	11, // 1: conclave.v1.TakeRateRequest.request_id:type_name -> conclave.v1.RequestId
 	0,  // 2: conclave.v1.TakeRateRequest.rate:type_name -> conclave.v1.Rate
-	12, // 3: conclave.v1.TakeRateRequest.wait:type_name -> google.protobuf.Duration
-	12, // 4: conclave.v1.TakeRateResponse.wait:type_name -> google.protobuf.Duration
-	13, // 5: conclave.v1.CancelRateRequest.request_id:type_name -> conclave.v1.RequestId
-	13, // 6: conclave.v1.SetRateRequest.request_id:type_name -> conclave.v1.RequestId
-	0,  // 7: conclave.v1.SetRateRequest.rate:type_name -> conclave.v1.Rate
-	0,  // 8: conclave.v1.RateState.rate:type_name -> conclave.v1.Rate
-	12, // 9: conclave.v1.RateState.full_in:type_name -> google.protobuf.Duration
-	7,  // 10: conclave.v1.GetRateResponse.rate:type_name -> conclave.v1.RateState
-	7,  // 11: conclave.v1.ListRatesResponse.rates:type_name -> conclave.v1.RateState
-	1,  // 12: conclave.v1.RateService.TakeRate:input_type -> conclave.v1.TakeRateRequest
-	3,  // 13: conclave.v1.RateService.CancelRate:input_type -> conclave.v1.CancelRateRequest
-	5,  // 14: conclave.v1.RateService.SetRate:input_type -> conclave.v1.SetRateRequest
-	8,  // 15: conclave.v1.RateService.GetRate:input_type -> conclave.v1.GetRateRequest
-	10, // 16: conclave.v1.RateService.ListRates:input_type -> conclave.v1.ListRatesRequest
-	2,  // 17: conclave.v1.RateService.TakeRate:output_type -> conclave.v1.TakeRateResponse
-	4,  // 18: conclave.v1.RateService.CancelRate:output_type -> conclave.v1.CancelRateResponse
-	6,  // 19: conclave.v1.RateService.SetRate:output_type -> conclave.v1.SetRateResponse
-	9,  // 20: conclave.v1.RateService.GetRate:output_type -> conclave.v1.GetRateResponse
-	11, // 21: conclave.v1.RateService.ListRates:output_type -> conclave.v1.ListRatesResponse
-	17, // [17:22] is the sub-list for method output_type
-	12, // [12:17] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	10, // 3: conclave.v1.TakeRateRequest.wait:type_name -> google.protobuf.Duration
+	10, // 4: conclave.v1.TakeRateResponse.wait:type_name -> google.protobuf.Duration
+	11, // 5: conclave.v1.SetRateRequest.request_id:type_name -> conclave.v1.RequestId
+	0,  // 6: conclave.v1.SetRateRequest.rate:type_name -> conclave.v1.Rate
+	0,  // 7: conclave.v1.RateState.rate:type_name -> conclave.v1.Rate
+	10, // 8: conclave.v1.RateState.full_in:type_name -> google.protobuf.Duration
+	5,  // 9: conclave.v1.GetRateResponse.rate:type_name -> conclave.v1.RateState
+	5,  // 10: conclave.v1.ListRatesResponse.rates:type_name -> conclave.v1.RateState
+	1,  // 11: conclave.v1.RateService.TakeRate:input_type -> conclave.v1.TakeRateRequest
+	3,  // 12: conclave.v1.RateService.SetRate:input_type -> conclave.v1.SetRateRequest
+	6,  // 13: conclave.v1.RateService.GetRate:input_type -> conclave.v1.GetRateRequest
+	8,  // 14: conclave.v1.RateService.ListRates:input_type -> conclave.v1.ListRatesRequest
+	2,  // 15: conclave.v1.RateService.TakeRate:output_type -> conclave.v1.TakeRateResponse
+	4,  // 16: conclave.v1.RateService.SetRate:output_type -> conclave.v1.SetRateResponse
+	7,  // 17: conclave.v1.RateService.GetRate:output_type -> conclave.v1.GetRateResponse
+	9,  // 18: conclave.v1.RateService.ListRates:output_type -> conclave.v1.ListRatesResponse
+	15, // [15:19] is the sub-list for method output_type
+	11, // [11:15] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_rate_proto_init() }
@@ -897,7 +768,7 @@ func file_conclave_v1_rate_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_rate_proto_rawDesc), len(file_conclave_v1_rate_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

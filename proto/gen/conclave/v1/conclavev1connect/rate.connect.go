@@ -35,8 +35,6 @@ const (
 const (
 	// RateServiceTakeRateProcedure is the fully-qualified name of the RateService's TakeRate RPC.
 	RateServiceTakeRateProcedure = "/conclave.v1.RateService/TakeRate"
-	// RateServiceCancelRateProcedure is the fully-qualified name of the RateService's CancelRate RPC.
-	RateServiceCancelRateProcedure = "/conclave.v1.RateService/CancelRate"
 	// RateServiceSetRateProcedure is the fully-qualified name of the RateService's SetRate RPC.
 	RateServiceSetRateProcedure = "/conclave.v1.RateService/SetRate"
 	// RateServiceGetRateProcedure is the fully-qualified name of the RateService's GetRate RPC.
@@ -49,8 +47,6 @@ const (
 type RateServiceClient interface {
 	// TakeRate takes tokens, if they are there within wait.
 	TakeRate(context.Context, *v1.TakeRateRequest) (*v1.TakeRateResponse, error)
-	// CancelRate returns the tokens of a take whose wait is not over.
-	CancelRate(context.Context, *v1.CancelRateRequest) (*v1.CancelRateResponse, error)
 	// SetRate sets the rate of a name, which then counts instead of those of requests.
 	SetRate(context.Context, *v1.SetRateRequest) (*v1.SetRateResponse, error)
 	// GetRate returns what is in a bucket.
@@ -74,12 +70,6 @@ func NewRateServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			httpClient,
 			baseURL+RateServiceTakeRateProcedure,
 			connect.WithSchema(rateServiceMethods.ByName("TakeRate")),
-			connect.WithClientOptions(opts...),
-		),
-		cancelRate: connect.NewClient[v1.CancelRateRequest, v1.CancelRateResponse](
-			httpClient,
-			baseURL+RateServiceCancelRateProcedure,
-			connect.WithSchema(rateServiceMethods.ByName("CancelRate")),
 			connect.WithClientOptions(opts...),
 		),
 		setRate: connect.NewClient[v1.SetRateRequest, v1.SetRateResponse](
@@ -107,25 +97,15 @@ func NewRateServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 
 // rateServiceClient implements RateServiceClient.
 type rateServiceClient struct {
-	takeRate   *connect.Client[v1.TakeRateRequest, v1.TakeRateResponse]
-	cancelRate *connect.Client[v1.CancelRateRequest, v1.CancelRateResponse]
-	setRate    *connect.Client[v1.SetRateRequest, v1.SetRateResponse]
-	getRate    *connect.Client[v1.GetRateRequest, v1.GetRateResponse]
-	listRates  *connect.Client[v1.ListRatesRequest, v1.ListRatesResponse]
+	takeRate  *connect.Client[v1.TakeRateRequest, v1.TakeRateResponse]
+	setRate   *connect.Client[v1.SetRateRequest, v1.SetRateResponse]
+	getRate   *connect.Client[v1.GetRateRequest, v1.GetRateResponse]
+	listRates *connect.Client[v1.ListRatesRequest, v1.ListRatesResponse]
 }
 
 // TakeRate calls conclave.v1.RateService.TakeRate.
 func (c *rateServiceClient) TakeRate(ctx context.Context, req *v1.TakeRateRequest) (*v1.TakeRateResponse, error) {
 	response, err := c.takeRate.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CancelRate calls conclave.v1.RateService.CancelRate.
-func (c *rateServiceClient) CancelRate(ctx context.Context, req *v1.CancelRateRequest) (*v1.CancelRateResponse, error) {
-	response, err := c.cancelRate.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -163,8 +143,6 @@ func (c *rateServiceClient) ListRates(ctx context.Context, req *v1.ListRatesRequ
 type RateServiceHandler interface {
 	// TakeRate takes tokens, if they are there within wait.
 	TakeRate(context.Context, *v1.TakeRateRequest) (*v1.TakeRateResponse, error)
-	// CancelRate returns the tokens of a take whose wait is not over.
-	CancelRate(context.Context, *v1.CancelRateRequest) (*v1.CancelRateResponse, error)
 	// SetRate sets the rate of a name, which then counts instead of those of requests.
 	SetRate(context.Context, *v1.SetRateRequest) (*v1.SetRateResponse, error)
 	// GetRate returns what is in a bucket.
@@ -184,12 +162,6 @@ func NewRateServiceHandler(svc RateServiceHandler, opts ...connect.HandlerOption
 		RateServiceTakeRateProcedure,
 		svc.TakeRate,
 		connect.WithSchema(rateServiceMethods.ByName("TakeRate")),
-		connect.WithHandlerOptions(opts...),
-	)
-	rateServiceCancelRateHandler := connect.NewUnaryHandlerSimple(
-		RateServiceCancelRateProcedure,
-		svc.CancelRate,
-		connect.WithSchema(rateServiceMethods.ByName("CancelRate")),
 		connect.WithHandlerOptions(opts...),
 	)
 	rateServiceSetRateHandler := connect.NewUnaryHandlerSimple(
@@ -216,8 +188,6 @@ func NewRateServiceHandler(svc RateServiceHandler, opts ...connect.HandlerOption
 		switch r.URL.Path {
 		case RateServiceTakeRateProcedure:
 			rateServiceTakeRateHandler.ServeHTTP(w, r)
-		case RateServiceCancelRateProcedure:
-			rateServiceCancelRateHandler.ServeHTTP(w, r)
 		case RateServiceSetRateProcedure:
 			rateServiceSetRateHandler.ServeHTTP(w, r)
 		case RateServiceGetRateProcedure:
@@ -235,10 +205,6 @@ type UnimplementedRateServiceHandler struct{}
 
 func (UnimplementedRateServiceHandler) TakeRate(context.Context, *v1.TakeRateRequest) (*v1.TakeRateResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.RateService.TakeRate is not implemented"))
-}
-
-func (UnimplementedRateServiceHandler) CancelRate(context.Context, *v1.CancelRateRequest) (*v1.CancelRateResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.RateService.CancelRate is not implemented"))
 }
 
 func (UnimplementedRateServiceHandler) SetRate(context.Context, *v1.SetRateRequest) (*v1.SetRateResponse, error) {
