@@ -18,7 +18,7 @@ func TestEveryCommandIsJudged(t *testing.T) {
 		register_instance update_instance create_namespace add_user add_role grant_permission`)
 	goOn := strings.Fields(`delete_range txn compact revoke_lease renew_lease expire_timers
 		release_mutex cancel_acquire break_mutex release_locks cancel_locks change_lock resign cancel_campaign hand_over
-		cancel_await leave_barrier cancel_barrier break_barrier delete_schedule pause_schedule leave_group yield_partitions break_membership
+		cancel_rate cancel_await leave_barrier cancel_barrier break_barrier delete_schedule pause_schedule leave_group yield_partitions break_membership
 		claim_jobs extend_claim ack_job nack_job bury_job kick_jobs cancel_job cancel_claim
 		kick_selected_jobs cancel_jobs purge_queue delete_queue
 		deregister_instance claim_epoch register_node replace_node delete_namespace drop_namespace compute_hash

@@ -16,7 +16,11 @@ func TestInterruptedInput(t *testing.T) {
 		end := time.AfterFunc(patience, func() { _ = in.Close() })
 		var stderr strings.Builder
 		code := run(ctx, strings.Fields(command), io.MultiReader(readerFunc(interrupt), in), io.Discard, &stderr)
-		if code != exitFailed || stderr.String() != "conclave: interrupted\n" {
+		want := "conclave: interrupted\n"
+		if strings.Contains(command, "--file") {
+			want = "conclave: interrupted; no jobs were added\n"
+		}
+		if code != exitFailed || stderr.String() != want {
 			t.Errorf("%s: %d, %s", command, code, &stderr)
 		}
 		end.Stop()
