@@ -84,7 +84,9 @@ func LeaveBarrier(tx Tx, cmd *logv1.LeaveBarrier) (*logv1.LeaveBarrierResult, *l
 		return nil, refuse(logv1.Reason_REASON_NOT_HELD, "the session is not in this round of the barrier")
 	}
 	if cmd.GetLost() {
-		b.lose(tx, r, party.GetCard(), "gave up")
+		if !b.replace(tx, r, party.GetCard()) {
+			b.lose(tx, r, party.GetCard(), "gave up")
+		}
 		return &logv1.LeaveBarrierResult{}, nil
 	}
 	r.Inside--

@@ -11,15 +11,38 @@ import (
 // session expired. Parties are recognized by their identity.
 
 // markAbsent records a waiter that a round is about to shrink for.
-func markAbsent(tx Tx, r *storagev1.BarrierRound, at spot) {
+func (b *barrier) markAbsent(tx Tx, r *storagev1.BarrierRound, at spot) {
 	if !since(tx, format7) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_SHRINK {
 		return
 	}
+	b.unmarkPrevious(tx, r, at)
 	after := int64(tx.Revision())
 	if !leaseExists(tx, at.waiter.GetLeaseId()) {
 		after = at.ticket // it may have crashed at any time since
 	}
 	r.Absent = append(r.Absent, &storagev1.AbsentParty{Identity: at.waiter.GetCard().GetIdentity(), AfterTicket: after})
+}
+
+// unmarkPrevious undoes the shrinking for the previous sessions of a waiter that is lost before
+// readmit has recognized it, so that a party that keeps crashing counts once.
+func (b *barrier) unmarkPrevious(r Reader, round *storagev1.BarrierRound, lost spot) {
+	identity := lost.waiter.GetCard().GetIdentity()
+	previous := func(p *storagev1.AbsentParty) bool {
+		return p.GetIdentity() == identity && p.GetAfterTicket() < lost.ticket
+	}
+	if !slices.ContainsFunc(round.GetAbsent(), previous) {
+		return
+	}
+	shared := false
+	placeEntering.between(r, b.name, round.GetRound(), round.GetRound(), func(at spot) bool {
+		shared = at.waiter.GetCard().GetIdentity() == identity
+		return !shared
+	})
+	if !shared {
+		absent := len(round.Absent)
+		round.Absent = slices.DeleteFunc(round.Absent, previous)
+		round.Without -= int32(absent - len(round.Absent))
+	}
 }
 
 // readmit undoes the shrinking of a round for the absent parties that have returned. entering is
@@ -52,8 +75,8 @@ func (b *barrier) readmit(r Reader, round *storagev1.BarrierRound, entering *log
 	})
 }
 
-// replace gives the place of a party whose session has ended to a waiter of the next round with the
-// same identity, and reports whether there is one. Otherwise each round would wait for the other.
+// replace gives the place of a lost party to a waiter of the next round with the same
+// identity, and reports whether there is one. Otherwise each round would wait for the other.
 func (b *barrier) replace(tx Tx, r *storagev1.BarrierRound, lost *logv1.Card) bool {
 	next := b.gathering()
 	alone := r.GetInside() == 1 && r.GetLeaving() == 0

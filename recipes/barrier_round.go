@@ -190,7 +190,7 @@ func leftBarrier(tx Tx, kind placeKind, name string, at spot) {
 	b := loadBarrier(tx, name)
 	r := b.round(at.order)
 	if kind == placeEntering {
-		markAbsent(tx, r, at)
+		b.markAbsent(tx, r, at)
 		b.lose(tx, r, at.waiter.GetCard(), "does not wait any more")
 		return
 	}
