@@ -124,12 +124,27 @@ func (r *Round) Leave(ctx context.Context) error {
 			session: s, key: b.line(), method: procedures.LeaveBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
 			giveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) {},
 		}
-		if _, err = leave.do(ctx); isReason(err, reasonNotHeld) {
+		switch _, err = leave.do(ctx); {
+		case isReason(err, reasonNotHeld):
 			err = r.ended(ctx)
+		case err != nil && ctx.Err() != nil && s.err() == nil:
+			r.ensureLeft()
 		}
 		s.grants.remove(r.grant, ErrReleased)
 	})
 	return withOp(err, "leave barrier %q", b.name)
+}
+
+// ensureLeft leaves the round after an interrupted Leave, whose request may not have been sent. It
+// continues in the background after undoPatience.
+func (r *Round) ensureLeft() {
+	s := r.session
+	ctx, cancel := context.WithTimeout(s.ctx, undoPatience)
+	defer cancel()
+	err := s.leave(ctx, r.release(false))
+	if err != nil && ctx.Err() == nil && !isReason(err, reasonNotHeld) {
+		s.client.sessionLog.Warn("barrier: leaving failed; the party stays until its session ends", "name", r.barrier.name, "error", err)
+	}
 }
 
 // ended returns why the round has ended without this party. The news may be on its way.
@@ -152,13 +167,17 @@ func (r *Round) LeaveNow(ctx context.Context) error { return r.quit(ctx, false) 
 func (r *Round) GiveUp(ctx context.Context) error { return r.quit(ctx, true) }
 
 func (r *Round) quit(ctx context.Context, lost bool) error {
-	err := r.finish(ctx, func(ctx context.Context, id *requestID) error {
+	return withOp(r.finish(ctx, r.release(lost)), "leave barrier %q", r.barrier.name)
+}
+
+// release returns the call that leaves the round without waiting.
+func (r *Round) release(lost bool) func(context.Context, *requestID) error {
+	return func(ctx context.Context, id *requestID) error {
 		req := r.barrier.leaving(r.number)
 		req.Lost = lost
 		_, err := mutateAs(ctx, r.session.client, id, procedures.LeaveBarrier, req, &req.RequestId)
 		return err
-	})
-	return withOp(err, "leave barrier %q", r.barrier.name)
+	}
 }
 
 func (b *Barrier) line() lineKey { return lineKey{kind: conclavev1.Lost_KIND_BARRIER, name: b.name} }
