@@ -129,6 +129,9 @@ func (l *fileLoad) check(ctx context.Context, content *io.SectionReader) error {
 	if report.Index {
 		l.app.note("%s: leaving out the first column, which has no name and only row numbers", l.file.path)
 	}
+	if report.ShortLine != 0 {
+		l.app.note("%s: line %d is the first row with fewer columns than the header; such jobs omit those names", l.file.path, report.ShortLine)
+	}
 	l.file.layout = report.Layout
 	return nil
 }

@@ -58,14 +58,26 @@ func (f tableFile) evenRows(layout Layout) (rows int) {
 	return rows
 }
 
-// check validates the table with a layout whose separator is settled.
-func (f tableFile) check(layout Layout) (_ Report, err error) {
+// check validates the table with a layout whose separator is settled. It allows short rows only if
+// no reading of the quotes makes all rows complete.
+func (f tableFile) check(layout Layout) (Report, error) {
+	report, err := f.checkRows(layout)
+	if errors.Is(err, errShortRow) {
+		layout.shortRows = true
+		return f.checkRows(layout)
+	}
+	return report, err
+}
+
+func (f tableFile) checkRows(layout Layout) (_ Report, err error) {
+	given := layout
 	if layout.Quotes, err = f.quotes(layout); err != nil {
 		return Report{}, err
 	}
 	var (
 		title          titleSearch
 		total          totalSearch
+		short          shortSearch
 		foreign        = make(map[rune]int)
 		rows, lastLine int
 		lastForeign    rune
@@ -74,6 +86,7 @@ func (f tableFile) check(layout Layout) (_ Report, err error) {
 		rows++
 		title.add(t, row)
 		total.add(t, row)
+		short.add(row)
 		if separator := t.foreignSeparator(row); separator != 0 {
 			if foreign[separator]++; foreign[separator] > foreign[lastForeign] || separator == lastForeign {
 				lastForeign, lastLine = separator, row.line
@@ -85,12 +98,16 @@ func (f tableFile) check(layout Layout) (_ Report, err error) {
 		return Report{}, err
 	}
 	if n := foreign[lastForeign]; 2*n >= rows && (n > 1 || n == 1 && f.kind == ".tsv") {
+		if f.kind == ".tsv" && n == rows && !strings.Contains(t.header, string(lastForeign)+" ") { // CSV under another name
+			given.Separator = lastForeign
+			return f.check(given)
+		}
 		return Report{}, t.ambiguousSeparator(lastLine, lastForeign)
 	}
 	if layout.HeaderLine == 0 {
 		err = cmp.Or(title.result(t), total.result(t))
 	}
-	return Report{Layout: t.layout, Index: t.index}, err
+	return Report{Layout: t.layout, Index: t.index, ShortLine: short.firstLine}, cmp.Or(short.result(t), err)
 }
 
 // quotes decides what quotes mean. Spreadsheets write tab-separated values with CSV's quoting;
@@ -111,6 +128,8 @@ func (f tableFile) quotes(layout Layout) (Quotes, error) {
 		return t.layout.Quotes, nil
 	case asText == nil && found.opening == 0:
 		return QuotesText, nil
+	case layout.shortRows && found.opening != 0: // the number of columns decides nothing
+		return "", ambiguousQuotes(found.opening)
 	}
 	layout.Quotes = QuotesCSV
 	rows := 0

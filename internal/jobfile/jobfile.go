@@ -43,6 +43,9 @@ type Layout struct {
 	Separator  rune
 	HeaderLine int
 	Quotes     Quotes
+	// shortRows allows rows that omit the last columns. Only Check sets it, because it takes the
+	// whole table to tell them from a footer or a truncated row.
+	shortRows bool
 }
 
 // Report describes a valid file.
@@ -51,6 +54,8 @@ type Report struct {
 	Layout Layout
 	// Index reports whether a column of row numbers is left out.
 	Index bool
+	// ShortLine is the line of the first row that omits its last columns, or 0.
+	ShortLine int
 }
 
 // Check validates a whole file. It calls open for each pass over the file.
@@ -153,6 +158,7 @@ func notPacked(in io.Reader) (io.Reader, error) {
 type limited struct {
 	in   io.Reader
 	read int
+	last byte // of what was read
 	err  error
 }
 
@@ -164,7 +170,9 @@ func (l *limited) Read(p []byte) (n int, err error) {
 	}
 	if l.err == nil {
 		n, l.err = l.in.Read(p)
-		l.read += n
+		if l.read += n; n > 0 {
+			l.last = p[n-1]
+		}
 	}
 	return n, l.err
 }

@@ -103,7 +103,7 @@ func TestInvalidTables(t *testing.T) {
 	checkFiles(t, map[string]example{
 		"cut off":              {"a.csv", "a,b,c\n1,2,3\n4,5", "error: line 3: has only 2 of the 3 columns in line 1"},
 		"cut off in quotes":    {"a.csv", "sep=,\na,b\n1,x\n2,\"y\nz", "error: line 4: a quoted value does not end"},
-		"short row":            {"a.tsv", "a\tb\n1\n2\ty\n", "error: line 2: has only 1 of the 2 columns"},
+		"short row":            {"a.tsv", "a\tb\tc\n1\n2\ty\tz\n", "error: line 2: has only 1 of the 3 columns"},
 		"long row":             {"a.csv", "\na,b\n1,x\n2,y,z\n", "error: line 4: column 3 has a value, but no name in line 2"},
 		"late long row":        {"a.csv", "a, EUR;b\n1;x\n2;y;z\n", "error: line 3: column 3 has a value"},
 		"unnamed column":       {"a.csv", ",a\nAda,1\n", "error: line 2: column 1 has a value, but no name in line 1"},
@@ -118,7 +118,7 @@ func TestInvalidTables(t *testing.T) {
 		"workbook":             {"a.csv", "PK\x03\x04\x14", "error: it is a workbook"},
 		"large":                {"a.csv", "a\n" + strings.Repeat("x", maxBody), "error: line 2: the job has 1048584 bytes"},
 		"endless value":        {"a.csv", "a\n\"" + strings.Repeat("x\n", maxSource), "error: line 2: too long"},
-		"commas in a TSV":      {"a.tsv", "a,b\n1,x\n", "error: line 2: contains ','"},
+		"commas in a TSV":      {"a.tsv", "a, b\n1, x\n", "error: line 2: contains ','"},
 		"comment":              {"a.tsv", "# exported\nid\temail\n1\ta@b.c\n", "error: line 2: column 2 has a value, but no name in line 1; if the column names are in another line, set --header-line"},
 		"padded title":         {"a.csv", "Orders,\n,\na,b\n1,x\n", "error: line 3: column 2 has a value, but no name in line 1"},
 		"title, semicolons":    {"a.csv", "Orders\na;b\n1;x\n", "error: line 3: contains ';'"},

@@ -1,8 +1,10 @@
 package jobfile
 
 import (
+	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -12,7 +14,34 @@ const titleRows = 10
 var (
 	commentStart = regexp.MustCompile("^(#|//|```)")
 	totalLabel   = regexp.MustCompile(`(?i)^\s*((grand )?totals?|sum):?\s*$`)
+	// period matches a year, a month or a date.
+	period = regexp.MustCompile(`^((19|20)\d\d([-/]\d\d?){0,2}|(\d\d?[./]){2}(19|20)\d\d)$`)
+	// identifier matches the names that programs write. Titles are capitalized, or have several words.
+	identifier = regexp.MustCompile(`^[a-z_][\w.-]*$|^$`)
+	// commonName matches the most common names of columns.
+	commonName = regexp.MustCompile(`(?i)^#?\s*(([a-z]+[ _-]?)?name|([a-z]+[ _-])?id|key|value|e-?mail|user|host|url|sku|code)\s*$`)
 )
+
+// headerIsRow reports whether a header starts with a value like the one in the row below it, if any.
+func headerIsRow(names, below []string) bool {
+	first := names[0]
+	if first == "0" || !datum.MatchString(first) { // pandas numbers unnamed columns from 0
+		return false
+	}
+	if len(names) == 1 || len(below) == 0 {
+		return true
+	}
+	cell := strings.TrimSpace(below[0])
+	if !period.MatchString(first) {
+		return notAName(cell) || strings.ContainsAny(cell, "0123456789@")
+	}
+	if year, err := strconv.Atoi(first); err == nil && !period.MatchString(names[1]) {
+		return notAName(cell) // it may be an ID
+	} else if err == nil && names[1] == strconv.Itoa(year+1) {
+		return false
+	}
+	return period.MatchString(cell)
+}
 
 // placeholders stand for a missing value.
 var placeholders = []string{"", "-", "?", `\n`, "n/a", "na", "nan", "none", "null", "tbd", "unknown"}
@@ -29,6 +58,7 @@ type headerCandidate struct {
 	line     int
 	first    bool // of the rows
 	afterGap bool
+	common   bool  // it has a common name
 	data     []int // by column: how many values below are data; -1 if one is not
 }
 
@@ -50,9 +80,9 @@ func (s *titleSearch) add(t *table, row record) {
 		s.gaps++
 	}
 	if s.rows < titleRows && (s.rows == 0 || afterGap) && !slices.ContainsFunc(cells, notAName) {
-		s.candidates = append(s.candidates, headerCandidate{row.line, s.rows == 0, afterGap, make([]int, len(cells))})
+		s.candidates = append(s.candidates, headerCandidate{row.line, s.rows == 0, afterGap, slices.ContainsFunc(cells, commonName.MatchString), make([]int, len(cells))})
 	}
-	s.rows, s.lastLine = s.rows+1, row.line
+	s.rows, s.lastLine = s.rows+1, row.lastLine()
 }
 
 func isPlaceholder(cell string) bool { return slices.Contains(placeholders, strings.ToLower(cell)) }
@@ -66,8 +96,13 @@ func notAName(cell string) bool {
 func (s *titleSearch) result(t *table) error {
 	header := t.layout.HeaderLine
 	comment := commentStart.MatchString(t.names[0])
+	common := slices.ContainsFunc(t.names, commonName.MatchString)
+	plain := !slices.ContainsFunc(t.names, func(name string) bool { return !identifier.MatchString(name) })
 	for _, c := range s.candidates {
 		data, apart := slices.Max(c.data), comment || c.afterGap && s.gaps < s.rows
+		if !c.common && (common || plain && !apart) { // the first line is the better header
+			continue
+		}
 		// A single column of words has no data to go by, so a comment or a gap below the first line decides.
 		lone := len(t.names) == 1 && c.first && s.rows > 1
 		if data > 1 || apart && (data > 0 || lone) {
@@ -82,19 +117,51 @@ type totalSearch struct {
 	rows      int
 	last      record
 	dataAbove int // rows before the last whose first value is data
+	columns   []columnTotal
+}
+
+// columnTotal describes a column above the last row.
+type columnTotal struct {
+	sum   float64
+	empty bool // in some row
 }
 
 func (s *totalSearch) add(t *table, row record) {
 	if s.rows > 0 && datum.MatchString(s.last.cells[0]) {
 		s.dataAbove++
 	}
+	for i, cell := range s.last.cells {
+		s.columns[i].sum += number(cell)
+		s.columns[i].empty = s.columns[i].empty || cell == ""
+	}
 	first := slices.IndexFunc(t.names, func(name string) bool { return name != "" })
-	s.rows, s.last = s.rows+1, record{row.line, row.cells[first:len(t.names)]}
+	s.rows, s.last = s.rows+1, record{line: row.line, cells: row.cells[first:len(t.names)]}
+	if s.columns == nil {
+		s.columns = make([]columnTotal, len(s.last.cells))
+	}
+}
+
+// number returns the value of a cell, or 0.
+func number(cell string) float64 {
+	n, _ := strconv.ParseFloat(strings.Replace(strings.TrimSpace(cell), ",", ".", 1), 64) // text adds nothing
+	return n
+}
+
+// sparse reports whether the last row has an empty cell that the others fill, or any empty cell and
+// a sum.
+func (s *totalSearch) sparse() bool {
+	for i, cell := range s.last.cells {
+		above := s.columns[i]
+		if cell == "" && !above.empty || above.sum != 0 && math.Abs(number(cell)-above.sum) < 0.005 && slices.Contains(s.last.cells, "") {
+			return true
+		}
+	}
+	return false
 }
 
 // result returns an error if the last row has a label such as "Total", and is unlike the others.
 func (s *totalSearch) result(t *table) error {
-	if s.rows > 1 && totalLabel.MatchString(s.last.cells[0]) && (s.dataAbove == s.rows-1 || slices.Contains(s.last.cells, "")) {
+	if s.rows > 1 && totalLabel.MatchString(s.last.cells[0]) && (s.dataAbove == s.rows-1 || s.sparse()) {
 		return atLine(s.last.line, "looks like a row of totals: remove it, or set --header-line %d to add every row below that line", t.layout.HeaderLine)
 	}
 	return nil

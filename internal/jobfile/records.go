@@ -27,8 +27,19 @@ var (
 
 // record is a row of a table.
 type record struct {
-	line  int
-	cells []string
+	line    int
+	cells   []string
+	quoted  bool // it is a single value in quotes
+	omitted int  // how many of the last cells are not in the file
+}
+
+// lastLine returns the line in which the row ends.
+func (r record) lastLine() int {
+	last := r.line
+	for _, cell := range r.cells {
+		last += strings.Count(cell, "\n")
+	}
+	return last
 }
 
 func (r record) blank() bool { return strings.TrimSpace(strings.Join(r.cells, "")) == "" }
@@ -38,13 +49,13 @@ type records struct {
 	layout Layout // complete
 	header string // its first line
 	// guessed has the fields of the layout that only the header suggests.
-	guessed struct{ separator, quotes bool }
+	guessed struct{ separator, quotes, header bool }
 
 	source *limited
 	text   *bufio.Reader
 	csv    *csv.Reader // nil if quotes are text
 	above  int         // lines above the header
-	line   int         // the last one in which a row started
+	line   int         // the last one of the previous row
 	spaced bool        // a space follows each separator
 }
 
@@ -59,6 +70,7 @@ func openRecords(kind string, layout Layout, in io.Reader) (*records, error) {
 	if err := r.findHeader(); err != nil {
 		return nil, err
 	}
+	r.guessed.header = layout.HeaderLine == 0
 	r.layout.HeaderLine, r.line = r.above+1, r.above
 	if r.guessed.separator = r.layout.Separator == 0; r.guessed.separator {
 		r.layout.Separator = r.candidates(kind)[0]
@@ -152,10 +164,11 @@ func (r *records) next() (record, error) {
 	for i := 0; r.spaced && i < len(cells); i++ {
 		cells[i] = strings.TrimLeft(cells[i], " ")
 	}
-	return record{r.line, cells}, nil
+	return record{line: r.line, cells: cells}, nil
 }
 
 func (r *records) nextCSV() (record, error) {
+	start := r.csv.InputOffset()
 	cells, err := r.csv.Read()
 	if errors.Is(err, io.EOF) {
 		return record{}, io.EOF
@@ -171,6 +184,10 @@ func (r *records) nextCSV() (record, error) {
 		return record{}, atLine(r.line+1, "%w", cmp.Or(r.source.err, err))
 	}
 	line, _ := r.csv.FieldPos(0)
-	r.line = r.above + line
-	return record{r.line, cells}, nil
+	row := record{line: r.above + line, cells: cells}
+	// Without the empty lines above it, a bare value takes its own length and at most a newline.
+	size := int(r.csv.InputOffset()-start) - (row.line - r.line - 1)
+	row.quoted = len(cells) == 1 && size > len(cells[0])+1
+	r.line = row.lastLine()
+	return row, nil
 }

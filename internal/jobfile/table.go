@@ -3,6 +3,7 @@ package jobfile
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -18,6 +19,7 @@ var (
 	rowNumber = regexp.MustCompile(`^\s*\d+$`)
 	// datum matches values that are rarely names: numbers, dates, e-mail addresses and URLs.
 	datum = regexp.MustCompile(`^[-+]?\d[\d.,:/ -]*$|^\S+@\S+\.\S+$|^\w+://`)
+	isURL = regexp.MustCompile(`^\w+://`).MatchString
 )
 
 // table turns rows into JSON objects with the names in the header.
@@ -27,6 +29,7 @@ type table struct {
 	names []string // without the unnamed columns at the end
 	index bool     // the first column has no name and has had row numbers
 	rows  int
+	mixed bool // a row has had a foreign separator
 }
 
 func openTable(kind string, layout Layout, in io.Reader) (*table, error) {
@@ -57,10 +60,6 @@ func openTable(kind string, layout Layout, in io.Reader) (*table, error) {
 	if len(t.names) == 0 {
 		return nil, atLine(header.line, "there are no column names; %s", headerHint)
 	}
-	// pandas numbers unnamed columns from 0.
-	if first := t.names[0]; layout.HeaderLine == 0 && first != "0" && datum.MatchString(first) {
-		return nil, atLine(header.line, "%q looks like a value, not like a column name: add a line with the names, or set --header-line to the line that has them", first)
-	}
 	return t, nil
 }
 
@@ -82,10 +81,15 @@ func (t *table) nextRow() (record, error) {
 	for err == nil && row.blank() {
 		row, err = t.next()
 	}
+	if t.rows == 0 && t.guessed.header && (err == nil || errors.Is(err, io.EOF)) && headerIsRow(t.names, row.cells) {
+		err = atLine(t.layout.HeaderLine, "%q looks like a value, not like a column name: add a line with the names, or set --header-line to the line that has them", t.names[0])
+	}
 	if err == nil {
 		err = checkText(row)
 	}
 	if err == nil {
+		row.omitted = max(len(t.names)-len(row.cells), 0)
+		row.cells = append(row.cells, make([]string, row.omitted)...)
 		err = t.checkColumns(row)
 	}
 	if err == nil && len(t.names) > 1 && slices.EqualFunc(t.names, row.cells[:len(t.names)], sameName) {
@@ -100,15 +104,8 @@ func sameName(name, cell string) bool {
 }
 
 func (t *table) checkColumns(row record) error {
-	header := t.layout.HeaderLine
-	failure := func(format string, args ...any) error {
-		if t.rows < titleRows {
-			format += "; " + headerHint
-		}
-		return atLine(row.line, format, args...)
-	}
-	if len(row.cells) < len(t.names) {
-		return failure("has only %d of the %d columns in line %d, so it may be cut off: complete or remove it", len(row.cells), len(t.names), header)
+	if row.omitted > 0 && (!t.layout.shortRows || t.isRemark(row)) {
+		return t.shortRow(row)
 	}
 	for i, cell := range row.cells {
 		switch {
@@ -116,10 +113,17 @@ func (t *table) checkColumns(row record) error {
 		case i == 0 && rowNumber.MatchString(cell):
 			t.index = true
 		default:
-			return failure("column %d has a value, but no name in line %d", i+1, header)
+			return t.columnError(row, "column %d has a value, but no name in line %d", i+1, t.layout.HeaderLine)
 		}
 	}
 	return nil
+}
+
+func (t *table) columnError(row record, format string, args ...any) error {
+	if t.rows < titleRows {
+		format += "; " + headerHint
+	}
+	return atLine(row.line, format, args...)
 }
 
 // job returns a row as a JSON object in the order of its columns.
@@ -133,7 +137,7 @@ func (t *table) job(row record) Job {
 		body.Truncate(body.Len() - 1) // the newline
 	}
 	before := byte('{')
-	for i, name := range t.names {
+	for i, name := range t.names[:len(t.names)-row.omitted] {
 		if name != "" {
 			put(before, name)
 			put(':', row.cells[i])
@@ -162,13 +166,15 @@ func (t *table) nextOfStream() (Job, error) {
 
 // foreignSeparator returns a separator in a row of a table that was guessed to have one column.
 func (t *table) foreignSeparator(row record) rune {
-	if len(t.names) > 1 || !t.guessed.separator {
+	// The rows of a wider table start with its header, which is not a URL.
+	if len(t.names) > 1 || !t.guessed.separator || row.quoted || !t.mixed && isURL(row.cells[0]) {
 		return 0
 	}
 	for _, separator := range separators {
 		// Commas in the single column of a .tsv are ordinary, unless the header has them too.
 		plausible := t.kind != ".tsv" || strings.ContainsRune(t.names[0], separator)
 		if plausible && separator != t.layout.Separator && strings.ContainsRune(row.cells[0], separator) {
+			t.mixed = true
 			return separator
 		}
 	}
