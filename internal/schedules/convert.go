@@ -37,15 +37,29 @@ func Change(text string) string {
 	case err != nil:
 	case e.interval%time.Second != 0:
 		return "the interval is no longer rounded down to whole seconds"
-	case e.former != nil:
-		// Four years have every date, and every day of the week in every month.
-		for day := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC); day.Year() < 2004; day = day.AddDate(0, 0, 1) {
-			if !e.cron.Next(day).Equal(e.former.Next(day)) {
-				return "it now fires if either the day of month or the day of week matches, as in crontab(5)"
-			}
-		}
+	case e.former != nil && daysDiffer(e.former):
+		return "it now fires if either the day of month or the day of week matches, as in crontab(5)"
 	}
 	return ""
+}
+
+// daysDiffer reports whether some day matches only one of the day fields. It must be fast: a new
+// leader calls it for each unconverted schedule before it fires any.
+func daysDiffer(s *cron.SpecSchedule) bool {
+	if len(s.DomConstraints)+len(s.DowConstraints) > 0 {
+		return true
+	}
+	const week = 1<<7 - 1
+	if s.Dow&week != week { // each date falls on each day of the week in some year
+		return true
+	}
+	for month := time.January; month <= time.December; month++ {
+		length := time.Date(2000, month+1, 0, 0, 0, 0, 0, time.UTC).Day() // in a leap year
+		if days := uint64(1)<<(length+1) - 2; s.Month&(1<<month) != 0 && s.Dom&days != days {
+			return true
+		}
+	}
+	return false
 }
 
 // NeedsConversion reports whether a schedule still has a former meaning that differs.

@@ -50,6 +50,25 @@ func TestConversionDoesNotBackfill(t *testing.T) {
 	}
 }
 
+func TestDaysDifferMatchesTheTimes(t *testing.T) {
+	for _, dates := range []string{"1-28 2", "1-29 2", "1-30 2,4", "1-30 4,12", "1-31 *", "2-31 1", "1,* *"} {
+		for _, weekdays := range []string{"0-6", "1-7", "1-6", "0-5", "1,*"} {
+			text := "0 6 " + dates + " " + weekdays
+			e, err := parseExpression(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want := false
+			for day := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC); day.Year() < 2001 && !want; day = day.AddDate(0, 0, 1) {
+				want = !e.cron.Next(day).Equal(e.former.Next(day))
+			}
+			if got := daysDiffer(e.former); got != want {
+				t.Errorf("%s: got %v, want %v", text, got, want)
+			}
+		}
+	}
+}
+
 func TestChangeAndNewSyntax(t *testing.T) {
 	for _, test := range []struct {
 		cron               string

@@ -24,7 +24,7 @@ type expression struct {
 	cron cron.Schedule
 	// former requires both day fields to match, as releases before command format 7 did. It is nil
 	// unless crontab(5) takes either of them.
-	former cron.Schedule
+	former *cron.SpecSchedule
 	// interval is set for @every.
 	interval time.Duration
 	// byHour: it runs at certain hours, and so once when a clock shows an hour twice.
