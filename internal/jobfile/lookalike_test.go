@@ -23,6 +23,9 @@ func TestValidLookalikes(t *testing.T) {
 		"lines in a value":   {"a.csv", "A,B\n\"x\ny\",1\nc,big\nd,4\n", `{"A":"x\ny","B":"1"} {"A":"c","B":"big"} {"A":"d","B":"4"}`},
 		"CSV named TSV":      {"a.tsv", "a,b\n1,x\n", `{"a":"1","b":"x"}`},
 		"short rows":         {"a.csv", "a,b,c\n1,2\n3,4,5\n6,7\n", `{"a":"1","b":"2"} {"a":"3","b":"4","c":"5"} {"a":"6","b":"7"}`},
+		"short at the end":   {"a.csv", "a,b,c\nx,y,z\nu,v\nw,x\n", `{"a":"x","b":"y","c":"z"} {"a":"u","b":"v"} {"a":"w","b":"x"}`},
+		"all short":          {"a.csv", "a,b,c\n1,2\n3,4\n", `{"a":"1","b":"2"} {"a":"3","b":"4"}`},
+		"settings":           {"a.csv", "key,value\nhost,db\nport,80\nttl,3\n", `{"key":"host","value":"db"} {"key":"port","value":"80"} {"key":"ttl","value":"3"}`},
 		"optional column":    {"a.tsv", "a\tb\n1\n2\ty", `{"a":"1"} {"a":"2","b":"y"}`},
 	})
 }
@@ -42,6 +45,7 @@ func TestInvalidLookalikes(t *testing.T) {
 		"short and cut off":     {"a.csv", "a,b,c\n1,2\n3,4,5\n6,7", "error: line 4: has only 2 of the 3"},
 		"footer":                {"a.csv", "a,b\n1,x\nExported\nby Ada\n", "error: line 3: has only 1 of the 2"},
 		"comment between rows":  {"a.csv", "a,b\n1,x\n# more\n2,y\n", "error: line 3: has only 1 of the 2"},
+		"footer below a gap":    {"a.csv", "a,b,c\n1,2,3\n\nBy,Ada\nYear,2027\n", "error: line 4: has only 2 of the 3"},
 		"wider title":           {"a.csv", "Orders,May,all\na,b\nx,y\n", "error: line 2: has only 2 of the 3"},
 		"title, decimal commas": {"a.csv", "Orders, May\na;b\n1,5;x\n", "error: line 2: has only 1 of the 2"},
 		"only a row number":     {"a.csv", ",a\n0\n1,x\n", "error: line 2: has only 1 of the 2"},

@@ -58,7 +58,7 @@ type headerCandidate struct {
 	line     int
 	first    bool // of the rows
 	afterGap bool
-	common   bool  // it has a common name
+	common   int   // names
 	data     []int // by column: how many values below are data; -1 if one is not
 }
 
@@ -80,9 +80,18 @@ func (s *titleSearch) add(t *table, row record) {
 		s.gaps++
 	}
 	if s.rows < titleRows && (s.rows == 0 || afterGap) && !slices.ContainsFunc(cells, notAName) {
-		s.candidates = append(s.candidates, headerCandidate{row.line, s.rows == 0, afterGap, slices.ContainsFunc(cells, commonName.MatchString), make([]int, len(cells))})
+		s.candidates = append(s.candidates, headerCandidate{row.line, s.rows == 0, afterGap, commonNames(cells), make([]int, len(cells))})
 	}
 	s.rows, s.lastLine = s.rows+1, row.lastLine()
+}
+
+func commonNames(cells []string) (n int) {
+	for _, cell := range cells {
+		if commonName.MatchString(cell) {
+			n++
+		}
+	}
+	return n
 }
 
 func isPlaceholder(cell string) bool { return slices.Contains(placeholders, strings.ToLower(cell)) }
@@ -96,11 +105,11 @@ func notAName(cell string) bool {
 func (s *titleSearch) result(t *table) error {
 	header := t.layout.HeaderLine
 	comment := commentStart.MatchString(t.names[0])
-	common := slices.ContainsFunc(t.names, commonName.MatchString)
+	common := commonNames(t.names)
 	plain := !slices.ContainsFunc(t.names, func(name string) bool { return !identifier.MatchString(name) })
 	for _, c := range s.candidates {
 		data, apart := slices.Max(c.data), comment || c.afterGap && s.gaps < s.rows
-		if !c.common && (common || plain && !apart) { // the first line is the better header
+		if common > c.common || c.common == 0 && plain && !apart { // the first line is the better header
 			continue
 		}
 		// A single column of words has no data to go by, so a comment or a gap below the first line decides.

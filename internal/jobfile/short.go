@@ -21,25 +21,31 @@ func (t *table) isRemark(row record) bool {
 		width == 1 && (len(t.names) > 2 || !row.quoted && strings.ContainsAny(row.cells[0], separators))
 }
 
-// shortSearch tells rows that omit empty columns from a footer or a truncated last row. A short row
-// is valid if a complete row follows it, or follows another one that omits at least as much.
+// shortSearch tells rows that omit empty columns from a footer, a truncated last row, or a table
+// below a wider title. A short row is valid if a complete row follows it, if a valid row omits at
+// least as much, or if it continues the table and the next row is like it.
 type shortSearch struct {
 	firstLine int
 	omitted   int    // the most columns that a row has omitted
-	valid     int    // the same, up to the last complete row
+	valid     int    // the same for the rows that are known to be valid
 	doubtful  record // the first row that is not known to be valid
+	continues bool   // that row is neither below a gap nor a possible header
 	last      record
 }
 
 func (s *shortSearch) add(row record) {
+	above := s.last
 	s.last, s.omitted = row, max(s.omitted, row.omitted)
-	if row.omitted == 0 {
-		s.valid, s.doubtful = s.omitted, record{}
-		return
+	if row.omitted > 0 {
+		s.firstLine = cmp.Or(s.firstLine, row.line)
 	}
-	s.firstLine = cmp.Or(s.firstLine, row.line)
-	if row.omitted > s.valid && s.doubtful.line == 0 {
+	switch values := row.cells[:len(row.cells)-row.omitted]; {
+	case row.omitted == 0, s.continues && above.line == s.doubtful.line && above.omitted == row.omitted:
+		s.valid, s.doubtful, s.continues = s.omitted, record{}, false
+	case row.omitted > s.valid && s.doubtful.line == 0:
 		s.doubtful = row
+		s.continues = len(values) > 1 && (above.line == 0 && slices.ContainsFunc(values, datum.MatchString) ||
+			above.line > 0 && row.line == above.lastLine()+1)
 	}
 }
 
