@@ -23,9 +23,15 @@ const (
 	attemptTimedOut                // it did not connect in time, and nothing was sent
 )
 
+// connectLimit is how long an attempt may take to connect.
+type connectLimit struct {
+	timeout time.Duration
+	last    bool // the instance is not tried again
+}
+
 // try calls attempt with the address of one instance after the other, until the outcome is final.
 // Instances that time out are tried again with twice the time, because the network may be slow.
-func (b *Balancer) try(ctx context.Context, attempt func(address string, timeout time.Duration) (outcome, error)) error {
+func (b *Balancer) try(ctx context.Context, attempt func(address string, limit connectLimit) (outcome, error)) error {
 	if err := b.ready(ctx); err != nil {
 		return err
 	}
@@ -46,7 +52,7 @@ func (b *Balancer) try(ctx context.Context, attempt func(address string, timeout
 			round, timeout, slow = round+1, 2*timeout, nil
 			continue
 		}
-		result, err := attempt(address, timeout)
+		result, err := attempt(address, connectLimit{timeout, round == connectRounds})
 		switch {
 		case err == nil:
 			b.reached(address)

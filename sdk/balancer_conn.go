@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"regexp"
 	"sync"
 	"time"
@@ -18,8 +19,11 @@ const defaultDrainTimeout = 30 * time.Second
 // The caller's pool may keep the connection after its instance has stopped serving. Plain HTTP/1
 // then moves to another instance with the next request. With other protocols, including TLS and
 // HTTP/2, requests cannot be told apart, so Write fails and the pool has to dial again: at once if
-// the instance is down or its session expired, and otherwise after DrainTimeout. For HTTP, prefer
-// Transport, which chooses an instance for each request.
+// the instance is down, and otherwise after DrainTimeout. For HTTP, prefer Transport, which chooses
+// an instance for each request.
+//
+// An instance whose session expired may only have lost its connection to Conclave. It counts as
+// having left only while another instance is usable.
 func (b *Balancer) DialContext(ctx context.Context, network, _ string) (net.Conn, error) {
 	conn, address, err := b.dial(ctx, network)
 	if err != nil {
@@ -32,9 +36,9 @@ func (b *Balancer) DialContext(ctx context.Context, network, _ string) (net.Conn
 }
 
 func (b *Balancer) dial(ctx context.Context, network string) (conn net.Conn, address string, err error) {
-	err = b.try(ctx, func(to string, timeout time.Duration) (_ outcome, err error) {
+	err = b.try(ctx, func(to string, limit connectLimit) (_ outcome, err error) {
 		address = to
-		conn, err = (&net.Dialer{Timeout: timeout}).DialContext(ctx, network, to)
+		conn, err = (&net.Dialer{Timeout: limit.timeout}).DialContext(ctx, network, to)
 		if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
 			return attemptTimedOut, err
 		}
@@ -53,24 +57,32 @@ const (
 	conditionUsable
 )
 
-// conditionsOf returns the conditions by address.
-func conditionsOf(update InstancesUpdate) map[string]condition {
-	conditions := make(map[string]condition)
+// conditions is what an update says about the instances of a service.
+type conditions struct {
+	// byAddress has the listed instances, and those that the update removes on purpose.
+	byAddress map[string]condition
+	// missing applies to any other instance. It may be healthy, so its connections are given up
+	// only if there is an alternative.
+	missing condition
+}
+
+func conditionsOf(update InstancesUpdate) conditions {
+	all := conditions{byAddress: make(map[string]condition), missing: conditionUsable}
 	for _, change := range update.Changes {
-		if change.Cause == "session expired" {
-			conditions[change.Instance.Address] = conditionFailed
+		if change.Removed && change.Cause != "session expired" {
+			all.byAddress[change.Instance.Address] = conditionLeaving
 		}
 	}
 	for _, i := range update.Instances {
 		now := conditionLeaving
 		if usable(&i) {
-			now = conditionUsable
+			now, all.missing = conditionUsable, conditionLeaving
 		} else if i.Status == InstanceDown {
 			now = conditionFailed
 		}
-		conditions[i.Address] = max(conditions[i.Address], now)
+		all.byAddress[i.Address] = max(all.byAddress[i.Address], now)
 	}
-	return conditions
+	return all
 }
 
 // requestLine matches the start of an HTTP/1 request.
@@ -88,6 +100,7 @@ type instanceConn struct {
 	address                     string
 	condition                   condition
 	since                       time.Time // when the instance stopped being usable
+	missing                     bool      // it was usable when it disappeared from the list
 	written                     bool
 	http1                       bool // the first write was an HTTP/1 request
 	sending                     bool // nothing was received since the last write
@@ -114,15 +127,16 @@ func (c *instanceConn) attach(conn net.Conn, address string) {
 	c.setCondition(conditionsOf(InstancesUpdate{Instances: b.instances})) // it may have changed while dialing
 }
 
-func (c *instanceConn) setCondition(conditions map[string]condition) {
+func (c *instanceConn) setCondition(all conditions) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, listed := conditions[c.address]
 	if c.condition == conditionUsable {
 		c.since = time.Now()
 	}
-	if listed || c.condition == conditionUsable {
-		c.condition = now
+	if now, known := all.byAddress[c.address]; known {
+		c.condition, c.missing = now, false
+	} else if c.missing || c.condition == conditionUsable {
+		c.condition, c.missing = all.missing, true
 	}
 }
 
@@ -139,13 +153,30 @@ func (c *instanceConn) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	if move {
-		conn, address, err := c.balancer.dial(c.open, c.network)
-		if err != nil {
+		if err := c.move(); err != nil {
 			return 0, err
 		}
-		c.attach(conn, address)
 	}
 	return c.current().Write(p)
+}
+
+// move connects to another instance, within the write deadline.
+func (c *instanceConn) move() error {
+	c.mu.Lock()
+	ctx, deadline := c.open, c.writeDeadline
+	c.mu.Unlock()
+	if !deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
+	conn, address, err := c.balancer.dial(ctx, c.network)
+	if err == nil {
+		c.attach(conn, address)
+	} else if !deadline.IsZero() && !time.Now().Before(deadline) {
+		return &net.OpError{Op: "write", Net: c.network, Err: os.ErrDeadlineExceeded}
+	}
+	return err
 }
 
 // admit decides whether p goes to the current instance, to another one, or nowhere.

@@ -44,10 +44,10 @@ type balanced struct {
 // RoundTrip implements http.RoundTripper.
 func (t *balanced) RoundTrip(req *http.Request) (res *http.Response, err error) {
 	call := &balancedCall{req: req, body: req.Body}
-	err = t.balancer.try(req.Context(), func(address string, timeout time.Duration) (result outcome, err error) {
+	err = t.balancer.try(req.Context(), func(address string, limit connectLimit) (result outcome, err error) {
 		var handshakes []error
 		for _, transport := range t.names.transports(req.URL, address) {
-			if res, result, err = call.send(transport, address, timeout); err == nil {
+			if res, result, err = call.send(transport, address, limit); err == nil {
 				t.names.worked(req.URL, address, transport)
 				return attemptFinal, nil
 			}
@@ -76,8 +76,8 @@ type balancedCall struct {
 }
 
 // send makes one attempt.
-func (c *balancedCall) send(transport http.RoundTripper, address string, timeout time.Duration) (*http.Response, outcome, error) {
-	ctx, watch := watchConnect(c.req.Context(), timeout)
+func (c *balancedCall) send(transport http.RoundTripper, address string, limit connectLimit) (*http.Response, outcome, error) {
+	ctx, watch := watchConnect(c.req.Context(), limit)
 	sent := c.req.Clone(ctx)
 	sent.URL.Host, sent.Host = address, cmp.Or(c.req.Host, c.req.URL.Host)
 	body := &lentBody{body: c.body}
@@ -145,16 +145,19 @@ type connectWatch struct {
 
 	mu       sync.Mutex
 	timer    *time.Timer
+	dialed   bool
 	progress connectProgress
 }
 
-func watchConnect(ctx context.Context, timeout time.Duration) (context.Context, *connectWatch) {
+// watchConnect starts the watch. The last attempt may wait for a busy pool, as with
+// MaxConnsPerHost, for as long as its context allows: only dialing is limited then.
+func watchConnect(ctx context.Context, limit connectLimit) (context.Context, *connectWatch) {
 	w := &connectWatch{}
 	ctx, w.cancel = context.WithCancel(ctx)
 	expire := func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.progress.connecting {
+		if w.progress.connecting && (w.dialed || !limit.last) {
 			w.progress.timedOut = true
 			w.cancel()
 		}
@@ -167,12 +170,17 @@ func watchConnect(ctx context.Context, timeout time.Duration) (context.Context, 
 			w.timer.Stop()
 		}
 		if connecting {
-			w.timer = time.AfterFunc(timeout, expire)
+			w.timer = time.AfterFunc(limit.timeout, expire)
 		}
 	}
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { enter(true) },
 		GotConn: func(httptrace.GotConnInfo) { enter(false) },
+		ConnectStart: func(_, _ string) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.dialed = true
+		},
 		TLSHandshakeDone: func(_ tls.ConnectionState, err error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
