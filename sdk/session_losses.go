@@ -108,6 +108,9 @@ func lossOf(lost *conclavev1.Lost) *Error {
 	}
 	if e.Message == "" {
 		e.Message = "the session no longer holds it: it was broken, or released by another client"
+		if lost.GetKind() == conclavev1.Lost_KIND_CLAIM { // as if an extension had found out
+			e.cause = &Error{Reason: reasonStaleReceipt, Message: "the receipt is not current"}
+		}
 	}
 	switch lost.GetCause() {
 	case "broken", "handed over", "canceled", "buried":

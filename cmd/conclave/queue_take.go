@@ -39,7 +39,8 @@ With --once, the exit code is the command's.
 
 If the command cannot be started, or fails while the output is closed or full, the job
 keeps its attempt and conclave exits: with 127 or 1. A rejected ack or nack is reported
-at once, and makes the exit code 1 when the worker ends by --count or --wait.
+at once, and makes the exit code 1 when the worker ends by --count or --wait, unless
+the command or an administrator has finished the job.
 
 Without a command, it prints the job's ID and receipt on a line, then the body, and
 exits. Files and pipes get the body as it is, without a newline at its end, unless

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -92,12 +93,40 @@ func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 		}
 		if err != nil {
 			w.app.warn("%s", oneLine(reasonOf(err)))
-			if !errors.Is(context.Cause(jobs[0].Context()), conclave.ErrBroken) { // an administrator decided the outcome
+			if !w.finishedElsewhere(ctx, jobs[0], err) {
 				w.unrecorded++
 			}
 		}
 	}
 	return nil
+}
+
+// finishedElsewhere reports whether a job has an outcome although work failed: an administrator
+// ended its claim, or the command did with the receipt. A claim that expires ends here before the
+// service rejects its receipt, so its context has another cause.
+func (w *worker) finishedElsewhere(ctx context.Context, job *conclave.Job, failure error) bool {
+	cause := context.Cause(job.Context())
+	if errors.Is(cause, conclave.ErrBroken) {
+		return true
+	}
+	if errors.Is(cause, conclave.ErrReleased) { // by a nack, before it was sent
+		cause = failure
+	}
+	if !errors.Is(cause, conclave.ErrStaleReceipt) && !errors.Is(cause, conclave.ErrJobNotFound) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	info, err := w.queue.Get(ctx, job.ID)
+	if err != nil {
+		return errors.Is(err, conclave.ErrJobNotFound)
+	}
+	for _, past := range slices.Backward(info.History) {
+		if past.Attempt == job.Attempt {
+			return past.Outcome != "expired" && past.Outcome != "session lost"
+		}
+	}
+	return false
 }
 
 // transient reports whether a command could not start for a reason that may soon pass.
