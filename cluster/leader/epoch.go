@@ -128,7 +128,8 @@ func (l *Leader) proposeClaim(epoch uint64) (*batch, Proposal) {
 	l.mu.Lock()
 	l.registerLocked(claim, epoch)
 	l.mu.Unlock()
-	state, err := l.raft.Propose(claim.encode(nil, l.state.Clock(), l.config.Format()))
+	// A claim states no format: any binary must find it as the entry's first command.
+	state, err := l.raft.Propose(claim.encode(nil, l.state.Clock(), 0))
 	if err != nil {
 		l.refuse(claim)
 		return claim, nil

@@ -1,8 +1,9 @@
 // Package entry encodes a Raft log entry: the leader's header and the commands of one
 // batch.
 //
-//	version u8: 2 if the header has a format, else 1
+//	version u8 = 1
 //	length uvarint, conclave.log.v1.Header
+//	length uvarint, conclave.log.v1.Command    the sentinel, if the header has a format
 //	length uvarint, conclave.log.v1.Command    once per command
 //
 // An entry has no checksum: the Raft log has its own. docs/disk-format.md describes the
@@ -14,23 +15,18 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// Version is the first byte of an entry whose header has no format.
+// Version is the format version that this program writes.
 const Version = 1
 
-// versionWithFormat is the first byte of all other entries. It stops a binary that would
-// ignore the header's format and apply the older rules.
-const versionWithFormat = 2
-
-func versionOf(header *logv1.Header) byte {
-	if header.GetFormat() != 0 {
-		return versionWithFormat
-	}
-	return Version
-}
+// sentinel follows a header that has a format. A binary from before format 7 would ignore that field
+// and apply its older rules. Instead it stops at this command, which has no body and passes any
+// permission floor, and reports that it must be upgraded.
+var sentinel = appendMessage(nil, &logv1.Command{Rights: math.MaxUint64})
 
 // ErrVersion means that this program does not know an entry's format. A replica that
 // gets such an entry must stop (promise S4).
@@ -57,7 +53,11 @@ func Append(dst []byte, header *logv1.Header, commands ...*logv1.Command) []byte
 
 // AppendHeader begins an entry. AppendEncoded adds the commands.
 func AppendHeader(dst []byte, header *logv1.Header) []byte {
-	return appendMessage(append(dst, versionOf(header)), header)
+	dst = appendMessage(append(dst, Version), header)
+	if header.GetFormat() != 0 {
+		dst = append(dst, sentinel...)
+	}
+	return dst
 }
 
 // AppendEncoded adds an encoded command to the entry at the end of dst.
@@ -88,8 +88,8 @@ func Decode(data []byte) (Entry, error) {
 	if len(data) == 0 {
 		return Entry{}, fmt.Errorf("%w: it is empty", ErrMalformed)
 	}
-	if data[0] != Version && data[0] != versionWithFormat {
-		return Entry{}, fmt.Errorf("%w %d, this program knows %d", ErrVersion, data[0], versionWithFormat)
+	if data[0] != Version {
+		return Entry{}, fmt.Errorf("%w %d, this program knows %d", ErrVersion, data[0], Version)
 	}
 	raw, rest, err := next(data[1:])
 	if err != nil {
@@ -100,10 +100,13 @@ func Decode(data []byte) (Entry, error) {
 		return Entry{}, fmt.Errorf("%w: header: %w", ErrMalformed, err)
 	}
 	switch format := e.Header.GetFormat(); {
+	case format == 0:
 	case format > Format:
-		return Entry{}, fmt.Errorf("%w: it has command format %d, this program knows %d", ErrVersion, format, Format)
-	case data[0] != versionOf(e.Header):
-		return Entry{}, fmt.Errorf("%w: version %d with command format %d", ErrMalformed, data[0], format)
+		return Entry{}, fmt.Errorf("%w: it has command format %d, and this program, which knows %d, must be upgraded", ErrVersion, format, Format)
+	case !bytes.HasPrefix(rest, sentinel):
+		return Entry{}, fmt.Errorf("%w: no sentinel follows a header with a format", ErrMalformed)
+	default:
+		rest = rest[len(sentinel):]
 	}
 	commands := make([]logv1.Command, count(rest))
 	e.Commands = make([]*logv1.Command, len(commands))

@@ -91,9 +91,9 @@ func TestDecodeRefuses(t *testing.T) {
 		want error
 	}{
 		"empty":             {nil, ErrMalformed},
-		"future version":    {[]byte{3, 0}, ErrVersion},
+		"future version":    {[]byte{2, 0}, ErrVersion},
 		"future format":     {Append(nil, &logv1.Header{Format: Format + 1}), ErrVersion},
-		"format is missing": {[]byte{versionWithFormat, 0}, ErrMalformed},
+		"no sentinel":       {appendMessage([]byte{Version}, &logv1.Header{Format: Format}), ErrMalformed},
 		"no header":         {[]byte{Version}, ErrMalformed},
 		"cut off":           {good[:len(good)-2], ErrMalformed},
 		"endless length":    {[]byte{Version, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF}, ErrMalformed},
@@ -111,21 +111,18 @@ func TestDecodeRefuses(t *testing.T) {
 
 func TestVersionErrorNamesBothVersions(t *testing.T) {
 	_, err := Decode([]byte{9})
-	if err == nil || !strings.Contains(err.Error(), "format 9, this program knows 2") {
+	if err == nil || !strings.Contains(err.Error(), "format 9, this program knows 1") {
 		t.Errorf("got %v", err)
 	}
 }
 
-// Promise S4: while a node knows only format 6, entries are as released. After that, their
-// version stops a binary that would ignore the format.
-func TestVersionFollowsTheFormat(t *testing.T) {
-	for known, want := range map[uint32]struct {
-		version byte
-		format  uint32
-	}{1: {1, 0}, 6: {1, 0}, 7: {2, 7}, Format + 1: {2, Format}} {
+// Promise S4: while a node knows only format 6, entries are as released. After that, a sentinel
+// stops a binary that would ignore the format.
+func TestSentinelFollowsTheFormat(t *testing.T) {
+	for known, want := range map[uint32]uint32{1: 0, 6: 0, 7: 7, Format + 1: Format} {
 		data := Append(nil, &logv1.Header{Format: HeaderFormat(known)})
 		e, err := Decode(data)
-		if err != nil || data[0] != want.version || e.Header.GetFormat() != want.format {
+		if err != nil || e.Header.GetFormat() != want || len(e.Commands) != 0 || bytes.HasSuffix(data, sentinel) != (want != 0) {
 			t.Errorf("all nodes know format %d: % x, %v", known, data, err)
 		}
 	}
