@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,16 +95,18 @@ func TestWaitLeavesANodeThatFailsOthers(t *testing.T) {
 
 func TestEndedContextGivesThePlaceUp(t *testing.T) {
 	l := newLine()
-	cancels := 0
+	var cancels, canceled atomic.Int32
 	node := &fakeNode{acquire: l.acquire, release: l.release}
 	node.cancel = func(req *conclavev1.CancelAcquireRequest) (*conclavev1.CancelAcquireResponse, error) {
-		if cancels++; cancels == 1 {
-			// The request to be canceled has not been committed yet.
+		if cancels.Add(1) != 2 {
+			// The request to be canceled has not been committed yet, or it is gone: the client
+			// repeats the cancel until it has the request's response.
 			return nil, refusal(connect.CodeNotFound, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_TICKET_NOT_FOUND})
 		}
 		if req.GetName() != "a" || req.GetLeaseId() != 1 {
 			t.Errorf("%v", req)
 		}
+		canceled.Add(1)
 		close(l.canceled)
 		return &conclavev1.CancelAcquireResponse{}, nil
 	}
@@ -118,8 +121,8 @@ func TestEndedContextGivesThePlaceUp(t *testing.T) {
 	if !errors.Is(err, context.Canceled) || errors.Is(err, ErrOutcomeUnknown) {
 		t.Errorf("%v", err)
 	}
-	if cancels != 2 || len(l.released) != 0 {
-		t.Errorf("%d cancels, released %v", cancels, l.released)
+	if canceled.Load() != 1 || len(l.released) != 0 {
+		t.Errorf("%d of %d cancels took effect, released %v", canceled.Load(), cancels.Load(), l.released)
 	}
 }
 
