@@ -1,21 +1,21 @@
-runs: 110
-passed: 110
-hours: 2.5
+runs: 117
+passed: 117
+hours: 3.2
 faults: [F01, F02, F03, F04, F05, F06, F07, F08, F09, F10, F11, F12, F13, F14, F15, F16, F17, F18, F19, F20, F21, F22, F23, F24, F25, F26, F27, F28, F29]
-kills_of_one: 453
-kills_of_all: 99
-power_losses_of_one: 281
-power_losses_of_all: 220
+kills_of_one: 471
+kills_of_all: 115
+power_losses_of_one: 295
+power_losses_of_all: 235
 outage:
     times: 340
     p50: 923
     p99: 1231
     max: 1237
 control:
-    lost: 1097
-    updates: 89045
+    lost: 1375
+    updates: 110398
     guarded_lost: 0
-    guarded_updates: 88036
+    guarded_updates: 109140
 rows:
     - fault: F01
       profile: open
@@ -317,6 +317,16 @@ rows:
       commits: [15bb7906eb]
       again: go run ./test/faults run --fault all --seed 31 --nodes 3 --duration 20m0s --profile open
       operations: {compactions: 31771, counters: 59699, elections: 48680, guarded: 23672, leases: 47767, lists: 46291, locks: 28406, meetings: 15989, mutexes: 18848, namespaces: 37175, numbers: 31731, partitions: 19893, queues: 87090, rates: 28510, registers: 230753, registry: 45615, schedules: 6459, watches: 982015}
+    - fault: all
+      profile: production
+      workloads: 20
+      runs: 7
+      passed: 7
+      injections: 451
+      recovery: 923ms
+      commits: [fdf6cebbb3, 20afaa94ae]
+      again: go run ./test/faults run --fault all --seed 2501 --nodes 3 --duration 5m0s
+      operations: {breaks: 21928, compactions: 48179, counters: 85665, elections: 130140, guarded: 84639, leases: 93524, lists: 98828, locks: 88712, meetings: 32208, mutexes: 63405, namespaces: 124384, numbers: 47337, partitions: 51441, queues: 156256, rates: 38085, registers: 392728, registry: 87574, schedules: 12019, shutdowns: 1856, watches: 2070199}
     - fault: clock,load,mixed
       profile: open
       workloads: 12
