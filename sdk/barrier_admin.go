@@ -8,9 +8,6 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// maxParties is how many parties a round can have.
-const maxParties = 1000
-
 // BarrierInfo describes a barrier.
 type BarrierInfo struct {
 	Name string

@@ -16,7 +16,7 @@ import (
 // day of the week.
 const searchYears = 41
 
-var parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Extended | cron.LenientSteps).
+var parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Extended | cron.LenientSteps).
 	WithMaxSearchYears(searchYears)
 
 // expression is a parsed cron expression, without a time zone.
