@@ -212,6 +212,16 @@ func TestMuteNode(t *testing.T) {
 			})
 		})
 	}
+	t.Run("with a login", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c := dial(t, []string{"http://mute", "http://good"}, network{"mute": mute, "good": good.handler()}.everywhere(), WithUser("ada", "secret"))
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			if _, err := c.Put(ctx, "a", "b"); err != nil {
+				t.Error(err)
+			}
+		})
+	})
 	t.Run("no time for a second attempt", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := dial(t, []string{"http://mute", "http://good"}, network{"mute": mute, "good": good.handler()}.everywhere())

@@ -99,6 +99,7 @@ func (c *Client) greet(ctx context.Context, at *node, timeout time.Duration) err
 	if c.user.greeted.Load() {
 		return nil
 	}
+	timeout /= 2 // the request follows with its own timeout, and other nodes need time after that
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
