@@ -16,6 +16,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 )
 
 // Promise D5
@@ -212,16 +213,24 @@ func TestMuteNode(t *testing.T) {
 			})
 		})
 	}
-	t.Run("with a login", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			c := dial(t, []string{"http://mute", "http://good"}, network{"mute": mute, "good": good.handler()}.everywhere(), WithUser("ada", "secret"))
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-			defer cancel()
-			if _, err := c.Put(ctx, "a", "b"); err != nil {
-				t.Error(err)
-			}
+	// A node without a quorum answers no login, and takes a while to reject a request without a token.
+	rejecting := (&fakeNode{put: func(*conclavev1.PutRequest) (*conclavev1.PutResponse, error) {
+		<-time.After(900 * time.Millisecond)
+		return nil, refusal(connect.CodeUnauthenticated, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_UNAUTHENTICATED})
+	}}).handler()
+	rejecting.Handle(conclavev1connect.AuthServiceLoginProcedure, mute)
+	for name, first := range map[string]http.Handler{"mute": mute, "without a quorum": rejecting} {
+		t.Run("with a login, "+name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := dial(t, []string{"http://first", "http://good"}, network{"first": first, "good": good.handler()}.everywhere(), WithUser("ada", "secret"))
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				defer cancel()
+				if _, err := c.Put(ctx, "a", "b"); err != nil {
+					t.Error(err)
+				}
+			})
 		})
-	})
+	}
 	t.Run("no time for a second attempt", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := dial(t, []string{"http://mute", "http://good"}, network{"mute": mute, "good": good.handler()}.everywhere())

@@ -63,6 +63,8 @@ func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Durat
 	if u == nil {
 		return send()
 	}
+	deadline, limited := ctx.Deadline()
+	limited = limited && timeout < time.Until(deadline) // the caller keeps time for other nodes
 	if err := c.greet(ctx, at, timeout); err != nil {
 		return err
 	}
@@ -85,6 +87,9 @@ func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Durat
 		c.log.Debug("logging in", "endpoint", at.url, "error", err)
 		if wait := rejections.next(1); wait > 0 && !pause.For(ctx, wait) {
 			return loginTimedOut()
+		}
+		if limited {
+			timeout = min(timeout, time.Until(deadline)/2)
 		}
 		if err := c.logIn(ctx, at, timeout, logins); err != nil {
 			return err
