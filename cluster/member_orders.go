@@ -43,6 +43,16 @@ func (c *Cluster) AddMember(ctx context.Context, name, url string, learner bool)
 	result, err := c.proposeSystem(ctx, &logv1.Command{Body: &logv1.Command_AddNode{
 		AddNode: &logv1.AddNode{Name: name, PeerUrl: url, Learner: learner},
 	}})
+	if err == nil {
+		// The new node may ask at once, before the directory has followed the commit.
+		stale := c.shards[systemShard].machine.WaitApplied(ctx, result.GetIndex())
+		if stale == nil {
+			stale = c.directory.load(ctx)
+		}
+		if stale != nil {
+			c.log.Warn().Err(stale).Msg("cannot read the membership after adding a member")
+		}
+	}
 	return result.GetAddNode().GetNode(), err
 }
 
