@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/conclavehq/conclave/internal/secure"
 	"github.com/conclavehq/conclave/internal/wire"
@@ -166,6 +167,9 @@ func askToUpgrade(conn net.Conn, req *http.Request) (*bufio.Reader, error) {
 	limited := &io.LimitedReader{R: conn, N: maxUpgradeBytes}
 	in := bufio.NewReader(limited)
 	res, err := http.ReadResponse(in, req)
+	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate") {
+		return nil, err // a stream would send calls before it gets the same alert, and could miss it
+	}
 	if err != nil {
 		return nil, errNotUpgraded
 	}
