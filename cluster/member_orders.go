@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -27,7 +28,8 @@ func GivenName(node *logv1.Node) string {
 
 // AddMember makes room for a new node. Start it afterwards, with an empty data directory and
 // Config.JoinExisting. It votes when it has caught up or, if it is a learner, when it is
-// promoted. Without a name, it is recognized by its URL.
+// promoted. Without a name, it is recognized by its URL. The call is idempotent until the node
+// registers.
 func (c *Cluster) AddMember(ctx context.Context, name, url string, learner bool) (*logv1.Node, error) {
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
@@ -43,17 +45,39 @@ func (c *Cluster) AddMember(ctx context.Context, name, url string, learner bool)
 	result, err := c.proposeSystem(ctx, &logv1.Command{Body: &logv1.Command_AddNode{
 		AddNode: &logv1.AddNode{Name: name, PeerUrl: url, Learner: learner},
 	}})
-	if err == nil {
-		// The new node may ask at once, before the directory has followed the commit.
-		stale := c.shards[systemShard].machine.WaitApplied(ctx, result.GetIndex())
-		if stale == nil {
-			stale = c.directory.load(ctx)
-		}
-		if stale != nil {
-			c.log.Warn().Err(stale).Msg("cannot read the membership after adding a member")
+	node := result.GetAddNode().GetNode()
+	if _, rejected := errors.AsType[*RefusedError](err); rejected {
+		node, err = c.addedBefore(ctx, name, url, learner, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// The new node may ask at once, before the directory has followed the commit.
+	stale := c.shards[systemShard].machine.WaitApplied(ctx, result.GetIndex())
+	if stale == nil {
+		stale = c.directory.load(ctx)
+	}
+	if stale != nil {
+		c.log.Warn().Err(stale).Msg("cannot read the membership after adding a member")
+	}
+	return node, nil
+}
+
+// addedBefore returns the node that an identical call added, if it has not registered yet, and
+// otherwise rejection. The state machine recognizes a retry only by name, and only while the
+// addition is in progress; that of a learner completes before the node starts.
+func (c *Cluster) addedBefore(ctx context.Context, name, url string, learner bool, rejection error) (*logv1.Node, error) {
+	nodes, err := c.nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, node := range nodes {
+		if GivenName(node) == name && node.GetPeerUrl() == url && node.GetLearner() == learner &&
+			node.GetJoinsAsLearner() && node.GetIncarnation() == 0 && node.GetStage() != logv1.Node_STAGE_REMOVING {
+			return node, nil
 		}
 	}
-	return result.GetAddNode().GetNode(), err
+	return nil, rejection
 }
 
 // RemoveMember takes a node out of the cluster for good, unless too few others run to go on
