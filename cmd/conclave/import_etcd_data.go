@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcddata"
 	"github.com/conclavehq/conclave/internal/migrate"
 )
 
@@ -76,15 +77,15 @@ func (a *app) importEtcdData(ctx context.Context, path string, bump int64, ignor
 		return fmt.Errorf("%s is not a database file of etcd: restore it with conclave snapshot restore", file)
 	}
 	if dir != "" && !ignoreTail {
-		committed, err := boltfile.Committed(dir)
+		found, err := etcddata.Inspect(dir, etcddata.Options{})
 		if err != nil {
 			return err
 		}
-		if late := int64(committed - source.etcd.Index); committed > source.etcd.Index {
-			return fmt.Errorf("%d entries of etcd's log are not in its database, because it was killed: start that etcd, stop it with SIGTERM and run the command again, or leave them out with --ignore-log", late)
+		if found.Pending > 0 {
+			return fmt.Errorf("%d entries of etcd's log are not in its database, because it was killed: start that etcd, stop it with SIGTERM and run the command again, or leave them out with --ignore-log", found.Pending)
 		}
 	}
-	if source.etcd.Users {
+	if source.etcd.Auth.Enabled {
 		show.note("users and roles are not copied: conclave user add, conclave role add and conclave auth enable make them anew")
 	}
 	contents, result, err := migrate.Restore{

@@ -29,7 +29,7 @@ func openSnapshot(ctx context.Context, path string, progress func(int64)) (*snap
 	_ = in.Close()
 	f := &snapshotFile{path: path}
 	if errors.Is(err, archive.ErrBolt) {
-		if f.etcd, err = boltfile.Read(ctx, path, progress); err != nil {
+		if f.etcd, err = boltfile.Read(ctx, path, "", progress); err != nil {
 			return nil, err
 		}
 	}

@@ -146,7 +146,7 @@ func saveForEtcd(ctx context.Context, client *conclave.Client, out io.Writer, pa
 		return s, err
 	}
 	database := part + ".db"
-	if err := boltfile.Write(ctx, database, moment.Header.Revision, moment); err != nil {
+	if err := boltfile.Write(ctx, database, boltfile.Header{Revision: moment.Header.Revision}, moment); err != nil {
 		return s, err
 	}
 	defer func() { err = errors.Join(err, os.Remove(database)) }()

@@ -50,7 +50,7 @@ func some() pages {
 func written(t testing.TB, source pages) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "db")
-	if err := Write(t.Context(), path, 500, source); err != nil {
+	if err := Write(t.Context(), path, Header{Revision: 500}, source); err != nil {
 		t.Fatal(err)
 	}
 	return path
@@ -58,7 +58,7 @@ func written(t testing.TB, source pages) string {
 
 func readAll(t testing.TB, path string) (pages, *File, error) {
 	t.Helper()
-	f, err := Read(t.Context(), path, func(int64) {})
+	f, err := Read(t.Context(), path, t.TempDir(), func(int64) {})
 	if err != nil {
 		return pages{}, nil, err
 	}
@@ -88,8 +88,8 @@ func TestRoundTrip(t *testing.T) {
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(pages{}), cmp.Comparer(bytes.Equal)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if f.Revision != 500 || f.Users {
-		t.Errorf("revision %d, users %v", f.Revision, f.Users)
+	if f.Revision != 500 || !f.Auth.Empty() {
+		t.Errorf("revision %d, users %v", f.Revision, f.Auth)
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "*")); len(left) != 1 {
 		t.Errorf("left behind: %v", left)
@@ -129,25 +129,5 @@ func TestDamage(t *testing.T) {
 		if err := try("short", data[:size]); err == nil {
 			t.Errorf("cut off after %d of %d bytes, and read", size, len(data))
 		}
-	}
-}
-
-// The log's last word counts, also if a crash cut it off.
-func TestLastCommit(t *testing.T) {
-	record := func(kind byte, data ...byte) []byte {
-		raw := append([]byte{8, kind, 26, byte(len(data))}, data...)
-		pad := (8 - len(raw)%8) % 8
-		head := []byte{byte(len(raw)), 0, 0, 0, 0, 0, 0, 0}
-		if pad > 0 {
-			head[7] = byte(0x80 | pad)
-		}
-		return append(append(head, raw...), make([]byte, pad)...)
-	}
-	log := bytes.Join([][]byte{record(4), record(3, 8, 1, 24, 5), record(2, 1, 2, 3), record(3, 8, 2, 24, 9), make([]byte, 64)}, nil)
-	if commit, err := lastCommit(bytes.NewReader(log), int64(len(log))); commit != 9 || err != nil {
-		t.Errorf("%d, %v", commit, err)
-	}
-	if commit, err := lastCommit(bytes.NewReader(log[:len(log)-66]), int64(len(log))); commit != 5 || err != nil {
-		t.Errorf("cut off: %d, %v", commit, err)
 	}
 }

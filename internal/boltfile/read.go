@@ -10,17 +10,16 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
 	"slices"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/etcdauth"
 )
 
 // ErrDamaged means that a file is incomplete or was changed.
@@ -28,12 +27,11 @@ var ErrDamaged = errors.New("damaged database file of etcd")
 
 // File is a file that was read: its keys at the last revision, in key order.
 type File struct {
-	// Revision is the last one.
+	Meta
+	// Revision is the last one. An etcd that never had a key is at revision 1.
 	Revision int64
-	// Index is the entry of etcd's log up to which the file has everything.
-	Index uint64
-	// Users reports whether etcd had users enabled. They are not in the File.
-	Users bool
+	// Auth has the users and roles.
+	Auth etcdauth.State
 	// Made is when the file was last written.
 	Made time.Time
 	// Size is its size in bytes.
@@ -45,9 +43,10 @@ type File struct {
 
 var _ archive.Source = (*File)(nil)
 
-// Read reads a file, and keeps its keys in a store in the directory for temporary files until
-// Close. progress gets the number of records that were read.
-func Read(ctx context.Context, path string, progress func(records int64)) (f *File, err error) {
+// Read reads a file, and keeps its keys in a store below scratchDir until Close. An empty
+// scratchDir is the directory for temporary files. progress gets the number of records that
+// were read.
+func Read(ctx context.Context, path, scratchDir string, progress func(records int64)) (*File, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
@@ -55,32 +54,15 @@ func Read(ctx context.Context, path string, progress func(records int64)) (f *Fi
 	if err := checkSum(path, info.Size()); err != nil {
 		return nil, err
 	}
-	sorted, err := newScratch("")
+	sorted, err := newScratch(scratchDir)
 	if err != nil {
 		return nil, err
 	}
-	f = &File{Made: info.ModTime(), Size: info.Size(), sorted: sorted}
-	defer func() {
-		// The library trusts the file: pages that make no sense panic, and pages beyond its
-		// end are a fault.
-		if recover() != nil {
-			err = fmt.Errorf("%w: its pages make no sense; it was cut off or changed", ErrDamaged)
-		}
-		if err != nil {
-			f, err = nil, both(err, sorted.close())
-		}
-	}()
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	db, err := bolt.Open(path, 0, &bolt.Options{ReadOnly: true, Timeout: time.Second})
-	switch {
-	case errors.Is(err, bolterrors.ErrTimeout):
-		return f, fmt.Errorf("%s is in use: stop that etcd first, or save a snapshot of it with etcdctl", path)
-	case err != nil:
-		return f, fmt.Errorf("%w: %w", ErrDamaged, err)
+	f := &File{Made: info.ModTime(), Size: info.Size(), sorted: sorted}
+	if err := view(path, func(tx *bolt.Tx) error { return f.read(ctx, tx, progress) }); err != nil {
+		return nil, both(err, sorted.close())
 	}
-	defer func() { err = both(err, db.Close()) }()
-	err = db.View(func(tx *bolt.Tx) error { return f.read(ctx, tx, progress) })
-	return f, err
+	return f, nil
 }
 
 // checkSum compares a snapshot with the SHA-256 at its end. Other files have whole pages.
@@ -127,6 +109,10 @@ func (f *File) read(ctx context.Context, tx *bolt.Tx, progress func(int64)) erro
 			return fmt.Errorf("%w: revision %x is out of order", ErrDamaged, at)
 		}
 		last = append(last[:0], at...)
+		f.Revision = int64(binary.BigEndian.Uint64(at))
+		if len(value) == 0 { // written by etcdutl snapshot restore --bump-revision
+			continue
+		}
 		var kv mvccpb.KeyValue
 		if err := proto.Unmarshal(value, &kv); err != nil || len(kv.GetKey()) == 0 {
 			return fmt.Errorf("%w: revision %x has no key", ErrDamaged, at)
@@ -140,7 +126,6 @@ func (f *File) read(ctx context.Context, tx *bolt.Tx, progress func(int64)) erro
 		if err != nil {
 			return err
 		}
-		f.Revision = int64(binary.BigEndian.Uint64(at))
 		if count++; count%1000 == 0 {
 			progress(count)
 		}
@@ -148,46 +133,23 @@ func (f *File) read(ctx context.Context, tx *bolt.Tx, progress func(int64)) erro
 	if err := load.flush(0); err != nil {
 		return err
 	}
-	if err := f.readLeases(tx.Bucket(leaseBucket)); err != nil {
-		return err
-	}
-	f.readMeta(tx)
-	return nil
+	// A compaction may be later than the last key.
+	f.Revision = max(1, f.Revision, int64(number(tx, metaBucket, scheduledCompact)), int64(number(tx, metaBucket, finishedCompact)))
+	var metaErr, authErr error
+	f.Meta, metaErr = readMeta(tx)
+	f.Auth, authErr = readAuth(tx)
+	return errors.Join(metaErr, authErr, f.readLeases(tx))
 }
 
-func (f *File) readLeases(bucket *bolt.Bucket) error {
-	if bucket == nil {
-		return nil
-	}
-	var last []byte
-	err := bucket.ForEach(func(id, value []byte) error {
+func (f *File) readLeases(tx *bolt.Tx) error {
+	err := each(tx, leaseBucket, func(_, value []byte) error {
 		var lease leasepb.Lease
-		if err := proto.Unmarshal(value, &lease); err != nil || last != nil && bytes.Compare(id, last) <= 0 {
-			return fmt.Errorf("%w: lease %x", ErrDamaged, id)
-		}
-		last = append(last[:0], id...)
+		err := proto.Unmarshal(value, &lease)
 		f.leases = append(f.leases, archive.Lease{ID: lease.GetID(), TTL: time.Duration(lease.GetTTL()) * time.Second})
-		return nil
+		return err
 	})
 	slices.SortFunc(f.leases, func(a, b archive.Lease) int { return cmp.Compare(a.ID, b.ID) })
 	return err
-}
-
-func (f *File) readMeta(tx *bolt.Tx) {
-	if meta := tx.Bucket(metaBucket); meta != nil {
-		// A compaction may be later than the last key.
-		for _, name := range [][]byte{scheduledCompact, finishedCompact} {
-			if at := meta.Get(name); len(at) >= 8 {
-				f.Revision = max(f.Revision, int64(binary.BigEndian.Uint64(at)))
-			}
-		}
-		if index := meta.Get([]byte("consistent_index")); len(index) == 8 {
-			f.Index = binary.BigEndian.Uint64(index)
-		}
-	}
-	if auth := tx.Bucket([]byte("auth")); auth != nil {
-		f.Users = bytes.Equal(auth.Get([]byte("authEnabled")), []byte{1})
-	}
 }
 
 // Close removes what Read has kept.

@@ -14,29 +14,26 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/etcdauth"
 )
 
-// storageVersion is the format that etcd 3.6 and later read.
-const storageVersion = "3.6.0"
+// StorageVersion is the storage format of the files that Write makes. etcd rejects a later one
+// than its own, so this is the earliest that it knows.
+const StorageVersion = "3.6.0"
 
 // commitEvery is how many records are written in a transaction, which is in memory.
 const commitEvery = 10_000
 
-var (
-	keyBucket   = []byte("key")
-	leaseBucket = []byte("lease")
-	metaBucket  = []byte("meta")
-	// otherBuckets have to be there. etcdutl fills those about the cluster.
-	otherBuckets = []string{"members", "members_removed", "cluster", "alarm", "auth", "authUsers", "authRoles"}
+// Header is what a file has besides keys and leases.
+type Header struct {
+	// Revision is where etcd continues. Everything before it counts as compacted.
+	Revision int64
+	Auth     etcdauth.State
+}
 
-	scheduledCompact = []byte("scheduledCompactRev")
-	finishedCompact  = []byte("finishedCompactRev")
-)
-
-// Write writes the keys and leases of a source to a new file. etcd goes on from revision, and
-// takes everything before it for compacted. Write needs room for the data twice beside the
-// file.
-func Write(ctx context.Context, path string, revision int64, source archive.Source) (err error) {
+// Write writes the keys and leases of a source to a new file. It needs disk space for twice
+// the data beside the file.
+func Write(ctx context.Context, path string, header Header, source archive.Source) (err error) {
 	sorted, err := newScratch(filepath.Dir(path))
 	if err != nil {
 		return err
@@ -61,7 +58,7 @@ func Write(ctx context.Context, path string, revision int64, source archive.Sour
 	if err := writeKeys(ctx, db, sorted, held); err != nil {
 		return err
 	}
-	return errors.Join(writeMeta(db, revision), db.Sync())
+	return errors.Join(writeHeader(db, header), db.Sync())
 }
 
 // inOrder is a transaction that begins anew after every few records. They are appended, so
@@ -211,24 +208,22 @@ func writeKeys(ctx context.Context, db *bolt.DB, sorted *scratch, held map[int64
 	return late.end(nil)
 }
 
-func writeMeta(db *bolt.DB, revision int64) error {
+func writeHeader(db *bolt.DB, header Header) error {
 	return db.Update(func(tx *bolt.Tx) error {
-		for _, name := range append([]string{string(keyBucket), string(leaseBucket)}, otherBuckets...) {
-			if _, err := tx.CreateBucketIfNotExists([]byte(name)); err != nil {
+		for _, name := range allBuckets {
+			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
 		}
-		meta, err := tx.CreateBucketIfNotExists(metaBucket)
-		if err != nil {
-			return err
-		}
-		at := append(binary.BigEndian.AppendUint64(nil, uint64(revision)), '_')
+		meta := tx.Bucket(metaBucket)
+		at := append(binary.BigEndian.AppendUint64(nil, uint64(header.Revision)), '_')
 		at = binary.BigEndian.AppendUint64(at, 0)
 		one := binary.BigEndian.AppendUint64(nil, 1)
 		return errors.Join(
 			meta.Put(scheduledCompact, at), meta.Put(finishedCompact, at),
-			meta.Put([]byte("consistent_index"), one), meta.Put([]byte("term"), one),
-			meta.Put([]byte("storageVersion"), []byte(storageVersion)),
+			meta.Put(indexKey, one), meta.Put(termKey, one),
+			meta.Put(storageVersionKey, []byte(StorageVersion)),
+			writeAuth(tx, header.Auth),
 		)
 	})
 }

@@ -152,9 +152,9 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "benchmarks/...", "test/faults/..."},
+		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "internal/etcddata", "internal/etcdauth", "benchmarks/...", "test/faults/..."},
 		not:    grpc,
-		why:    "grpc-go and etcd's messages are there for the etcd surface alone, and for internal/etcdsource and internal/boltfile, which read an etcd that is to be imported",
+		why:    "grpc-go and etcd's messages are there for the etcd surface alone, and for the packages that read and write the data of an etcd",
 	},
 	{
 		in:     everywhere,

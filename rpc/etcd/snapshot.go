@@ -43,7 +43,7 @@ func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStr
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	began, path := time.Now(), filepath.Join(dir, "db")
-	if err := boltfile.Write(ctx, path, header.Revision, source); err != nil {
+	if err := boltfile.Write(ctx, path, boltfile.Header{Revision: header.Revision}, source); err != nil {
 		return m.explain(ctx, err)
 	}
 	file, err := os.Open(path)
@@ -69,7 +69,7 @@ func sendSnapshot(send func(*pb.SnapshotResponse) error, file *os.File) (int64, 
 		return 0, err
 	}
 	blob := func(data []byte, left int64) error {
-		err := send(&pb.SnapshotResponse{Blob: data, RemainingBytes: uint64(left), Version: clusterVersion})
+		err := send(&pb.SnapshotResponse{Blob: data, RemainingBytes: uint64(left), Version: boltfile.StorageVersion})
 		if err != nil {
 			return brokenStream{err}
 		}

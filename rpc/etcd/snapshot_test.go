@@ -54,7 +54,7 @@ func restore(t *testing.T, file []byte) (revision int64, keys []archive.Key, lea
 	if err := os.WriteFile(path, file, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f, err := boltfile.Read(t.Context(), path, func(int64) {})
+	f, err := boltfile.Read(t.Context(), path, t.TempDir(), func(int64) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +132,7 @@ func TestSnapshot(t *testing.T) {
 		}
 		for i, m := range messages {
 			end := i >= len(messages)-2
-			if (m.GetRemainingBytes() == 0) != end || len(m.GetBlob()) > 32<<10 || m.GetVersion() != "3.7.0" {
+			if (m.GetRemainingBytes() == 0) != end || len(m.GetBlob()) > 32<<10 || m.GetVersion() != boltfile.StorageVersion {
 				t.Errorf("%s: message %d of %d: %d bytes, %d remain, version %s",
 					port, i, len(messages), len(m.GetBlob()), m.GetRemainingBytes(), m.GetVersion())
 			}
