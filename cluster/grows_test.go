@@ -15,14 +15,14 @@ import (
 func TestEveryCommandIsJudged(t *testing.T) {
 	grow := strings.Fields(`put import_keys restore_namespace grant_lease acquire_mutex acquire_locks set_mutex_limit campaign proclaim enqueue
 		take_rate set_rate add_counter set_counter take_ids await_counter enter_barrier put_schedule run_schedule fire_schedule join_group
-		register_instance update_instance create_namespace add_user add_role grant_permission`)
+		register_instance update_instance create_namespace`)
 	goOn := strings.Fields(`delete_range txn compact revoke_lease renew_lease expire_timers
 		release_mutex cancel_acquire break_mutex release_locks cancel_locks change_lock resign cancel_campaign hand_over
 		cancel_rate cancel_await leave_barrier cancel_barrier break_barrier delete_schedule pause_schedule leave_group yield_partitions break_membership
 		claim_jobs extend_claim ack_job nack_job bury_job kick_jobs cancel_job cancel_claim
 		kick_selected_jobs cancel_jobs purge_queue delete_queue
 		deregister_instance claim_epoch register_node replace_node delete_namespace drop_namespace compute_hash
-		delete_user change_password revoke_tokens grant_role revoke_role delete_role revoke_permission
+		add_user add_role grant_permission delete_user change_password revoke_tokens grant_role revoke_role delete_role revoke_permission
 		enable_auth disable_auth raise_floor add_node remove_node promote_node update_node finish_node refound`)
 	fields := new(logv1.Command).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 	for i := range fields.Len() {

@@ -43,6 +43,8 @@ func GetRights(r Reader, q *queryv1.GetRights) (*queryv1.Rights, *logv1.Refusal)
 		Floor:    rec.GetFloor(),
 		TokenKey: rec.GetTokenKey(),
 		Same:     q.GetKnown() == rec.GetRevision() && q.GetKnownEnabled() == rec.GetEnabled(),
+
+		EtcdCertificates: rec.GetEtcdCertificates(),
 	}
 	if rights.GetSame() || q.GetBrief() {
 		return rights, nil

@@ -2,7 +2,10 @@ package recipes
 
 // The command formats that changed what a rule does with an existing command.
 // docs/disk-format.md lists the changes.
-const format7 = 7
+const (
+	format7 = 7
+	format8 = 8
+)
 
 // Versioned is a Tx that knows the command format of its batch. Any other Tx gets the rules of the
 // formats below 7.

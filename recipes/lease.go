@@ -84,8 +84,7 @@ func RevokeLease(tx Tx, cmd *logv1.RevokeLease) (*logv1.RevokeLeaseResult, *logv
 // expireLeases ends the leases whose timers are due, unless they were renewed (promise
 // T4), and returns them. All their waits end before the first of their holds, so that
 // the search for the next in line does not have to skip them one by one.
-func expireLeases(tx Tx, timers []dueTimer) []int64 {
-	var ended []int64
+func expireLeases(tx Tx, timers []dueTimer) (ended, keyTTLs []int64) {
 	for _, timer := range timers {
 		leaseID, _, err := keys.ReadI64(timer.columns)
 		if err != nil {
@@ -94,6 +93,9 @@ func expireLeases(tx Tx, timers []dueTimer) []int64 {
 		tx.Delete(timer.key)
 		if term, found := loadDeadline(tx, leaseID); found && term.deadline <= tx.Clock() {
 			ended = append(ended, leaseID)
+			if since(tx, format8) && isKeyTTL(tx, leaseID) {
+				keyTTLs = append(keyTTLs, leaseID)
+			}
 		}
 	}
 	for _, leaseID := range ended {
@@ -102,7 +104,14 @@ func expireLeases(tx Tx, timers []dueTimer) []int64 {
 	for _, leaseID := range ended {
 		endLease(tx, leaseID, leaseEnd{event: "expired", session: "session expired"})
 	}
-	return ended
+	return ended, keyTTLs
+}
+
+// isKeyTTL reports whether a lease serves only as a TTL for keys, and not as a session.
+func isKeyTTL(r Reader, leaseID int64) bool {
+	var lease storagev1.LeaseRecord
+	load(r, leaseKey(r, leaseID), &lease)
+	return lease.GetCard().GetIdentity() == "" && len(ownedBy(r, leaseID, 1)) == 0
 }
 
 // leaseEnd describes how a lease ends.

@@ -118,7 +118,7 @@ func ExpireTimers(tx Tx, cmd *logv1.ExpireTimers) (*logv1.ExpireTimersResult, *l
 		limit = 1000
 	}
 	leases := dueTimers(tx, keys.DerivedTimer, limit)
-	expired := expireLeases(tx, leases)
+	expired, keyTTLs := expireLeases(tx, leases)
 	timers := dueTimers(tx, keys.Timer, limit-len(leases))
 	for _, timer := range timers {
 		// A rule that ran for an earlier timer may have disarmed this one.
@@ -134,6 +134,7 @@ func ExpireTimers(tx Tx, cmd *logv1.ExpireTimers) (*logv1.ExpireTimersResult, *l
 		More:  found && due <= tx.Clock(),
 
 		ExpiredLeaseIds: expired,
+		KeyTtlLeaseIds:  keyTTLs,
 	}, nil
 }
 

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -70,13 +71,17 @@ func (l *Leader) expireDue(ctx context.Context, expiry *duty) bool {
 	fired := int32(0)
 	for _, result := range expiry.propose(ctx, commands) {
 		fired += result.GetExpireTimers().GetFired()
-		l.logExpired(result.GetExpireTimers().GetExpiredLeaseIds())
+		l.logExpired(result.GetExpireTimers())
 	}
 	return fired > 0 || idle && l.state.Clock() >= now
 }
 
-// logExpired logs all expired sessions in one line.
-func (l *Leader) logExpired(leases []int64) {
+// logExpired logs all expired sessions in one line. Leases that only gave keys a TTL are meant
+// to expire, and are left out.
+func (l *Leader) logExpired(result *logv1.ExpireTimersResult) {
+	leases := slices.DeleteFunc(slices.Clone(result.GetExpiredLeaseIds()), func(id int64) bool {
+		return slices.Contains(result.GetKeyTtlLeaseIds(), id)
+	})
 	if len(leases) == 0 {
 		return
 	}

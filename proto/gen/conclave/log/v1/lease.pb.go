@@ -377,8 +377,11 @@ type ExpireTimersResult struct {
 	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	// The leases that ended, for the leader's log.
 	ExpiredLeaseIds []int64 `protobuf:"varint,3,rep,packed,name=expired_lease_ids,json=expiredLeaseIds,proto3" json:"expired_lease_ids,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Those among them without owner metadata, holds or waits: ordinary key TTLs.
+	// Set from command format 8 on.
+	KeyTtlLeaseIds []int64 `protobuf:"varint,4,rep,packed,name=key_ttl_lease_ids,json=keyTtlLeaseIds,proto3" json:"key_ttl_lease_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExpireTimersResult) Reset() {
@@ -432,6 +435,13 @@ func (x *ExpireTimersResult) GetExpiredLeaseIds() []int64 {
 	return nil
 }
 
+func (x *ExpireTimersResult) GetKeyTtlLeaseIds() []int64 {
+	if x != nil {
+		return x.KeyTtlLeaseIds
+	}
+	return nil
+}
+
 var File_conclave_log_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_lease_proto_rawDesc = "" +
@@ -456,11 +466,12 @@ const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\x10RenewLeaseResult\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\"$\n" +
 	"\fExpireTimers\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\x05R\x05limit\"j\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\"\x95\x01\n" +
 	"\x12ExpireTimersResult\x12\x14\n" +
 	"\x05fired\x18\x01 \x01(\x05R\x05fired\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12*\n" +
-	"\x11expired_lease_ids\x18\x03 \x03(\x03R\x0fexpiredLeaseIdsB\xbf\x01\n" +
+	"\x11expired_lease_ids\x18\x03 \x03(\x03R\x0fexpiredLeaseIds\x12)\n" +
+	"\x11key_ttl_lease_ids\x18\x04 \x03(\x03R\x0ekeyTtlLeaseIdsB\xbf\x01\n" +
 	"\x13com.conclave.log.v1B\n" +
 	"LeaseProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 

@@ -712,8 +712,12 @@ type StatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Also return the size of a snapshot of this shard. 0: none.
 	SnapshotShardId uint64 `protobuf:"varint,1,opt,name=snapshot_shard_id,json=snapshotShardId,proto3" json:"snapshot_shard_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Defragment before responding if the node is over its quota or low on disk.
+	Reclaim bool `protobuf:"varint,10,opt,name=reclaim,proto3" json:"reclaim,omitempty"`
+	// The name of a node whose alarm has ended. The receiver requests its status before responding.
+	RecheckNode   string `protobuf:"bytes,11,opt,name=recheck_node,json=recheckNode,proto3" json:"recheck_node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusRequest) Reset() {
@@ -751,6 +755,20 @@ func (x *StatusRequest) GetSnapshotShardId() uint64 {
 		return x.SnapshotShardId
 	}
 	return 0
+}
+
+func (x *StatusRequest) GetReclaim() bool {
+	if x != nil {
+		return x.Reclaim
+	}
+	return false
+}
+
+func (x *StatusRequest) GetRecheckNode() string {
+	if x != nil {
+		return x.RecheckNode
+	}
+	return ""
 }
 
 type StatusResponse struct {
@@ -1089,9 +1107,12 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"8\n" +
 	"\fHashResponse\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\tR\x04hash\";\n" +
+	"\x04hash\x18\x02 \x01(\tR\x04hash\"x\n" +
 	"\rStatusRequest\x12*\n" +
-	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\"\xa9\x02\n" +
+	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
+	"\areclaim\x18\n" +
+	" \x01(\bR\areclaim\x12!\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xa9\x02\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +

@@ -100,11 +100,13 @@ type Rights struct {
 	Roles    []*Role `protobuf:"bytes,6,rep,name=roles,proto3" json:"roles,omitempty"`
 	// Users and roles are only those that changed since the revision that the question names, and
 	// these are gone.
-	Changes       bool     `protobuf:"varint,8,opt,name=changes,proto3" json:"changes,omitempty"`
-	GoneUsers     []string `protobuf:"bytes,9,rep,name=gone_users,json=goneUsers,proto3" json:"gone_users,omitempty"`
-	GoneRoles     []string `protobuf:"bytes,10,rep,name=gone_roles,json=goneRoles,proto3" json:"gone_roles,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Changes   bool     `protobuf:"varint,8,opt,name=changes,proto3" json:"changes,omitempty"`
+	GoneUsers []string `protobuf:"bytes,9,rep,name=gone_users,json=goneUsers,proto3" json:"gone_users,omitempty"`
+	GoneRoles []string `protobuf:"bytes,10,rep,name=gone_roles,json=goneRoles,proto3" json:"gone_roles,omitempty"`
+	// See RightsRecord.etcd_certificates.
+	EtcdCertificates bool `protobuf:"varint,11,opt,name=etcd_certificates,json=etcdCertificates,proto3" json:"etcd_certificates,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Rights) Reset() {
@@ -205,6 +207,13 @@ func (x *Rights) GetGoneRoles() []string {
 		return x.GoneRoles
 	}
 	return nil
+}
+
+func (x *Rights) GetEtcdCertificates() bool {
+	if x != nil {
+		return x.EtcdCertificates
+	}
+	return false
 }
 
 type User struct {
@@ -391,7 +400,7 @@ const file_conclave_query_v1_auth_proto_rawDesc = "" +
 	"\tGetRights\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\x04R\x05known\x12#\n" +
 	"\rknown_enabled\x18\x02 \x01(\bR\fknownEnabled\x12\x14\n" +
-	"\x05brief\x18\x03 \x01(\bR\x05brief\"\xbb\x02\n" +
+	"\x05brief\x18\x03 \x01(\bR\x05brief\"\xe8\x02\n" +
 	"\x06Rights\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x12\n" +
@@ -405,7 +414,8 @@ const file_conclave_query_v1_auth_proto_rawDesc = "" +
 	"gone_users\x18\t \x03(\tR\tgoneUsers\x12\x1d\n" +
 	"\n" +
 	"gone_roles\x18\n" +
-	" \x03(\tR\tgoneRoles\"\x87\x01\n" +
+	" \x03(\tR\tgoneRoles\x12+\n" +
+	"\x11etcd_certificates\x18\v \x01(\bR\x10etcdCertificates\"\x87\x01\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +

@@ -85,6 +85,9 @@ func (m *Rights) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.EtcdCertificates {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }

@@ -28,11 +28,14 @@ type RightsRecord struct {
 	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	Enabled  bool                   `protobuf:"varint,2,opt,name=enabled,proto3" json:"enabled,omitempty"`
 	// The revision of the latest change that took something away.
-	Floor         uint64 `protobuf:"varint,3,opt,name=floor,proto3" json:"floor,omitempty"`
-	LastUserId    uint64 `protobuf:"varint,4,opt,name=last_user_id,json=lastUserId,proto3" json:"last_user_id,omitempty"`
-	TokenKey      []byte `protobuf:"bytes,5,opt,name=token_key,json=tokenKey,proto3" json:"token_key,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Floor      uint64 `protobuf:"varint,3,opt,name=floor,proto3" json:"floor,omitempty"`
+	LastUserId uint64 `protobuf:"varint,4,opt,name=last_user_id,json=lastUserId,proto3" json:"last_user_id,omitempty"`
+	TokenKey   []byte `protobuf:"bytes,5,opt,name=token_key,json=tokenKey,proto3" json:"token_key,omitempty"`
+	// Authentication was enabled with command format 8 or later, so client certificates
+	// identify users by etcd's rules.
+	EtcdCertificates bool `protobuf:"varint,6,opt,name=etcd_certificates,json=etcdCertificates,proto3" json:"etcd_certificates,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RightsRecord) Reset() {
@@ -98,6 +101,13 @@ func (x *RightsRecord) GetTokenKey() []byte {
 		return x.TokenKey
 	}
 	return nil
+}
+
+func (x *RightsRecord) GetEtcdCertificates() bool {
+	if x != nil {
+		return x.EtcdCertificates
+	}
+	return false
 }
 
 // RightsChangeRecord is what one of the last changes of the rights was about: a user, a role or
@@ -275,14 +285,15 @@ var File_conclave_storage_v1_auth_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_auth_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/storage/v1/auth.proto\x12\x13conclave.storage.v1\x1a\x1aconclave/log/v1/auth.proto\"\x99\x01\n" +
+	"\x1econclave/storage/v1/auth.proto\x12\x13conclave.storage.v1\x1a\x1aconclave/log/v1/auth.proto\"\xc6\x01\n" +
 	"\fRightsRecord\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x14\n" +
 	"\x05floor\x18\x03 \x01(\x04R\x05floor\x12 \n" +
 	"\flast_user_id\x18\x04 \x01(\x04R\n" +
 	"lastUserId\x12\x1b\n" +
-	"\ttoken_key\x18\x05 \x01(\fR\btokenKey\"<\n" +
+	"\ttoken_key\x18\x05 \x01(\fR\btokenKey\x12+\n" +
+	"\x11etcd_certificates\x18\x06 \x01(\bR\x10etcdCertificates\"<\n" +
 	"\x12RightsChangeRecord\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"y\n" +

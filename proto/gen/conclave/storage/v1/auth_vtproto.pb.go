@@ -30,6 +30,7 @@ func (m *RightsRecord) CloneVT() *RightsRecord {
 	r.Enabled = m.Enabled
 	r.Floor = m.Floor
 	r.LastUserId = m.LastUserId
+	r.EtcdCertificates = m.EtcdCertificates
 	if rhs := m.TokenKey; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -138,6 +139,9 @@ func (this *RightsRecord) EqualVT(that *RightsRecord) bool {
 		return false
 	}
 	if string(this.TokenKey) != string(that.TokenKey) {
+		return false
+	}
+	if this.EtcdCertificates != that.EtcdCertificates {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -272,6 +276,16 @@ func (m *RightsRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.EtcdCertificates {
+		i--
+		if m.EtcdCertificates {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
 	}
 	if len(m.TokenKey) > 0 {
 		i -= len(m.TokenKey)
@@ -493,6 +507,9 @@ func (m *RightsRecord) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.EtcdCertificates {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -703,6 +720,26 @@ func (m *RightsRecord) UnmarshalVT(dAtA []byte) error {
 				m.TokenKey = []byte{}
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EtcdCertificates", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.EtcdCertificates = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1225,6 +1262,26 @@ func (m *RightsRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.TokenKey = dAtA[iNdEx:postIndex]
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EtcdCertificates", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.EtcdCertificates = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
