@@ -64,6 +64,7 @@ func SetCounter(tx Tx, cmd *logv1.SetCounter) (*logv1.SetCounterResult, *logv1.R
 		}
 		value += givenGap
 		c.Given = value
+		c.Floor = lastRestore(tx).GetFloor() // the caller knows better than the clock
 	}
 	c.set(tx, value)
 	return &logv1.SetCounterResult{Before: before, After: value}, nil
@@ -72,11 +73,15 @@ func SetCounter(tx Tx, cmd *logv1.SetCounter) (*logv1.SetCounterResult, *logv1.R
 // TakeIds takes the next numbers of a counter, from 1 on.
 func TakeIds(tx Tx, cmd *logv1.TakeIds) (*logv1.TakeIdsResult, *logv1.Refusal) {
 	c := loadCounter(tx, cmd.GetName())
-	last := max(c.GetValue(), 0)
+	restore := lastRestore(tx)
+	last := c.lastID(restore)
 	if cmd.GetCount() < 1 || last > math.MaxInt64-cmd.GetCount() {
 		return nil, c.refuse(logv1.Reason_REASON_OUT_OF_BOUNDS, "there are no %d IDs above %d", cmd.GetCount(), last)
 	}
-	c.Given = last + cmd.GetCount()
+	if refusal := c.checkPace(tx, restore, last, cmd.GetCount()); refusal != nil {
+		return nil, refusal
+	}
+	c.Given, c.Floor = last+cmd.GetCount(), restore.GetFloor()
 	c.set(tx, c.Given)
 	return &logv1.TakeIdsResult{First: last + 1}, nil
 }
@@ -163,22 +168,6 @@ func (c *counter) set(tx Tx, value int64) {
 	for _, at := range reached {
 		placeCounter.leave(tx, c.name, at, &storagev1.TicketRecord{Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: value})
 		retireTicket(tx, at.ticket)
-	}
-}
-
-// refoundCounters has IDs go on above those that the cluster before may have given out.
-func refoundCounters(tx Tx) {
-	var given []*counter
-	scanNames(tx, keys.Counter, "", "", func(name string, key, value []byte) bool {
-		c := &counter{name: name}
-		if decode(key, value, &c.CounterRecord); c.GetGiven() > 0 {
-			given = append(given, c)
-		}
-		return true
-	})
-	for _, c := range given {
-		c.Given = c.GetValue() + min(givenGap, math.MaxInt64-c.GetValue())
-		c.set(tx, c.Given)
 	}
 }
 

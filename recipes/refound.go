@@ -19,22 +19,42 @@ const (
 // tokens (promise R2), and the IDs of jobs, nodes, namespaces and users. The next revisions of the
 // history are unknown, too: it ends, or has a gap.
 func Refound(tx Tx, cmd *logv1.Refound) (*logv1.RefoundResult, *logv1.Refusal) {
-	if cmd.GetSkip() <= 0 || int64(tx.Revision())+cmd.GetSkip() > maxRevision {
-		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "revisions cannot go on %d above %d", cmd.GetSkip(), tx.Revision())
+	revision := int64(tx.Revision())
+	next := int64(raised(cmd, uint64(revision)))
+	if cmd.GetSkip() <= 0 || cmd.GetFloor() < 0 || next > maxRevision {
+		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "revisions cannot go on %d above %d", next-revision, revision)
 	}
 	if len(cmd.GetNodes()) > 0 { // the system's namespace
 		refoundNodes(tx, cmd.GetNodes())
-		refoundRights(tx, uint64(cmd.GetSkip()))
+		refoundRights(tx, cmd)
 		return &logv1.RefoundResult{}, nil
 	}
 	begin := tx.Restart
 	if cmd.GetKeepHistory() {
 		begin = tx.Skip
 	}
-	begin(tx.Revision() + Revision(cmd.GetSkip()))
-	refoundQueues(tx, uint64(cmd.GetSkip()))
-	refoundCounters(tx)
+	begin(Revision(next))
+	refoundQueues(tx, cmd)
+	if cmd.GetFloor() == 0 {
+		refoundCounters(tx)
+	} else {
+		raiseIDs(tx, cmd.GetFloor())
+	}
 	return &logv1.RefoundResult{Ended: refoundLeases(tx, cmd.GetEndSessions())}, nil
+}
+
+// raised returns where a sequence continues whose last known number is last.
+func raised(cmd *logv1.Refound, last uint64) uint64 {
+	return max(uint64(cmd.GetFloor()), last+uint64(cmd.GetSkip()))
+}
+
+// raiseIDs makes the IDs of counters, and those of the jobs of new queues, continue at the floor
+// of a restore. Each counter follows when it next gives IDs.
+func raiseIDs(tx Tx, floor int64) {
+	rec := loadRefound(tx)
+	rec.LastJobId = max(rec.GetLastJobId(), uint64(floor))
+	rec.Floor, rec.FloorClockMs = floor, int64(tx.Clock())
+	save(tx, refoundKey(tx), rec)
 }
 
 // refoundLeases gives all leases their full TTL again, because their clients need time to find
@@ -69,7 +89,7 @@ func refoundLeases(tx Tx, end bool) (due int64) {
 
 // refoundQueues has the IDs of jobs go on above those that the cluster before may have given
 // out, also in queues that this state does not know.
-func refoundQueues(tx Tx, skip uint64) {
+func refoundQueues(tx Tx, cmd *logv1.Refound) {
 	queues := make(map[string]*storagev1.QueueRecord)
 	var names []string
 	scanNames(tx, keys.Queue, "", "", func(name string, key, value []byte) bool {
@@ -80,12 +100,12 @@ func refoundQueues(tx Tx, skip uint64) {
 	})
 	for _, name := range names {
 		if rec := queues[name]; rec.GetLastJobId() != 0 {
-			rec.LastJobId += skip
+			rec.LastJobId = raised(cmd, rec.GetLastJobId())
 			save(tx, queueKey(tx, name), rec)
 		}
 	}
 	refound := loadRefound(tx)
-	refound.LastJobId += skip
+	refound.LastJobId = raised(cmd, refound.GetLastJobId())
 	save(tx, refoundKey(tx), refound)
 }
 
@@ -126,9 +146,9 @@ func refoundNodes(tx Tx, nodes []*logv1.Node) {
 
 // refoundRights ends all tokens: a password may have been changed since. The revision passes
 // all that the data shards may have heard of.
-func refoundRights(tx Tx, skip uint64) {
+func refoundRights(tx Tx, cmd *logv1.Refound) {
 	rights := loadRights(tx)
-	rights.Revision += skip
+	rights.Revision = raised(cmd, rights.GetRevision())
 	rights.LastUserId += skipped
 	users := make(map[string]*storagev1.UserRecord)
 	var names []string

@@ -6,6 +6,10 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
+// restoredRevisions begins the revisions that only a restore reaches, because it takes them from
+// the clock. IDs continue above such a revision, too.
+const restoredRevisions = 1_500_000_000_000_000
+
 // part imports the next part of a copy, or the first part of a new copy.
 func (im *importing) part() *logv1.Refusal {
 	part := im.cmd.GetPart()
@@ -17,6 +21,9 @@ func (im *importing) part() *logv1.Refusal {
 	}
 	if part.GetFirst() {
 		im.tx.Restart(Revision(part.GetRevision()))
+		if part.GetRevision() >= restoredRevisions && since(im.tx, format8) {
+			raiseIDs(im.tx, part.GetRevision())
+		}
 	}
 	im.result.Deleted += im.tx.SwapKeys(part.GetKey(), part.GetRangeEnd(), part.GetKeys())
 	im.result.Put += int64(len(part.GetKeys()))

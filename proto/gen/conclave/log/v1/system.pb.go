@@ -1108,7 +1108,10 @@ type Refound struct {
 	Nodes []*Node `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// The history of keys stays, with a gap between the last revision and the next one. Without
 	// it, the history begins anew.
-	KeepHistory   bool `protobuf:"varint,4,opt,name=keep_history,json=keepHistory,proto3" json:"keep_history,omitempty"`
+	KeepHistory bool `protobuf:"varint,4,opt,name=keep_history,json=keepHistory,proto3" json:"keep_history,omitempty"`
+	// The time of the restore, in microseconds since 1970. Revisions and job IDs continue at
+	// least there, and counter IDs at a thousand times as much.
+	Floor         int64 `protobuf:"varint,5,opt,name=floor,proto3" json:"floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1169,6 +1172,13 @@ func (x *Refound) GetKeepHistory() bool {
 		return x.KeepHistory
 	}
 	return false
+}
+
+func (x *Refound) GetFloor() int64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
 }
 
 type RefoundResult struct {
@@ -1719,12 +1729,13 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"replica_id\x18\x02 \x01(\x04R\treplicaId\x121\n" +
 	"\x05stage\x18\x03 \x01(\x0e2\x1b.conclave.log.v1.Node.StageR\x05stage\"=\n" +
 	"\x10FinishNodeResult\x12)\n" +
-	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"\x9a\x01\n" +
+	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"\xba\x01\n" +
 	"\aRefound\x12\x12\n" +
 	"\x04skip\x18\x01 \x01(\x03R\x04skip\x12!\n" +
 	"\fend_sessions\x18\x02 \x01(\bR\vendSessions\x12+\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x15.conclave.log.v1.NodeR\x05nodes\x12+\n" +
-	"\fkeep_history\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\vkeepHistory\"%\n" +
+	"\fkeep_history\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\vkeepHistory\x12\x1e\n" +
+	"\x05floor\x18\x05 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\x05floor\"%\n" +
 	"\rRefoundResult\x12\x14\n" +
 	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\xe7\x01\n" +
 	"\tNamespace\x12\x12\n" +

@@ -349,6 +349,7 @@ func (m *Refound) CloneVT() *Refound {
 	r.Skip = m.Skip
 	r.EndSessions = m.EndSessions
 	r.KeepHistory = m.KeepHistory
+	r.Floor = m.Floor
 	if rhs := m.Nodes; rhs != nil {
 		tmpContainer := make([]*Node, len(rhs))
 		for k, v := range rhs {
@@ -981,6 +982,9 @@ func (this *Refound) EqualVT(that *Refound) bool {
 		}
 	}
 	if this.KeepHistory != that.KeepHistory {
+		return false
+	}
+	if this.Floor != that.Floor {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -2099,6 +2103,11 @@ func (m *Refound) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Floor != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Floor))
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.KeepHistory {
 		i--
 		if m.KeepHistory {
@@ -2911,6 +2920,9 @@ func (m *Refound) SizeVT() (n int) {
 	}
 	if m.KeepHistory {
 		n += 2
+	}
+	if m.Floor != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Floor))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5211,6 +5223,25 @@ func (m *Refound) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.KeepHistory = bool(v != 0)
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Floor", wireType)
+			}
+			m.Floor = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Floor |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -8324,6 +8355,25 @@ func (m *Refound) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.KeepHistory = bool(v != 0)
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Floor", wireType)
+			}
+			m.Floor = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Floor |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -26,7 +26,9 @@ type CounterRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Value int64                  `protobuf:"varint,1,opt,name=value,proto3" json:"value,omitempty"`
 	// The greatest ID that was given. The value is never below it.
-	Given         int64 `protobuf:"varint,2,opt,name=given,proto3" json:"given,omitempty"`
+	Given int64 `protobuf:"varint,2,opt,name=given,proto3" json:"given,omitempty"`
+	// RefoundRecord.floor, once the IDs account for that restore.
+	Floor         int64 `protobuf:"varint,3,opt,name=floor,proto3" json:"floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -75,14 +77,22 @@ func (x *CounterRecord) GetGiven() int64 {
 	return 0
 }
 
+func (x *CounterRecord) GetFloor() int64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
 var File_conclave_storage_v1_counter_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_counter_proto_rawDesc = "" +
 	"\n" +
-	"!conclave/storage/v1/counter.proto\x12\x13conclave.storage.v1\";\n" +
+	"!conclave/storage/v1/counter.proto\x12\x13conclave.storage.v1\"Q\n" +
 	"\rCounterRecord\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\x03R\x05value\x12\x14\n" +
-	"\x05given\x18\x02 \x01(\x03R\x05givenB\xdd\x01\n" +
+	"\x05given\x18\x02 \x01(\x03R\x05given\x12\x14\n" +
+	"\x05floor\x18\x03 \x01(\x03R\x05floorB\xdd\x01\n" +
 	"\x17com.conclave.storage.v1B\fCounterProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
 var (

@@ -26,6 +26,7 @@ func (m *CounterRecord) CloneVT() *CounterRecord {
 	r := new(CounterRecord)
 	r.Value = m.Value
 	r.Given = m.Given
+	r.Floor = m.Floor
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -47,6 +48,9 @@ func (this *CounterRecord) EqualVT(that *CounterRecord) bool {
 		return false
 	}
 	if this.Given != that.Given {
+		return false
+	}
+	if this.Floor != that.Floor {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -89,6 +93,11 @@ func (m *CounterRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Floor != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Floor))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.Given != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Given))
 		i--
@@ -113,6 +122,9 @@ func (m *CounterRecord) SizeVT() (n int) {
 	}
 	if m.Given != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Given))
+	}
+	if m.Floor != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Floor))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -181,6 +193,25 @@ func (m *CounterRecord) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Given |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Floor", wireType)
+			}
+			m.Floor = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Floor |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -270,6 +301,25 @@ func (m *CounterRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Given |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Floor", wireType)
+			}
+			m.Floor = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Floor |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

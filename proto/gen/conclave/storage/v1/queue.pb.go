@@ -166,7 +166,10 @@ type RefoundRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ids of the jobs of a new queue begin above this one: a queue of that name may have
 	// given out lower ones before.
-	LastJobId     uint64 `protobuf:"varint,1,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
+	LastJobId uint64 `protobuf:"varint,1,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
+	// Refound.floor of the latest restore, and the log clock at that time.
+	Floor         int64 `protobuf:"varint,2,opt,name=floor,proto3" json:"floor,omitempty"`
+	FloorClockMs  int64 `protobuf:"varint,3,opt,name=floor_clock_ms,json=floorClockMs,proto3" json:"floor_clock_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -204,6 +207,20 @@ func (*RefoundRecord) Descriptor() ([]byte, []int) {
 func (x *RefoundRecord) GetLastJobId() uint64 {
 	if x != nil {
 		return x.LastJobId
+	}
+	return 0
+}
+
+func (x *RefoundRecord) GetFloor() int64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
+func (x *RefoundRecord) GetFloorClockMs() int64 {
+	if x != nil {
+		return x.FloorClockMs
 	}
 	return 0
 }
@@ -538,9 +555,11 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	" \x01(\x03R\n" +
 	"ackedTotal\x12!\n" +
 	"\fnacked_total\x18\v \x01(\x03R\vnackedTotal\x12#\n" +
-	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\"/\n" +
+	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\"k\n" +
 	"\rRefoundRecord\x12\x1e\n" +
-	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\"\xa3\x06\n" +
+	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\x12\x14\n" +
+	"\x05floor\x18\x02 \x01(\x03R\x05floor\x12$\n" +
+	"\x0efloor_clock_ms\x18\x03 \x01(\x03R\ffloorClockMs\"\xa3\x06\n" +
 	"\tJobRecord\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +

@@ -55,6 +55,8 @@ func (m *RefoundRecord) CloneVT() *RefoundRecord {
 	}
 	r := new(RefoundRecord)
 	r.LastJobId = m.LastJobId
+	r.Floor = m.Floor
+	r.FloorClockMs = m.FloorClockMs
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -217,6 +219,12 @@ func (this *RefoundRecord) EqualVT(that *RefoundRecord) bool {
 		return false
 	}
 	if this.LastJobId != that.LastJobId {
+		return false
+	}
+	if this.Floor != that.Floor {
+		return false
+	}
+	if this.FloorClockMs != that.FloorClockMs {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -502,6 +510,16 @@ func (m *RefoundRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.FloorClockMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FloorClockMs))
+		i--
+		dAtA[i] = 0x18
+	}
+	if m.Floor != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Floor))
+		i--
+		dAtA[i] = 0x10
 	}
 	if m.LastJobId != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastJobId))
@@ -875,6 +893,12 @@ func (m *RefoundRecord) SizeVT() (n int) {
 	_ = l
 	if m.LastJobId != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastJobId))
+	}
+	if m.Floor != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Floor))
+	}
+	if m.FloorClockMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FloorClockMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1339,6 +1363,44 @@ func (m *RefoundRecord) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.LastJobId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Floor", wireType)
+			}
+			m.Floor = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Floor |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FloorClockMs", wireType)
+			}
+			m.FloorClockMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FloorClockMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -2560,6 +2622,44 @@ func (m *RefoundRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.LastJobId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Floor", wireType)
+			}
+			m.Floor = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Floor |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FloorClockMs", wireType)
+			}
+			m.FloorClockMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FloorClockMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
