@@ -40,6 +40,9 @@ func (c *Cluster) identify(ctx context.Context) error {
 	if err := exchange(ctx, c.cfg.Dir, c.log); err != nil {
 		return err
 	}
+	if err := c.found(ctx); err != nil {
+		return err
+	}
 	stored, err := loadIdentity(c.cfg.Dir)
 	if err != nil {
 		return err

@@ -19,6 +19,8 @@ import (
 //	raft/         Dragonboat's: the Raft log of all shards; may be a link (waldir.go)
 //	sm/S-R/       the state machine of replica R of shard S
 //	sm/S-R.applied  how far it has come (applied.go)
+//	prepared/     restored or converted data, until the founders agree (prepare.go)
+//	founder       what this node began with, and what the founders agreed on
 //	reborn/       data that takes the place of the above (exchange.go)
 //	before-ID/    and what was there before
 //	scratch/      files that last as long as a request (package node)

@@ -9,24 +9,21 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lni/dragonboat/v4"
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster/seed"
 	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/internal/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-const (
-	// forcedSkip is how many revisions the lost nodes may have committed that this one has
-	// not heard of.
-	forcedSkip = 1_000_000_000
-	// replicaSkip is how many nodes they may have added.
-	replicaSkip = 1000
-)
+// replicaSkip is how many nodes the lost nodes may have added.
+const replicaSkip = 1000
 
 // force makes a cluster of this node alone, if the configuration says so: the others are lost,
 // and with them the majority. The flag counts once, because it tends to stay where it was
@@ -209,13 +206,15 @@ func (c *Cluster) goOn(ctx context.Context) (loss string, err error) {
 
 	next := c.reborn(nodes)
 	f := &founding{
-		cfg: &c.cfg, dir: filepath.Join(c.cfg.Dir, rebornDir), id: next, skip: forcedSkip,
+		cfg: &c.cfg, dir: filepath.Join(c.cfg.Dir, rebornDir), id: next,
 		nodes: []*logv1.Node{{
 			Name: next.Name, Incarnation: next.Incarnation, Generation: next.Generation, ReplicaId: next.ReplicaID,
 			PeerUrl: c.cfg.AdvertisePeerURL, Format: c.format,
 		}},
 	}
+	now := time.Now()
 	for _, id := range c.id.shards() {
+		f.floor, f.skip = restored.Jump(shards[id].latest(), now)
 		from, err := shards[id].origin(ctx)
 		if err != nil {
 			return "", err

@@ -24,15 +24,21 @@ type founding struct {
 	id  identity // of the node
 	// nodes are all nodes of the new cluster.
 	nodes []*logv1.Node
-	// skip and endSessions are those of Refound. A backup also brings the history of its keys.
-	skip        int64
+	// skip, floor and endSessions are those of Refound. A backup also brings the history of its keys.
+	skip, floor int64
 	endSessions bool
+	// continues is set if the other cluster ended with this state, so its revisions continue.
+	continues bool
+	// system are further commands for the system shard, and format is their command format.
+	system []*logv1.Command
+	format uint32
 	// namespaces are those of each shard, known once the system shard is made.
 	namespaces map[uint64][]uint32
 }
 
 // origin is what a shard begins with: a snapshot, and the entries of the log that it lacks.
 type origin struct {
+	// state is nil if the state is in the replica's directory already.
 	state io.ReadCloser
 	// replay applies the entries; nil if there are none. last is the end of the log, and term
 	// the latest of its terms.
@@ -42,14 +48,12 @@ type origin struct {
 
 // make makes the node's replica of a shard. The system shard comes first.
 func (f *founding) make(ctx context.Context, shard uint64, from origin) error {
-	defer func() { _ = from.state.Close() }()
-	w := &offlineLog{}
+	if from.state != nil {
+		defer func() { _ = from.state.Close() }()
+	}
+	w := &offlineLog{format: f.format}
 	open := func() dbsm.IOnDiskStateMachine {
-		w.machine = f.cfg.NewMachine(MachineConfig{
-			Shard: shard, Replica: f.id.ReplicaID, Dir: machineDir(f.dir, shard, f.id.ReplicaID),
-			Results: func(_ uint64, results []*logv1.Result) { w.results = results }, Log: f.cfg.Log,
-		})
-		return w.machine
+		return w.open(f.cfg, shard, f.id.ReplicaID, machineDir(f.dir, shard, f.id.ReplicaID), from.state == nil)
 	}
 	index, err := seed.Grow(open, from.state, func(dbsm.IOnDiskStateMachine) error {
 		if from.replay != nil {
@@ -60,6 +64,9 @@ func (f *founding) make(ctx context.Context, shard uint64, from origin) error {
 		w.epoch, w.last = max(from.term, w.machine.Epoch())+1, max(from.last, w.machine.Applied())
 		if shard == systemShard {
 			return f.refoundSystem(ctx, w)
+		}
+		if f.continues {
+			return f.refound(w, nil)
 		}
 		return f.refound(w, f.namespaces[shard])
 	})
@@ -80,9 +87,8 @@ func (f *founding) make(ctx context.Context, shard uint64, from origin) error {
 
 // refoundSystem makes the nodes those of the new cluster, and learns what namespaces there are.
 func (f *founding) refoundSystem(ctx context.Context, w *offlineLog) error {
-	if _, err := w.apply(w.claim(), &logv1.Command{Body: &logv1.Command_Refound{
-		Refound: &logv1.Refound{Skip: f.skip, Nodes: f.nodes},
-	}}); err != nil {
+	refound := &logv1.Command{Body: &logv1.Command_Refound{Refound: &logv1.Refound{Skip: f.skip, Floor: f.floor, Nodes: f.nodes}}}
+	if _, err := w.apply(slices.Concat([]*logv1.Command{w.claim()}, f.system, []*logv1.Command{refound})...); err != nil {
 		return err
 	}
 	answer, err := w.machine.Query(ctx, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
@@ -103,7 +109,7 @@ func (f *founding) refound(w *offlineLog, namespaces []uint32) error {
 	commands := []*logv1.Command{w.claim()}
 	for _, ns := range slices.Sorted(slices.Values(namespaces)) {
 		commands = append(commands, &logv1.Command{NamespaceId: ns, Body: &logv1.Command_Refound{
-			Refound: &logv1.Refound{Skip: f.skip, EndSessions: f.endSessions, KeepHistory: f.endSessions},
+			Refound: &logv1.Refound{Skip: f.skip, Floor: f.floor, EndSessions: f.endSessions, KeepHistory: f.endSessions},
 		}})
 	}
 	if _, err := w.apply(commands...); err != nil {
@@ -128,6 +134,16 @@ type offlineLog struct {
 	results []*logv1.Result // of the last entry
 	epoch   uint64
 	last    uint64
+	format  uint32 // that all nodes know
+}
+
+// open sets the log's machine to a new one, which is not opened yet.
+func (w *offlineLog) open(cfg *Config, shard, replica uint64, dir string, existing bool) Machine {
+	w.machine = cfg.NewMachine(MachineConfig{
+		Shard: shard, Replica: replica, Dir: dir, Existing: existing, Log: cfg.Log,
+		Results: func(_ uint64, results []*logv1.Result) { w.results = results },
+	})
+	return w.machine
 }
 
 // claim returns the command that begins the epoch.
@@ -141,7 +157,7 @@ func (w *offlineLog) apply(commands ...*logv1.Command) ([]*logv1.Result, error) 
 		command.Rights = math.MaxUint64 // no user asks for this
 	}
 	w.last++
-	encoded := entry.Append(nil, &logv1.Header{Epoch: w.epoch, ClockMs: w.machine.Clock()}, commands...)
+	encoded := entry.Append(nil, &logv1.Header{Epoch: w.epoch, ClockMs: w.machine.Clock(), Format: entry.HeaderFormat(w.format)}, commands...)
 	if _, err := w.machine.Update([]dbsm.Entry{{Index: w.last, Cmd: encoded}}); err != nil {
 		return nil, err
 	}

@@ -65,6 +65,7 @@ func (c *Cluster) peerHandler() http.Handler {
 	_, strangers := peerv1connect.NewPeerServiceHandler(&peerServer{cluster: c},
 		connect.WithReadMaxBytes(maxStrangerMessage))
 	handler := http.NewServeMux()
+	handler.HandleFunc("POST "+foundersPath, c.serveFounders)
 	handler.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
 		if !c.loaded.Load() {
 			http.Error(w, "this node is starting", http.StatusServiceUnavailable)

@@ -4,29 +4,28 @@ import (
 	"bufio"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
-	"github.com/conclavehq/conclave/internal/backup"
-	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-)
+	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
-// restoredSkip is how many revisions a cluster may have committed after its backup was made.
-// Between them and 2^53, the highest token, there is room for thousands of restores.
-const restoredSkip = 1_000_000_000_000
+	"github.com/conclavehq/conclave/cluster/founders"
+	"github.com/conclavehq/conclave/cluster/seed"
+	"github.com/conclavehq/conclave/internal/backup"
+)
 
 // restoreBuffer is how much of a backup is read at a time.
 const restoreBuffer = 1 << 20
 
-// Restore makes the data directory of one node of a new cluster that begins with a backup. On
-// the other nodes, it is called with the same backup, members and token: everything that the
-// nodes must agree on follows from these. cfg.Dir must be empty, and is so again if Restore
-// fails. Users and roles are restored, too, but nobody holds anything.
+// Restore prepares the data directory of one node of a new cluster that begins with a backup. On
+// the other nodes, it is called with the same backup, members and token. The nodes verify that at
+// their first start. cfg.Dir must be empty, and is so again if Restore fails. Users and roles are
+// restored, too, but nobody holds anything.
 func Restore(ctx context.Context, cfg Config, file io.ReadSeeker) (err error) {
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return err
@@ -35,38 +34,18 @@ func Restore(ctx context.Context, cfg Config, file io.ReadSeeker) (err error) {
 	if err != nil {
 		return err
 	}
-	release, err := openDir(cfg.Dir)
-	if err != nil {
-		return err
+	made := from.Header().Made
+	source := founders.Source{
+		Digest: hex.EncodeToString(sum), Label: "the backup of " + made.UTC().Format("2006-01-02 15:04:05.000 MST"),
+		Position: []uint64{uint64(made.UnixMilli())}, Origin: clusterID(cfg.ClusterToken, nil),
+		Restored: true, Made: made.UnixMicro(), DataShards: from.Header().Shards[1:],
 	}
-	defer release()
-	if err := checkEmpty(cfg.Dir); err != nil {
-		return err
+	for _, p := range cfg.InitialCluster {
+		source.Members = append(source.Members, founders.Member(p))
 	}
-	id := newIdentity(&cfg)
-	id.ClusterID = restoredNumber(id.ClusterID, sum, "")
-	id.DataShards = from.Header().Shards[1:]
-	id.Seeded, id.Complete, id.Forced = true, true, false
-	setEngineLog(cfg.Log)
-	f := &founding{cfg: &cfg, dir: filepath.Join(cfg.Dir, rebornDir), skip: restoredSkip, endSessions: true}
-	for i, name := range id.Members {
-		// A node that starts without its data is refused, as if it had registered (promise S2).
-		node := &logv1.Node{Name: name, Generation: 1, ReplicaId: uint64(i + 1), Incarnation: restoredNumber(id.ClusterID, sum, name)}
-		for _, p := range cfg.InitialCluster {
-			if p.Name == name {
-				node.PeerUrl = p.URL
-			}
-		}
-		if name == id.Name {
-			id.Incarnation = node.GetIncarnation()
-		}
-		f.nodes = append(f.nodes, node)
-	}
-	f.id = id
-	if err := f.restore(ctx, from); err != nil {
-		return errors.Join(err, os.RemoveAll(f.dir))
-	}
-	return exchange(ctx, cfg.Dir, cfg.Log)
+	return prepare(&cfg, func() error { return CheckEmpty(cfg.Dir) }, func() (founders.Source, string, error) {
+		return source, "", restoreShards(ctx, &cfg, from)
+	})
 }
 
 // checkBackup reads a whole backup, and returns a reader at its beginning and a hash of it.
@@ -89,36 +68,37 @@ func checkBackup(file io.ReadSeeker) (*backup.Reader, []byte, error) {
 	return r, sum.Sum(nil), err
 }
 
-// restore makes all shards, and then the identity.
-func (f *founding) restore(ctx context.Context, from *backup.Reader) error {
-	for {
+// restoreShards prepares the state of each shard of a backup.
+func restoreShards(ctx context.Context, cfg *Config, from *backup.Reader) error {
+	for ctx.Err() == nil {
 		shard, state, err := from.Next()
 		if errors.Is(err, io.EOF) {
-			return f.id.save(f.dir)
+			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if err := f.make(ctx, shard, origin{state: io.NopCloser(state)}); err != nil {
-			return err
+		open := func() dbsm.IOnDiskStateMachine {
+			return new(offlineLog).open(cfg, shard, 1, preparedShard(cfg.Dir, shard), false)
+		}
+		if _, err := seed.Grow(open, state, func(dbsm.IOnDiskStateMachine) error { return nil }); err != nil {
+			return fmt.Errorf("cannot make shard %d: %w", shard, err)
 		}
 	}
+	return ctx.Err()
 }
 
-// checkEmpty returns an error if a data directory has anything but its lock.
-func checkEmpty(dir string) error {
+// CheckEmpty returns an error if a restore into a directory would replace or join something. A
+// new volume counts as empty, and so do the remains of an interrupted restore.
+func CheckEmpty(dir string) error {
 	entries, err := os.ReadDir(dir)
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != lockName && e.Name() != rebornDir }) {
-		return fmt.Errorf("the directory %s is not empty: name a new one", dir)
+	for _, e := range entries {
+		if !slices.Contains([]string{lockName, preparedDir, rebornDir, "lost+found", ".snapshot", ".snapshots", ".zfs"}, e.Name()) {
+			return fmt.Errorf("the directory %s is not empty: name a new one (it has %q)", dir, e.Name())
+		}
 	}
-	return os.RemoveAll(filepath.Join(dir, rebornDir)) // an interrupted attempt
-}
-
-// restoredNumber returns a number above 0 that depends on all arguments.
-func restoredNumber(seed uint64, sum []byte, name string) uint64 {
-	hash := sha256.Sum256(append(binary.BigEndian.AppendUint64(slices.Clone(sum), seed), name...))
-	return max(1, binary.BigEndian.Uint64(hash[:]))
+	return nil
 }

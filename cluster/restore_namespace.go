@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/internal/durable"
@@ -23,6 +24,7 @@ type staged struct {
 	log   offlineLog
 	id    uint32 // of the namespace
 	owned bool   // the owners of its sessions are users of this cluster
+	made  time.Time
 	head  logv1.RestoredHead
 }
 
@@ -43,7 +45,7 @@ func (c *Cluster) stage(ctx context.Context, in io.Reader) (*staged, error) {
 	if err := durable.MkdirAll(c.scratchDir()); err != nil {
 		return nil, err
 	}
-	s := &staged{id: ns.ID, owned: r.Header().Cluster == c.id.ClusterID}
+	s := &staged{id: ns.ID, made: r.Header().Made, owned: r.Header().Cluster == c.id.ClusterID}
 	if s.dir, err = os.MkdirTemp(c.scratchDir(), "restore-"); err != nil {
 		return nil, err
 	}
@@ -58,11 +60,7 @@ func (c *Cluster) stage(ctx context.Context, in io.Reader) (*staged, error) {
 
 // fill makes the state machine of the state of the shard that the namespace was in.
 func (s *staged) fill(ctx context.Context, c *Cluster, shard uint64, state io.Reader) error {
-	s.log.machine = c.cfg.NewMachine(MachineConfig{
-		Shard: shard, Replica: 1, Dir: s.dir, Log: c.cfg.Log,
-		Results: func(_ uint64, results []*logv1.Result) { s.log.results = results },
-	})
-	if _, err := s.log.machine.Open(ctx.Done()); err != nil {
+	if _, err := s.log.open(&c.cfg, shard, 1, s.dir, false).Open(ctx.Done()); err != nil {
 		return err
 	}
 	return s.log.machine.RecoverFromSnapshot(state, ctx.Done())
@@ -70,14 +68,14 @@ func (s *staged) fill(ctx context.Context, c *Cluster, shard uint64, state io.Re
 
 // refound makes the namespace go on far above its revision: whoever held something does not
 // hold it any more. A record that makes no sense to the rules would panic.
-func (s *staged) refound(skip int64) (err error) {
+func (s *staged) refound(skip, floor int64) (err error) {
 	defer func() {
 		if odd := recover(); odd != nil {
 			err = fmt.Errorf("%w: %v", backup.ErrDamaged, odd)
 		}
 	}()
 	s.log.epoch, s.log.last = s.log.machine.Epoch()+1, s.log.machine.Applied()
-	f := &founding{skip: skip, endSessions: true}
+	f := &founding{skip: skip, floor: floor, endSessions: true}
 	return f.refound(&s.log, []uint32{s.id})
 }
 

@@ -7,7 +7,9 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
+	"time"
 
+	"github.com/conclavehq/conclave/internal/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -16,9 +18,12 @@ import (
 // fits in.
 const restoredPartBytes = 1 << 20
 
+// floorFormat is the command format that brought Refound.floor.
+const floorFormat = 8
+
 // RestoreNamespace restores a backup of one namespace into a namespace in which nothing is. It
 // creates that if there is none. Nobody can use the namespace before it is complete. Its revision
-// is above that of the backup, at least by bump, and whoever held something in the backup does not
+// follows package restored, at least bump above that of the backup, and whoever held something in the backup does not
 // hold it any more. After an error, the namespace is as it was; if this node dies meanwhile, it is
 // a minute later, or once the restoration is repeated.
 func (c *Cluster) RestoreNamespace(ctx context.Context, name string, bump int64, in io.Reader) (revision int64, err error) {
@@ -65,7 +70,12 @@ func (r *restoration) run(ctx context.Context, s *staged, bump int64) error {
 	if err != nil {
 		return err
 	}
-	if err := s.refound(bump + max(0, r.before-head)); err != nil {
+	next := max(restored.Revision(head, bump, s.made, time.Now()), r.before+1)
+	floor := restored.Floor(next)
+	if r.cluster.commonFormat() < floorFormat { // an older node would not follow it
+		floor = 0
+	}
+	if err := s.refound(next-head, floor); err != nil {
 		return err
 	}
 	err = s.records(ctx, func(records []*logv1.StoredRecord) error {

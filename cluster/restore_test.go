@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"bytes"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -49,11 +48,8 @@ func TestRestoredCluster(t *testing.T) {
 			t.Errorf("a second restore into one directory: %v", err)
 		}
 	}
+	startAll(t, r.nodes...)
 	for _, n := range r.nodes {
-		n.start()
-	}
-	for _, n := range r.nodes {
-		n.ready()
 		n.wantValue("k", "saved", cluster.ReadOptions{})
 	}
 	for name, token := range map[string]int64{"early": early, "late": late} {
@@ -69,25 +65,6 @@ func TestRestoredCluster(t *testing.T) {
 		_, hashes, err := a.Hash(within(t), id)
 		if err != nil || len(hashes) != 3 || hashes[0].Hash == "" || hashes[0].Hash != hashes[1].Hash || hashes[0].Hash != hashes[2].Hash {
 			t.Errorf("hashes of shard %d: %v, %v", id, hashes, err)
-		}
-	}
-
-	b := r.nodes[1]
-	b.kill()
-	if err := os.RemoveAll(b.config.Dir); err != nil {
-		t.Fatal(err)
-	}
-	if err := cluster.Restore(within(t), b.config, bytes.NewReader(backup.Bytes())); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.try(); err == nil {
-		select {
-		case err := <-b.fatal:
-			if !strings.Contains(err.Error(), "old copy") {
-				t.Error(err)
-			}
-		case <-within(t).Done():
-			t.Error("a node that was restored again, and lost what it did since, runs")
 		}
 	}
 }

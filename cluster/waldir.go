@@ -24,11 +24,11 @@ func (c *Cluster) placeLog() error {
 		}
 		return nil
 	}
-	dir, err := filepath.Abs(c.cfg.WALDir)
+	place, err := logPlace(c.cfg.WALDir, c.id.Incarnation)
 	if err != nil {
 		return err
 	}
-	place := filepath.Join(dir, fmt.Sprintf("raft-%016x", c.id.Incarnation))
+	dir := filepath.Dir(place)
 	switch {
 	case linked && now == place && exists(place):
 		return nil
@@ -52,6 +52,11 @@ func (c *Cluster) placeLog() error {
 		return fmt.Errorf("--wal-dir: %w", err)
 	}
 	return nil
+}
+
+// logPlace returns the folder in Config.WALDir for the Raft log of a data directory.
+func logPlace(walDir string, incarnation uint64) (string, error) {
+	return filepath.Abs(filepath.Join(walDir, fmt.Sprintf("raft-%016x", incarnation)))
 }
 
 // logRoom returns the free bytes on the disk of the Raft log and how many must stay free, if it

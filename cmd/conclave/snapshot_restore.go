@@ -16,9 +16,10 @@ snapshot save" with any endpoint. All of it is checked before anything is writte
 others see the namespace when it is complete.
 
 Keys keep their revisions and versions, and leases start over with their full TTL. Nobody
-holds a lock, leads, has a job or is registered any more. The namespace's revision is set
-above the snapshot's by --bump-revision, because later revisions were in use after the
-snapshot: no token is reused, and watches from such a revision are told to start over.
+holds a lock, leads, has a job or is registered any more. The namespace's revision continues at
+the current time in microseconds, and at least --bump-revision above the snapshot's: no
+token is reused, and watches from a revision in between are told to start over. A bump
+below the default is taken exactly; then a second restore of the file reuses tokens.
 
 A file with keys alone, of "save --format keys" or etcdctl, needs a namespace that exists
 and has no keys.
@@ -71,7 +72,7 @@ func newSnapshotRestoreCommand(a *app) *cobra.Command {
 			return a.restoreSnapshot(cmd.Context(), args[0], bump, hold)
 		},
 	}
-	cmd.Flags().Int64Var(&bump, "bump-revision", migrate.DefaultBump, "how far to set the namespace's revision above the snapshot's")
+	cmd.Flags().Int64Var(&bump, "bump-revision", migrate.DefaultBump, "least distance of the namespace's revision from the snapshot's")
 	cmd.Flags().DurationVar(&hold, "lease-hold", migrate.DefaultHold, "for keys alone: how long leases stay alive if this is interrupted")
 	node.flags(cmd.Flags())
 	return cmd

@@ -305,11 +305,14 @@ func TestSaveAndRestore(t *testing.T) {
 		t.Error("it was not killed")
 	}
 	restore.Report = func(Report) {}
+	var restoredAt int64
 	for range 2 {
+		began := time.Now().UnixMicro()
 		contents, result, err := restore.Run(ctx)
-		if err != nil || contents.Summary != summary || result.Digest != summary.Digest || result.Revision != 51+DefaultBump {
+		if err != nil || contents.Summary != summary || result.Digest != summary.Digest || result.Revision < began || result.Revision > time.Now().UnixMicro() {
 			t.Fatalf("%+v, %+v, %v", contents, result, err)
 		}
+		restoredAt = result.Revision
 	}
 	got, err := to.GetLease(ctx, lease)
 	if err != nil || got.TTL != time.Minute || got.Remaining > time.Minute {
@@ -323,7 +326,7 @@ func TestSaveAndRestore(t *testing.T) {
 	if r, err := to.Rate("api").Info(ctx); err != nil || !r.Set {
 		t.Errorf("no rate is set: %+v, %v", r, err)
 	}
-	if revision, err := to.Put(ctx, "next", "v"); err != nil || revision != 52+DefaultBump {
+	if revision, err := to.Put(ctx, "next", "v"); err != nil || int64(revision) != restoredAt+1 {
 		t.Errorf("the next revision is %d, %v", revision, err)
 	}
 }

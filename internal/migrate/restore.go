@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/restored"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// DefaultBump is how far a restored namespace's revision is above that of its archive.
-// Revisions from after the archive was made are lower, so tokens keep growing (promise
-// R2), and watches from those revisions are told to start over.
-const DefaultBump = 1_000_000_000
+// DefaultBump is how far a restored namespace's revision is at least above that of its archive.
+// Package restored decides the rest.
+const DefaultBump = restored.DefaultBump
 
 // Restore restores an archive into a fresh namespace.
 type Restore struct {
@@ -22,7 +22,7 @@ type Restore struct {
 	// Open opens the archive. It is read twice, because all of it is checked before
 	// anything is written.
 	Open func() (io.ReadCloser, error)
-	// Bump is added to the archive's revision; 1 or more.
+	// Bump is the least distance from the archive's revision; 1 or more.
 	Bump int64
 	Hold time.Duration
 	// Report is as in Move.
@@ -77,7 +77,7 @@ func (r Restore) Run(ctx context.Context) (Contents, Result, error) {
 	if err != nil {
 		return contents, Result{}, err
 	}
-	revision := contents.Revision + r.Bump
+	revision := restored.Revision(contents.Revision, r.Bump, contents.Made, time.Now())
 	if status.Source != "" {
 		if err := destination.checkMine(status); err != nil {
 			return contents, Result{}, err
@@ -107,7 +107,7 @@ func (r Restore) Run(ctx context.Context) (Contents, Result, error) {
 	if err != nil {
 		return contents, result, err
 	}
-	if err := restoreSettings(ctx, r.Client, contents.settings); err != nil {
+	if err := restoreSettings(ctx, r.Client, contents.settings, revision); err != nil {
 		return contents, result, err
 	}
 	result.Leases = contents.Leases

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/restored"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -47,12 +48,13 @@ func (m *Moment) knowsSettings(ctx context.Context) (bool, error) {
 	return err == nil, err
 }
 
-// restoreSettings sets what an archive has. It can be repeated.
-func restoreSettings(ctx context.Context, client *conclave.Client, s archive.Settings) error {
+// restoreSettings sets what an archive has, in a namespace that continues at a revision. It can be repeated.
+func restoreSettings(ctx context.Context, client *conclave.Client, s archive.Settings, revision int64) error {
 	for _, c := range s.Counters {
 		var options []conclave.SetOption
 		if c.Given > 0 {
 			options = append(options, conclave.GivenElsewhere())
+			c.Value = max(c.Value, restored.LastID(revision))
 		}
 		_, err := client.Counter(c.Name).Set(ctx, c.Value, options...)
 		if err != nil && !errors.Is(err, conclave.ErrOutOfBounds) { // IDs above were given here before
