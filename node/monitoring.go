@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/accept"
@@ -15,6 +16,7 @@ var monitoring = []string{"/metrics", "/health", "/livez", "/readyz", "/version"
 // client certificate. Without URLs in the settings, it is not open.
 type monitorPort struct {
 	sockets []socket
+	bare    []socket // the same ports, whose Accept does not retry
 	http    *http.Server
 }
 
@@ -23,6 +25,7 @@ func openMonitoring(ctx context.Context, opts Options) (m monitorPort, err error
 	if urls := opts.Settings.ListenMetricsURLs; urls != "" {
 		m.sockets, err = listen(ctx, opts, "--listen-metrics-urls", urls)
 	}
+	m.bare = slices.Clone(m.sockets)
 	for i := range m.sockets {
 		m.sockets[i].Listener = accept.Retrying(m.sockets[i].Listener, opts.Log)
 	}

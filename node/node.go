@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,8 @@ type Options struct {
 	Clock *cluster.Clock
 	// Debug is served at the settings' ListenDebugURL.
 	Debug http.Handler
+	// Convert converts etcd's data in the data directory. Without it, the node does not start there.
+	Convert Converter
 	// Log is the log for the operator.
 	Log zerolog.Logger
 }
@@ -117,9 +120,6 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 			closeAll(clients, peers, n.etcd.sockets, n.debug.sockets, n.monitor.sockets)
 		}
 	}()
-	if err := refuseEtcdData(&opts.Settings); err != nil {
-		return nil, err
-	}
 	if err := n.rights.open(opts); err != nil {
 		return nil, err
 	}
@@ -137,6 +137,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		return clients, err
 	}
 	n.warnOfPlain(clients, n.etcd.sockets, peers)
+	unguarded := slices.Concat(clients, n.etcd.sockets)
 	n.guard(clients, n.etcd.sockets)
 	if n.debug, err = openDebug(ctx, opts); err != nil {
 		return clients, err
@@ -144,15 +145,9 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	if n.monitor, err = openMonitoring(ctx, opts); err != nil {
 		return clients, err
 	}
-	if err := n.discover(ctx, &opts.Settings); err != nil {
-		return clients, err
-	}
-	settings, err := clusterConfig(opts, peers, n)
+	settings, err := n.startCluster(ctx, &opts, peers, append(unguarded, n.monitor.bare...))
+	peers = nil // closed by now, or the cluster's
 	if err != nil {
-		return clients, err
-	}
-	peers = nil // the cluster closes them
-	if n.cluster, err = cluster.Start(ctx, settings); err != nil {
 		return clients, err
 	}
 	n.follow(opts)

@@ -14,6 +14,11 @@ import (
 // Restore makes the data directory of a node of a new cluster from a backup of a whole
 // cluster. It is called for each node, with the same backup, members and token.
 func Restore(ctx context.Context, settings config.Server, log zerolog.Logger, backup io.ReadSeeker) error {
+	return Offline(settings, log, func(cfg cluster.Config) error { return cluster.Restore(ctx, cfg, backup) })
+}
+
+// Offline calls prepare with the configuration of a node that does not run.
+func Offline(settings config.Server, log zerolog.Logger, prepare func(cluster.Config) error) error {
 	members, err := settings.Members()
 	if err != nil {
 		return err
@@ -37,5 +42,5 @@ func Restore(ctx context.Context, settings config.Server, log zerolog.Logger, ba
 		cfg.InitialCluster = append(cfg.InitialCluster, cluster.Peer{Name: m.Name, URL: m.URL})
 	}
 	setRaftTime(&cfg, settings)
-	return cluster.Restore(ctx, cfg, backup)
+	return prepare(cfg)
 }

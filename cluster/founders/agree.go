@@ -99,7 +99,7 @@ func (a *agreement) attempt(ctx context.Context) (*Plan, error) {
 		}
 	}
 	if len(a.differing) > 0 {
-		a.report(zerolog.ErrorLevel, a.mismatch())
+		a.report(zerolog.ErrorLevel, a.mismatch(responses))
 		return nil, nil
 	}
 	if len(absent) > 0 && (!a.majority(ready) || time.Since(a.began) < a.Grace) {
@@ -204,9 +204,14 @@ func (r *Record) check(name string) error {
 }
 
 // mismatch says how the founders differ, and what to do.
-func (a *agreement) mismatch() string {
+func (a *agreement) mismatch(responses map[string]Response) string {
 	parts := []string{"the founders of this cluster differ, so it serves nothing: this node has " + a.self.Source.Label}
-	sources, sameData := map[string]Source{a.self.Name: a.self.Source}, true
+	sources, sameData := make(map[string]Source), true
+	for name, response := range responses { // all of them, so that each founder names the same node
+		if r := response.Record; r != nil && !r.Decided {
+			sources[name] = r.Source
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(a.differing)) {
 		other := a.differing[name]
 		parts = append(parts, a.self.Source.difference(name, other))

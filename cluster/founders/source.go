@@ -2,6 +2,7 @@ package founders
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -69,24 +70,14 @@ func (s Source) difference(name string, other Source) string {
 
 // remedy says which of the founders, given by name, has the newest data, and how the others get it.
 func remedy(sources map[string]Source) string {
-	var newest []string
-	var best Source
-	restored := false
-	for name, s := range sources {
-		restored = restored || s.Restored
-		switch order := slices.Compare(s.Position, best.Position); {
-		case newest == nil || order > 0:
-			newest, best = []string{name}, s
-		case order == 0:
-			newest = append(newest, name)
-		}
-	}
-	slices.Sort(newest)
-	best = sources[newest[0]]
+	names := slices.Sorted(maps.Keys(sources))
+	newest := slices.MaxFunc(names, func(a, b string) int { return slices.Compare(sources[a].Position, sources[b].Position) })
+	best := sources[newest]
+	restored := slices.ContainsFunc(names, func(name string) bool { return sources[name].Restored })
 	if restored {
 		return fmt.Sprintf("the newest data is on node %q, %s; stop the nodes, restore the same file on each into an empty directory, and start them",
-			newest[0], best.Label)
+			newest, best.Label)
 	}
 	return fmt.Sprintf("the newest data is on node %q, %s; stop the nodes, replace the directory \"member\" in the data directory "+
-		"of each other node by a copy of that of %q (with etcd's --wal-dir, copy that too), and start them", newest[0], best.Label, newest[0])
+		"of each other node by a copy of that of %q (with etcd's --wal-dir, copy that too), and start them", newest, best.Label, newest)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/conversion"
 	"github.com/conclavehq/conclave/internal/profiles"
 	"github.com/conclavehq/conclave/node"
 )
@@ -73,6 +74,7 @@ func serves(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 		running, err := node.Start(cmd.Context(), node.Options{
 			Settings: settings,
 			Debug:    profiles.Handler(),
+			Convert:  conversion.Directory,
 			Log:      logger,
 		})
 		if err != nil {

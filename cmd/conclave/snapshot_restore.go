@@ -24,10 +24,10 @@ below the default is taken exactly; then a second restore of the file reuses tok
 A file with keys alone, of "save --format keys" or etcdctl, needs a namespace that exists
 and has no keys.
 
-A backup of a whole cluster ("snapshot save --all") becomes a new cluster, without a
-running one: --data-dir makes the data directory of one node. Run it for each node with
-the same file, --initial-cluster and --initial-cluster-token, and start the nodes with
-these. Keys, jobs, users and roles are there again; nobody holds a lock, leads, has a job
+A backup of a whole cluster ("snapshot save --all") or a snapshot of etcdctl becomes a new
+cluster with --data-dir, which makes the data directory of one node. Run it for each node
+with the same file, --initial-cluster and --initial-cluster-token, and start the
+nodes. Keys, jobs, users and roles are there again; nobody holds a lock, leads, has a job
 or is registered any more, and all tokens are above the old ones.`
 
 const snapshotRestoreExample = `  conclave snapshot restore backup.db -n restored
@@ -59,6 +59,11 @@ func newSnapshotRestoreCommand(a *app) *cobra.Command {
 				return usageErrorf("%s is a backup of a whole cluster, which becomes a new one: name the data directory of a new node with --data-dir", args[0])
 			case whole:
 				return a.restoreAll(cmd.Context(), args[0], node)
+			case node.dir != "" && isEtcdSnapshot(args[0]):
+				if cmd.Flags().Changed("bump-revision") {
+					return usageErrorf("--bump-revision does not apply with --data-dir: revisions continue at the current time in microseconds")
+				}
+				return a.restoreEtcd(cmd.Context(), args[0], node)
 			case node.dir != "":
 				return usageErrorf("%s is not a backup of a whole cluster: start one, and restore the file into a namespace without --data-dir", args[0])
 			case bump < 1 || bump > maxBump:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log"
 	"os"
 	"strings"
@@ -11,8 +12,12 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/pflag"
 
+	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/boltfile"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/conversion"
 	"github.com/conclavehq/conclave/node"
 )
 
@@ -24,7 +29,7 @@ type newNode struct {
 
 func (n *newNode) flags(flags *pflag.FlagSet) {
 	d := config.Default()
-	flags.StringVar(&n.dir, "data-dir", "", "make this data directory of a node from a backup of a whole cluster")
+	flags.StringVar(&n.dir, "data-dir", "", "make this data directory of a node from a backup of a whole cluster or an etcd snapshot")
 	flags.StringVar(&n.name, "name", d.Name, "with --data-dir: the node's name")
 	flags.StringVar(&n.cluster, "initial-cluster", "", "with --data-dir: all nodes of the new cluster, as NAME=URL,…; by default this one alone")
 	flags.StringVar(&n.token, "initial-cluster-token", d.InitialClusterToken, "with --data-dir: word that distinguishes the cluster from others")
@@ -63,6 +68,44 @@ func (a *app) restoreAll(ctx context.Context, path string, n newNode) error {
 	case err != nil:
 		return err
 	}
+	return a.printRestored(n)
+}
+
+// isEtcdSnapshot reports whether a file is in etcd's format.
+func isEtcdSnapshot(path string) bool {
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }()
+	_, err = archive.NewReader(file)
+	return errors.Is(err, archive.ErrBolt)
+}
+
+// restoreEtcd makes a data directory from a snapshot in etcd's format.
+func (a *app) restoreEtcd(ctx context.Context, path string, n newNode) error {
+	settings, err := n.settings()
+	if err != nil {
+		return usageError{err}
+	}
+	failures := a.failures()
+	log.SetOutput(node.StandardLog(failures))
+	warnings := zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, level zerolog.Level, text string) {
+		if level == zerolog.WarnLevel {
+			_, _ = fmt.Fprintln(a.stderr, "conclave: warning:", text)
+		}
+	}))
+	err = node.Offline(settings, failures, func(cfg cluster.Config) error { return conversion.Snapshot(ctx, cfg, path, warnings) })
+	if errors.Is(err, boltfile.ErrDamaged) {
+		return fmt.Errorf("%s: %w; nothing was restored from it", path, err)
+	}
+	if err != nil {
+		return err
+	}
+	return a.printRestored(n)
+}
+
+func (a *app) printRestored(n newNode) error {
 	return a.printOne(map[string]any{"name": n.name, "data_dir": n.dir},
 		fmt.Sprintf("%s is the data directory of node %s now; restore the same file for each node of the new cluster, and then start them", n.dir, n.name),
 		[]string{"NAME", "DATA DIR"}, n.name, n.dir)

@@ -1,0 +1,68 @@
+package conversion
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/founders"
+	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcddata"
+)
+
+// restoredSource describes a snapshot, without the members.
+func restoredSource(data *etcddata.Data) founders.Source {
+	revision := data.File.Revision
+	return founders.Source{
+		Label: fmt.Sprintf("an etcd snapshot of revision %d", revision), Position: []uint64{0, 0, uint64(revision)},
+		// A snapshot has no time. Revisions never overtake the clock, so this one is early enough.
+		Converted: true, Restored: true, Made: revision,
+	}
+}
+
+// directorySource describes a data directory.
+func directorySource(cfg *cluster.Config, data *etcddata.Data) (source founders.Source, err error) {
+	source = restoredSource(data)
+	if !data.Restored {
+		source.Label = fmt.Sprintf("etcd's data at revision %d (Raft term %d, index %d)", data.File.Revision, data.Term, data.Index)
+		source.Position = []uint64{data.Term, data.Index, uint64(data.File.Revision)}
+		// The other members may have continued without this one.
+		source.Restored = cfg.ForceNewCluster
+	}
+	source.Origin = data.ClusterID
+	source.Members, err = members(cfg, data.Members)
+	return source, err
+}
+
+// members returns the founders: the members of the etcd cluster that vote and have started. The
+// only member of a cluster takes its name and URL from the settings.
+func members(cfg *cluster.Config, all []boltfile.Member) ([]founders.Member, error) {
+	self := []founders.Member{{Name: cfg.Name, URL: cfg.AdvertisePeerURL}}
+	if cfg.ForceNewCluster {
+		return self, nil
+	}
+	var voters []founders.Member
+	var names []string
+	for _, m := range all {
+		switch {
+		case m.Learner && m.Name == cfg.Name:
+			return nil, fmt.Errorf("member %q is a learner: convert the voting members, then add this one with `conclave member add --learner` and an empty directory", m.Name)
+		case m.Learner || m.Name == "" || len(m.PeerURLs) == 0:
+			cfg.Log.Warn().Msgf("etcd's member %x (%s) is a learner or has never started, so it is left out: add it again with `conclave member add`",
+				m.ID, strings.Join(m.PeerURLs, ","))
+		case slices.Contains(names, m.Name):
+			return nil, fmt.Errorf("two members of the etcd cluster have the name %q: restart them as etcd with distinct --name values first", m.Name)
+		default:
+			voters, names = append(voters, founders.Member{Name: m.Name, URL: m.PeerURLs[0]}), append(names, m.Name)
+		}
+	}
+	switch {
+	case len(voters) <= 1 && (len(all) <= 1 || slices.Contains(names, cfg.Name)):
+		return self, nil
+	case !slices.Contains(names, cfg.Name):
+		slices.Sort(names)
+		return nil, fmt.Errorf("the members of the etcd cluster are %s, and this node is %q: start it with its --name", strings.Join(names, ", "), cfg.Name)
+	}
+	return voters, nil
+}
