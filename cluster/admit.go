@@ -23,7 +23,7 @@ import (
 //	g, incarnation       g, another                refused: data lost
 //
 // A node that passes may still have been started with an old copy of its data; see
-// [history].
+// [history]. One that has not registered yet must know the cluster's format; see admitFormat.
 func (d *directory) admit(peer transport.Hello) error {
 	node, former := d.node(peer.Name), d.removed(peer.Name)
 	switch {
@@ -33,7 +33,7 @@ func (d *directory) admit(peer transport.Hello) error {
 		return transport.ErrNotYet
 	case node == nil:
 		if peer.Generation == 1 && d.awaited(peer.Name) {
-			return nil
+			return d.admitFormat(peer)
 		}
 		return transport.ErrNotYet
 	case peer.Generation > node.GetGeneration():
@@ -42,6 +42,8 @@ func (d *directory) admit(peer transport.Hello) error {
 		return lost(peer.Name, fmt.Sprintf("node %q was replaced", peer.Name))
 	case node.GetIncarnation() != 0 && node.GetIncarnation() != peer.Incarnation:
 		return lost(peer.Name, fmt.Sprintf("the cluster knows node %q with other data", peer.Name))
+	case node.GetIncarnation() == 0:
+		return d.admitFormat(peer)
 	}
 	return checkStart(node, peer)
 }

@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -21,16 +22,8 @@ const (
 	joinPause = 500 * time.Millisecond
 )
 
-// identify determines this node's identity:
-//
-//	directory   peers say                    this node
-//	─────────────────────────────────────────────────────────────────────
-//	has one     (not asked)                  is that one
-//	empty       the name awaits a new node   joins as the replica they say
-//	empty       the name has another one     refuses to start (promise S2)
-//	empty       the name was removed         refuses to start
-//	empty       nothing, or unknown name     is an initial member, unless it
-//	                                         was told that the cluster exists
+// identify determines this node's identity: that of its data directory or, if that is empty, the
+// one that follows from the configuration and the peers (place.go).
 func (c *Cluster) identify(ctx context.Context) error {
 	release, err := openDir(c.cfg.Dir)
 	if err != nil {
@@ -55,48 +48,69 @@ func (c *Cluster) identify(ctx context.Context) error {
 		if err := c.placeLog(); err != nil {
 			return err
 		}
-		return c.force(ctx)
+		if err := c.force(ctx); err != nil {
+			return err
+		}
+		if err := c.checkPeers(ctx); err != nil {
+			return err
+		}
+		return c.awaitClaims(ctx, c.id, false)
 	}
 
 	if c.cfg.ForceNewCluster {
 		c.log.Warn().Msg("--force-new-cluster has no effect, because the data directory is empty: remove it")
 	}
-	id := newIdentity(&c.cfg)
-	c.become(id)
-	for {
-		answer, err := c.askPeers(ctx)
-		if err != nil {
-			return err
-		}
-		switch {
-		case answer != nil && answer.GetMustJoin():
-			id.Join = true
-			id.Learner = answer.GetJoinsAsLearner()
-			id.Generation, id.ReplicaID = answer.GetGeneration(), answer.GetReplicaId()
-			id.DataShards = answer.GetDataShards()
-			if answer.GetClusterId() != id.ClusterID { // it began with other members
-				id.ClusterID, id.Members = answer.GetClusterId(), nil
-			}
-		case answer != nil && answer.GetKnown():
-			return lost(id.Name, "the cluster knows this node, and its data directory "+c.cfg.Dir+" is empty")
-		case answer.GetRemoved():
-			return &RemovedError{id.Name}
-		case answer != nil && c.cfg.JoinExisting:
-			return fmt.Errorf("the cluster exists but has no place for node %q; run `conclave member add %s --peer-urls %s` on a member, "+
-				"or `conclave member replace NAME` to free the place of one", id.Name, id.Name, c.cfg.AdvertisePeerURL)
-		case c.cfg.JoinExisting:
-			c.log.Info().Msg("waiting for a member of the existing cluster to answer")
-			if !pause.For(ctx, joinPause) {
-				return errors.New("no member of the existing cluster answers")
-			}
-			continue
-		}
-		c.become(id)
-		if err := id.save(c.cfg.Dir); err != nil {
-			return err
-		}
-		return c.placeLog()
+	c.become(newIdentity(&c.cfg))
+	id, err := c.findPlace(ctx)
+	if err != nil {
+		return err
 	}
+	if err := c.awaitClaims(ctx, id, true); err != nil {
+		return err
+	}
+	c.become(id)
+	if err := id.save(c.cfg.Dir); err != nil {
+		return err
+	}
+	return c.placeLog()
+}
+
+// findPlace asks the peers until it is clear what a node with an empty data directory becomes.
+func (c *Cluster) findPlace(ctx context.Context) (identity, error) {
+	waiting := c.log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 5 * time.Second})
+	for {
+		reports := c.survey(ctx, c.cfg.AdvertisePeerURL, nil)
+		c.findEtcd(ctx, reports)
+		id, err := place(&c.cfg, c.id, reports)
+		if _, wait := errors.AsType[waitError](err); !wait {
+			if urls := etcdURLs(reports); err == nil && urls != "" {
+				c.log.Warn().Msgf("etcd is running at %s: %s", urls, migrateEtcd)
+			}
+			return id, err
+		}
+		waiting.Warn().Msg(err.Error())
+		if !pause.For(ctx, joinPause) {
+			return id, fmt.Errorf("stopped while %w", err)
+		}
+	}
+}
+
+// checkPeers returns an error if the data directory is evidently not the one for this
+// configuration: most configured nodes are in one other cluster, which has a member with this
+// node's name. The node must not announce itself to the directory's own cluster then.
+func (c *Cluster) checkPeers(ctx context.Context) error {
+	own := func(answer *peerv1.IdentifyResponse) bool { return answer.GetClusterId() == c.id.ClusterID }
+	clusters := views(c.survey(ctx, "", own))
+	if slices.ContainsFunc(clusters, func(v *view) bool { return own(v.IdentifyResponse) }) {
+		return nil
+	}
+	for _, v := range clusters {
+		forced := v.GetClusterId() == c.id.Former || v.GetFormerClusterId() == c.id.ClusterID // see deposed
+		if len(v.nodes) > len(c.cfg.InitialCluster)/2 && (v.GetKnown() || v.awaitsFounder()) && !forced {
+			return c.foreignDir(v.label())
+		}
+	}
+	return nil
 }
 
 // newIdentity returns the identity of an initial member.
@@ -128,9 +142,9 @@ func (c *Cluster) become(id identity) {
 // until it has the node table, because members may have been replaced. If no peer
 // answers, it knows only the configured members.
 func (c *Cluster) learnNodes(ctx context.Context) {
-	answers := c.allPeers(ctx)
 	latest := make(map[string]*logv1.Node)
-	for _, answer := range answers {
+	for _, r := range c.survey(ctx, "", nil) {
+		answer := r.answer
 		if answer.GetClusterId() != c.id.ClusterID {
 			continue
 		}
@@ -144,55 +158,4 @@ func (c *Cluster) learnNodes(ctx context.Context) {
 		}
 	}
 	c.directory.expect(latest)
-}
-
-// askPeers asks all other members what they know about this node, and returns the most
-// recent answer, nil if there is none. It fails if a node of another cluster answers. A node
-// that joins knows its cluster by the token alone.
-func (c *Cluster) askPeers(ctx context.Context) (*peerv1.IdentifyResponse, error) {
-	answers := c.allPeers(ctx)
-	var best *peerv1.IdentifyResponse
-	for i, answer := range answers {
-		switch {
-		case answer == nil:
-		case answer.GetClusterId() != c.id.ClusterID && !(c.cfg.JoinExisting && answer.GetSameToken()):
-			return nil, fmt.Errorf("%s is a node of another cluster: the cluster token or the names of the members differ",
-				c.cfg.InitialCluster[i].URL)
-		case best != nil && answer.GetClusterId() != best.GetClusterId():
-			return nil, fmt.Errorf("%q and %q are nodes of two clusters with the same token; configure only the members of one",
-				best.GetName(), answer.GetName())
-		case best == nil, answer.GetGeneration() > best.GetGeneration(), answer.GetRemoved() && !best.GetKnown(),
-			answer.GetGeneration() == best.GetGeneration() && best.GetMustJoin():
-			// Within a generation, a peer that has seen the new node register is more
-			// recent.
-			best = answer
-		}
-	}
-	return best, nil
-}
-
-// allPeers sends Identify to all other members in parallel. It returns the answers in
-// the order of the configuration, nil for members that do not answer.
-func (c *Cluster) allPeers(ctx context.Context) []*peerv1.IdentifyResponse {
-	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
-	defer cancel()
-	answers := make([]*peerv1.IdentifyResponse, len(c.cfg.InitialCluster))
-	var asking sync.WaitGroup
-	for i, p := range c.cfg.InitialCluster {
-		if p.Name == c.cfg.Name {
-			continue
-		}
-		asking.Go(func() {
-			answer, err := peerService(c.client, p.URL).Identify(ctx,
-				&peerv1.IdentifyRequest{
-					ClusterId: c.id.ClusterID, Name: c.cfg.Name,
-					PeerUrl: c.cfg.AdvertisePeerURL, TokenId: clusterID(c.cfg.ClusterToken, nil),
-				})
-			if err == nil {
-				answers[i] = answer
-			}
-		})
-	}
-	asking.Wait()
-	return answers
 }

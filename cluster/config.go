@@ -72,8 +72,16 @@ type Config struct {
 	ForceNewCluster bool
 
 	// ClusterToken distinguishes clusters whose members have the same names. Empty
-	// means "conclave".
+	// means "conclave". It only applies to an empty data directory.
 	ClusterToken string
+
+	// TokenChanged, if not nil, is called with the token of the data directory if that is not
+	// ClusterToken. If it returns an error, the node does not start.
+	TokenChanged func(stored string) error
+
+	// FoundingDelay is how long a node with an empty data directory and no other configured member
+	// waits before it founds a cluster. If it has lost its disk, its peers tell it in that time.
+	FoundingDelay time.Duration
 
 	// DataShards is the number of shards for namespaces. Zero means 2. It is fixed when
 	// the cluster is created.

@@ -15,6 +15,7 @@ import (
 //
 //	identity      who this node is
 //	starts        which starts of this node it knows of (starts.go)
+//	superseded    present if this node must not serve as a second cluster (superseded.go)
 //	LOCK          held by the process that uses the directory
 //	raft/         Dragonboat's: the Raft log of all shards; may be a link (waldir.go)
 //	sm/S-R/       the state machine of replica R of shard S

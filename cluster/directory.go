@@ -37,6 +37,9 @@ type directory struct {
 		// moved has the addresses that nodes reported themselves since their record was
 		// written.
 		moved map[string]string
+		// started has the peer URL with which a node last started, if UpdateMember has changed
+		// its record since. A wrong URL must not disconnect a running node.
+		started map[string]string
 		// changed is closed and replaced by every load.
 		changed chan struct{}
 	}
@@ -48,6 +51,7 @@ func newDirectory(c *Cluster) *directory {
 		d.configured[p.Name] = p.URL
 	}
 	d.mu.moved = make(map[string]string)
+	d.mu.started = make(map[string]string)
 	d.mu.changed = make(chan struct{})
 	return d
 }
@@ -108,9 +112,7 @@ func (d *directory) read(ctx context.Context) error {
 			d.mu.removed[node.GetName()] = node
 			continue
 		}
-		if old := before[node.GetName()]; old.GetPeerUrl() != node.GetPeerUrl() {
-			delete(d.mu.moved, node.GetName())
-		}
+		d.followAddressLocked(before[node.GetName()], node)
 		d.mu.nodes[node.GetName()] = node
 	}
 	d.mu.namespaces = make(map[string]*logv1.Namespace)
@@ -126,6 +128,21 @@ func (d *directory) read(ctx context.Context) error {
 	d.cluster.alone.Store(serves && len(d.namesLocked()) == 1)
 	d.spreadLocked()
 	return nil
+}
+
+// followAddressLocked updates what is known of a node's address when its record changes.
+func (d *directory) followAddressLocked(old, node *logv1.Node) {
+	name, differs := node.GetName(), old.GetPeerUrl() != node.GetPeerUrl()
+	if old.GetStarts() != 0 && old.GetStarts() == node.GetStarts() && old.GetIncarnation() == node.GetIncarnation() {
+		if differs && d.mu.started[name] == "" {
+			d.mu.started[name] = old.GetPeerUrl()
+		}
+		return
+	}
+	delete(d.mu.started, name)
+	if differs {
+		delete(d.mu.moved, name)
+	}
 }
 
 // follow keeps the tables up to date until ctx ends.
@@ -197,14 +214,16 @@ func (d *directory) awaitedLocked(name string) bool {
 	return d.mu.nodes[name] == nil && d.mu.removed[name] == nil && slices.Contains(d.initialLocked(), name)
 }
 
-// urlLocked returns a node's peer URL: the one it reported itself, else the one on
-// record, else the configured one.
+// urlLocked returns a node's peer URL: the one it reported itself, else the one it started
+// with, else the one on record, else the configured one.
 func (d *directory) urlLocked(name string) string {
 	switch {
 	case name == d.cluster.id.Name:
 		return d.cluster.cfg.AdvertisePeerURL
 	case d.mu.moved[name] != "":
 		return d.mu.moved[name]
+	case d.mu.started[name] != "":
+		return d.mu.started[name]
 	case d.mu.nodes[name].GetPeerUrl() != "":
 		return d.mu.nodes[name].GetPeerUrl()
 	default:

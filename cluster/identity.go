@@ -22,8 +22,8 @@ const identityVersion = 2
 // identity identifies a data directory. It never changes, except for Complete and Forced.
 type identity struct {
 	ClusterID uint64 `json:"cluster_id"`
-	// Members and Token are the inputs of ClusterID. Members are the nodes that the cluster
-	// began with: see directory.awaitedLocked.
+	// Members are the nodes that the cluster began with: see directory.awaitedLocked. Token is the
+	// cluster token of this node's first start. A founder derives ClusterID from both.
 	Members []string `json:"members"`
 	Token   string   `json:"token"`
 	Name    string   `json:"name"`
@@ -108,13 +108,13 @@ func (id *identity) save(dir string) error {
 }
 
 // check returns an error if the directory is not that of the configured node. The other
-// members do not matter: they may have changed since the directory was made.
+// members and the token do not matter: they only apply to an empty directory.
 func (id *identity) check(cfg *Config) error {
-	switch {
-	case id.Name != cfg.Name:
-		return fmt.Errorf("the data directory %s belongs to node %q and not to %q", cfg.Dir, id.Name, cfg.Name)
-	case id.Token != cfg.ClusterToken:
-		return fmt.Errorf("the data directory %s belongs to a cluster with another token", cfg.Dir)
+	if id.Name != cfg.Name {
+		return fmt.Errorf("the data directory %s belongs to node %q and not to %q: correct --name or --data-dir", cfg.Dir, id.Name, cfg.Name)
+	}
+	if id.Token != cfg.ClusterToken && cfg.TokenChanged != nil {
+		return cfg.TokenChanged(id.Token)
 	}
 	return nil
 }

@@ -9,63 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
-
-// The pause between attempts to reach the other nodes after a start, which doubles each
-// time.
-const (
-	minAnnouncePause = 100 * time.Millisecond
-	maxAnnouncePause = 5 * time.Second
-)
-
-// announce sends every other node one request, whose headers tell it that this node is
-// up, and where. If a node does not answer at its known address, announce also tries
-// the configured one.
-func (c *Cluster) announce(ctx context.Context) {
-	waiting := c.peerNames()
-	for wait := minAnnouncePause; len(waiting) > 0; wait = min(2*wait, maxAnnouncePause) {
-		var silent []string
-		for _, name := range waiting {
-			if !c.reach(ctx, name) {
-				silent = append(silent, name)
-			}
-		}
-		waiting = silent
-		if len(waiting) > 0 && !pause.For(ctx, wait) {
-			return
-		}
-	}
-}
-
-// reach asks a node who it is, and learns its address. It reports whether there is nothing left
-// to ask.
-func (c *Cluster) reach(ctx context.Context, name string) bool {
-	p := c.peer(name)
-	if p == nil {
-		return true // it was removed meanwhile
-	}
-	for _, url := range []string{p.address(), c.directory.configured[name]} {
-		if url == "" {
-			continue
-		}
-		asking, cancel := context.WithTimeout(ctx, identifyTimeout)
-		answer, err := peerService(c.client, url).Identify(asking,
-			&peerv1.IdentifyRequest{ClusterId: c.id.ClusterID, Name: c.id.Name})
-		cancel()
-		if answer.GetFormerClusterId() == c.id.ClusterID {
-			c.deposed(answer)
-		}
-		if err == nil && answer.GetName() == name && answer.GetClusterId() == c.id.ClusterID {
-			if answer.GetRemoved() {
-				c.fatal(&RemovedError{c.id.Name})
-			}
-			c.directory.found(name, url)
-			return true
-		}
-	}
-	return false
-}
 
 // removalPause is how long a node that is being removed waits before it asks again whether it
 // is out.
@@ -76,7 +20,7 @@ const removalPause = 100 * time.Millisecond
 func (c *Cluster) awaitRemoval(ctx context.Context) {
 	for {
 		changed := c.directory.change()
-		if c.directory.node(c.id.Name).GetStage() == logv1.Node_STAGE_REMOVING {
+		if c.leaving() {
 			break
 		}
 		select {
@@ -121,6 +65,7 @@ func (d *directory) found(name, url string) {
 // itself there, for the default namespace, and for a leader of every shard. After that the node is
 // part of the cluster and serves.
 func (c *Cluster) register(ctx context.Context) {
+	c.yieldToOlder(ctx)
 	for {
 		cmd, complete := c.registration()
 		result, err := c.Propose(ctx, systemShard, cmd)
@@ -185,6 +130,7 @@ func (c *Cluster) ensurePeer(name, url string) {
 	known, p.forget = context.WithCancel(c.loops)
 	c.work.Go(func() { p.calls.run(known) })
 	c.work.Go(func() { c.watchRoomOf(known, p) })
+	c.work.Go(func() { c.watchPeer(known, name) })
 }
 
 // dropPeer forgets a node that was removed.

@@ -67,7 +67,8 @@ func (c *Cluster) peerHandler() http.Handler {
 	handler := http.NewServeMux()
 	handler.HandleFunc("POST "+foundersPath, c.serveFounders)
 	handler.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-		if !c.loaded.Load() {
+		c.checkClaim(r)
+		if !c.loaded.Load() || c.claimed() != nil {
 			http.Error(w, "this node is starting", http.StatusServiceUnavailable)
 			return
 		}
@@ -79,6 +80,9 @@ func (c *Cluster) peerHandler() http.Handler {
 				return
 			}
 			member = member && c.directory.knows(name)
+		}
+		if name != "" && c.alone.Load() && !c.directory.knows(name) {
+			member = false // it is from an earlier cluster with the same token and names
 		}
 		if member {
 			c.directory.learnAddress(r.Header)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -89,16 +90,24 @@ func (c *Cluster) RemoveMember(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	order := &logv1.RemoveNode{Name: name, ReplicaId: node.GetReplicaId()}
-	if node == nil && c.directory.awaited(name) {
-		order.ReplicaId = c.directory.initialReplica(name)
+	cmd := &logv1.Command{Body: &logv1.Command_RemoveNode{RemoveNode: &logv1.RemoveNode{Name: name, ReplicaId: node.GetReplicaId()}}}
+	absent := node == nil && c.directory.awaited(name)
+	if absent {
+		node = c.directory.founder(name)
 	}
-	for _, shard := range c.id.shards() {
-		if err := c.mayRemove(ctx, shard, name, order.GetReplicaId()); err != nil {
+	if stage := node.GetStage(); stage != logv1.Node_STAGE_REMOVING && stage != logv1.Node_STAGE_REMOVED { // not a retry
+		for _, shard := range c.id.shards() {
+			if err := c.mayRemove(ctx, shard, name, node.GetReplicaId(), false); err != nil {
+				return err
+			}
+		}
+	}
+	if absent {
+		if err := c.registerAbsent(ctx, name, cmd); err != nil {
 			return err
 		}
 	}
-	result, err := c.proposeSystem(ctx, &logv1.Command{Body: &logv1.Command_RemoveNode{RemoveNode: order}})
+	result, err := c.proposeSystem(ctx, cmd)
 	if err != nil {
 		return err
 	}
@@ -129,13 +138,28 @@ func (c *Cluster) PromoteMember(ctx context.Context, name string) error {
 	return c.untilSettled(ctx, result.GetPromoteNode().GetNode(), result.GetIndex())
 }
 
-// UpdateMember changes the peer URL at which the others look for a node. When the node starts
-// again, its own configuration counts.
+// UpdateMember changes the peer URL at which the others look for a node. A running node stays in
+// use at its current address. When the node starts again, its own configuration counts.
 func (c *Cluster) UpdateMember(ctx context.Context, name, url string) error {
+	ctx, cancel := c.bounded(ctx)
+	defer cancel()
 	if _, err := parsePeerURL(url); err != nil {
 		return refused(logv1.Reason_REASON_INVALID_ARGUMENT, "%v", err)
 	}
-	_, err := c.proposeSystem(ctx, &logv1.Command{Body: &logv1.Command_UpdateNode{
+	nodes, err := c.nodes(ctx)
+	if err != nil {
+		return err
+	}
+	for _, node := range WithUnstarted(nodes, c.directory.unstarted()) {
+		if node.GetName() != name && node.GetPeerUrl() == url {
+			return refused(logv1.Reason_REASON_INVALID_ARGUMENT, "%s is the peer URL of node %q; see `conclave member list`", url, node.GetName())
+		}
+	}
+	if c.directory.awaited(name) && !slices.ContainsFunc(nodes, func(n *logv1.Node) bool { return n.GetName() == name }) {
+		return refused(logv1.Reason_REASON_WRONG_STATE,
+			"node %q has never started; start it with the new URL in --initial-advertise-peer-urls and --initial-cluster", name)
+	}
+	_, err = c.proposeSystem(ctx, &logv1.Command{Body: &logv1.Command_UpdateNode{
 		UpdateNode: &logv1.UpdateNode{Name: name, PeerUrl: url},
 	}})
 	return err
@@ -143,17 +167,26 @@ func (c *Cluster) UpdateMember(ctx context.Context, name, url string) error {
 
 // ReplaceMember replaces a node whose data is lost: it takes the node's replicas out of the
 // shards and adds those of a new node with the same name. Start the new node afterwards, with
-// an empty data directory.
+// an empty data directory. A node that is running with its data is not replaced.
 func (c *Cluster) ReplaceMember(ctx context.Context, name string) (*logv1.Node, error) {
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
-	if err := c.mayReplace(ctx, name); err != nil {
+	old, err := c.onRecord(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.mayReplace(ctx, name, old); err != nil {
 		return nil, err
 	}
 	order := &logv1.ReplaceNode{Name: name, Staged: true}
 	cmd := &logv1.Command{Body: &logv1.Command_ReplaceNode{ReplaceNode: order}}
 	if encoded, err := cmd.MarshalVT(); err != nil || c.knownToAll(encoded) != nil {
 		order.Staged = false // the leader may have a program that leaves the rest to this node
+	}
+	if old == nil && c.directory.awaited(name) {
+		if err := c.registerAbsent(ctx, name, cmd); err != nil {
+			return nil, err
+		}
 	}
 	result, err := c.proposeSystem(ctx, cmd)
 	if err != nil {
@@ -171,39 +204,6 @@ func (c *Cluster) ReplaceMember(ctx context.Context, name string) (*logv1.Node, 
 		}
 	}
 	return node, nil
-}
-
-// mayReplace returns an error if a node cannot be replaced safely.
-func (c *Cluster) mayReplace(ctx context.Context, name string) error {
-	if c.alone.Load() {
-		return refused(logv1.Reason_REASON_INVALID_ARGUMENT, "the only node of a cluster cannot be replaced: no other node has its data")
-	}
-	if name == c.id.Name {
-		return refused(logv1.Reason_REASON_INVALID_ARGUMENT, "a node cannot replace itself: run the replacement on another node")
-	}
-	return c.allStarted(ctx, name)
-}
-
-// allStarted returns an error if a member other than except has never registered. A new node
-// needs a replica ID that no member has, and the table only has those of registered ones.
-func (c *Cluster) allStarted(ctx context.Context, except string) error {
-	members, err := c.membership(ctx, systemShard)
-	if err != nil {
-		return err
-	}
-	nodes, err := c.nodes(ctx)
-	if err != nil {
-		return err
-	}
-	for _, node := range nodes {
-		delete(members.Nodes, node.GetReplicaId())
-	}
-	for replica := range members.Nodes {
-		if name := c.directory.nameOf(replica); name != except && name != "" {
-			return refused(logv1.Reason_REASON_WRONG_STATE, "node %q has never started; start it first, or remove it", name)
-		}
-	}
-	return nil
 }
 
 // nodes returns the node table with everything that is acknowledged, including the nodes that

@@ -2,8 +2,12 @@ package cluster
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
+	"time"
 
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -14,6 +18,7 @@ func (c *Cluster) Status() Status {
 		Name: c.id.Name, ClusterID: c.id.ClusterID, ReplicaID: c.id.ReplicaID,
 		Version: c.cfg.Version, Members: c.directory.records(), NoSpace: c.room.shortNodes(),
 		Successor: c.successor.Load(), KeyHistory: c.KeyHistory(),
+		Unstarted: c.directory.unstarted(), Conflicts: c.conflicts.list(time.Now()),
 	}
 	for _, id := range c.id.shards() {
 		s := c.shards[id]
@@ -30,7 +35,15 @@ func (c *Cluster) Status() Status {
 	return status
 }
 
-// Members returns the nodes on record, by name, each with its current status.
+// WithUnstarted returns the registered nodes and those unstarted founders that are not among them,
+// by name.
+func WithUnstarted(registered, unstarted []*logv1.Node) []*logv1.Node {
+	nodes := slices.Concat(registered, unstarted)
+	slices.SortStableFunc(nodes, func(a, b *logv1.Node) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return slices.CompactFunc(nodes, func(a, b *logv1.Node) bool { return a.GetName() == b.GetName() })
+}
+
+// Members returns the members, by name, each with its current status.
 func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
@@ -39,7 +52,7 @@ func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	nodes := answer.GetListNodes().GetNodes()
+	nodes := WithUnstarted(answer.GetListNodes().GetNodes(), c.directory.unstarted())
 	members := make([]Member, len(nodes))
 	var asking sync.WaitGroup
 	for i, node := range nodes {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"connectrpc.com/connect"
 
@@ -29,12 +30,18 @@ func (p *peerServer) Identify(ctx context.Context, req *peerv1.IdentifyRequest) 
 	if req.GetClusterId() != c.id.ClusterID && !answer.GetSameToken() {
 		return answer, nil
 	}
+	answer.Self = &peerv1.IdentifiedNode{Name: c.id.Name, Generation: c.id.Generation, Incarnation: c.id.Incarnation}
+	answer.Format, answer.DataShards = c.format, c.id.DataShards
 	node := c.directory.node(req.GetName())
 	if node == nil {
 		node = c.nameNewcomer(ctx, req)
 	}
 	if node == nil {
-		answer.Removed = c.directory.removed(req.GetName()) != nil
+		if former := c.directory.removed(req.GetName()); former != nil {
+			answer.Removed, answer.RemovedGeneration = true, former.GetGeneration()
+		} else if slices.Contains(c.id.Members, req.GetName()) && !c.id.Join {
+			answer.Founders, answer.FounderUrl = c.id.Members, c.directory.founder(req.GetName()).GetPeerUrl()
+		}
 		return answer, nil
 	}
 	answer.Known = true
@@ -43,7 +50,6 @@ func (p *peerServer) Identify(ctx context.Context, req *peerv1.IdentifyRequest) 
 	answer.ReplicaId = node.GetReplicaId()
 	answer.MustJoin = node.GetIncarnation() == 0
 	answer.JoinsAsLearner = node.GetJoinsAsLearner()
-	answer.DataShards = c.id.DataShards
 	for _, node := range c.directory.records() {
 		answer.Nodes = append(answer.Nodes, &peerv1.IdentifiedNode{
 			Name: node.GetName(), Generation: node.GetGeneration(), Incarnation: node.GetIncarnation(), PeerUrl: node.GetPeerUrl(),

@@ -71,23 +71,19 @@ func (c *Cluster) openRaft() (err error) {
 		Self: transport.Hello{
 			ClusterID: c.id.ClusterID, Name: c.id.Name,
 			Incarnation: c.id.Incarnation, Generation: c.id.Generation,
-			Start: c.history.Count, Starts: c.history.Nonces,
+			Start: c.history.Count, Starts: c.history.Nonces, Format: c.format,
 		},
 		Former:   c.id.Former,
 		Registry: c.registry,
-		Admit:    c.directory.admit,
-		Vouch:    c.directory.vouch,
+		Admit: func(peer transport.Hello) error {
+			c.checkStranger(peer)
+			return c.directory.admit(peer)
+		},
+		Vouch: c.directory.vouch,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return c.dialer.connect(ctx, address)
 		},
-		OnRefused: func(peer transport.Hello, reason string) {
-			c.history.withdraw(c.cfg.Dir)
-			if removed := (&RemovedError{c.id.Name}); reason == removed.Error() {
-				c.fatal(removed)
-				return
-			}
-			c.fatal(fmt.Errorf("node %q refuses this node: %s", peer.Name, reason))
-		},
+		OnRefused: c.rejectedBy,
 		AcceptSnapshot: func(shard, replica uint64) bool {
 			s := c.shards[shard]
 			return s != nil && s.replica == replica && s.started.Load()

@@ -54,6 +54,21 @@ func newRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 // startRig configures nodes named a, b, c … and starts them.
 func startRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 	t.Helper()
+	r := prepareRig(t, size, change...)
+	r.startAll(r.nodes...)
+	return r
+}
+
+// slowRig is prepareRig for a slow test.
+func slowRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
+	t.Helper()
+	testtier.Slow(t)
+	return prepareRig(t, size, change...)
+}
+
+// prepareRig configures nodes named a, b, c … without starting them.
+func prepareRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
+	t.Helper()
 	r := &rig{t: t}
 	var peers []cluster.Peer
 	var listeners []net.Listener
@@ -86,21 +101,26 @@ func startRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 		}
 		r.nodes = append(r.nodes, n)
 	}
+	return r
+}
+
+// startAll starts nodes in parallel, and waits until they are ready.
+func (r *rig) startAll(nodes ...*node) {
+	r.t.Helper()
 	var starts sync.WaitGroup
-	for _, n := range r.nodes {
+	for _, n := range nodes {
 		starts.Go(func() {
 			if err := n.try(); err != nil {
-				t.Errorf("node %s does not start: %v", n.config.Name, err)
+				r.t.Errorf("node %s does not start: %v", n.config.Name, err)
 			}
 		})
 	}
-	if starts.Wait(); t.Failed() {
-		t.FailNow()
+	if starts.Wait(); r.t.Failed() {
+		r.t.FailNow()
 	}
-	for _, n := range r.nodes {
+	for _, n := range nodes {
 		n.ready()
 	}
-	return r
 }
 
 // join configures a node that joins the cluster, as `member add` says.

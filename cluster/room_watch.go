@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"github.com/conclavehq/conclave/internal/pause"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
@@ -132,8 +130,6 @@ func (c *Cluster) watchRoomOf(ctx context.Context, p *peer) {
 		case err == nil:
 			c.room.setSpare(p.name, answer.SpareBytes, time.Now())
 			c.setRoom(p.name, answer.GetNoSpace(), peerRoomLasts)
-		case connect.CodeOf(err) == connect.CodePermissionDenied:
-			c.reach(ctx, p.name) // it may be of a cluster that was made of this one
 		case c.room.overdue(p.name, time.Now()):
 			c.setRoom(p.name, false, 0)
 		}

@@ -82,7 +82,7 @@ func (d *directory) livesAt(cert *x509.Certificate, address string) error {
 // itself says does not count.
 func (d *directory) vouch(cert *x509.Certificate, name string) error {
 	d.mu.RLock()
-	hosts := []string{hostOf(d.mu.nodes[name].GetPeerUrl()), hostOf(d.configured[name])}
+	hosts := []string{hostOf(d.mu.nodes[name].GetPeerUrl()), hostOf(d.mu.started[name]), hostOf(d.configured[name])}
 	for place, node := range d.mu.nodes {
 		if d.mu.nodes[name] == nil && unnamed(place) { // the name may become this node's
 			hosts = append(hosts, hostOf(node.GetPeerUrl()))

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -72,6 +70,9 @@ func (c *Cluster) settle(ctx context.Context, node *logv1.Node) error {
 		}
 		shards = nil
 	case logv1.Node_STAGE_REMOVED: // a former leader can have added it with its last breath
+		if c.directory.nameOf(node.GetReplicaId()) != "" {
+			return nil // the record is from before a restore, which gave its replica ID to a founder
+		}
 	default:
 		return nil
 	}
@@ -166,7 +167,7 @@ func (c *Cluster) remove(ctx context.Context, shard uint64, name string, replica
 	if err != nil || !has(members, replica) {
 		return err
 	}
-	if err := c.mayRemove(ctx, shard, name, replica); err != nil {
+	if err := c.mayRemove(ctx, shard, name, replica, false); err != nil {
 		return err
 	}
 	// A leader that removes itself stops before all others know that it did. If only one is
@@ -247,43 +248,4 @@ func (c *Cluster) caughtUp(ctx context.Context, shard uint64, node *logv1.Node) 
 				"node %q has not caught up in shard %d: start it, or wait until it has the data", node.GetName(), shard)
 		}
 	}
-}
-
-// mayRemove returns an error if a shard would have no majority without a replica.
-func (c *Cluster) mayRemove(ctx context.Context, shard uint64, name string, replica uint64) error {
-	members, err := c.membership(ctx, shard)
-	if err != nil {
-		return err
-	}
-	if _, votes := members.Nodes[replica]; !votes {
-		return nil
-	}
-	delete(members.Nodes, replica)
-	if len(members.Nodes) == 0 {
-		return refused(logv1.Reason_REASON_WRONG_STATE, "node %q is the only one that votes, so it cannot be removed", name)
-	}
-	var running, silent []string
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for other := range members.Nodes {
-		asking.Go(func() {
-			voter := c.directory.nameOf(other)
-			_, err := c.appliedBy(ctx, voter, shard)
-			mu.Lock()
-			defer mu.Unlock()
-			if err == nil {
-				running = append(running, voter)
-			} else {
-				silent = append(silent, voter)
-			}
-		})
-	}
-	asking.Wait()
-	if need := len(members.Nodes)/2 + 1; len(running) < need {
-		slices.Sort(silent)
-		return refused(logv1.Reason_REASON_WRONG_STATE,
-			"node %q cannot leave: of the %d others that vote, %d run, which is no majority; first start or replace %s",
-			name, len(members.Nodes), len(running), strings.Join(silent, ", "))
-	}
-	return nil
 }

@@ -30,6 +30,10 @@ type Status struct {
 	Version   string
 	Shards    []ShardStatus
 	Members   []*logv1.Node
+	// Unstarted lists the founders that have never registered, and so are not in Members.
+	Unstarted []*logv1.Node
+	// Conflicts lists the peers that are running, but not as members of this cluster.
+	Conflicts []Conflict
 	// NoSpace lists the nodes whose disks are nearly full, as far as this node knows.
 	// While there are any, the cluster refuses writes that make its state larger.
 	NoSpace []string

@@ -31,7 +31,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 	if err != nil {
 		return cluster.Config{}, err
 	}
-	if settings.TLS.PeerAutoTLS && settings.InitialClusterToken == config.Default().InitialClusterToken {
+	if settings.TLS.PeerAutoTLS && defaultToken(settings.InitialClusterToken) {
 		opts.Log.Warn().Msg("--peer-auto-tls encrypts, but everybody knows the default --initial-cluster-token, and so may pass for a node: only a secret one keeps others out")
 	}
 	_, peerConnections := door.Limits()
@@ -69,6 +69,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		cfg.InitialCluster = append(cfg.InitialCluster, cluster.Peer{Name: m.Name, URL: m.URL})
 	}
 	setRaftTime(&cfg, settings)
+	setBootstrap(&cfg, opts)
 	return cfg, nil
 }
 

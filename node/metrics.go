@@ -74,11 +74,13 @@ var (
 		"Size on this node's disk of the history of all keys (--auto-compaction-retention).", nil, nil)
 	successorDesc = prometheus.NewDesc("conclave_has_successor",
 		"1 if another cluster was made of this one with --force-new-cluster, so that there are two.", nil, nil)
+	conflictsDesc = prometheus.NewDesc("conclave_peer_conflicts",
+		"Peers that are running, but belong to another cluster, have other data or reject this node.", nil, nil)
 )
 
 // Describe sends the descriptions of all metrics.
 func (m shardMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{appliedDesc, termDesc, leadsDesc, hasLeaderDesc, diskFreeDesc, diskLeastDesc, noSpaceDesc, successorDesc, keysDesc, historyDesc} {
+	for _, desc := range []*prometheus.Desc{appliedDesc, termDesc, leadsDesc, hasLeaderDesc, diskFreeDesc, diskLeastDesc, noSpaceDesc, successorDesc, conflictsDesc, keysDesc, historyDesc} {
 		descs <- desc
 	}
 }
@@ -91,6 +93,7 @@ func (m shardMetrics) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(diskLeastDesc, prometheus.GaugeValue, float64(room.Least))
 	}
 	metrics <- prometheus.MustNewConstMetric(successorDesc, prometheus.GaugeValue, truth(status.Successor != 0))
+	metrics <- prometheus.MustNewConstMetric(conflictsDesc, prometheus.GaugeValue, float64(len(status.Conflicts)))
 	metrics <- prometheus.MustNewConstMetric(keysDesc, prometheus.GaugeValue, float64(status.Keys))
 	metrics <- prometheus.MustNewConstMetric(historyDesc, prometheus.GaugeValue, float64(status.History))
 	for _, node := range status.Members {

@@ -41,15 +41,14 @@ type Config struct {
 	Vouch func(cert *x509.Certificate, node string) error
 
 	// OnRefused is called when a peer permanently refused this node, because the node's
-	// data does not match the cluster's records. The node should stop and report the
-	// reason. OnRefused must return at once and must not close the NodeHost itself,
+	// data does not match the cluster's records. The node decides whether
+	// it must stop. OnRefused must return at once and must not close the NodeHost itself,
 	// because it runs in one of its goroutines. It may be called repeatedly.
 	//
 	// Only refusals with authority are reported. The refusing node must have the dialed
 	// name, and must itself be admitted to this cluster. If it is of another cluster,
-	// no node of this one may have accepted this process before. So a node with a wrong
-	// cluster token stops at its first contact, but a running node does not stop
-	// because a stranger answers at the address of a dead peer.
+	// no node of this one may have accepted this process before. So a running node does
+	// not stop because strangers respond at the addresses of dead peers.
 	OnRefused func(peer Hello, reason string)
 
 	// Dial opens a connection to a peer address as it is in the Registry. Nil dials TCP.

@@ -120,7 +120,7 @@ func (t *Transport) judge(peer Hello) (verdict, string) {
 		return notNow, fmt.Sprintf("cluster %016x lost its majority, and cluster %016x has taken its place", peer.ClusterID, t.cfg.Self.ClusterID)
 	}
 	if peer.ClusterID != t.cfg.Self.ClusterID {
-		return refused, fmt.Sprintf("%q belongs to cluster %016x, but %q belongs to cluster %016x; check the cluster token and the peer addresses",
+		return refused, fmt.Sprintf("%q belongs to cluster %016x, but %q belongs to cluster %016x; one of them has the wrong data directory, or was first started with another --initial-cluster or cluster token",
 			t.cfg.Self.Name, t.cfg.Self.ClusterID, peer.Name, peer.ClusterID)
 	}
 	if t.cfg.Admit == nil {

@@ -29,6 +29,9 @@ type Hello struct {
 	Start uint64
 	// Starts has the random numbers of the latest starts.
 	Starts Starts
+	// Format is the newest command format that the node knows. It is only sent with Start, and is
+	// 0 for nodes of versions that do not send it.
+	Format uint32
 }
 
 // Starts are the random numbers of a process's latest starts, the newest first, padded
@@ -60,7 +63,10 @@ func (h Hello) appendTo(b []byte) []byte {
 	for _, nonce := range h.Starts {
 		b = binary.BigEndian.AppendUint64(b, nonce)
 	}
-	return b
+	if h.Format == 0 {
+		return b
+	}
+	return binary.BigEndian.AppendUint32(b, h.Format)
 }
 
 // parseHello ignores bytes after the known fields, where later versions add theirs.
@@ -82,6 +88,9 @@ func parseHello(b []byte) (Hello, error) {
 		h.Start = binary.BigEndian.Uint64(rest)
 		for i := range h.Starts {
 			h.Starts[i] = binary.BigEndian.Uint64(rest[8+8*i:])
+		}
+		if rest = rest[8+8*len(h.Starts):]; len(rest) >= 4 && h.Start != 0 {
+			h.Format = binary.BigEndian.Uint32(rest)
 		}
 	}
 	return h, h.validate()

@@ -175,7 +175,8 @@ func newMemberReplaceCommand(a *app) *cobra.Command {
 		Use:   "replace NAME",
 		Short: "Let a node that lost its disk rejoin with an empty one",
 		Long: `Let a node that lost its disk rejoin with an empty one. It gets a new identity,
-so do this only if the old disk is gone for good. The other nodes must have a majority.`,
+so do this only if the old disk is gone for good. The other nodes must have a quorum,
+and a node that is running with its data is not replaced.`,
 		Example: "  conclave member replace n2",
 		Args:    takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/conversion"
 	"github.com/conclavehq/conclave/internal/profiles"
@@ -78,12 +79,21 @@ func serves(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 			Log:      logger,
 		})
 		if err != nil {
-			return fmt.Errorf("cannot start: %w%s", err, startAdvice(err))
+			return asEtcdExits(&settings, fmt.Errorf("cannot start: %w%s", err, startAdvice(err)))
 		}
 		go tellSystemd(cmd.Context(), running, logger)
-		return running.Wait(cmd.Context())
+		return asEtcdExits(&settings, running.Wait(cmd.Context()))
 	}
 	return cmd
+}
+
+// asEtcdExits makes a removed member exit with code 0 in etcd mode, as etcd does, so that
+// Restart=on-failure does not start it again.
+func asEtcdExits(settings *config.Server, err error) error {
+	if removed, ok := errors.AsType[*cluster.RemovedError](err); ok && settings.AsEtcd {
+		return &exitError{exitOK, removed.Error()}
+	}
+	return err
 }
 
 // startAdvice returns what to do about an error that does not say so itself.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -107,7 +109,16 @@ func (s *Server) checkCluster() error {
 	if err != nil {
 		return err
 	}
+	if s.InitialClusterToken == "" {
+		return fmt.Errorf("--initial-cluster-token is empty: set any word that names this cluster")
+	}
 	self := slices.IndexFunc(members, func(m Member) bool { return m.Name == s.Name })
+	if s.bootstrapped() { // the list then only has addresses to try
+		if self < 0 {
+			s.InitialCluster += "," + s.Name + "=" + s.InitialAdvertisePeerURLs
+		}
+		return nil
+	}
 	if self < 0 {
 		return fmt.Errorf("--initial-cluster does not list this node: add %s=%s, or set --name to one that it lists", s.Name, s.InitialAdvertisePeerURLs)
 	}
@@ -118,10 +129,13 @@ func (s *Server) checkCluster() error {
 	if own, err := Endpoints(members[self].URL); err != nil || own[0] != advertised[0] {
 		return fmt.Errorf("--initial-cluster lists this node at %s, but --initial-advertise-peer-urls is %s: make them equal", members[self].URL, s.InitialAdvertisePeerURLs)
 	}
-	if s.InitialClusterToken == "" {
-		return fmt.Errorf("--initial-cluster-token is empty: set any word that names this cluster")
-	}
 	return nil
+}
+
+// bootstrapped reports whether the data directory already belongs to a cluster.
+func (s *Server) bootstrapped() bool {
+	_, err := os.Stat(filepath.Join(s.DataDir, "identity"))
+	return err == nil
 }
 
 func (s *Server) checkNumbers() error {

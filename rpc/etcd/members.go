@@ -67,15 +67,33 @@ func (c clusterServer) MemberAdd(ctx context.Context, req *pb.MemberAddRequest) 
 
 // MemberRemove takes a node out of the cluster for good.
 func (c clusterServer) MemberRemove(ctx context.Context, req *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
-	_, name, err := c.known(ctx, req.GetID())
+	members, name, err := c.known(ctx, req.GetID())
 	if err != nil {
 		return nil, err
 	}
 	if err := c.cluster.RemoveMember(ctx, name); err != nil {
-		return nil, c.unchanged(ctx, err, rpctypes.ErrGRPCUnhealthy)
+		return nil, c.unchanged(ctx, err, notRemoved(members, req.GetID()))
 	}
-	members, err := c.members(ctx, true)
+	members, err = c.members(ctx, true)
 	return &pb.MemberRemoveResponse{Header: c.header(systemShard, 0), Members: members}, err
+}
+
+// notRemoved returns etcd's error for a removal that would cost the quorum. It depends on whether
+// too few of the other voters have ever started, or too few are running.
+func notRemoved(members []*pb.Member, id uint64) error {
+	voters, started := 0, 0
+	for _, m := range members {
+		if m.GetID() != id && !m.GetIsLearner() {
+			voters++
+			if m.GetName() != "" {
+				started++
+			}
+		}
+	}
+	if started <= voters/2 {
+		return rpctypes.ErrGRPCMemberNotEnoughStarted
+	}
+	return rpctypes.ErrGRPCUnhealthy
 }
 
 // MemberUpdate changes where the others look for a node, until it starts again.
@@ -150,7 +168,7 @@ func (s *Server) idOf(node *logv1.Node) uint64 {
 func (s *Server) nodes(ctx context.Context, linearizable bool) ([]*logv1.Node, error) {
 	answer, err := s.cluster.Query(ctx, systemShard, cluster.ReadOptions{Serializable: !linearizable},
 		&queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{}}})
-	return answer.GetListNodes().GetNodes(), s.answered(ctx, answer, err)
+	return cluster.WithUnstarted(answer.GetListNodes().GetNodes(), s.cluster.Status().Unstarted), s.answered(ctx, answer, err)
 }
 
 // members returns the members as this node's replica has them.

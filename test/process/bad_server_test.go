@@ -134,7 +134,7 @@ func overwrite(t *testing.T, path, content string) {
 }
 
 // A second process on the data directory of a running node, and a node with
-// another cluster's token, name or members, are refused; the first goes on.
+// another name, are refused; the first goes on, also with another token.
 func TestWrongDirectory(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
@@ -147,17 +147,10 @@ func TestWrongDirectory(t *testing.T) {
 
 	first.on(t, "get", "kept").ok(t)
 	first.stop()
-	for name, want := range map[string]string{
-		"initial-cluster-token": "another token",
-		"name":                  `belongs to node "n1"`,
-	} {
-		other := *first
-		other.set(name, "other")
-		if name == "name" {
-			other.set("initial-cluster", "other="+first.peerURL)
-		}
-		other.cannotStart(t, want)
-	}
+	other := *first
+	other.set("name", "other")
+	other.cannotStart(t, `belongs to node "n1"`)
+	first.set("initial-cluster-token", "other")
 	first.start()
 	first.waitReady()
 	if got := first.on(t, "get", "kept", "--print-value-only").ok(t); got != "as it was" {

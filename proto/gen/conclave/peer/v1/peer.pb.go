@@ -411,8 +411,18 @@ type IdentifyResponse struct {
 	JoinsAsLearner bool `protobuf:"varint,12,opt,name=joins_as_learner,json=joinsAsLearner,proto3" json:"joins_as_learner,omitempty"`
 	// The cluster took the place of this one, whose majority was lost.
 	FormerClusterId uint64 `protobuf:"varint,13,opt,name=former_cluster_id,json=formerClusterId,proto3" json:"former_cluster_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The identity of the node that responds.
+	Self *IdentifiedNode `protobuf:"bytes,14,opt,name=self,proto3" json:"self,omitempty"`
+	// With removed: the generation of the node that was removed.
+	RemovedGeneration uint64 `protobuf:"varint,15,opt,name=removed_generation,json=removedGeneration,proto3" json:"removed_generation,omitempty"`
+	// The names of the cluster's founders, if the node is one of them and has never registered,
+	// and the peer URL at which it is expected.
+	Founders   []string `protobuf:"bytes,16,rep,name=founders,proto3" json:"founders,omitempty"`
+	FounderUrl string   `protobuf:"bytes,17,opt,name=founder_url,json=founderUrl,proto3" json:"founder_url,omitempty"`
+	// The newest command format that the responding node knows.
+	Format        uint32 `protobuf:"varint,18,opt,name=format,proto3" json:"format,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IdentifyResponse) Reset() {
@@ -532,6 +542,41 @@ func (x *IdentifyResponse) GetJoinsAsLearner() bool {
 func (x *IdentifyResponse) GetFormerClusterId() uint64 {
 	if x != nil {
 		return x.FormerClusterId
+	}
+	return 0
+}
+
+func (x *IdentifyResponse) GetSelf() *IdentifiedNode {
+	if x != nil {
+		return x.Self
+	}
+	return nil
+}
+
+func (x *IdentifyResponse) GetRemovedGeneration() uint64 {
+	if x != nil {
+		return x.RemovedGeneration
+	}
+	return 0
+}
+
+func (x *IdentifyResponse) GetFounders() []string {
+	if x != nil {
+		return x.Founders
+	}
+	return nil
+}
+
+func (x *IdentifyResponse) GetFounderUrl() string {
+	if x != nil {
+		return x.FounderUrl
+	}
+	return ""
+}
+
+func (x *IdentifyResponse) GetFormat() uint32 {
+	if x != nil {
+		return x.Format
 	}
 	return 0
 }
@@ -1073,7 +1118,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
 	"\bpeer_url\x18\x03 \x01(\tR\apeerUrl\x12\x19\n" +
-	"\btoken_id\x18\x04 \x01(\x04R\atokenId\"\xc1\x03\n" +
+	"\btoken_id\x18\x04 \x01(\x04R\atokenId\"\xfb\x04\n" +
 	"\x10IdentifyResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x12\n" +
@@ -1094,7 +1139,13 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	" \x01(\bR\tsameToken\x12\x18\n" +
 	"\aremoved\x18\v \x01(\bR\aremoved\x12(\n" +
 	"\x10joins_as_learner\x18\f \x01(\bR\x0ejoinsAsLearner\x12*\n" +
-	"\x11former_cluster_id\x18\r \x01(\x04R\x0fformerClusterId\"\x81\x01\n" +
+	"\x11former_cluster_id\x18\r \x01(\x04R\x0fformerClusterId\x124\n" +
+	"\x04self\x18\x0e \x01(\v2 .conclave.peer.v1.IdentifiedNodeR\x04self\x12-\n" +
+	"\x12removed_generation\x18\x0f \x01(\x04R\x11removedGeneration\x12\x1a\n" +
+	"\bfounders\x18\x10 \x03(\tR\bfounders\x12\x1f\n" +
+	"\vfounder_url\x18\x11 \x01(\tR\n" +
+	"founderUrl\x12\x16\n" +
+	"\x06format\x18\x12 \x01(\rR\x06format\"\x81\x01\n" +
 	"\x0eIdentifiedNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -1179,22 +1230,23 @@ var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	4,  // 1: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
 	0,  // 2: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
 	7,  // 3: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
-	12, // 4: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
-	1,  // 5: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	5,  // 6: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	8,  // 7: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	10, // 8: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	13, // 9: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	3,  // 10: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	6,  // 11: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	9,  // 12: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	11, // 13: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	14, // 14: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	10, // [10:15] is the sub-list for method output_type
-	5,  // [5:10] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	7,  // 4: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
+	12, // 5: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	1,  // 6: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	5,  // 7: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	8,  // 8: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	10, // 9: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	13, // 10: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	3,  // 11: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	6,  // 12: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	9,  // 13: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	11, // 14: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	14, // 15: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	11, // [11:16] is the sub-list for method output_type
+	6,  // [6:11] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }

@@ -1,0 +1,83 @@
+package cluster_test
+
+import (
+	"sync"
+	"testing"
+
+	"github.com/conclavehq/conclave/cluster"
+)
+
+// A member joins without the cluster's token if the cluster expects it at its URL, and restarts
+// with any token.
+func TestTokenOnlyAppliesAtBootstrap(t *testing.T) {
+	r := slowRig(t, 1, func(c *cluster.Config) { c.ClusterToken = "prod" })
+	a := r.nodes[0]
+	r.startAll(a)
+	b := r.join("b")
+	b.config.ClusterToken = ""
+	wantSentence(t, b.try(), "has no place", "conclave member add b --peer-urls "+b.url())
+
+	if _, err := a.AddMember(within(t), "b", "http://127.0.0.1:1", false); err != nil {
+		t.Fatal(err)
+	}
+	wantSentence(t, b.try(), `expects node "b" at http://127.0.0.1:1`)
+	if err := a.RemoveMember(within(t), "b"); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := a.AddMember(within(t), "", b.url(), false); err != nil {
+		t.Fatal(err)
+	}
+	b.config.JoinExisting = false
+	wantSentence(t, b.try(), "start this node with --initial-cluster-state existing")
+	b.config.JoinExisting = true
+	r.startAll(b)
+	r.settled(a, "b")
+	b.put("k", "v")
+
+	a.stop()
+	b.stop()
+	a.config.ClusterToken, b.config.ClusterToken = "", "other"
+	r.startAll(a, b)
+	a.wantValue("k", "v", cluster.ReadOptions{})
+}
+
+// Each node in turn is stopped, wiped and started with a new token. The first waits, and the new
+// cluster serves once the second is there.
+func TestRebuildInPlace(t *testing.T) {
+	r := newRig(t, 3)
+	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
+	a.put("k", "old")
+	for _, n := range r.nodes {
+		n.config.ClusterToken = "new"
+	}
+	a.wipe()
+	waits := a.logs("waiting for the other founders")
+	var first sync.WaitGroup
+	first.Go(func() {
+		if err := a.try(); err != nil {
+			t.Error(err)
+		}
+	})
+	eventually(t, waits)
+	b.wipe()
+	b.start()
+	if first.Wait(); t.Failed() {
+		t.FailNow()
+	}
+	a.ready()
+	b.ready()
+	a.wantValue("k", "", cluster.ReadOptions{})
+	a.put("k", "new")
+	c.wipe()
+	r.startAll(c)
+	c.wantValue("k", "new", cluster.ReadOptions{})
+}
+
+// A node that is to join an etcd cluster says so.
+func TestJoiningEtcd(t *testing.T) {
+	a := prepareRig(t, 1).nodes[0]
+	a.config.InitialCluster = append(a.config.InitialCluster, cluster.Peer{Name: "b", URL: etcdPeerPort(t)})
+	a.config.JoinExisting = true
+	wantSentence(t, a.try(), "is an etcd cluster", "conclave import etcd")
+}
