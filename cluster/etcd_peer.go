@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"io"
@@ -25,7 +24,6 @@ func ServedByEtcd(ctx context.Context, cfg *Config, peerURL string) bool {
 	transport := &http.Transport{
 		DisableKeepAlives: true,
 		DialContext:       func(_ context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
-		TLSClientConfig:   &tls.Config{MinVersion: tls.VersionTLS12},
 	}
 	if cfg.Secure != nil { // any certificate of the peers' CA will do: the result only selects a message
 		transport.TLSClientConfig = cfg.Secure.Client(func(*x509.Certificate) error { return nil })

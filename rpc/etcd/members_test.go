@@ -84,7 +84,7 @@ func TestBadMemberChanges(t *testing.T) {
 			second(members.MemberPromote(within(t), &pb.MemberPromoteRequest{ID: self})))
 		wantError(t, port+": update to a bad URL", rpctypes.ErrGRPCMemberBadURLs,
 			second(members.MemberUpdate(within(t), &pb.MemberUpdateRequest{ID: self, PeerURLs: []string{"a"}})))
-		wantError(t, port+": remove the only one", rpctypes.ErrGRPCUnhealthy,
+		wantError(t, port+": remove the only one", rpctypes.ErrGRPCMemberNotEnoughStarted,
 			second(members.MemberRemove(within(t), &pb.MemberRemoveRequest{ID: self})))
 	}
 }
