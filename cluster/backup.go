@@ -33,7 +33,7 @@ func (c *Cluster) BackupNamespace(ctx context.Context, name string, from int64, 
 		return err
 	}
 	header := c.backupHeader([]uint64{ns.Shard})
-	header.Namespace = &backup.Namespace{Name: ns.Name, ID: ns.ID}
+	header.Namespace = &backup.Namespace{Name: ns.Name, ID: ns.ID, Protected: c.Floor(systemShard) > 0}
 	return backup.Write(out, header, func(id uint64, out io.Writer) error {
 		return c.save(ctx, id, func(m Machine, token any) error { return m.SaveNamespace(token, ns.ID, from, out, ctx.Done()) })
 	})

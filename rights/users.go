@@ -9,7 +9,6 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Auth is the state of users for a caller.
@@ -102,7 +101,7 @@ func (g *Guard) Role(ctx context.Context, name string) (*queryv1.Role, error) {
 
 // administrators returns the latest table to who may administer the cluster.
 func (g *Guard) administrators(ctx context.Context) (*table, error) {
-	return g.require(ctx, entry.Need{Right: logv1.Right_RIGHT_ADMIN, Thing: logv1.Thing_THING_CLUSTER, RangeEnd: []byte{0}})
+	return g.require(ctx, clusterAdmin)
 }
 
 // AddUser adds a user; an empty password is none.
@@ -135,10 +134,8 @@ func (g *Guard) ChangePassword(ctx context.Context, name, password string) error
 
 // EnableAuth enables users. If grantRoot is set, the user "root" gets its role.
 func (g *Guard) EnableAuth(ctx context.Context, grantRoot bool) error {
-	key := make([]byte, 32)
-	rand.Read(key) // it never fails
 	return g.Change(ctx, "enable users", &logv1.Command{Body: &logv1.Command_EnableAuth{
-		EnableAuth: &logv1.EnableAuth{TokenKey: key, GrantRoot: grantRoot},
+		EnableAuth: &logv1.EnableAuth{TokenKey: newTokenKey(), GrantRoot: grantRoot},
 	}})
 }
 
@@ -160,3 +157,9 @@ func (g *Guard) Change(ctx context.Context, what string, cmd *logv1.Command) err
 
 // Enabled reports whether users are enabled, as far as this node knows.
 func (g *Guard) Enabled() bool { return g.table.Load().GetEnabled() }
+
+func newTokenKey() []byte {
+	key := make([]byte, 32)
+	rand.Read(key) // it never fails
+	return key
+}

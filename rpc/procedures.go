@@ -123,5 +123,6 @@ func newProcedures(s *core, nodes clusterHandler, users authHandler) []*procedur
 		queueHandler{s}.calls(), registryHandler{s}.calls(), namespaceHandler{s}.calls(),
 		nodes.calls(), transferHandler{s}.calls(), watchHandler{s}.calls(),
 		users.calls(), rateCalls(), counterCalls(), scheduleHandler{s}.calls(), barrierCalls(), partitionCalls(),
+		migrationHandler(users).calls(),
 	)
 }

@@ -39,6 +39,8 @@ type app struct {
 	login       login
 
 	client *conclave.Client
+	// skipAuth is --skip-auth of imports and restores.
+	skipAuth bool
 }
 
 // flags defines the global flags. An environment variable is the default of
@@ -91,6 +93,16 @@ func (a *app) dial(ctx context.Context) (*conclave.Client, error) {
 	if a.client != nil {
 		return a.client, nil
 	}
+	user, err := a.login.option(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a.client, err = a.dialAs(ctx, user)
+	return a.client, err
+}
+
+// dialAs returns a new client, which the caller closes. user may be nil.
+func (a *app) dialAs(ctx context.Context, user conclave.Option) (*conclave.Client, error) {
 	security, endpoints, err := a.tls.secure(a.endpoints)
 	if err != nil {
 		return nil, err
@@ -103,17 +115,14 @@ func (a *app) dial(ctx context.Context) (*conclave.Client, error) {
 	if a.namespace != "" {
 		options = append(options, conclave.WithNamespace(a.namespace))
 	}
-	user, err := a.login.option(ctx)
-	if err != nil {
-		return nil, err
-	}
 	if user != nil {
 		options = append(options, user)
 	}
-	if a.client, err = conclave.Dial(ctx, endpoints, options...); err != nil {
+	client, err := conclave.Dial(ctx, endpoints, options...)
+	if err != nil {
 		return nil, usageErrorf("%s: %w", a.endpointsFlag(), err)
 	}
-	return a.client, nil
+	return client, nil
 }
 
 // endpointsFlag returns the flag that sets a.endpoints.

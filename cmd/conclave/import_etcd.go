@@ -29,6 +29,8 @@ over, let it follow, stop the writers, press Ctrl-C, and start the writers here.
 At the end, it compares both sides at one revision, and fails if they differ. Leases
 are kept alive until then, and start over with their full TTL.
 
+` + importAuthHelp + ` Reading them requires etcd's root.
+
 The flags for etcd and their ETCDCTL_* variables are those of etcdctl; --to
 (CONCLAVE_ENDPOINTS) and --namespace set where the keys go.
 
@@ -70,6 +72,7 @@ func newImportEtcdCommand(a *app) *cobra.Command {
 	}
 	set := cmd.Flags()
 	flags.etcd.define(cmd)
+	a.skipAuthFlag(cmd)
 	set.StringSliceVar(&flags.to, "to", []string{defaultEndpoint}, "Conclave nodes to copy to (CONCLAVE_ENDPOINTS)")
 	set.StringVar(&a.tls.files.CA, "to-cacert", a.tls.files.CA, "CAs of the certificates of the nodes in --to (CONCLAVE_CACERT)")
 	set.StringVar(&a.tls.files.Cert, "to-cert", a.tls.files.Cert, "client certificate for the nodes in --to (CONCLAVE_CERT)")
@@ -125,9 +128,11 @@ func (a *app) importEtcd(ctx context.Context, flags importEtcdFlags) error {
 	}
 
 	show := a.newProgress()
+	users := &liveAuthImport{authImport: authImport{app: a, show: show, client: client}, etcd: etcd}
+	defer users.close(ctx)
 	move := migrate.Move{
 		Origin: etcd, Destination: migrate.NewDestination(client, etcd.Source(), flags.hold), Span: config.Span,
-		Follow: flags.follow, Until: flags.until,
+		Follow: flags.follow, Until: flags.until, Admit: users.begin,
 		Report: func(r migrate.Report) {
 			for len(notes) > 0 {
 				show.note(<-notes)
@@ -144,6 +149,9 @@ func (a *app) importEtcd(ctx context.Context, flags importEtcdFlags) error {
 	}
 	result, err := move.Run(ctx)
 	show.end()
+	if err == nil && (flags.follow || flags.until > 0) {
+		err = users.catchUp(ctx)
+	}
 	if err != nil {
 		return a.importFailed(ctx, err)
 	}

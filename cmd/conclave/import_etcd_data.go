@@ -2,21 +2,22 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/conclavehq/conclave/internal/boltfile"
 	"github.com/conclavehq/conclave/internal/etcddata"
-	"github.com/conclavehq/conclave/internal/migrate"
 )
 
 const importEtcdDataHelp = `Copy the data directory of an etcd (v3) that does not run, or a snapshot of one, into a
 namespace without keys: all keys as they are at the last revision, with their revisions,
-versions and leases. Afterwards the namespace is at etcd's revision. Users and roles are
-not copied.
+versions and leases. Afterwards the namespace is at etcd's revision. Writes that are only
+in the write-ahead log (WAL) of a killed etcd are included. The source is not changed.
+
+` + importAuthHelp + `
 
 After a snapshot, etcd may have used later revisions: --bump-revision goes on above them,
 so that watches and fencing tokens from there are not mistaken for new ones.
@@ -28,8 +29,8 @@ const importEtcdDataExample = `  conclave import etcd-data /var/lib/etcd
 
 func newImportEtcdDataCommand(a *app) *cobra.Command {
 	var (
-		bump       int64
-		ignoreTail bool
+		bump    int64
+		options etcddata.Options
 	)
 	cmd := &cobra.Command{
 		Use:     "etcd-data DIR|FILE",
@@ -41,26 +42,24 @@ func newImportEtcdDataCommand(a *app) *cobra.Command {
 			if bump < 0 || bump > maxBump {
 				return usageErrorf("--bump-revision %d: must be 0 to %d", bump, int64(maxBump))
 			}
-			return a.importEtcdData(cmd.Context(), args[0], bump, ignoreTail)
+			return a.importEtcdData(cmd.Context(), args[0], bump, options)
 		},
 	}
 	cmd.Flags().Int64Var(&bump, "bump-revision", 0, "how far to set the namespace's revision above etcd's")
-	cmd.Flags().BoolVar(&ignoreTail, "ignore-log", false, "leave out what is only in etcd's log, because that etcd cannot be started any more")
+	cmd.Flags().StringVar(&options.WALDir, "wal-dir", "", "etcd's --wal-dir, if it had one")
+	cmd.Flags().BoolVar(&options.IgnoreWAL, "ignore-log", false, "leave out the writes that are only in etcd's WAL, because it is lost or damaged")
+	cmd.MarkFlagsMutuallyExclusive("wal-dir", "ignore-log")
+	a.skipAuthFlag(cmd)
 	return cmd
 }
 
-func (a *app) importEtcdData(ctx context.Context, path string, bump int64, ignoreTail bool) error {
+func (a *app) importEtcdData(ctx context.Context, path string, bump int64, options etcddata.Options) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	file, dir := path, ""
-	if info.IsDir() {
-		var found bool
-		if file, found = boltfile.Database(path); !found {
-			return fmt.Errorf("%s has no data of an etcd: there is no %s", path, file)
-		}
-		dir = path
+	if options.WALDir != "" && !info.IsDir() {
+		return usageErrorf("--wal-dir is for a data directory, and %s is a file", path)
 	}
 	client, err := a.reached(ctx, "import etcd-data")
 	if err != nil {
@@ -68,33 +67,49 @@ func (a *app) importEtcdData(ctx context.Context, path string, bump int64, ignor
 	}
 	show := a.newProgress()
 	defer show.end()
-	source, err := openSnapshot(ctx, file, func(keys int64) { show.counted("reading", keys, 0, 0) })
+	options.Progress = func(keys int64) { show.counted("reading", keys, 0, 0) }
+	var source *snapshotFile
+	if info.IsDir() {
+		source, err = a.openEtcdDirectory(ctx, path, options, show)
+	} else {
+		source, err = openSnapshot(ctx, path, options.Progress)
+	}
 	if err != nil {
-		return snapshotFailed(file, err)
+		return snapshotFailed(path, err)
 	}
 	defer source.close()
 	if source.etcd == nil {
-		return fmt.Errorf("%s is not a database file of etcd: restore it with conclave snapshot restore", file)
+		return fmt.Errorf("%s is not a database file of etcd: restore it with conclave snapshot restore", path)
 	}
-	if dir != "" && !ignoreTail {
-		found, err := etcddata.Inspect(dir, etcddata.Options{})
-		if err != nil {
-			return err
-		}
-		if found.Pending > 0 {
-			return fmt.Errorf("%d entries of etcd's log are not in its database, because it was killed: start that etcd, stop it with SIGTERM and run the command again, or leave them out with --ignore-log", found.Pending)
-		}
-	}
-	if source.etcd.Auth.Enabled {
-		show.note("users and roles are not copied: conclave user add, conclave role add and conclave auth enable make them anew")
-	}
-	contents, result, err := migrate.Restore{
-		Client: client, Open: source.open, Bump: bump, Hold: time.Hour, Report: show.report,
-	}.Run(ctx)
-	show.end()
+	contents, result, err := a.restoreFile(ctx, client, source, bump, time.Hour, show)
 	if err != nil {
-		return a.importFailed(ctx, snapshotFailed(file, err))
+		return a.importFailed(ctx, snapshotFailed(path, err))
 	}
 	result.Leases = contents.Leases
 	return a.printImport(path, result)
+}
+
+// openEtcdDirectory reads a data directory, and reports what the user should know about it.
+func (a *app) openEtcdDirectory(ctx context.Context, dir string, options etcddata.Options, show *progress) (*snapshotFile, error) {
+	data, err := etcddata.Open(ctx, dir, options)
+	show.end()
+	switch {
+	case errors.Is(err, etcddata.ErrNoWAL):
+		return nil, fmt.Errorf("%w; name etcd's --wal-dir with --wal-dir, or accept the loss with --ignore-log", err)
+	case errors.Is(err, etcddata.ErrReplay):
+		return nil, fmt.Errorf("%w; import another member's directory, or start that etcd, stop it with SIGTERM and run the command again, or leave out the last writes with --ignore-log", err)
+	case err != nil:
+		return nil, err
+	}
+	if data.Pending > 0 {
+		show.note(fmt.Sprintf("applied %d entries that were only in etcd's WAL", data.Pending))
+	}
+	if len(data.Members) > 1 {
+		a.warning("this is one of %d members, at term %d and index %d; writes that it had not received when it stopped are only on the others",
+			len(data.Members), data.Term, data.Index)
+	}
+	if data.V2Keys {
+		a.warning("keys of etcd's v2 API are not imported")
+	}
+	return &snapshotFile{path: dir, etcd: data.File, auth: data.File.Auth}, nil
 }

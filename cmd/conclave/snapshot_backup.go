@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/etcdauth"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -78,7 +79,7 @@ func (s savedBackup) text(path string) string {
 
 // saveBackup saves a namespace or the whole cluster. It reads what it writes, so that no damaged
 // backup is kept.
-func (a *app) saveBackup(ctx context.Context, client *conclave.Client, s saving, path string) (answer, error) {
+func (a *app) saveBackup(ctx context.Context, client *conclave.Client, s *saving, path string) (answer, error) {
 	var saved savedBackup
 	err := a.written(path, func(out io.Writer, _ string) error {
 		show := a.newProgress()
@@ -105,6 +106,14 @@ func (a *app) saveBackup(ctx context.Context, client *conclave.Client, s saving,
 		}
 		return err
 	})
+	if err == nil && !s.all {
+		// The file is complete, and worth keeping without this.
+		scope, failed := a.scopeOf(ctx, client, formatAll)
+		if failed != nil {
+			scope.omitted = []string{"any users, roles and other namespaces"}
+		}
+		a.warnOmitted(s, scope.omitted)
+	}
 	data, head, row := saved.describe()
 	return inWords(data, saved.text(path), head, row...), err
 }
@@ -135,7 +144,7 @@ func (c *countingReader) Read(into []byte) (int, error) {
 }
 
 // restoreNamespace restores the backup of a namespace.
-func (a *app) restoreNamespace(ctx context.Context, path string, bump int64) error {
+func (a *app) restoreNamespace(ctx context.Context, path string, bump int64, protected bool) error {
 	if err := a.answered(ctx, "snapshot restore", func(ctx context.Context, c *conclave.Client) error {
 		_, _, err := c.Members(ctx) // the namespace need not exist
 		return err
@@ -157,6 +166,11 @@ func (a *app) restoreNamespace(ctx context.Context, path string, bump int64) err
 	}
 	show := a.newProgress()
 	defer show.end()
+	if protected {
+		if _, err := (&authImport{app: a, show: show, client: client}).run(ctx, etcdauth.Withheld()); err != nil {
+			return err
+		}
+	}
 	counted := &countingReader{in: in, each: func(done int64) { show.size("restoring", done, info.Size()) }}
 	revision, err := client.RestoreNamespace(ctx, counted, bump)
 	show.end()

@@ -2,37 +2,30 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// The names of the files that --every makes sort by time.
-const (
-	everyLayout  = "20060102T150405Z"
-	everyPattern = "conclave-????????T??????Z.snapshot"
-)
-
 // saveEvery saves into new files in a directory until ctx is done. A snapshot that fails is
 // reported, and the next one is made in time.
-func (a *app) saveEvery(ctx context.Context, client *conclave.Client, s saving, dir string) error {
+func (a *app) saveEvery(ctx context.Context, client *conclave.Client, s *saving, dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return fmt.Errorf("%s is not a directory: with --every, name one for the files", dir)
 	}
 	tick := time.NewTicker(s.every)
 	defer tick.Stop()
 	for {
-		path := filepath.Join(dir, "conclave-"+time.Now().UTC().Format(everyLayout)+".snapshot")
-		saved, err := a.save(ctx, client, s, path)
-		if err == nil {
-			err = errors.Join(a.print(saved), keepNewest(dir, s.keep))
-		}
-		if err != nil && ctx.Err() == nil {
+		if err := a.saveNext(ctx, client, s, dir); err != nil && ctx.Err() == nil {
 			fmt.Fprintf(a.stderr, "conclave: %v; the next one is in %s\n", err, short(s.every))
 		}
 		select {
@@ -43,15 +36,83 @@ func (a *app) saveEvery(ctx context.Context, client *conclave.Client, s saving, 
 	}
 }
 
-// keepNewest deletes all but the newest files of --every, if there is a limit.
-func keepNewest(dir string, keep int) error {
-	files, err := filepath.Glob(filepath.Join(dir, everyPattern))
-	if err != nil || keep == 0 || len(files) <= keep {
+// saveNext adds a file to a series and prunes it. The series is determined each time, because
+// another cluster can take the place of the first.
+func (a *app) saveNext(ctx context.Context, client *conclave.Client, s *saving, dir string) error {
+	series, err := a.seriesOf(ctx, client, s)
+	if err != nil {
 		return err
 	}
-	slices.Sort(files)
-	for _, old := range files[:len(files)-keep] {
-		err = errors.Join(err, os.Remove(old))
+	name := series.newName(time.Now())
+	saved, err := a.save(ctx, client, s, filepath.Join(dir, name))
+	if err != nil {
+		return err
+	}
+	return errors.Join(a.print(saved), series.prune(dir, name, s.keep))
+}
+
+// series is the prefix of the names of periodic snapshots that can replace each other.
+type series string
+
+// seriesOf returns the series of a command's snapshots.
+func (a *app) seriesOf(ctx context.Context, client *conclave.Client, s *saving) (series, error) {
+	ctx, cancel := a.brief(ctx)
+	defer cancel()
+	cluster, _, err := client.Members(ctx)
+	if err != nil {
+		return "", err
+	}
+	namespaces, err := client.Namespaces(ctx)
+	if err != nil {
+		return "", err
+	}
+	label, namespace := "all", "default"
+	if !s.all {
+		namespace = client.Namespace()
+		label = namespace + "-" + s.format
+	}
+	identity := []any{cluster, s.all, namespace, s.format, s.from, s.every}
+	// Clusters that were set up alike have one ID, but not the same creation times.
+	if i := slices.IndexFunc(namespaces, func(ns conclave.NamespaceInfo) bool { return ns.Name == namespace }); i >= 0 {
+		identity = append(identity, namespaces[i].ID, namespaces[i].Created.UnixMilli())
+	}
+	if s.format != formatAll { // what these files have depends on the user's permissions
+		who, err := client.Auth(ctx)
+		if err != nil && !errors.Is(err, conclave.ErrNotUpgraded) {
+			return "", err
+		}
+		identity = append(identity, who.User)
+	}
+	sum := sha256.Sum256(fmt.Appendln(nil, identity...))
+	return series(fmt.Sprintf("conclave-%s-%s-%x-", label, short(s.every), sum[:6])), nil
+}
+
+// seriesSuffix matches what newName appends.
+var seriesSuffix = regexp.MustCompile(`^\d{8}T\d{6}Z-[a-z2-7]{8}\.snapshot$`)
+
+// newName returns a name that sorts by time. Its random part keeps two writers apart.
+func (s series) newName(now time.Time) string {
+	return string(s) + now.UTC().Format("20060102T150405Z") + "-" + strings.ToLower(rand.Text()[:8]) + ".snapshot"
+}
+
+// prune deletes the oldest files of the series until keep are left, if there is a limit. The
+// latest one stays whatever its name says, because the clock may have been set back.
+func (s series) prune(dir, latest string, keep int) error {
+	if keep == 0 {
+		return nil
+	}
+	entries, err := os.ReadDir(dir) // sorted by name
+	if err != nil {
+		return err
+	}
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
+		suffix, ours := strings.CutPrefix(e.Name(), string(s))
+		return !ours || !seriesSuffix.MatchString(suffix) || !e.Type().IsRegular() || e.Name() == latest
+	})
+	for _, old := range entries[:max(0, len(entries)-(keep-1))] {
+		if failed := os.Remove(filepath.Join(dir, old.Name())); !errors.Is(failed, os.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
 	}
 	return err
 }

@@ -6,16 +6,23 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcdauth"
+	"github.com/conclavehq/conclave/internal/migrate"
+	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// snapshotFile is a file to restore from: an archive, or a database file of etcd, which is
-// read once and then given as an archive.
+// snapshotFile is what to restore from: an archive, or etcd's data, which is read once and then
+// given as an archive.
 type snapshotFile struct {
 	path string
 	etcd *boltfile.File // nil for an archive
+	auth etcdauth.State
+	// bare reports that the file was taken from a data directory of etcd.
+	bare bool
 }
 
 // openSnapshot finds out what a file is. progress gets the number of records that were read
@@ -25,15 +32,36 @@ func openSnapshot(ctx context.Context, path string, progress func(int64)) (*snap
 	if err != nil {
 		return nil, err
 	}
-	_, err = archive.NewReader(in)
+	reader, err := archive.NewReader(in)
 	_ = in.Close()
 	f := &snapshotFile{path: path}
-	if errors.Is(err, archive.ErrBolt) {
+	switch {
+	case errors.Is(err, archive.ErrBolt):
 		if f.etcd, err = boltfile.Read(ctx, path, "", progress); err != nil {
 			return nil, err
 		}
+		f.auth, f.bare = f.etcd.Auth, f.etcd.Size%archive.Align == 0
+	case err != nil:
+		return nil, err
+	case reader.Header().Protected:
+		f.auth = etcdauth.Withheld()
 	}
-	return f, nil // the error of an archive comes with its reader
+	return f, nil
+}
+
+// restoreFile restores a file's users and roles, and then its keys.
+func (a *app) restoreFile(ctx context.Context, client *conclave.Client, f *snapshotFile, bump int64, hold time.Duration, show *progress) (migrate.Contents, migrate.Result, error) {
+	users := &authImport{app: a, show: show, client: client}
+	defer users.close(ctx)
+	defer show.end()
+	if f.bare {
+		show.end()
+		a.warning("%s is a database without a snapshot's checksum, and may lack etcd's last writes; `conclave import etcd-data DIR` also reads the WAL", f.path)
+	}
+	return migrate.Restore{
+		Client: client, Open: f.open, Bump: bump, Hold: hold, Report: show.report,
+		Admit: func(ctx context.Context) (*conclave.Client, error) { return users.run(ctx, f.auth) },
+	}.Run(ctx)
 }
 
 // open returns the archive from its beginning.

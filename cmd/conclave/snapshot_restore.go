@@ -21,8 +21,9 @@ the current time in microseconds, and at least --bump-revision above the snapsho
 token is reused, and watches from a revision in between are told to start over. A bump
 below the default is taken exactly; then a second restore of the file reuses tokens.
 
-A file with keys alone, of "save --format keys" or etcdctl, needs a namespace that exists
-and has no keys.
+A file of "save --format keys" or etcdctl needs a namespace that exists and has no keys.
+` + importAuthHelp + ` A file without users, of a cluster with
+authentication, is restored only into a cluster with authentication.
 
 A backup of a whole cluster ("snapshot save --all") or a snapshot of etcdctl becomes a new
 cluster with --data-dir, which makes the data directory of one node. Run it for each node
@@ -72,13 +73,14 @@ func newSnapshotRestoreCommand(a *app) *cobra.Command {
 				return usageErrorf("--lease-hold %s: must be %s to %s", short(hold), short(minHold), short(maxTTL))
 			}
 			if header != nil {
-				return a.restoreNamespace(cmd.Context(), args[0], bump)
+				return a.restoreNamespace(cmd.Context(), args[0], bump, header.Namespace.Protected)
 			}
 			return a.restoreSnapshot(cmd.Context(), args[0], bump, hold)
 		},
 	}
 	cmd.Flags().Int64Var(&bump, "bump-revision", migrate.DefaultBump, "least distance of the namespace's revision from the snapshot's")
 	cmd.Flags().DurationVar(&hold, "lease-hold", migrate.DefaultHold, "for keys alone: how long leases stay alive if this is interrupted")
+	a.skipAuthFlag(cmd)
 	node.flags(cmd.Flags())
 	return cmd
 }
@@ -95,10 +97,7 @@ func (a *app) restoreSnapshot(ctx context.Context, path string, bump int64, hold
 		return snapshotFailed(path, err)
 	}
 	defer file.close()
-	contents, result, err := migrate.Restore{
-		Client: client, Open: file.open, Bump: bump, Hold: hold, Report: show.report,
-	}.Run(ctx)
-	show.end()
+	contents, result, err := a.restoreFile(ctx, client, file, bump, hold, show)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return &exitError{exitFailed, "interrupted; run the same command again to start over in this namespace"}

@@ -14,8 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/boltfile"
 	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/etcdauth"
 	"github.com/conclavehq/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/internal/version"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -26,10 +28,12 @@ jobs and services. With --all, save all namespaces, and users and roles.
 
 --from-revision leaves out the history of keys before a revision. --format keys saves
 only the keys at the current revision, with their leases, for which the right to read
-them is enough.
+them is enough. --format etcd saves keys and leases for etcdutl, and for a cluster
+administrator also users and roles. A warning names what a file leaves out.
 
 FILE is replaced once the snapshot is complete; - writes to standard output. With --every,
-DIR gets a new file each time, until this is interrupted, and --keep is how many stay.`
+DIR gets a new file each time, until this is interrupted, and --keep is how many stay.
+Files of another cluster, namespace, format or period are never touched.`
 
 const snapshotSaveExample = `  conclave snapshot save --all backup.conclave
   conclave snapshot save --all - | gpg --encrypt -r ops > backup.gpg
@@ -49,6 +53,8 @@ type saving struct {
 	from   int64
 	every  time.Duration
 	keep   int
+	// warned is the last warning about what a snapshot leaves out.
+	warned string
 }
 
 func newSnapshotSaveCommand(a *app) *cobra.Command {
@@ -68,9 +74,9 @@ func newSnapshotSaveCommand(a *app) *cobra.Command {
 				return err
 			}
 			if s.every > 0 {
-				return a.saveEvery(cmd.Context(), client, s, args[0])
+				return a.saveEvery(cmd.Context(), client, &s, args[0])
 			}
-			saved, err := a.save(cmd.Context(), client, s, args[0])
+			saved, err := a.save(cmd.Context(), client, &s, args[0])
 			if err != nil || args[0] == "-" {
 				return err
 			}
@@ -104,22 +110,32 @@ func (s *saving) check(cmd *cobra.Command) error {
 }
 
 // save writes one snapshot, and returns what to say about it.
-func (a *app) save(ctx context.Context, client *conclave.Client, s saving, path string) (answer, error) {
+func (a *app) save(ctx context.Context, client *conclave.Client, s *saving, path string) (answer, error) {
 	if s.format == formatAll {
 		return a.saveBackup(ctx, client, s, path)
 	}
 	var saved snapshotJSON
+	var scope snapshotScope
 	err := a.written(path, func(out io.Writer, part string) error {
 		show := a.newProgress()
 		defer show.end()
+		moment, err := migrate.Begin(ctx, client, "conclave "+version.Version, show.report)
+		if err != nil {
+			return err
+		}
+		// After Begin: the file must not have keys that were written under authentication, and the
+		// state from before it was enabled.
+		if scope, err = a.scopeOf(ctx, client, s.format); err != nil {
+			return err
+		}
 		sum := sha256.New()
 		out = io.MultiWriter(out, sum)
-		write := saveArchive
 		if s.format == formatEtcd {
-			write = saveForEtcd
+			saved, err = saveForEtcd(ctx, moment, scope.auth, out, part)
+		} else {
+			saved, err = saveArchive(ctx, moment, scope.auth.Enabled, out)
 		}
-		var err error
-		if saved, err = write(ctx, client, out, part, show.report); err != nil {
+		if err != nil {
 			return err
 		}
 		// etcdctl, too, writes this sum after a snapshot.
@@ -129,24 +145,24 @@ func (a *app) save(ctx context.Context, client *conclave.Client, s saving, path 
 	if errors.Is(err, conclave.ErrCompacted) {
 		return answer{}, errors.New("the revision was compacted while it was saved; run the command again")
 	}
+	if err == nil {
+		a.warnOmitted(s, scope.omitted)
+	}
 	text := fmt.Sprintf("saved %d keys and %d leases of namespace %s at revision %d to %s (%s)",
 		saved.Keys, saved.Leases, saved.Namespace, saved.Revision, path, sizeText(saved.Size))
 	return inWords(saved, text, snapshotHead, saved.row()...), err
 }
 
-func saveArchive(ctx context.Context, client *conclave.Client, out io.Writer, _ string, report func(migrate.Report)) (snapshotJSON, error) {
-	header, summary, err := migrate.Save(ctx, client, out, "conclave "+version.Version, report)
-	return snapshotOf(header, summary), err
+func saveArchive(ctx context.Context, moment *migrate.Moment, protected bool, out io.Writer) (snapshotJSON, error) {
+	moment.Header.Protected = protected
+	summary, err := archive.Write(ctx, out, moment.Header, moment)
+	return snapshotOf(moment.Header, summary), err
 }
 
 // saveForEtcd writes a snapshot for etcdutl. It is made in a file beside part.
-func saveForEtcd(ctx context.Context, client *conclave.Client, out io.Writer, part string, report func(migrate.Report)) (s snapshotJSON, err error) {
-	moment, err := migrate.Begin(ctx, client, "conclave "+version.Version, report)
-	if err != nil {
-		return s, err
-	}
+func saveForEtcd(ctx context.Context, moment *migrate.Moment, auth etcdauth.State, out io.Writer, part string) (s snapshotJSON, err error) {
 	database := part + ".db"
-	if err := boltfile.Write(ctx, database, boltfile.Header{Revision: moment.Header.Revision}, moment); err != nil {
+	if err := boltfile.Write(ctx, database, boltfile.Header{Revision: moment.Header.Revision, Auth: auth}, moment); err != nil {
 		return s, err
 	}
 	defer func() { err = errors.Join(err, os.Remove(database)) }()

@@ -48,6 +48,8 @@ type Header struct {
 	// Made and Program are when and by which program it was written, for people.
 	Made    time.Time
 	Program string
+	// Protected reports that the cluster had authentication enabled.
+	Protected bool
 }
 
 // Key is one key as it was at the archive's revision.

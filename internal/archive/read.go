@@ -69,7 +69,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 	}
 	r.header = Header{
 		Cluster: h.GetClusterId(), Namespace: h.GetNamespace(), Revision: h.GetRevision(),
-		Made: time.UnixMilli(h.GetMadeMs()), Program: h.GetProgram(),
+		Made: time.UnixMilli(h.GetMadeMs()), Program: h.GetProgram(), Protected: h.GetProtected(),
 	}
 	return r, nil
 }

@@ -61,6 +61,7 @@ func (w *writer) begin(h Header) error {
 		Revision:  h.Revision,
 		MadeMs:    h.Made.UnixMilli(),
 		Program:   h.Program,
+		Protected: h.Protected,
 	}).MarshalVT()
 	if err != nil {
 		return err

@@ -51,6 +51,8 @@ type Header struct {
 type Namespace struct {
 	Name string
 	ID   uint32
+	// Protected reports that the cluster had authentication enabled.
+	Protected bool
 }
 
 // Write writes a backup. state writes the state of one shard.
@@ -59,7 +61,7 @@ func Write(out io.Writer, h Header, state func(shard uint64, out io.Writer) erro
 	both := io.MultiWriter(out, sum)
 	header := &storagev1.BackupHeader{ClusterId: h.Cluster, ShardIds: h.Shards, MadeMs: h.Made.UnixMilli(), Program: h.Program}
 	if h.Namespace != nil {
-		header.Namespace = &storagev1.BackupNamespace{Name: h.Namespace.Name, Id: h.Namespace.ID}
+		header.Namespace = &storagev1.BackupNamespace{Name: h.Namespace.Name, Id: h.Namespace.ID, Protected: h.Namespace.Protected}
 	}
 	raw, err := header.MarshalVT()
 	if err != nil {
@@ -119,7 +121,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 	}
 	r.header = Header{Cluster: h.GetClusterId(), Shards: h.GetShardIds(), Made: time.UnixMilli(h.GetMadeMs()), Program: h.GetProgram()}
 	if ns := h.GetNamespace(); ns != nil {
-		r.header.Namespace = &Namespace{Name: ns.GetName(), ID: ns.GetId()}
+		r.header.Namespace = &Namespace{Name: ns.GetName(), ID: ns.GetId(), Protected: ns.GetProtected()}
 	}
 	return r, nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"os"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -11,6 +12,22 @@ import (
 
 	"github.com/conclavehq/conclave/internal/etcdauth"
 )
+
+// ReadAuth reads only the users and roles of a file.
+func ReadAuth(path string) (s etcdauth.State, err error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return s, err
+	}
+	if err := checkSum(path, info.Size()); err != nil {
+		return s, err
+	}
+	err = view(path, func(tx *bolt.Tx) (err error) {
+		s, err = readAuth(tx)
+		return err
+	})
+	return s, err
+}
 
 func readAuth(tx *bolt.Tx) (etcdauth.State, error) {
 	s := etcdauth.State{

@@ -82,6 +82,22 @@ func (d *Destination) checkMine(status conclave.ImportStatus) error {
 	return conflict
 }
 
+// Admit is called once a destination is known to accept an import, before anything is written to
+// it. It returns the client that writes.
+type Admit func(context.Context) (*conclave.Client, error)
+
+// admit calls an Admit, which may be nil.
+func (d *Destination) admit(ctx context.Context, admit Admit) error {
+	if admit == nil {
+		return nil
+	}
+	client, err := admit(ctx)
+	if err == nil {
+		d.client = client
+	}
+	return err
+}
+
 // Revision returns the namespace's revision after the last import.
 func (d *Destination) Revision() int64 { return int64(d.at) }
 

@@ -289,7 +289,12 @@ func TestSaveAndRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	var file bytes.Buffer
-	header, summary, err := Save(ctx, from, &file, "a test", func(Report) {})
+	moment, err := Begin(ctx, from, "a test", func(Report) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	header := moment.Header
+	summary, err := archive.Write(ctx, &file, header, moment)
 	if err != nil || summary.Keys != 50 || header.Revision != 51 || header.Namespace != "saved" || header.Cluster == 0 {
 		t.Fatalf("%+v, %+v, %v", header, summary, err)
 	}

@@ -17,7 +17,7 @@ const (
 	Copying   Stage = "copying"
 	Following Stage = "following"
 	Comparing Stage = "comparing"
-	// Saving is the only stage of a Save.
+	// Saving is the only stage of reading a Moment.
 	Saving Stage = "saving"
 )
 
@@ -45,6 +45,8 @@ type Move struct {
 	Follow bool
 	Until  int64
 	Stop   <-chan struct{}
+	// Admit may be nil.
+	Admit Admit
 	// Report is called often, from several goroutines but not concurrently.
 	Report func(Report)
 }
@@ -71,6 +73,9 @@ const settled = time.Minute
 func (m Move) Run(ctx context.Context) (Result, error) {
 	head, resumed, err := m.begin(ctx)
 	if err != nil {
+		return Result{}, err
+	}
+	if err := m.Destination.admit(ctx, m.Admit); err != nil {
 		return Result{}, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

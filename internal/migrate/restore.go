@@ -25,7 +25,8 @@ type Restore struct {
 	// Bump is the least distance from the archive's revision; 1 or more.
 	Bump int64
 	Hold time.Duration
-	// Report is as in Move.
+	// Admit and Report are as in Move.
+	Admit  Admit
 	Report func(Report)
 }
 
@@ -84,6 +85,9 @@ func (r Restore) Run(ctx context.Context) (Contents, Result, error) {
 		}
 		revision = max(revision, int64(status.Revision)) // begun before, perhaps with another bump
 	}
+	if err := destination.admit(ctx, r.Admit); err != nil {
+		return contents, Result{}, err
+	}
 
 	in, err := r.Open()
 	if err != nil {
@@ -107,7 +111,7 @@ func (r Restore) Run(ctx context.Context) (Contents, Result, error) {
 	if err != nil {
 		return contents, result, err
 	}
-	if err := restoreSettings(ctx, r.Client, contents.settings, revision); err != nil {
+	if err := restoreSettings(ctx, destination.client, contents.settings, revision); err != nil {
 		return contents, result, err
 	}
 	result.Leases = contents.Leases

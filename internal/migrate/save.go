@@ -2,22 +2,11 @@ package migrate
 
 import (
 	"context"
-	"io"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/archive"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
-
-// Save writes an archive of the current state of the client's namespace.
-func Save(ctx context.Context, client *conclave.Client, out io.Writer, program string, report func(Report)) (archive.Header, archive.Summary, error) {
-	moment, err := Begin(ctx, client, program, report)
-	if err != nil {
-		return archive.Header{}, archive.Summary{}, err
-	}
-	summary, err := archive.Write(ctx, out, moment.Header, moment)
-	return moment.Header, summary, err
-}
 
 // Moment is the state of a client's namespace at one moment, as a source that is read once.
 type Moment struct {

@@ -123,4 +123,6 @@ var (
 	CancelJobs         = Procedure[conclavev1.CancelJobsRequest, conclavev1.CancelJobsResponse]{conclavev1.Procedure_PROCEDURE_QUEUEADMIN_CANCEL_JOBS, conclavev1connect.QueueAdminServiceCancelJobsProcedure}
 	PurgeQueue         = Procedure[conclavev1.PurgeQueueRequest, conclavev1.PurgeQueueResponse]{conclavev1.Procedure_PROCEDURE_QUEUEADMIN_PURGE_QUEUE, conclavev1connect.QueueAdminServicePurgeQueueProcedure}
 	DeleteQueue        = Procedure[conclavev1.DeleteQueueRequest, conclavev1.DeleteQueueResponse]{conclavev1.Procedure_PROCEDURE_QUEUEADMIN_DELETE_QUEUE, conclavev1connect.QueueAdminServiceDeleteQueueProcedure}
+	PrepareSnapshot    = Procedure[conclavev1.PrepareSnapshotRequest, conclavev1.PrepareSnapshotResponse]{conclavev1.Procedure_PROCEDURE_MIGRATION_PREPARE_SNAPSHOT, conclavev1connect.MigrationServicePrepareSnapshotProcedure}
+	ImportAuth         = Procedure[conclavev1.ImportAuthRequest, conclavev1.ImportAuthResponse]{conclavev1.Procedure_PROCEDURE_MIGRATION_IMPORT_AUTH, conclavev1connect.MigrationServiceImportAuthProcedure}
 )

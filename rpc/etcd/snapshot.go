@@ -14,10 +14,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/boltfile"
-	"github.com/conclavehq/conclave/internal/version"
+	"github.com/conclavehq/conclave/internal/etcdauth"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/inventory"
 )
 
 const (
@@ -27,15 +30,22 @@ const (
 	snapshotLeases = 10_000
 )
 
-// Snapshot streams the namespace's keys and leases, as this node has them, as a database file
-// of etcd for etcdutl and `conclave snapshot restore`. Its SHA-256 follows.
+// Snapshot streams the namespace's keys and leases and the users and roles, as this node has
+// them, as a database file of etcd for etcdutl and `conclave snapshot restore`. Its SHA-256
+// follows. The protocol has no warnings, so what the file lacks is logged.
 func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStreamingServer[pb.SnapshotResponse]) error {
 	ctx, done := m.untilDrained(stream.Context())
 	defer done()
 	source := &snapshotSource{server: m.Server}
-	header, size, err := source.open(ctx)
+	where, size, err := source.open(ctx)
 	if err != nil {
 		return err
+	}
+	// After the revision is chosen: the file must not have keys that were written under
+	// authentication, and the state from before it was enabled.
+	auth, omitted, err := m.snapshotScope(ctx, where)
+	if err != nil {
+		return m.explain(ctx, err)
 	}
 	dir, err := m.config.Scratch(size)
 	if err != nil {
@@ -43,7 +53,7 @@ func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStr
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	began, path := time.Now(), filepath.Join(dir, "db")
-	if err := boltfile.Write(ctx, path, boltfile.Header{Revision: header.Revision}, source); err != nil {
+	if err := boltfile.Write(ctx, path, boltfile.Header{Revision: source.revision, Auth: auth}, source); err != nil {
 		return m.explain(ctx, err)
 	}
 	file, err := os.Open(path)
@@ -58,8 +68,23 @@ func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStr
 	if err != nil {
 		return m.explain(ctx, err)
 	}
-	m.config.Log.Info().Int64("revision", header.Revision).Int64("bytes", bytes).Dur("took", time.Since(began)).Msg("sent a snapshot")
+	m.config.Log.Info().Int64("revision", source.revision).Int64("bytes", bytes).Dur("took", time.Since(began)).Msg("sent a snapshot")
+	if len(omitted) > 0 {
+		m.config.Log.Warn().Strs("omitted", omitted).Msg("the snapshot in etcd's format leaves out data; `conclave snapshot save --all` saves everything")
+	}
 	return nil
+}
+
+// snapshotScope returns the users and roles for the caller's snapshot, and what it leaves out.
+func (s *Server) snapshotScope(ctx context.Context, where cluster.Namespace) (auth etcdauth.State, omitted []string, err error) {
+	var export rights.Export
+	if s.config.Rights != nil {
+		if export, err = s.config.Rights.ExportAuth(ctx, where, true); err != nil {
+			return auth, nil, err
+		}
+	}
+	omitted, err = inventory.Omitted(ctx, s.cluster, where, inventory.Etcd, export)
+	return export.Auth, omitted, err
 }
 
 // sendSnapshot sends a file and its SHA-256.
@@ -102,23 +127,17 @@ type snapshotSource struct {
 var _ archive.Source = (*snapshotSource)(nil)
 
 // open chooses the revision and estimates the size.
-func (s *snapshotSource) open(ctx context.Context) (archive.Header, int64, error) {
+func (s *snapshotSource) open(ctx context.Context) (cluster.Namespace, int64, error) {
 	_, state, err := s.server.ask(ctx, true, &queryv1.Query{Body: &queryv1.Query_GetStatus{GetStatus: &queryv1.GetStatus{}}})
 	if err != nil {
-		return archive.Header{}, 0, err
+		return cluster.Namespace{}, 0, err
 	}
 	where, answer, err := s.server.ask(ctx, true, leasePageAfter(0))
 	if err != nil {
-		return archive.Header{}, 0, err
+		return cluster.Namespace{}, 0, err
 	}
 	s.revision, s.first = answer.GetRevision(), answer.GetListLeases()
-	return archive.Header{
-		Cluster:   s.server.cluster.Standing(where.Shard).ClusterID,
-		Namespace: where.Name,
-		Revision:  s.revision,
-		Made:      time.Now(),
-		Program:   "conclave " + version.Version,
-	}, state.GetGetStatus().GetDiskBytes(), nil
+	return where, state.GetGetStatus().GetDiskBytes(), nil
 }
 
 // Leases reads a page of leases.

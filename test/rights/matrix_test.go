@@ -187,8 +187,10 @@ func (m *matrix) fill(d door, r row, at, before target) {
 		got, moved := m.make(d, r, who, body)
 		m.cells++
 		where := fmt.Sprintf("%s over %s, user %q, %s", r.call, d.name, who.name, body)
-		// A backup has everything that a restored cluster needs.
-		if !strings.HasSuffix(r.call, "/Backup") && (strings.Contains(got.body, "$2a$") || strings.Contains(got.body, encode("$2a$")[:5])) {
+		// An administrator's backup or snapshot has everything that a restored cluster needs.
+		saves := strings.HasSuffix(r.call, "/Backup") || strings.HasSuffix(r.call, "Snapshot")
+		credentials := saves && judge(who, "admin cluster", at.namespace, at.name) == allowed
+		if !credentials && (strings.Contains(got.body, "$2a$") || strings.Contains(got.body, encode("$2a$")[:5])) {
 			m.t.Errorf("%s: shows the hash of a password: %s", where, got.body)
 		}
 		if want == allowed {

@@ -399,6 +399,8 @@ var native = []row{
 	{call: "conclave.v1.AuthService/ListRoles", body: `{}`, needs: "admin cluster", before: hasUser, shows: "hidden"},
 	{call: "conclave.v1.AuthService/GrantPermission", body: `{"role":"$user","permission":{"rights":["admin"]}}`, needs: "admin cluster", before: hasUser},
 	{call: "conclave.v1.AuthService/RevokePermission", body: `{"role":"$user","permission":{"thing":"key","name":"hidden"}}`, needs: "admin cluster", before: hasUser},
+	{call: "conclave.v1.MigrationService/ImportAuth", body: `{"auth":{"roles":["CghpbXBvcnRlZA=="]}}`, needs: "admin cluster"},
+	{call: "conclave.v1.MigrationService/PrepareSnapshot", body: `{"format":"etcd"}`, needs: "read key all", or: "admin cluster", shows: "enabled"},
 
 	{call: "conclave.v1.PipelineService/Pipeline", needs: elsewhere},
 	{call: "conclave.v1.PipelineService/WatchMany", needs: elsewhere},

@@ -141,6 +141,8 @@ const (
 	Procedure_PROCEDURE_PARTITION_BREAK_MEMBERSHIP    Procedure = 183
 	Procedure_PROCEDURE_PARTITION_GET_GROUP           Procedure = 184
 	Procedure_PROCEDURE_PARTITION_LIST_GROUPS         Procedure = 185
+	Procedure_PROCEDURE_MIGRATION_PREPARE_SNAPSHOT    Procedure = 210
+	Procedure_PROCEDURE_MIGRATION_IMPORT_AUTH         Procedure = 211
 )
 
 // Enum value maps for Procedure.
@@ -261,6 +263,8 @@ var (
 		183: "PROCEDURE_PARTITION_BREAK_MEMBERSHIP",
 		184: "PROCEDURE_PARTITION_GET_GROUP",
 		185: "PROCEDURE_PARTITION_LIST_GROUPS",
+		210: "PROCEDURE_MIGRATION_PREPARE_SNAPSHOT",
+		211: "PROCEDURE_MIGRATION_IMPORT_AUTH",
 	}
 	Procedure_value = map[string]int32{
 		"PROCEDURE_UNSPECIFIED":                   0,
@@ -378,6 +382,8 @@ var (
 		"PROCEDURE_PARTITION_BREAK_MEMBERSHIP":    183,
 		"PROCEDURE_PARTITION_GET_GROUP":           184,
 		"PROCEDURE_PARTITION_LIST_GROUPS":         185,
+		"PROCEDURE_MIGRATION_PREPARE_SNAPSHOT":    210,
+		"PROCEDURE_MIGRATION_IMPORT_AUTH":         211,
 	}
 )
 
@@ -1002,7 +1008,7 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\tCallError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
-	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\x98\x1f\n" +
+	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xe9\x1f\n" +
 	"\tProcedure\x12\x19\n" +
 	"\x15PROCEDURE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10PROCEDURE_KV_PUT\x10\x01\x12\x14\n" +
@@ -1119,7 +1125,9 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"$PROCEDURE_PARTITION_YIELD_PARTITIONS\x10\xb6\x01\x12)\n" +
 	"$PROCEDURE_PARTITION_BREAK_MEMBERSHIP\x10\xb7\x01\x12\"\n" +
 	"\x1dPROCEDURE_PARTITION_GET_GROUP\x10\xb8\x01\x12$\n" +
-	"\x1fPROCEDURE_PARTITION_LIST_GROUPS\x10\xb9\x012\xae\x01\n" +
+	"\x1fPROCEDURE_PARTITION_LIST_GROUPS\x10\xb9\x01\x12)\n" +
+	"$PROCEDURE_MIGRATION_PREPARE_SNAPSHOT\x10\xd2\x01\x12$\n" +
+	"\x1fPROCEDURE_MIGRATION_IMPORT_AUTH\x10\xd3\x012\xae\x01\n" +
 	"\x0fPipelineService\x12K\n" +
 	"\bPipeline\x12\x1c.conclave.v1.PipelineRequest\x1a\x1d.conclave.v1.PipelineResponse(\x010\x01\x12N\n" +
 	"\tWatchMany\x12\x1d.conclave.v1.WatchManyRequest\x1a\x1e.conclave.v1.WatchManyResponse(\x010\x01B\xae\x01\n" +

@@ -31,8 +31,10 @@ type ArchiveHeader struct {
 	// The keys are as they were at this revision.
 	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Unix time in milliseconds, and which program wrote it: for people.
-	MadeMs        int64  `protobuf:"varint,4,opt,name=made_ms,json=madeMs,proto3" json:"made_ms,omitempty"`
-	Program       string `protobuf:"bytes,5,opt,name=program,proto3" json:"program,omitempty"`
+	MadeMs  int64  `protobuf:"varint,4,opt,name=made_ms,json=madeMs,proto3" json:"made_ms,omitempty"`
+	Program string `protobuf:"bytes,5,opt,name=program,proto3" json:"program,omitempty"`
+	// The cluster had authentication enabled.
+	Protected     bool `protobuf:"varint,6,opt,name=protected,proto3" json:"protected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -100,6 +102,13 @@ func (x *ArchiveHeader) GetProgram() string {
 		return x.Program
 	}
 	return ""
+}
+
+func (x *ArchiveHeader) GetProtected() bool {
+	if x != nil {
+		return x.Protected
+	}
+	return false
 }
 
 // ArchiveBlock is a part of an archive.
@@ -571,7 +580,9 @@ type BackupNamespace struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The first column of its records.
-	Id            uint32 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Id uint32 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	// The cluster had authentication enabled.
+	Protected     bool `protobuf:"varint,3,opt,name=protected,proto3" json:"protected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,18 +631,26 @@ func (x *BackupNamespace) GetId() uint32 {
 	return 0
 }
 
+func (x *BackupNamespace) GetProtected() bool {
+	if x != nil {
+		return x.Protected
+	}
+	return false
+}
+
 var File_conclave_storage_v1_archive_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_archive_proto_rawDesc = "" +
 	"\n" +
-	"!conclave/storage/v1/archive.proto\x12\x13conclave.storage.v1\x1a\x1aconclave/log/v1/rate.proto\"\x9b\x01\n" +
+	"!conclave/storage/v1/archive.proto\x12\x13conclave.storage.v1\x1a\x1aconclave/log/v1/rate.proto\"\xb9\x01\n" +
 	"\rArchiveHeader\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevision\x12\x17\n" +
 	"\amade_ms\x18\x04 \x01(\x03R\x06madeMs\x12\x18\n" +
-	"\aprogram\x18\x05 \x01(\tR\aprogram\"\xf7\x01\n" +
+	"\aprogram\x18\x05 \x01(\tR\aprogram\x12\x1c\n" +
+	"\tprotected\x18\x06 \x01(\bR\tprotected\"\xf7\x01\n" +
 	"\fArchiveBlock\x123\n" +
 	"\x04keys\x18\x01 \x03(\v2\x1f.conclave.storage.v1.ArchiveKeyR\x04keys\x129\n" +
 	"\x06leases\x18\x02 \x03(\v2!.conclave.storage.v1.ArchiveLeaseR\x06leases\x126\n" +
@@ -665,10 +684,11 @@ const file_conclave_storage_v1_archive_proto_rawDesc = "" +
 	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\x12\x17\n" +
 	"\amade_ms\x18\x03 \x01(\x03R\x06madeMs\x12\x18\n" +
 	"\aprogram\x18\x04 \x01(\tR\aprogram\x12B\n" +
-	"\tnamespace\x18\x05 \x01(\v2$.conclave.storage.v1.BackupNamespaceR\tnamespace\"5\n" +
+	"\tnamespace\x18\x05 \x01(\v2$.conclave.storage.v1.BackupNamespaceR\tnamespace\"S\n" +
 	"\x0fBackupNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\rR\x02idB\xdd\x01\n" +
+	"\x02id\x18\x02 \x01(\rR\x02id\x12\x1c\n" +
+	"\tprotected\x18\x03 \x01(\bR\tprotectedB\xdd\x01\n" +
 	"\x17com.conclave.storage.v1B\fArchiveProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
 var (

@@ -1,0 +1,125 @@
+package rights
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/etcdauth"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+// quorumWait is how long a snapshot waits for the latest users and roles. Without a quorum, it
+// has those that this node knows, like its keys.
+const quorumWait = 2 * time.Second
+
+var (
+	clusterAdmin = entry.Need{Right: logv1.Right_RIGHT_ADMIN, Thing: logv1.Thing_THING_CLUSTER, RangeEnd: []byte{0}}
+	allKeys      = entry.Need{Right: logv1.Right_RIGHT_READ, Thing: logv1.Thing_THING_KEY, Name: []byte{0}, RangeEnd: []byte{0}}
+)
+
+// Export is what a snapshot of a namespace may say about users and roles.
+type Export struct {
+	// Administrator reports whether the caller administers the cluster.
+	Administrator bool
+	// Exists reports whether the cluster has users or roles.
+	Exists bool
+	// Auth is set if it was requested. Only an administrator's has credentials.
+	Auth etcdauth.State
+	// Omitted is what Auth lacks.
+	Omitted []string
+}
+
+// ExportAuth returns the Export for a caller who administers the cluster or may read all keys of
+// the namespace.
+func (g *Guard) ExportAuth(ctx context.Context, where cluster.Namespace, withAuth bool) (Export, error) {
+	brief, cancel := context.WithTimeout(ctx, quorumWait)
+	defer cancel()
+	if unconfirmed := g.load(brief, cluster.ReadOptions{}); unconfirmed != nil {
+		if err := g.load(ctx, cluster.ReadOptions{Serializable: true}); err != nil {
+			return Export{}, err
+		}
+		if g.table.Load().behind(g.cluster.Floor(where.Shard)) {
+			return Export{}, unconfirmed
+		}
+	}
+	var export Export
+	t, refusal := g.decide(ctx, func(t *table) (refusal *logv1.Refusal) {
+		_, refusal = t.allow(ctx, 0, func(found func(entry.Need)) { found(clusterAdmin) })
+		if export.Administrator = refusal == nil; !export.Administrator {
+			_, refusal = t.allow(ctx, where.ID, func(found func(entry.Need)) { found(allKeys) })
+		}
+		return refusal
+	})
+	if refusal != nil {
+		return Export{}, &cluster.RefusedError{Refusal: refusal}
+	}
+	export.Exists = t.users.Len()+t.roles.Len() > 0
+	switch {
+	case !withAuth:
+	case export.Administrator:
+		export.Auth, export.Omitted = etcdauth.FromRights(t.records(), where.ID)
+		if export.Exists {
+			g.audit.did(ctx, t, "export users and roles for a snapshot of namespace "+where.Name, nil)
+		}
+	default:
+		export.Auth = etcdauth.Withheld()
+		export.Omitted = []string{"users and roles, which only a cluster administrator's snapshot has (a cluster that is restored from this one admits only a client certificate of root)"}
+	}
+	return export, nil
+}
+
+// records returns all users, with their secrets, and all roles.
+func (t *table) records() *queryv1.Rights {
+	all := &queryv1.Rights{Revision: t.GetRevision(), Enabled: t.GetEnabled(), Roles: t.roles.Values()}
+	for _, u := range t.users.Values() {
+		all.Users = append(all.Users, u.User)
+	}
+	return all
+}
+
+// PlanImport returns how etcd's users and roles would be added, to a cluster administrator.
+func (g *Guard) PlanImport(ctx context.Context, where cluster.Namespace, auth etcdauth.State) (etcdauth.Plan, error) {
+	t, err := g.administrators(ctx)
+	if err != nil {
+		return etcdauth.Plan{}, err
+	}
+	return auth.Merge(t.records(), &logv1.Namespace{Name: where.Name, Id: where.ID}, newTokenKey())
+}
+
+// importBatch is the number of changes after which Import starts no further step.
+const importBatch = 100
+
+// Import carries out the first steps of a plan, and reports whether there are more.
+func (g *Guard) Import(ctx context.Context, plan etcdauth.Plan) (more bool, err error) {
+	changes := 0
+	for _, step := range plan.Steps {
+		if changes >= importBatch {
+			return true, nil
+		}
+		for _, cmd := range step {
+			if err := g.Change(ctx, "import from etcd: "+describeImport(cmd), cmd); err != nil {
+				return false, err
+			}
+		}
+		changes += len(step)
+	}
+	return false, nil
+}
+
+// describeImport returns the audit record's text for a command of a plan.
+func describeImport(cmd *logv1.Command) string {
+	switch body := cmd.GetBody().(type) {
+	case *logv1.Command_AddRole:
+		return "add role " + body.AddRole.GetName()
+	case *logv1.Command_GrantPermission:
+		p := body.GrantPermission.GetPermission()
+		return fmt.Sprintf("grant a permission to role %s: %s from %q to %q", body.GrantPermission.GetRole(), p.GetRight(), p.GetKey(), p.GetRangeEnd())
+	case *logv1.Command_AddUser:
+		return fmt.Sprintf("add user %s with the roles %q", body.AddUser.GetName(), body.AddUser.GetRoles())
+	}
+	return "enable users"
+}

@@ -1,0 +1,158 @@
+// Package inventory finds out what a cluster has that a snapshot of one namespace leaves out.
+// It reads this node's replicas, so it works without a quorum.
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/rights"
+)
+
+// Format is a file format for snapshots of one namespace. Each has less than the one before.
+type Format int
+
+// The formats.
+const (
+	Conclave Format = iota + 1
+	Keys
+	Etcd
+)
+
+// Formats are the formats by name.
+var Formats = map[string]Format{"conclave": Conclave, "keys": Keys, "etcd": Etcd}
+
+// Cluster answers queries.
+type Cluster interface {
+	Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
+}
+
+// kind is a resource type other than keys and leases.
+type kind struct {
+	name string
+	// last is the last format that has it.
+	last  Format
+	first *queryv1.Query
+	count func(*queryv1.Answer) int
+}
+
+// kinds returns new queries each time, because the rights change them.
+func kinds() []kind {
+	type answer = *queryv1.Answer
+	return []kind{
+		{"queues and their jobs", Conclave, &queryv1.Query{Body: &queryv1.Query_ListQueues{ListQueues: &queryv1.ListQueues{Limit: 1}}},
+			func(a answer) int { return len(a.GetListQueues().GetQueues()) }},
+		{"schedules", Conclave, &queryv1.Query{Body: &queryv1.Query_ListSchedules{ListSchedules: &queryv1.ListSchedules{Limit: 1}}},
+			func(a answer) int { return len(a.GetListSchedules().GetSchedules()) }},
+		{"counters", Keys, &queryv1.Query{Body: &queryv1.Query_ListCounters{ListCounters: &queryv1.ListCounters{Limit: 1}}},
+			func(a answer) int { return len(a.GetListCounters().GetCounters()) }},
+		{"rate limits", Keys, &queryv1.Query{Body: &queryv1.Query_ListRates{ListRates: &queryv1.ListRates{Limit: 1, Fixed: true}}},
+			func(a answer) int { return len(a.GetListRates().GetRates()) }},
+		{"mutexes", Conclave, &queryv1.Query{Body: &queryv1.Query_ListMutexes{ListMutexes: &queryv1.ListMutexes{Limit: 1}}},
+			func(a answer) int { return len(a.GetListMutexes().GetMutexes()) }},
+		{"elections", Conclave, &queryv1.Query{Body: &queryv1.Query_ListElections{ListElections: &queryv1.ListElections{Limit: 1}}},
+			func(a answer) int { return len(a.GetListElections().GetElections()) }},
+		{"services", Conclave, &queryv1.Query{Body: &queryv1.Query_ListServices{ListServices: &queryv1.ListServices{Limit: 1}}},
+			func(a answer) int { return len(a.GetListServices().GetServices()) }},
+		{"barriers", Conclave, &queryv1.Query{Body: &queryv1.Query_ListBarriers{ListBarriers: &queryv1.ListBarriers{Limit: 1}}},
+			func(a answer) int { return len(a.GetListBarriers().GetBarriers()) }},
+		{"partition groups", Conclave, &queryv1.Query{Body: &queryv1.Query_ListGroups{ListGroups: &queryv1.ListGroups{Limit: 1}}},
+			func(a answer) int { return len(a.GetListGroups().GetGroups()) }},
+	}
+}
+
+// Omitted describes what exists and is not in a snapshot of a namespace. It names resource types
+// even if the caller may not read them, and other namespaces only to an administrator.
+func Omitted(ctx context.Context, c Cluster, where cluster.Namespace, format Format, users rights.Export) ([]string, error) {
+	omitted, err := beyond(ctx, c, where.Shard, where.ID, format)
+	if err != nil {
+		return nil, err
+	}
+	if format == Keys && !users.Administrator {
+		omitted = append(omitted, "any counters and rate limits that the user may not read")
+	}
+	others, err := OthersInUse(ctx, c, where, cluster.ReadOptions{Serializable: true})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(others) > 0 && users.Administrator:
+		omitted = append(omitted, "other namespaces ("+Names(others)+")")
+	case len(others) > 0:
+		omitted = append(omitted, "other namespaces")
+	}
+	if format != Etcd && users.Exists {
+		omitted = append(omitted, "users and roles")
+	}
+	return append(omitted, users.Omitted...), nil
+}
+
+// beyond returns the resource types of a namespace that a format lacks.
+func beyond(ctx context.Context, c Cluster, shard uint64, namespace uint32, format Format) (names []string, err error) {
+	for _, k := range kinds() {
+		if format <= k.last {
+			continue
+		}
+		k.first.NamespaceId = namespace
+		answer, err := ask(ctx, c, shard, cluster.ReadOptions{Serializable: true}, k.first)
+		if err != nil {
+			return nil, err
+		}
+		if k.count(answer) > 0 {
+			names = append(names, k.name)
+		}
+	}
+	return names, nil
+}
+
+// OthersInUse returns the names of the other namespaces that have been written to.
+func OthersInUse(ctx context.Context, c Cluster, where cluster.Namespace, read cluster.ReadOptions) (names []string, err error) {
+	all, err := ask(ctx, c, cluster.SystemShard, read, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
+	if err != nil {
+		return nil, err
+	}
+	for _, ns := range all.GetListNamespaces().GetNamespaces() {
+		if ns.GetId() == where.ID || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
+			continue
+		}
+		head, err := c.Query(rights.Node(ctx), ns.GetShardId(), read, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+		if err != nil {
+			return nil, err
+		}
+		// A rejection means that this replica does not have the namespace yet, or not any more.
+		used := head.GetRefusal() != nil || head.GetRevision() > 1
+		if !used {
+			found, err := beyond(ctx, c, ns.GetShardId(), ns.GetId(), Etcd)
+			if err != nil {
+				return nil, err
+			}
+			used = len(found) > 0
+		}
+		if used {
+			names = append(names, ns.GetName())
+		}
+	}
+	return names, nil
+}
+
+// maxNames is the number of namespaces in a message.
+const maxNames = 10
+
+// Names lists namespaces for a message.
+func Names(names []string) string {
+	if len(names) <= maxNames {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+}
+
+func ask(ctx context.Context, c Cluster, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+	answer, err := c.Query(rights.Node(ctx), shard, read, q)
+	if err == nil && answer.GetRefusal() != nil {
+		err = &cluster.RefusedError{Refusal: answer.GetRefusal()}
+	}
+	return answer, err
+}
