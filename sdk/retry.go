@@ -59,6 +59,9 @@ type attempts struct {
 	client *Client
 	effect effect
 	waits  bool // whether an attempt may have no answer for long
+	// optional is set if the caller can do without a call that the nodes lack, and so does not
+	// wait for their upgrade.
+	optional bool
 
 	backoff backoff
 
@@ -114,6 +117,9 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 			// The node rejected the retry without looking up the outcome of the earlier attempt.
 			return &Error{Reason: reasonOutcomeUnknown, Message: "it may or may not have happened", cause: e}
 		}
+		return e
+	}
+	if a.optional && e.unknownCall && a.backoff.failures >= len(a.client.endpoints.nodes)-1 {
 		return e
 	}
 	a.unknown = a.unknown || (a.effect != reads && !e.hadNoEffect())

@@ -98,16 +98,26 @@ func (i *authImport) run(ctx context.Context, source etcdauth.State) (*conclave.
 
 // without decides whether the keys may be written although their users cannot be imported.
 func (i *authImport) without(ctx context.Context, source etcdauth.State, why string) error {
-	ctx, cancel := i.brief(ctx)
+	if source.Enabled {
+		if err := i.requireAuth(ctx, i.client, "its users and roles cannot be imported: "+why); err != nil {
+			return err
+		}
+	}
+	i.warning("users and roles are not imported: %s", why)
+	return nil
+}
+
+// requireAuth fails if the cluster has authentication disabled. why says why it cannot be enabled.
+func (a *app) requireAuth(ctx context.Context, client *conclave.Client, why string) error {
+	ctx, cancel := a.brief(ctx)
 	defer cancel()
-	here, err := i.client.Auth(ctx)
+	here, err := client.Auth(ctx)
 	if err != nil && !errors.Is(err, conclave.ErrNotUpgraded) {
 		return err
 	}
-	if source.Enabled && !here.Enabled {
-		return wouldOpen("its users and roles cannot be imported: " + why)
+	if !here.Enabled {
+		return wouldOpen(why)
 	}
-	i.warning("users and roles are not imported: %s", why)
 	return nil
 }
 

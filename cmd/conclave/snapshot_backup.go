@@ -10,7 +10,6 @@ import (
 
 	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/internal/etcdauth"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -166,8 +165,8 @@ func (a *app) restoreNamespace(ctx context.Context, path string, bump int64, pro
 	}
 	show := a.newProgress()
 	defer show.end()
-	if protected {
-		if _, err := (&authImport{app: a, show: show, client: client}).run(ctx, etcdauth.Withheld()); err != nil {
+	if protected && !a.skipAuth {
+		if err := a.requireAuth(ctx, client, "the snapshot of a namespace has no users"); err != nil {
 			return err
 		}
 	}
