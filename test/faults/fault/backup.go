@@ -157,6 +157,9 @@ func (s *Scene) conclave(ctx context.Context, args ...string) (string, error) {
 	args = append(args, "--endpoints", strings.Join(endpoints, ","), "--timeout", "30s")
 	cmd := exec.CommandContext(ctx, s.Binary, args...)
 	cmd.Env = s.Cluster.CLIEnv()
-	out, err := cmd.CombinedOutput()
+	out, err := cmd.Output() // a command that succeeds may print warnings
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
+		out = append(out, failed.Stderr...)
+	}
 	return string(out), err
 }
