@@ -152,7 +152,7 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "internal/etcddata", "internal/etcdauth", "benchmarks/...", "test/faults/..."},
+		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "internal/etcddata", "internal/etcdauth", "internal/discovery", "benchmarks/...", "test/faults/..."},
 		not:    grpc,
 		why:    "grpc-go and etcd's messages are there for the etcd surface alone, and for the packages that read and write the data of an etcd",
 	},
