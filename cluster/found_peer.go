@@ -77,7 +77,7 @@ func (c *Cluster) vouchFounder(source founders.Source, name string, cert *x509.C
 	for _, m := range source.Members {
 		switch {
 		case m.Name != name:
-		case cert == nil:
+		case cert == nil, c.cfg.Secure.AdmitsUnnamed(cert):
 			return nil
 		default:
 			return secure.Vouches(cert, name, hostOf(m.URL), hostOf(c.directory.configured[name]))

@@ -74,7 +74,7 @@ func (c *Cluster) peerHandler() http.Handler {
 		}
 		name, member := r.Header.Get(nodeHeader), r.Header.Get(clusterHeader) == formatID(c.id.ClusterID)
 		if cert := transport.Certificate(connOf(r)); cert != nil {
-			if err := c.directory.vouch(cert, name); err != nil {
+			if err := c.vouch(cert, name); err != nil {
 				c.strangers.Warn().Err(err).Str("from", r.RemoteAddr).Msg("a request on the peer port was refused")
 				http.Error(w, err.Error(), http.StatusForbidden)
 				return

@@ -51,8 +51,8 @@ type Machine interface {
 	// their history.
 	Subscribe(f feed.Filter) *feed.Subscription
 	Watch(req feed.WatchRequest) (*feed.Watcher, error)
-	// DiskBytes returns the size of the machine's files and PendingBytes how much it
-	// has in memory to be written. KeyBytes estimates the size on disk of the current
+	// DiskBytes returns the size of the machine's tables and unwritten data, and PendingBytes the
+	// most that it can have in memory to be written. KeyBytes estimates the size on disk of the current
 	// versions of key, or of the keys in [key, rangeEnd). Reclaim frees the space of
 	// deleted records if DeletedBytes is at least least, and returns how much that is.
 	DiskBytes() int64

@@ -43,6 +43,8 @@ type peer struct {
 	calls  *forwarder
 	// etcdURLs are from the node's last status; nil before the first one.
 	etcdURLs atomic.Pointer[[]string]
+	// polling is held by pollRoom.
+	polling sync.Mutex
 	// forget ends the goroutines of this peer.
 	forget context.CancelFunc
 

@@ -90,8 +90,11 @@ func (p *peerServer) Hash(ctx context.Context, req *peerv1.HashRequest) (*peerv1
 }
 
 // Status implements PeerService.
-func (p *peerServer) Status(_ context.Context, req *peerv1.StatusRequest) (*peerv1.StatusResponse, error) {
+func (p *peerServer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.StatusResponse, error) {
 	c := p.cluster
+	if err := c.serveRoom(ctx, req); err != nil {
+		return nil, connect.NewError(connect.CodeUnavailable, err)
+	}
 	own := c.DiskRoom()
 	answer := &peerv1.StatusResponse{Name: c.id.Name, Version: c.cfg.Version, NoSpace: own.Short, EtcdUrls: c.cfg.EtcdURLs}
 	if spare, watched := own.spare(); watched {

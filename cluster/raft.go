@@ -79,7 +79,7 @@ func (c *Cluster) openRaft() (err error) {
 			c.checkStranger(peer)
 			return c.directory.admit(peer)
 		},
-		Vouch: c.directory.vouch,
+		Vouch: c.vouch,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return c.dialer.connect(ctx, address)
 		},

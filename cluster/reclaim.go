@@ -19,9 +19,10 @@ const (
 	reclaimKeeps = 100
 	// worthReclaiming is how many bytes deleted records must take for makeRoom to rewrite tables:
 	// busy tables always have some. That is an estimate, which misses large values among small
-	// ones. So while writes are refused, tables are also rewritten each reclaimAllPause, whatever
-	// it says.
+	// ones. So while writes are rejected, tables are rewritten whatever it says, but only for
+	// one part in reclaimAllShare of the time, and at least each reclaimAllPause.
 	worthReclaiming = 1 << 20
+	reclaimAllShare = 10
 	reclaimAllPause = 5 * time.Minute
 )
 
@@ -30,16 +31,16 @@ const (
 // entries, which may not arrive while writes are refused.
 func (c *Cluster) makeRoom(ctx context.Context) {
 	cut := make(map[uint64]uint64) // by shard, the applied index when its log was last cut
-	var all time.Time              // when tables were last rewritten whatever the estimate
+	var nextAll time.Time          // when tables may be rewritten whatever the estimate
 	for {
 		select {
 		case <-c.reclaim:
 		case <-ctx.Done():
 			return
 		}
-		least := int64(worthReclaiming)
-		if c.DiskRoom().Short && time.Since(all) > reclaimAllPause {
-			all, least = time.Now(), 0
+		began, least := time.Now(), int64(worthReclaiming)
+		if c.DiskRoom().Short && began.After(nextAll) {
+			least = 0
 		}
 		for _, id := range c.id.shards() {
 			s := c.shards[id]
@@ -50,6 +51,9 @@ func (c *Cluster) makeRoom(ctx context.Context) {
 				})
 			}
 			s.reclaim(ctx, least)
+		}
+		if least == 0 {
+			nextAll = began.Add(min(reclaimAllShare*time.Since(began), reclaimAllPause))
 		}
 		if !pause.For(ctx, reclaimPause) {
 			return
@@ -70,6 +74,9 @@ func (c *Cluster) Defragment(ctx context.Context) error {
 }
 
 func (c *Cluster) defragment(ctx context.Context) error {
+	if c.DiskRoom().Short {
+		c.catchUp(ctx)
+	}
 	freed := int64(0)
 	for _, id := range c.id.shards() {
 		bytes, err := c.shards[id].machine.Reclaim(ctx, 0)
@@ -82,7 +89,7 @@ func (c *Cluster) defragment(ctx context.Context) error {
 	} else {
 		c.log.Info().Int64("bytes", freed).Msg("defragmented: disk space was given back")
 	}
-	return nil
+	return c.recheckQuota(ctx)
 }
 
 // DeletedBytes estimates how much Defragment would free.

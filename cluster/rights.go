@@ -92,6 +92,9 @@ func (c *Cluster) RaiseFloors(ctx context.Context) error {
 	return nil
 }
 
+// CommandFormat returns the newest command format that all nodes know.
+func (c *Cluster) CommandFormat() uint32 { return c.commonFormat() }
+
 type stampKey struct{}
 
 // Stamped returns a context whose calls change the system shard on the strength of a

@@ -24,22 +24,30 @@ const (
 //
 //	roomy ──free < least on some node──▶ short ──free ≥ 5/4 least on all, for a second──▶ roomy
 //
+// A node is also short while its state is larger than the quota (room_quota.go).
+//
 // Applying ignores it: every logged command is applied.
 type room struct {
 	// short is set while a node has too little room; tight also while one has less to
 	// spare than a command could delete. Leaders read the rest only if tight is set.
 	short, tight atomic.Bool
+	// overQuota is the result of the last measurement, which holds measuring. checking is held
+	// while this node's own state is updated and announced.
+	overQuota           atomic.Bool
+	measuring, checking sync.Mutex
 
 	mu struct {
 		sync.Mutex
 		// until is when the report of each node without room expires.
 		until map[string]time.Time
 		own   DiskRoom
-		// lacked is when this node last had too little.
+		// lacked is when this node last had too little disk space.
 		lacked time.Time
+		// lowOnDisk is set if the node is short for another reason than its quota.
+		lowOnDisk bool
 		// spare is what the other nodes that watch their disks can spare.
 		spare map[string]peerSpare
-		// state is the size of this node's replicas on disk; 0 if unknown.
+		// state is at least the size of this node's replicas on disk; 0 if unknown.
 		state int64
 		// granted is what recent deletes were granted and the disks may not show yet.
 		granted granted
@@ -76,10 +84,11 @@ func (d *DiskRoom) spare() (bytes int64, watched bool) {
 func (r *room) setOwn(own *DiskRoom, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if own.OverQuota || own.LogFull || own.Free < own.Least || r.mu.own.Short && own.Free < own.Least+own.Least/4 {
-		r.mu.lacked = now
+	lowOnDisk := now.Sub(r.mu.lacked) < roomLasts
+	if own.LogFull || own.Free < own.Least || r.mu.lowOnDisk && own.Free < own.Least+own.Least/4 {
+		r.mu.lacked, lowOnDisk = now, true
 	}
-	own.Short = now.Equal(r.mu.lacked) || r.mu.own.Short && now.Sub(r.mu.lacked) < roomLasts
+	r.mu.lowOnDisk, own.Short = lowOnDisk, lowOnDisk || own.OverQuota
 	r.mu.own = *own
 	r.updateTightLocked(now)
 }
@@ -97,13 +106,6 @@ func (r *room) setSpare(node string, bytes *int64, now time.Time) {
 		r.mu.spare[node] = peerSpare{bytes: *bytes, until: now.Add(peerRoomLasts)}
 	}
 	r.updateTightLocked(now)
-}
-
-// stateSize returns the size of this node's replicas on disk, as of the last check.
-func (r *room) stateSize() int64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.mu.state
 }
 
 // setState records the size of this node's replicas on disk.
@@ -173,15 +175,6 @@ func (r *room) shortNodes() []string {
 	}
 	slices.Sort(names)
 	return names
-}
-
-// StateBytes returns the size of this node's replicas on disk, including what is still in
-// memory.
-func (c *Cluster) StateBytes() (bytes int64) {
-	for _, s := range c.shards {
-		bytes += s.machine.DiskBytes() + s.machine.PendingBytes()
-	}
-	return bytes
 }
 
 // DiskRoom returns the space on this node's disk as of the last check.

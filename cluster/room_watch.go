@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -43,14 +44,19 @@ func (c *Cluster) watchRoom(ctx context.Context) {
 	if c.cfg.LeastRoom == nil {
 		return
 	}
+	if c.cfg.Quota > 0 {
+		var measuring sync.WaitGroup
+		defer measuring.Wait()
+		measuring.Go(func() { c.watchQuota(ctx) })
+	}
 	ticker := time.NewTicker(roomPause)
 	defer ticker.Stop()
 	silent := false
 	for looks := 0; ; looks++ {
 		if looks%looksPerState == 0 {
-			c.room.setState(c.StateBytes())
+			c.room.setState(c.StateBytes() + c.pending())
 		}
-		err := c.checkRoom()
+		err := c.checkRoom(ctx)
 		if err != nil && !silent && !errors.Is(err, errors.ErrUnsupported) {
 			c.log.Warn().Err(err).Msg("cannot read the free disk space; the disk is not watched until that succeeds")
 		}
@@ -65,7 +71,9 @@ func (c *Cluster) watchRoom(ctx context.Context) {
 
 // checkRoom checks this node's disk once, and starts reclaiming space if little is
 // left.
-func (c *Cluster) checkRoom() error {
+func (c *Cluster) checkRoom(ctx context.Context) error {
+	c.room.checking.Lock()
+	defer c.room.checking.Unlock()
 	free, total, err := c.cfg.DiskRoom(c.cfg.Dir)
 	if err != nil {
 		return err
@@ -76,8 +84,12 @@ func (c *Cluster) checkRoom() error {
 	}
 	logFree, logLeast, apart := c.logRoom()
 	own.LogFull = apart && logFree < logLeast
-	own.OverQuota = c.cfg.Quota > 0 && c.room.stateSize() > c.cfg.Quota
+	own.OverQuota = c.room.overQuota.Load()
+	wasShort := c.DiskRoom().Short
 	c.room.setOwn(&own, time.Now())
+	if wasShort && !own.Short {
+		c.announceRoom(ctx) // first, so that the leaders accept writes when this node lists no alarm
+	}
 	c.setRoom(c.id.Name, own.Short, 0)
 	// Reclaiming takes some room itself: without any, the attempt would end the
 	// process.
@@ -106,7 +118,7 @@ func (c *Cluster) setRoom(node string, short bool, lasts time.Duration) {
 	}
 	switch own := c.DiskRoom(); {
 	case short && node == c.id.Name && own.OverQuota:
-		c.log.Error().Int64("state_bytes", c.room.stateSize()).Int64("quota_bytes", c.cfg.Quota).
+		c.log.Error().Int64("state_bytes", c.StateBytes()).Int64("quota_bytes", c.cfg.Quota).
 			Msg("the state has reached the quota: until it is smaller, the cluster refuses writes that make it larger; compact the history, delete keys, or raise --quota-backend-bytes")
 	case short && node == c.id.Name && own.LogFull:
 		c.log.Error().Str("dir", c.cfg.WALDir).
@@ -115,7 +127,7 @@ func (c *Cluster) setRoom(node string, short bool, lasts time.Duration) {
 		c.log.Error().Int64("free_bytes", own.Free).Int64("least_bytes", own.Least).Str("dir", c.cfg.Dir).
 			Msg("the disk is nearly full: until there is room, the cluster refuses writes that make its state larger; reads and releases still work, and deletes as far as there is room")
 	case short:
-		c.log.Warn().Str("peer", node).Msg("a node's disk is nearly full: until there is room, the cluster refuses writes that make its state larger")
+		c.log.Warn().Str("peer", node).Msg("a node's disk is nearly full, or its state has reached the quota: until there is room, the cluster refuses writes that make its state larger")
 	default:
 		c.log.Info().Str("peer", node).Bool("all", all).Msg("the node's disk has room again")
 	}
@@ -125,13 +137,24 @@ func (c *Cluster) setRoom(node string, short bool, lasts time.Duration) {
 func (c *Cluster) watchRoomOf(ctx context.Context, p *peer) {
 	defer func() { c.room.setShort(p.name, false, 0, time.Now()) }() // a removed node blocks nobody
 	for pause.For(ctx, peerRoomPause) {
-		answer, err := c.ask(ctx, p, &peerv1.StatusRequest{})
-		switch {
+		switch err := c.pollRoom(ctx, p); {
 		case err == nil:
-			c.room.setSpare(p.name, answer.SpareBytes, time.Now())
-			c.setRoom(p.name, answer.GetNoSpace(), peerRoomLasts)
 		case c.room.overdue(p.name, time.Now()):
 			c.setRoom(p.name, false, 0)
 		}
 	}
+}
+
+// pollRoom asks another node about its disk and records the response. Polls of one node do not
+// overlap, so that an older response cannot replace a newer one.
+func (c *Cluster) pollRoom(ctx context.Context, p *peer) error {
+	p.polling.Lock()
+	defer p.polling.Unlock()
+	answer, err := c.ask(ctx, p, &peerv1.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	c.room.setSpare(p.name, answer.SpareBytes, time.Now())
+	c.setRoom(p.name, answer.GetNoSpace(), peerRoomLasts)
+	return nil
 }

@@ -77,6 +77,14 @@ func (d *directory) livesAt(cert *x509.Certificate, address string) error {
 	return err
 }
 
+// vouch returns an error unless the holder of a certificate may act as the node of that name.
+func (c *Cluster) vouch(cert *x509.Certificate, name string) error {
+	if c.cfg.Secure.AdmitsUnnamed(cert) {
+		return nil
+	}
+	return c.directory.vouch(cert, name)
+}
+
 // vouch returns an error unless a certificate belongs to the node of that name. A certificate
 // that does not name it must be valid for its host, as recorded or configured: what the node
 // itself says does not count.

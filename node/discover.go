@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
+	"time"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/discovery"
 	"github.com/conclavehq/conclave/internal/secure"
 )
+
+// restartLookupTimeout limits how long a restart waits for DNS.
+const restartLookupTimeout = 5 * time.Second
 
 // discover finds the other nodes of a new cluster, if the settings say where, and lists them in
 // InitialCluster. A node with data knows them.
@@ -21,23 +24,25 @@ func (n *Node) discover(ctx context.Context, s *config.Server) (err error) {
 		return err
 	}
 	d := &s.Discovery
-	if _, err := os.Stat(filepath.Join(dir, "identity")); err == nil {
+	known, err := cluster.NodeName(dir)
+	switch {
+	case err != nil:
+		return err
+	case known != "" && d.SRV != "":
+		// The first start took the name and the URL from a record, which may differ from the flags.
+		lookup, cancel := context.WithTimeout(ctx, restartLookupTimeout)
+		defer cancel()
+		s.Name, s.InitialAdvertisePeerURLs = known, discovery.ListedURL(lookup, net.DefaultResolver, known, s.InitialAdvertisePeerURLs)
+		s.InitialCluster = s.Name + "=" + s.InitialAdvertisePeerURLs
 		return nil
-	}
-	if d.SRV != "" {
-		if s.InitialCluster, err = discovery.ByDNS(ctx, net.DefaultResolver.LookupSRV, d.SRV, d.SRVName); err != nil {
+	case known != "":
+		return nil
+	case d.SRV != "":
+		s.InitialCluster, s.Name, s.InitialAdvertisePeerURLs, err = discovery.ByDNS(ctx, net.DefaultResolver, d.SRV, d.SRVName, s.InitialAdvertisePeerURLs)
+		if err != nil {
 			return fmt.Errorf("--discovery-srv: %w", err)
 		}
-		members, err := s.Members()
-		if err != nil {
-			return err
-		}
-		for _, m := range members {
-			if m.URL == s.InitialAdvertisePeerURLs {
-				return nil
-			}
-		}
-		return fmt.Errorf("--discovery-srv: %s lists %s, and not this node: set --initial-advertise-peer-urls to its URL there", d.SRV, s.InitialCluster)
+		return nil
 	}
 	trust, err := secure.ForClient(secure.Files{CA: d.CACert, Cert: d.Cert, Key: d.Key},
 		secure.Files{CA: "--discovery-cacert", Cert: "--discovery-cert", Key: "--discovery-key"})
@@ -45,17 +50,16 @@ func (n *Node) discover(ctx context.Context, s *config.Server) (err error) {
 		return err
 	}
 	trust.InsecureSkipVerify = d.SkipVerify
-	transport := &http.Transport{TLSClientConfig: trust, Proxy: http.ProxyFromEnvironment}
-	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport}
-	waiting := func(there, size int) {
-		n.log.Info().Int("nodes", there).Int("of", size).Msg("waiting for the other nodes of this cluster")
-	}
+	self := discovery.Node{Name: s.Name, PeerURL: s.InitialAdvertisePeerURLs, Log: n.log}
 	n.log.Info().Msg("asking the discovery service for the other nodes of this cluster; this waits until it answers")
 	if d.URL != "" {
-		s.InitialCluster, err = discovery.ByURL(ctx, client, d.URL, s.Name, s.InitialAdvertisePeerURLs, waiting)
+		transport := &http.Transport{TLSClientConfig: trust, Proxy: http.ProxyFromEnvironment}
+		defer transport.CloseIdleConnections()
+		s.InitialCluster, err = discovery.ByURL(ctx, &http.Client{Transport: transport}, d.URL, self)
 	} else {
-		s.InitialCluster, err = discovery.ByToken(ctx, client, config.URLs(d.Endpoints), d.Token, d.User, d.Password, s.Name, s.InitialAdvertisePeerURLs, waiting)
+		s.InitialCluster, err = discovery.ByToken(ctx, discovery.Service{
+			Endpoints: config.URLs(d.Endpoints), TLS: trust, WantsTLS: d.WantsTLS(), Token: d.Token, User: d.User, Password: d.Password,
+		}, self)
 	}
 	if err != nil {
 		return fmt.Errorf("discovery: %w", err)

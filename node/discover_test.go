@@ -1,30 +1,28 @@
-package node
+package node_test
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/config"
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/node"
 )
 
-// TestDiscoverySRVRestart checks that a node found by DNS has the same name at later starts,
-// which ask no DNS.
+// With --discovery-srv, a node keeps the name of its first start, and needs no SRV records to restart.
 func TestDiscoverySRVRestart(t *testing.T) {
-	s := config.Default()
-	s.DataDir = t.TempDir()
-	s.InitialAdvertisePeerURLs = "http://a.example.com:7401"
-	s.Discovery.SRV = "example.com"
-	if err := os.WriteFile(filepath.Join(s.DataDir, "identity"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Validate(); err != nil {
-		t.Fatal(err)
-	}
-	if err := new(Node).discover(t.Context(), &s); err != nil {
-		t.Fatal(err)
-	}
-	if s.Name != "a.example.com" || s.InitialCluster != "a.example.com=http://a.example.com:7401" {
-		t.Errorf("the node is %q in %q, want its host", s.Name, s.InitialCluster)
+	s := settings(t)
+	s.Name, s.InitialCluster = "localhost", ""
+	for _, domain := range []string{"", "example.invalid"} {
+		s.Discovery.SRV = domain
+		if err := s.Validate(); err != nil {
+			t.Fatal(err)
+		}
+		n := startWith(t, node.Options{Settings: s, Log: zerolog.Nop()})
+		if name := n.Cluster().Status().Name; name != "localhost" {
+			t.Errorf("the node is %q", name)
+		}
+		if err := n.Stop(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

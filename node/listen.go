@@ -102,7 +102,7 @@ func served(sockets []socket) []string {
 	var urls []string
 	for _, s := range sockets {
 		if s.Unix {
-			urls = append(urls, config.Endpoint{Address: s.Address, Unix: true}.URL())
+			urls = append(urls, config.Endpoint{Address: s.Address, Unix: true, TLS: s.TLS}.URL())
 			continue
 		}
 		if s.Plain {

@@ -1,8 +1,11 @@
 package node
 
 import (
+	"fmt"
 	"io"
 	"os"
+	"path"
+	"runtime"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -18,14 +21,37 @@ func NewLogger(settings config.Server, standard io.Writer) (zerolog.Logger, erro
 		return zerolog.Nop(), err
 	}
 	zerolog.TimeFieldFormat = time.RFC3339Nano
-	if settings.LogFormat == "console" || settings.LogFormat == "auto" && isTerminal(out) {
+	console := settings.LogFormat == "console" || settings.LogFormat == "auto" && isTerminal(out)
+	if console {
 		out = zerolog.ConsoleWriter{Out: out, TimeFormat: "15:04:05.000"}
 	}
 	level, err := zerolog.ParseLevel(settings.LogLevel)
 	if err != nil {
 		level = zerolog.InfoLevel
 	}
-	return zerolog.New(out).Level(level).With().Timestamp().Str("node", settings.Name).Logger(), nil
+	logger := zerolog.New(out).Level(level).With().Timestamp().Str("node", settings.Name).Logger()
+	if settings.AsEtcd && !console {
+		logger = logger.Hook(etcdFields{})
+	}
+	return logger, nil
+}
+
+// etcdFields adds the fields that parsers of etcd's log read.
+type etcdFields struct{}
+
+const (
+	etcdTime = "2006-01-02T15:04:05.000000Z0700"
+	// hookDepth is the number of frames between a hook and the code that logs.
+	hookDepth = 3
+)
+
+// Run implements zerolog.Hook.
+func (etcdFields) Run(e *zerolog.Event, _ zerolog.Level, message string) {
+	e.Str("ts", time.Now().Format(etcdTime))
+	if _, file, line, ok := runtime.Caller(hookDepth); ok {
+		e.Str("caller", fmt.Sprintf("%s/%s:%d", path.Base(path.Dir(file)), path.Base(file), line))
+	}
+	e.Str("msg", message)
 }
 
 func isTerminal(out io.Writer) bool {

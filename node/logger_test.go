@@ -2,11 +2,13 @@ package node_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/conclavehq/conclave/node"
 )
@@ -38,5 +40,26 @@ func TestLogRotation(t *testing.T) {
 	}
 	if found != lines {
 		t.Errorf("%d of %d lines are left", found, lines)
+	}
+}
+
+// In etcd mode, a line has etcd's fields beside Conclave's.
+func TestEtcdLogFields(t *testing.T) {
+	s := settings(t)
+	s.AsEtcd = true
+	var out bytes.Buffer
+	logger, err := node.NewLogger(s, &out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	logger.Warn().Msg("text")
+	var line map[string]string
+	if err := json.Unmarshal(out.Bytes(), &line); err != nil {
+		t.Fatal(err)
+	}
+	_, err = time.Parse("2006-01-02T15:04:05.000000Z0700", line["ts"])
+	if err != nil || line["msg"] != "text" || line["message"] != "text" || line["time"] == "" || line["level"] != "warn" ||
+		!strings.HasPrefix(line["caller"], "node/logger_test.go:") {
+		t.Errorf("%s", &out)
 	}
 }

@@ -41,6 +41,7 @@ func etcdDesc(name, help string, labels ...string) *prometheus.Desc {
 var (
 	etcdHasLeader = etcdDesc("server_has_leader", "1 if this node knows a leader.")
 	etcdIsLeader  = etcdDesc("server_is_leader", "1 if this node leads.")
+	etcdIsLearner = etcdDesc("server_is_learner", "1 if this node is a learner.")
 	etcdChanges   = etcdDesc("server_leader_changes_seen_total", "Leaders that this node has seen.")
 	etcdApplied   = etcdDesc("server_proposals_applied_total", "Index of the last log entry that this node has applied.")
 	etcdCommitted = etcdDesc("server_proposals_committed_total", "Index of the last log entry that this node knows to be committed.")
@@ -54,7 +55,7 @@ var (
 func (m etcdMetrics) Describe(descs chan<- *prometheus.Desc) {
 	m.syncs.Describe(descs)
 	for _, desc := range []*prometheus.Desc{
-		etcdHasLeader, etcdIsLeader, etcdChanges, etcdApplied, etcdCommitted, etcdSize, etcdInUse, etcdQuota, etcdVersion,
+		etcdHasLeader, etcdIsLeader, etcdIsLearner, etcdChanges, etcdApplied, etcdCommitted, etcdSize, etcdInUse, etcdQuota, etcdVersion,
 	} {
 		descs <- desc
 	}
@@ -66,6 +67,8 @@ func (m etcdMetrics) Collect(metrics chan<- prometheus.Metric) {
 	is := func(desc *prometheus.Desc, kind prometheus.ValueType, value float64, labels ...string) {
 		metrics <- prometheus.MustNewConstMetric(desc, kind, value, labels...)
 	}
+	status := m.node.cluster.Status()
+	is(etcdIsLearner, prometheus.GaugeValue, truth(status.IsLearner()))
 	size := m.node.cluster.StateBytes()
 	is(etcdSize, prometheus.GaugeValue, float64(size))
 	is(etcdInUse, prometheus.GaugeValue, float64(max(0, size-m.node.cluster.DeletedBytes())))
@@ -80,7 +83,7 @@ func (m etcdMetrics) Collect(metrics chan<- prometheus.Metric) {
 		is(etcdHasLeader, prometheus.GaugeValue, 0)
 		return
 	}
-	for _, s := range m.node.cluster.Status().Shards {
+	for _, s := range status.Shards {
 		if s.Shard != where.Shard {
 			continue
 		}

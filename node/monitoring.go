@@ -6,11 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/accept"
 )
 
 // monitoring are the paths of the port for monitoring: whoever reaches it sees nothing else.
-var monitoring = []string{"/metrics", "/health", "/livez", "/readyz", "/version"}
+var monitoring = []string{"/metrics", "/health", "/livez", "/livez/{check}", "/readyz", "/readyz/{check}", "/version"}
 
 // monitorPort serves metrics and health without what the client port asks for, such as a
 // client certificate. Without URLs in the settings, it is not open.
@@ -39,4 +40,15 @@ func (m *monitorPort) answer(pages http.Handler) {
 		mux.Handle("GET "+path, pages)
 	}
 	m.http.Handler = mux
+}
+
+// probeRead is the read behind /livez and /readyz. A node that is starting or joining is alive,
+// although its replicas may not be open yet.
+func (n *Node) probeRead(ctx context.Context, read cluster.ReadOptions) error {
+	select {
+	case <-n.ready:
+		return n.cluster.ReadShards(ctx, read)
+	default:
+		return nil // problems keeps it unready
+	}
 }

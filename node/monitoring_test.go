@@ -12,7 +12,7 @@ func TestMonitoringServesItsPagesAlone(t *testing.T) {
 	m.http = &http.Server{}
 	m.answer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }))
 	for path, want := range map[string]int{
-		"/metrics": http.StatusOK, "/health": http.StatusOK, "/readyz?verbose": http.StatusOK,
+		"/metrics": http.StatusOK, "/health": http.StatusOK, "/readyz?verbose": http.StatusOK, "/livez/serializable_read": http.StatusOK,
 		"/v2/keys/a": http.StatusNotFound, "/": http.StatusNotFound, "/conclave.v1.KVService/Get": http.StatusNotFound,
 	} {
 		res := httptest.NewRecorder()

@@ -77,6 +77,8 @@ type Node struct {
 	ready chan struct{}
 	// corrupt counts how often replicas differed.
 	corrupt atomic.Int64
+	// damaged is set once this node's own replica differed from the others.
+	damaged atomic.Bool
 	// asEtcd serves gRPC on the client ports as etcd does.
 	asEtcd bool
 
@@ -150,7 +152,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	if err != nil {
 		return clients, err
 	}
-	n.follow(opts)
+	n.follow(opts, settings.Dir, settings.Secure)
 	if err := n.etcd.open(n, opts); err != nil {
 		return clients, errors.Join(err, n.cluster.Stop(ctx))
 	}
@@ -172,6 +174,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Metrics:  metricsHandler(registry),
 		Also:     n.etcd.mount,
 		Problems: n.problems,
+		Probes:   rpc.Probes{Read: n.probeRead, Corrupt: n.damaged.Load, UnreadyLearner: n.asEtcd},
 
 		AnsweredHosts: opts.Settings.AnsweredHosts(),
 		Origins:       config.URLs(opts.Settings.CORS),

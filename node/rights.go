@@ -2,12 +2,14 @@ package node
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"os"
 	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/secure"
 	"github.com/conclavehq/conclave/rights"
 )
 
@@ -32,6 +34,9 @@ func (g *rightsOf) open(opts Options) error {
 		return err
 	}
 	if tokens != nil {
+		if warning := secure.ExposedKey("--auth-token priv-key", tokens.PrivateKey); warning != "" {
+			opts.Log.Warn().Msg(warning)
+		}
 		if g.cfg.JWTs, err = rights.NewJWTs(tokens); err != nil {
 			return fmt.Errorf("--auth-token: %w", err)
 		}
@@ -53,14 +58,27 @@ func (g *rightsOf) openAudit(path string) error {
 }
 
 // follow keeps the rights up to date until close.
-func (n *Node) follow(opts Options) {
+func (n *Node) follow(opts Options, dir string, peers *secure.Port) {
+	n.rights.cfg.IgnoreCertificates = opts.Settings.AsEtcd && !opts.Settings.TLS.ClientCertAuth
+	n.rights.cfg.IsPeer = func(cert *x509.Certificate) bool { return peers.IsPeer(cert, n.peerHosts) }
 	n.rights.certificates = opts.Settings.TLS.ClientCertAuth || opts.Settings.TLS.TrustedCAFile != ""
 	n.rights.Guard = rights.NewGuard(n.cluster, n.rights.cfg)
 	following, end := context.WithCancel(context.Background())
 	n.rights.end = end
 	n.serving.Go(func() { n.rights.Follow(following) })
 	n.serving.Go(func() { n.rights.KeepLines(following) })
+	n.serving.Go(func() { n.serveRootResets(following, dir) })
 	n.keepUp(following, &opts.Settings)
+}
+
+// peerHosts returns the members with the hosts of their peer URLs.
+func (n *Node) peerHosts() (members []secure.Member) {
+	for _, node := range n.cluster.Status().Members {
+		for _, host := range config.Hosts(node.GetPeerUrl()) {
+			members = append(members, secure.Member{Name: node.GetName(), Host: host})
+		}
+	}
+	return members
 }
 
 // close ends what follow began, and closes the audit log.

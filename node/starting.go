@@ -54,7 +54,7 @@ func (n *Node) answerUnavailable(sockets []socket) (stop func()) {
 		Protocols: protocols, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 5 * time.Second, MaxHeaderBytes: 64 << 10,
 		ErrorLog: log.New(io.Discard, "", 0),
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/livez" {
+			if r.URL.Path == "/livez" || r.URL.Path == "/livez/serializable_read" {
 				_, _ = io.WriteString(w, "ok\n")
 				return
 			}

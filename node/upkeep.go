@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -101,6 +102,10 @@ func (n *Node) compareStates(ctx context.Context) {
 		}
 		if odd := minority(hashes); len(odd) > 0 {
 			n.corrupt.Add(1)
+			// If all nodes differ, there is no telling which state is damaged.
+			if slices.Contains(odd, n.cluster.Status().Name) && 2*len(odd) < len(hashes) {
+				n.damaged.Store(true)
+			}
 			n.log.Error().Uint64("shard", shard).Uint64("index", index).Strs("nodes", odd).
 				Msg("replicas differ: the state of these nodes is damaged; replace them with conclave member replace")
 		}

@@ -90,6 +90,11 @@ func (g *Guard) Defragment(ctx context.Context) error {
 	return g.administer(ctx, "defragment a node", g.cluster.Defragment)
 }
 
+// Disarm defragments the nodes that have a NOSPACE alarm.
+func (g *Guard) Disarm(ctx context.Context) error {
+	return g.administer(ctx, "disarm the alarms", g.cluster.Disarm)
+}
+
 // ReplaceMember lets a node come back with an empty data directory.
 func (g *Guard) ReplaceMember(ctx context.Context, name string) (node *logv1.Node, err error) {
 	err = g.administer(ctx, "replace member "+name, func(ctx context.Context) error {

@@ -2,15 +2,14 @@ package rights
 
 import (
 	"context"
-	"fmt"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // caller says who a call comes from. Without one in its context, a call comes from nobody.
 type caller struct {
-	// name is that of a certificate.
-	name string
+	// cert is the client certificate of a call without a token or password.
+	cert *certificate
 	// login, if set, returns whose token or password it is; nil if it is nobody's, or has ended.
 	login func(*table) *user
 	// node is set for the node itself.
@@ -46,13 +45,8 @@ func (t *table) who(ctx context.Context) (*user, *logv1.Refusal) {
 			return u, nil
 		}
 		return nil, invalidToken()
-	case t.named(c.name) != nil:
-		return t.named(c.name), nil
-	case c.name != "":
-		return nil, &logv1.Refusal{
-			Reason: logv1.Reason_REASON_NOT_LOGGED_IN,
-			Detail: fmt.Sprintf("users are enabled, and %q, the name in the certificate, is none", c.name),
-		}
+	case c.cert != nil:
+		return t.holder(c.cert, t.GetEtcdCertificates())
 	}
 	return nil, notLoggedIn()
 }

@@ -2,6 +2,7 @@ package rights
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
@@ -28,7 +29,12 @@ type Config struct {
 	BcryptCost int
 	// JWTs may be nil.
 	JWTs *JWTs
-	Log  zerolog.Logger
+	// IsPeer reports whether a client's certificate is that of a peer; may be nil.
+	IsPeer func(*x509.Certificate) bool
+	// IgnoreCertificates is set if client certificates identify no users, as in etcd without
+	// --client-cert-auth.
+	IgnoreCertificates bool
+	Log                zerolog.Logger
 }
 
 // Guard has the methods of a cluster that a node's APIs use, and carries out what the caller
@@ -38,7 +44,9 @@ type Guard struct {
 	cfg     Config
 	log     zerolog.Logger
 	audit   *Audit
-	logins  *logins
+	// unidentified logs certificates that identify no user.
+	unidentified zerolog.Logger
+	logins       *logins
 	// passwords are those of requests with basic authentication.
 	passwords remembered
 	recent    recent
@@ -54,6 +62,7 @@ type Guard struct {
 // NewGuard returns a Guard that knows no users until Follow.
 func NewGuard(c *cluster.Cluster, cfg Config) *Guard {
 	g := &Guard{cluster: c, cfg: cfg, log: cfg.Log, audit: cfg.Audit, logins: newLogins(cfg.BcryptCost)}
+	g.unidentified = cfg.Log.Sample(&zerolog.BurstSampler{Burst: 5, Period: 10 * time.Second})
 	g.table.Store(newTable(&queryv1.Rights{}))
 	return g
 }
@@ -126,7 +135,7 @@ func (g *Guard) decide(ctx context.Context, decision func(*table) *logv1.Refusal
 		refusal = decision(now)
 	}
 	if refusal != nil {
-		g.audit.refused(ctx, now, refusal)
+		g.refused(ctx, now, refusal)
 	}
 	return now, refusal
 }
@@ -158,7 +167,7 @@ func (g *Guard) require(ctx context.Context, need entry.Need) (*table, error) {
 		return nil, err
 	}
 	if _, refusal := t.allow(ctx, 0, func(found func(entry.Need)) { found(need) }); refusal != nil {
-		g.audit.refused(ctx, t, refusal)
+		g.refused(ctx, t, refusal)
 		return nil, &cluster.RefusedError{Refusal: refusal}
 	}
 	return t, nil

@@ -45,7 +45,7 @@ func (g *Guard) Caller(ctx context.Context, text string, connection *tls.Connect
 	case text != "":
 		c.login = g.recent.shown(text, time.Now(), g.table.Load().GetTokenKey(), shown)
 	default:
-		c.name = secure.User(connection)
+		c.cert = g.certificate(secure.ClientCertificate(connection))
 	}
 	return with(ctx, c)
 }

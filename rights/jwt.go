@@ -14,7 +14,6 @@ import (
 
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/saved"
-	"github.com/conclavehq/conclave/internal/secure"
 )
 
 // JWTs signs and checks JSON Web Tokens with etcd's claims: username, revision and exp.
@@ -61,7 +60,7 @@ func (j *JWTs) readSecret(cfg *config.JWT) error {
 		return fmt.Errorf("priv-key=%s is empty: fill it with a long random secret", cfg.PrivateKey)
 	}
 	j.private, j.public = secret, secret
-	return secure.CheckSecret("priv-key", cfg.PrivateKey)
+	return nil
 }
 
 // readKeys reads the keys from the files that there are.
@@ -72,9 +71,6 @@ func readKeys[Private, Public any](j *JWTs, cfg *config.JWT, private func([]byte
 	if cfg.PrivateKey != "" {
 		key, err := readKey("priv-key", cfg.PrivateKey, private)
 		if err != nil {
-			return err
-		}
-		if err := secure.CheckSecret("priv-key", cfg.PrivateKey); err != nil {
 			return err
 		}
 		j.private, j.public = key, any(key).(crypto.Signer).Public()

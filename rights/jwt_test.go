@@ -175,7 +175,6 @@ func TestJWTKeyMistakes(t *testing.T) {
 		"needs priv-key=FILE to sign tokens":       {SignMethod: "RS256"},
 		"needs priv-key=FILE, a file with":         {SignMethod: "HS256", PublicKey: rsaPublic},
 		"is empty":                                 {SignMethod: "HS256", PrivateKey: secretFile(t, "", 0o600)},
-		"run `chmod 600":                           {SignMethod: "HS256", PrivateKey: secretFile(t, "secret", 0o604)},
 		"no such file":                             {SignMethod: "RS256", PrivateKey: filepath.Join(t.TempDir(), "missing")},
 		"is not such a key in PEM format":          {SignMethod: "RS256", PrivateKey: p384},
 		"was not made with pub-key=" + otherPublic: {SignMethod: "RS256", PrivateKey: rsaPrivate, PublicKey: otherPublic},

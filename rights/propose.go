@@ -109,7 +109,7 @@ func (p *proposal) record(o cluster.Outcome) {
 		return
 	}
 	if refusal := o.Result.GetRefusal(); refusal.GetReason() == logv1.Reason_REASON_NOT_OWNER {
-		p.guard.audit.refused(p.ctx, p.guard.table.Load(), refusal)
+		p.guard.refused(p.ctx, p.guard.table.Load(), refusal)
 		return
 	}
 	if what := act(p.cmds[o.Index]); what != "" {

@@ -34,8 +34,11 @@ func newTable(rights *queryv1.Rights) *table {
 // changes; one of a role costs a look at each user. Calls must not overlap.
 func (t *table) after(news *queryv1.Rights) *table {
 	next := &table{
-		Rights: &queryv1.Rights{Revision: news.GetRevision(), Enabled: news.GetEnabled(), Floor: news.GetFloor(), TokenKey: news.GetTokenKey()},
-		users:  t.users.Copy(), ids: t.ids.Copy(), roles: t.roles.Copy(),
+		Rights: &queryv1.Rights{
+			Revision: news.GetRevision(), Enabled: news.GetEnabled(), Floor: news.GetFloor(), TokenKey: news.GetTokenKey(),
+			EtcdCertificates: news.GetEtcdCertificates(),
+		},
+		users: t.users.Copy(), ids: t.ids.Copy(), roles: t.roles.Copy(),
 		replaced: make(chan struct{}),
 	}
 	changed := make(map[string]bool)

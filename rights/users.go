@@ -134,8 +134,28 @@ func (g *Guard) ChangePassword(ctx context.Context, name, password string) error
 
 // EnableAuth enables users. If grantRoot is set, the user "root" gets its role.
 func (g *Guard) EnableAuth(ctx context.Context, grantRoot bool) error {
-	return g.Change(ctx, "enable users", &logv1.Command{Body: &logv1.Command_EnableAuth{
+	t, err := g.administrators(ctx)
+	if err != nil {
+		return err
+	}
+	warning, err := g.checkLockout(ctx, t)
+	if err != nil {
+		return err
+	}
+	err = g.Change(ctx, "enable users", &logv1.Command{Body: &logv1.Command_EnableAuth{
 		EnableAuth: &logv1.EnableAuth{TokenKey: newTokenKey(), GrantRoot: grantRoot},
+	}})
+	if warning != "" && g.Enabled() {
+		g.log.Warn().Msg(warning)
+	}
+	return err
+}
+
+// ResetRootPassword sets the bcrypt hash of root's password on the node's own authority. It must
+// not be reachable from the network.
+func (g *Guard) ResetRootPassword(ctx context.Context, hash []byte) error {
+	return g.Change(Node(ctx), "reset the password of root through the data directory", &logv1.Command{Body: &logv1.Command_ChangePassword{
+		ChangePassword: &logv1.ChangePassword{Name: root, PasswordHash: hash},
 	}})
 }
 

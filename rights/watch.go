@@ -86,7 +86,7 @@ func (g *Guard) follow(ctx context.Context, shard uint64, namespace uint32, need
 			}
 		}
 		if refusal := decision(now); refusal != nil {
-			g.audit.refused(ctx, now, refusal)
+			g.refused(ctx, now, refusal)
 			return &cluster.RefusedError{Refusal: refusal}
 		}
 		decided.Store(now)

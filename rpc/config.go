@@ -56,6 +56,9 @@ type Config struct {
 	// nil.
 	Problems func() []string
 
+	// Probes has the checks behind /livez and /readyz.
+	Probes Probes
+
 	// Log receives failures of the server itself. Errors of clients are logged at
 	// debug level only. The zero value discards everything.
 	Log zerolog.Logger

@@ -180,14 +180,14 @@ func (m *Machine) view() (*store.View, error) {
 	return view, err
 }
 
-// DiskBytes returns the size of the current DB.
+// DiskBytes returns the size of the current DB, including the writes that are still in memory.
 func (m *Machine) DiskBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if m.mu.db == nil {
 		return 0
 	}
-	return m.mu.db.DiskBytes()
+	return m.mu.db.StateBytes()
 }
 
 // SnapshotBytes estimates the size of a snapshot, 0 if it cannot.

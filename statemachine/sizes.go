@@ -30,6 +30,9 @@ func (m *Machine) HistoryBytes() (current, history int64) {
 		current += view.FileBytes(keys.Prefix(ns, keys.Latest), keys.Prefix(ns, keys.History))
 		history += view.FileBytes(keys.Prefix(ns, keys.History), keys.Prefix(ns, keys.LeaseKeys))
 	})
+	// A version that is replaced in memory was written to both tables.
+	replaced := view.MemoryBytes(keys.History)
+	current, history = current+max(0, view.MemoryBytes(keys.Latest)-replaced), history+replaced
 	// Most of what is deleted and still in the files is history that was compacted.
 	return current, max(0, history-m.DeletedBytes())
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,7 +21,7 @@ const authExample = `  conclave user add root
 
 func newAuthCommand(a *app) *cobra.Command {
 	group := newGroup("auth", "Turn users on or off", authHelp,
-		newAuthStatusCommand(a), newAuthEnableCommand(a), newAuthDisableCommand(a))
+		newAuthStatusCommand(a), newAuthEnableCommand(a), newAuthDisableCommand(a), newAuthResetRootCommand(a))
 	group.Example = authExample
 	return group
 }
@@ -62,9 +63,35 @@ func newAuthEnableCommand(a *app) *cobra.Command {
 		Short: "Refuse what no role permits",
 		Args:  takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.change(cmd, "users are on", (*conclave.Client).EnableAuth)
+			return a.change(cmd, "users are on", a.enableAuth)
 		},
 	}
+}
+
+// enableAuth enables authentication, and warns if the caller's credentials no longer give access.
+func (a *app) enableAuth(c *conclave.Client, ctx context.Context) error {
+	users, err := c.Users(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.EnableAuth(ctx); err != nil {
+		return err
+	}
+	hasPassword := slices.ContainsFunc(users, func(u conclave.UserInfo) bool { return u.Name == "root" && u.HasPassword })
+	if hasPassword && (a.tls.files.Cert == "" || a.login.name() != "") {
+		return nil
+	}
+	const recovery = "root has no password, so only a client certificate with the common name root gives full access; " +
+		"without one, run `conclave auth reset-root --data-dir DIR` on a node"
+	switch self, err := c.Auth(ctx); {
+	case err != nil:
+		fmt.Fprintf(a.stderr, "warning: cannot check whether you still have access: %v\n", err)
+	case hasPassword && self.User == "":
+		fmt.Fprintln(a.stderr, "warning: your certificate does not identify a user, so it is locked out; use --user root from now on")
+	case !hasPassword && !slices.Contains(self.Roles, "root"):
+		fmt.Fprintln(a.stderr, "warning: you are locked out of administration: "+recovery)
+	}
+	return nil
 }
 
 func newAuthDisableCommand(a *app) *cobra.Command {

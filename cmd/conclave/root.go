@@ -32,6 +32,9 @@ standard error.`
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &app{in: stdin, out: stdout, stderr: stderr, signals: listen(args)}
 	root := newRootCommand(a)
+	if len(args) > 2 && args[0] == "etcd" && isEtcdProxy(args[1]) {
+		args = args[:2] // reject the subcommand, not its flags
+	}
 	if isServer(args) {
 		if server, _, err := root.Find(args[:1]); err == nil {
 			args = twoDashes(args, server.Flags())

@@ -23,7 +23,7 @@ Without flags, it is a complete single node that keeps its data in
 ./default.conclave and serves clients on http://127.0.0.1:7400.
 
 Every flag can also be set by a variable (--data-dir is CONCLAVE_DATA_DIR) or in a
-YAML file (--config-file). With a file, flags and variables are ignored.`
+YAML file (--config-file). With a file, flags and variables are ignored with a warning.`
 
 const serverExample = `  # A single node
   conclave server
@@ -62,6 +62,9 @@ func serves(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 		}
 		for _, note := range settings.Notes {
 			logger.Info().Msg(note)
+		}
+		for _, warning := range settings.Warnings {
+			logger.Warn().Msg(warning)
 		}
 		// Dependencies write to the standard logger.
 		log.SetFlags(0)

@@ -30,13 +30,16 @@ func newEtcdCommand() *cobra.Command {
 			switch {
 			case len(args) == 0:
 				return nil
-			case args[0] == "gateway" || args[0] == "grpc-proxy":
+			case isEtcdProxy(args[0]):
 				return usageErrorf("this program has no %s: run etcd's own, which works in front of Conclave", args[0])
 			}
 			return usageErrorf("unknown argument %q: a value goes after = or a flag, such as --name n1", args[0])
 		},
 	}
 }
+
+// isEtcdProxy reports whether an argument is one of etcd's subcommands, which are not supported.
+func isEtcdProxy(arg string) bool { return arg == "gateway" || arg == "grpc-proxy" }
 
 // arguments returns the arguments of a program that was started as args: a link called
 // etcd runs the command of that name.

@@ -162,6 +162,11 @@ func (a *app) newPassword(ctx context.Context, name string) (string, error) {
 	if _, err := a.dial(ctx); err != nil {
 		return "", err
 	}
+	return a.readNewPassword(ctx, name)
+}
+
+// readNewPassword is newPassword without a connection.
+func (a *app) readNewPassword(ctx context.Context, name string) (string, error) {
 	first, err := a.password(ctx, fmt.Sprintf("New password of %s: ", name))
 	if err == nil && first == "" {
 		return "", usageErrorf("a password must not be empty; --no-password adds a user who comes by client certificate")

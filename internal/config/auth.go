@@ -22,6 +22,13 @@ type Auth struct {
 	BcryptCost int `flag:"bcrypt-cost"`
 }
 
+// The ranges of the settings.
+const (
+	mostTokenTTL    = 366 * 24 * 60 * 60
+	leastBcryptCost = 4
+	mostBcryptCost  = 16
+)
+
 func authFlags(flags *pflag.FlagSet, d *Auth) {
 	flags.String("auth-token", d.AuthToken, "what a login returns: simple, or jwt,sign-method=METHOD,pub-key=FILE,priv-key=FILE,ttl=5m")
 	flags.Int("auth-token-ttl", d.AuthTokenTTL, "seconds that simple tokens last")
@@ -71,9 +78,9 @@ func (s *Server) checkAuth() error {
 	switch {
 	case err != nil:
 		return err
-	case s.Auth.AuthTokenTTL < 1 || s.Auth.AuthTokenTTL > 366*24*60*60:
+	case s.Auth.AuthTokenTTL < 1 || s.Auth.AuthTokenTTL > mostTokenTTL:
 		return fmt.Errorf("--auth-token-ttl %d: must be 1 to 31622400, a year (seconds)", s.Auth.AuthTokenTTL)
-	case s.Auth.BcryptCost < 4 || s.Auth.BcryptCost > 16:
+	case s.Auth.BcryptCost < leastBcryptCost || s.Auth.BcryptCost > mostBcryptCost:
 		return fmt.Errorf("--bcrypt-cost %d: must be 4 to 16, at which a login takes seconds", s.Auth.BcryptCost)
 	}
 	return nil

@@ -133,6 +133,8 @@ type Server struct {
 	// Notes are lines for the log about settings that have no effect, or another than they
 	// seem to.
 	Notes []string `flag:"-"`
+	// Warnings are such lines that the operator should act on.
+	Warnings []string `flag:"-"`
 }
 
 // Default returns the settings of a complete single node.
@@ -157,6 +159,7 @@ func Default() Server {
 		AutoCompactionRetention: "0",
 		CompactHashCheckTime:    time.Minute,
 
+		Discovery:     Discovery{InsecureTransport: true},
 		TLS:           TLS{SelfSignedCertValidity: 1, TLSMinVersion: "TLS1.3"},
 		Auth:          Auth{AuthToken: "simple", AuthTokenTTL: 12 * 60 * 60, BcryptCost: 10},
 		HostWhitelist: "*",

@@ -25,6 +25,9 @@ type Discovery struct {
 	Cert       string `flag:"discovery-cert"`
 	Key        string `flag:"discovery-key"`
 	SkipVerify bool   `flag:"discovery-insecure-skip-tls-verify"`
+	// InsecureTransport connects without TLS to endpoints that have no scheme, unless there are
+	// other TLS settings.
+	InsecureTransport bool `flag:"discovery-insecure-transport"`
 }
 
 func discoveryFlags(flags *pflag.FlagSet) {
@@ -37,6 +40,13 @@ func discoveryFlags(flags *pflag.FlagSet) {
 	}
 	flags.Bool("discovery-insecure-skip-tls-verify", false, "")
 	flags.Lookup("discovery-insecure-skip-tls-verify").Hidden = true
+	flags.Bool("discovery-insecure-transport", true, "")
+	flags.Lookup("discovery-insecure-transport").Hidden = true
+}
+
+// WantsTLS reports whether endpoints without a scheme use TLS.
+func (d *Discovery) WantsTLS() bool {
+	return !d.InsecureTransport || d.CACert != "" || d.Cert != "" || d.SkipVerify
 }
 
 // Set reports whether the nodes are to be discovered.

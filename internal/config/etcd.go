@@ -17,6 +17,8 @@ func EtcdDefault() Server {
 	d.ListenEtcdURLs = ""
 	d.ListenPeerURLs = "http://localhost:2380"
 	d.InitialClusterToken = "etcd-cluster"
+	d.TLS.TLSMinVersion = "TLS1.2"
+	d.LogFormat = "json"
 	return d
 }
 
@@ -88,7 +90,6 @@ const (
 	paced         = "compaction is paced automatically"
 	notTraced     = "tracing is not supported"
 	withDiscovery = "a node asks the discovery service until it answers"
-	peerCert      = "a node shows the others the certificate in --peer-cert-file"
 	noProxy       = "Conclave has no proxy mode"
 	etcdIgnores   = "etcd ignores this flag, too"
 	timedCalls    = "slow calls are not logged; see the metric conclave_rpc_duration_seconds"
@@ -110,13 +111,8 @@ var unusedFlags = []unused{
 	{"discovery-request-timeout", "5s", withDiscovery},
 	{"discovery-keepalive-time", "2s", withDiscovery},
 	{"discovery-keepalive-timeout", "6s", withDiscovery},
-	{"discovery-insecure-transport", "true", ""},
 	{"discovery-proxy", "", "the proxy in the variable HTTPS_PROXY is used"},
 	{"discovery-fallback", "exit", noProxy},
-
-	{"peer-client-cert-file", "", peerCert},
-	{"peer-client-key-file", "", peerCert},
-	{"peer-skip-client-san-verification", "false", "nodes always check that a certificate names its node or its host"},
 
 	{"strict-reconfig-check", "true", "changes that would cost the majority are always refused"},
 	{"pre-vote", "true", "pre-vote is always enabled"},
@@ -192,6 +188,7 @@ func hidden(flags *pflag.FlagSet) {
 	for _, name := range []string{ // few people need them
 		"compact-hash-check-time", "enable-grpc-gateway", "feature-gates", "grpc-keepalive-interval", "grpc-keepalive-min-time",
 		"grpc-keepalive-timeout", "listen-client-http-urls", "max-concurrent-streams", "socket-reuse-port",
+		"peer-skip-client-san-verification",
 	} {
 		flags.Lookup(name).Hidden = true
 	}

@@ -147,11 +147,14 @@ log-outputs: [stderr]
 force-new-cluster: false
 auto-compaction-mode: periodic
 auto-compaction-retention: "1"
+cipher-suites: [TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384]
+tls-min-version: TLS1.2
+tls-max-version: TLS1.3
 `
 	file := savedFile(t, text)
 	s, err := loadEtcd(t, nil, "--config-file", file)
-	if err == nil || !strings.Contains(err.Error(), `--peer-cert-allowed-cn only applies to https URLs`) {
-		t.Errorf("a list below another key: %v", err)
+	if err != nil || !strings.Contains(strings.Join(s.Warnings, "\n"), "--peer-cert-allowed-cn: ignored") {
+		t.Errorf("a list below another key: %q, %v", s.Warnings, err)
 	}
 	file = savedFile(t, strings.ReplaceAll(text, "  allowed-cn:\n    - a\n    - b\n", "")+"\nno-such-key: 5\n")
 	if s, err = loadEtcd(t, nil, "--config-file", file); err != nil {

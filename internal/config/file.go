@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -38,6 +40,40 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 		default:
 			return fmt.Errorf("--config-file %s: unknown setting %q", file, key)
 		}
+	}
+	return nil
+}
+
+// checkBesideFile reports the flags and variables that a file makes ineffective. Ignoring
+// --force-new-cluster would leave a recovery undone, and applying it would split a cluster whose
+// command line has carried it without effect, so it is an error.
+func (g *given) checkBesideFile(flags *pflag.FlagSet, environ []string, file string) error {
+	var ignored []string
+	forced := ""
+	beside := func(source string, f *pflag.Flag, value string) {
+		if f == nil || f.Name == "config-file" || fmt.Sprint(g.values[f.Name]) == value {
+			return
+		}
+		if on, _ := strconv.ParseBool(value); on && f.Name == "force-new-cluster" && g.values[f.Name] != true {
+			forced = source
+		}
+		ignored = append(ignored, source)
+	}
+	flags.Visit(func(f *pflag.Flag) { beside("--"+f.Name, f, f.Value.String()) })
+	for _, entry := range environ {
+		name, value, _ := strings.Cut(entry, "=")
+		for _, prefix := range []string{EnvPrefix, etcdPrefix} {
+			if flag := flagOf(name, prefix); flag != "" && value != "" {
+				beside(name, flags.Lookup(flag), value)
+			}
+		}
+	}
+	if forced != "" {
+		return fmt.Errorf("%s cannot be combined with --config-file: remove it, and set `force-new-cluster: true` in %s for one start", forced, file)
+	}
+	if len(ignored) > 0 {
+		slices.Sort(ignored)
+		g.warn("%s: ignored, because only --config-file applies: move the settings to %s", strings.Join(ignored, ", "), file)
 	}
 	return nil
 }

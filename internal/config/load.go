@@ -10,8 +10,6 @@ import (
 
 	"github.com/go-viper/mapstructure/v2"
 	"github.com/spf13/pflag"
-
-	"github.com/conclavehq/conclave/internal/secure"
 )
 
 // Flags defines the server's flags on a set, with the defaults d.
@@ -76,6 +74,8 @@ type given struct {
 	values map[string]any
 	// notes are lines for the log about what has no effect, or another than expected.
 	notes []string
+	// warnings are lines that the operator should act on.
+	warnings []string
 }
 
 // Load reads the settings and validates them. flags must have been defined by
@@ -85,6 +85,9 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 	file := cmp.Or(flags.Lookup("config-file").Value.String(), lookup(environ, EnvPrefix+"CONFIG_FILE"), lookup(environ, etcdPrefix+"CONFIG_FILE"))
 	if file != "" {
 		if err := g.readFile(flags, file, defaults.AsEtcd); err != nil {
+			return Server{}, err
+		}
+		if err := g.checkBesideFile(flags, environ, file); err != nil {
 			return Server{}, err
 		}
 	} else {
@@ -101,26 +104,21 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 		return Server{}, err
 	}
 	g.fit(&settings)
-	settings.Notes = g.notes
 	if g.has("listen-client-urls") && !g.has("listen-etcd-urls") {
 		// Nodes on one machine differ in their client ports, and with an etcd's settings
 		// its API is expected there.
 		settings.ListenEtcdURLs = ""
 	}
-	for _, standard := range []struct {
-		flag string
-		urls *string
-		kind secure.Kind
-	}{
-		{"listen-client-urls", &settings.ListenClientURLs, secure.Clients},
-		{"listen-etcd-urls", &settings.ListenEtcdURLs, secure.Clients},
-		{"listen-peer-urls", &settings.ListenPeerURLs, secure.Peers},
-	} {
-		if settings.TLS.used(standard.kind) != "" && !g.has(standard.flag) {
-			*standard.urls = strings.Replace(*standard.urls, "http://", "https://", 1)
-		}
+	g.secureDefaults(&settings)
+	if settings.AsEtcd {
+		g.tolerate(&settings)
 	}
-	return settings, settings.Validate()
+	if err := settings.Validate(); err != nil {
+		return settings, err
+	}
+	g.checkAdvertised(&settings)
+	settings.Notes, settings.Warnings = g.notes, g.warnings
+	return settings, nil
 }
 
 // leaveUnused takes out what has no effect.

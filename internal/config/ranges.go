@@ -37,6 +37,9 @@ func (g *given) fit(s *Server) {
 		g.note("--snapshot-count %d: the minimum is %d entries; using %d", s.SnapshotCount, leastSnapshotCount, leastSnapshotCount)
 		s.SnapshotCount = leastSnapshotCount
 	}
+	if s.TLS.PeerSkipClientSAN && s.TLS.PeerClientCertFile == "" {
+		g.note("--peer-skip-client-san-verification has no effect without --peer-client-cert-file: nodes always check that a certificate names its node or its host")
+	}
 	if _, note, _ := readRetention(s.AutoCompactionMode, s.AutoCompactionRetention); note != "" {
 		g.notes = append(g.notes, note)
 	}
@@ -66,4 +69,8 @@ func (g *given) take(flag string) string {
 
 func (g *given) note(format string, args ...any) {
 	g.notes = append(g.notes, fmt.Sprintf(format, args...))
+}
+
+func (g *given) warn(format string, args ...any) {
+	g.warnings = append(g.warnings, fmt.Sprintf(format, args...))
 }

@@ -14,7 +14,7 @@ import (
 func Reachable(urls []string, known string) []string {
 	var out []string
 	for _, raw := range urls {
-		if strings.HasPrefix(raw, unixScheme) {
+		if isSocket(raw) {
 			continue
 		}
 		u, err := url.Parse(raw)
@@ -49,7 +49,7 @@ func ownHost(known string) string {
 // Remote reports whether other machines can reach the host of a URL.
 func Remote(raw string) bool {
 	u, err := url.Parse(raw)
-	return err == nil && !loopback(u.Hostname()) && !strings.HasPrefix(raw, unixScheme)
+	return err == nil && !loopback(u.Hostname()) && !isSocket(raw)
 }
 
 func loopback(host string) bool {

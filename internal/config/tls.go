@@ -8,7 +8,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -37,6 +36,11 @@ type TLS struct {
 	PeerAllowedCN      string `flag:"peer-cert-allowed-cn"`
 	PeerAllowedHost    string `flag:"peer-cert-allowed-hostname"`
 	PeerAutoTLS        bool   `flag:"peer-auto-tls"`
+	// PeerClientCertFile and PeerClientKeyFile are for connections to other nodes, if PeerCertFile
+	// is for servers only. With them, PeerSkipClientSAN accepts client certificates for any host.
+	PeerClientCertFile string `flag:"peer-client-cert-file"`
+	PeerClientKeyFile  string `flag:"peer-client-key-file"`
+	PeerSkipClientSAN  bool   `flag:"peer-skip-client-san-verification"`
 
 	// For both. SelfSignedCertValidity is in years.
 	SelfSignedCertValidity int    `flag:"self-signed-cert-validity"`
@@ -56,6 +60,9 @@ func tlsFlags(flags *pflag.FlagSet, d *TLS) {
 	flags.Bool("auto-tls", false, "make a certificate for https URLs for clients, in DATA-DIR/fixtures/client")
 	flags.String("peer-cert-file", "", "certificate for https URLs between nodes")
 	flags.String("peer-key-file", "", "key of --peer-cert-file")
+	flags.String("peer-client-cert-file", "", "certificate for connections to other nodes, if --peer-cert-file is for servers only")
+	flags.String("peer-client-key-file", "", "key of --peer-client-cert-file")
+	flags.Bool("peer-skip-client-san-verification", false, "with --peer-client-cert-file: accept the client certificates of nodes for any host")
 	flags.Bool("peer-client-cert-auth", false, "nodes check each other's certificates, as they always do with https")
 	flags.String("peer-trusted-ca-file", "", "CAs of the nodes' certificates")
 	flags.String("peer-crl-file", "", "revoked certificates of nodes")
@@ -75,7 +82,11 @@ type set struct {
 }
 
 // portFlags are the flags for one kind of port.
-type portFlags struct{ cert, key, ca, revoked, cn, host, auth, auto set }
+type portFlags struct{ cert, key, ca, revoked, cn, host, auth, auto, clientCert, clientKey set }
+
+func (f *portFlags) all() []set {
+	return []set{f.cert, f.key, f.ca, f.revoked, f.cn, f.host, f.auth, f.auto, f.clientCert, f.clientKey}
+}
 
 func (t *TLS) flags(kind secure.Kind) portFlags {
 	if kind == secure.Peers {
@@ -88,6 +99,9 @@ func (t *TLS) flags(kind secure.Kind) portFlags {
 			host:    set{"--peer-cert-allowed-hostname", t.PeerAllowedHost != ""},
 			auth:    set{"--peer-client-cert-auth", t.PeerClientCertAuth},
 			auto:    set{"--peer-auto-tls", t.PeerAutoTLS},
+
+			clientCert: set{"--peer-client-cert-file", t.PeerClientCertFile != ""},
+			clientKey:  set{"--peer-client-key-file", t.PeerClientKeyFile != ""},
 		}
 	}
 	return portFlags{
@@ -115,15 +129,19 @@ func first(flags ...set) string {
 // used returns a flag for a kind of port that is set, "" if none is.
 func (t *TLS) used(kind secure.Kind) string {
 	f := t.flags(kind)
-	return first(f.cert, f.key, f.ca, f.revoked, f.cn, f.host, f.auth, f.auto)
+	return first(f.all()...)
 }
 
 // checkTLS checks the flags against each other and against the URLs. The files are read when
 // the node starts.
 func (s *Server) checkTLS() error {
 	clients := "--listen-client-urls"
-	if !withTLS(s.ListenClientURLs) && withTLS(s.ListenEtcdURLs) {
+	switch {
+	case withTLS(s.ListenClientURLs):
+	case withTLS(s.ListenEtcdURLs):
 		clients = "--listen-etcd-urls"
+	case withTLS(s.ListenMetricsURLs):
+		clients = "--listen-metrics-urls"
 	}
 	for _, port := range []struct {
 		kind       secure.Kind
@@ -140,12 +158,12 @@ func (s *Server) checkTLS() error {
 		case https && !f.auto.is && !(f.cert.is && f.key.is):
 			return fmt.Errorf("https URLs in %s need %s and %s, which `conclave cert` makes, or %s", port.flag, f.cert.flag, f.key.flag, f.auto.flag)
 		case https:
-			if err := f.check(port.kind); err != nil {
+			if err := f.check(port.kind, s.AsEtcd); err != nil {
 				return err
 			}
 		}
 	}
-	return s.TLS.checkBoth(withTLS(s.urls(secure.Clients)) || withTLS(s.urls(secure.Peers)))
+	return s.checkBoth(withTLS(s.urls(secure.Clients)) || withTLS(s.urls(secure.Peers)))
 }
 
 // urls returns where a kind of port listens.
@@ -157,7 +175,7 @@ func (s *Server) urls(kind secure.Kind) string {
 }
 
 // check checks the flags for a kind of port that has https URLs.
-func (f *portFlags) check(kind secure.Kind) error {
+func (f *portFlags) check(kind secure.Kind, asEtcd bool) error {
 	needsCA := first(f.auth, f.revoked, f.cn, f.host)
 	switch {
 	case f.auto.is && (f.cert.is || f.key.is):
@@ -168,6 +186,9 @@ func (f *portFlags) check(kind secure.Kind) error {
 		if other := first(f.ca, f.revoked, f.cn, f.host); other != "" {
 			return fmt.Errorf("%s and %s cannot both be set: it makes the certificates of all nodes", f.auto.flag, other)
 		}
+	case f.clientCert.is != f.clientKey.is:
+		return fmt.Errorf("%s and %s must be set together", f.clientCert.flag, f.clientKey.flag)
+	case asEtcd: // the system's CAs replace a missing file
 	case kind == secure.Peers && !f.ca.is:
 		return fmt.Errorf("%s needs %s, because nodes check each other's certificates", f.cert.flag, f.ca.flag)
 	case !f.ca.is && needsCA != "":
@@ -176,10 +197,15 @@ func (f *portFlags) check(kind secure.Kind) error {
 	return nil
 }
 
+// mostYears limits the validity of a self-signed certificate.
+const mostYears = 100
+
 var tlsVersions = map[string]uint16{"": 0, "TLS1.2": tls.VersionTLS12, "TLS1.3": tls.VersionTLS13}
 
 // checkBoth checks the flags for all ports.
-func (t *TLS) checkBoth(https bool) error {
+func (s *Server) checkBoth(https bool) error {
+	t := &s.TLS
+	unused := !https && !s.AsEtcd
 	least, known := tlsVersions[t.TLSMinVersion]
 	most, alsoKnown := tlsVersions[t.TLSMaxVersion]
 	standard := Default().TLS
@@ -190,34 +216,17 @@ func (t *TLS) checkBoth(https bool) error {
 		return fmt.Errorf("--tls-max-version %q: must be one of TLS1.2, TLS1.3", t.TLSMaxVersion)
 	case most != 0 && most < least:
 		return errors.New("--tls-max-version TLS1.2 excludes every version: set --tls-min-version TLS1.2, too")
-	case !https && (t.TLSMinVersion != standard.TLSMinVersion || most != 0):
+	case unused && (t.TLSMinVersion != standard.TLSMinVersion || most != 0):
 		return errors.New("--tls-min-version and --tls-max-version only apply to https URLs: set one, such as --listen-client-urls https://127.0.0.1:7400")
-	case t.CipherSuites != "" && (!https || least != tls.VersionTLS12):
+	case t.CipherSuites != "" && (unused || least != tls.VersionTLS12):
 		return errors.New("--cipher-suites only applies to https URLs with TLS 1.2: set --tls-min-version TLS1.2, too")
-	case t.SelfSignedCertValidity < 1 || t.SelfSignedCertValidity > 100:
+	case t.SelfSignedCertValidity < 1 || t.SelfSignedCertValidity > mostYears:
 		return fmt.Errorf("--self-signed-cert-validity %d: must be 1 to 100 (years)", t.SelfSignedCertValidity)
 	case t.SelfSignedCertValidity != standard.SelfSignedCertValidity && !t.AutoTLS && !t.PeerAutoTLS:
 		return errors.New("--self-signed-cert-validity only applies with --auto-tls or --peer-auto-tls")
 	}
-	_, err := t.suites()
+	_, err := s.suites()
 	return err
-}
-
-// suites returns the IDs of the cipher suites.
-func (t *TLS) suites() ([]uint16, error) {
-	var ids []uint16
-	for _, name := range URLs(t.CipherSuites) {
-		i := slices.IndexFunc(tls.CipherSuites(), func(s *tls.CipherSuite) bool { return s.Name == name })
-		if i < 0 {
-			var names []string
-			for _, s := range tls.CipherSuites() {
-				names = append(names, s.Name)
-			}
-			return nil, fmt.Errorf("--cipher-suites: %q is unknown or not safe: use some of %s", name, strings.Join(names, ", "))
-		}
-		ids = append(ids, tls.CipherSuites()[i].ID)
-	}
-	return ids, nil
 }
 
 // Secure returns the TLS of a kind of port, nil if it has no https URL. It reads the files.
@@ -227,7 +236,7 @@ func (s *Server) Secure(kind secure.Kind, warn func(string)) (*secure.Port, erro
 	if !withTLS(urls) {
 		return nil, nil
 	}
-	suites, err := t.suites()
+	suites, err := s.suites()
 	if err != nil {
 		return nil, err
 	}
@@ -239,13 +248,18 @@ func (s *Server) Secure(kind secure.Kind, warn func(string)) (*secure.Port, erro
 	cfg := secure.Config{
 		Kind:       kind,
 		Files:      secure.Files{Cert: t.CertFile, Key: t.KeyFile, CA: t.TrustedCAFile, Revoked: t.ClientCRLFile},
-		Names:      secure.Files{Cert: f.cert.flag, Key: f.key.flag, CA: f.ca.flag, Revoked: f.revoked.flag},
+		Names:      secure.Files{Cert: f.cert.flag, Key: f.key.flag, CA: f.ca.flag, Revoked: f.revoked.flag, ClientCert: f.clientCert.flag, ClientKey: f.clientKey.flag},
 		MinVersion: tlsVersions[t.TLSMinVersion], MaxVersion: tlsVersions[t.TLSMaxVersion], CipherSuites: suites,
 		AllowedNames: URLs(t.ClientAllowedCN), AllowedHosts: URLs(t.ClientAllowedHost),
-		Warn: warn,
+		SystemCAs: !f.ca.is && (kind == secure.Clients && f.auth.is || kind == secure.Peers && !f.auto.is),
+		Lenient:   s.AsEtcd,
+		Warn:      warn,
 	}
 	if kind == secure.Peers {
 		cfg.Files = secure.Files{Cert: t.PeerCertFile, Key: t.PeerKeyFile, CA: t.PeerTrustedCAFile, Revoked: t.PeerCRLFile}
+		if !f.auto.is {
+			cfg.Files.ClientCert, cfg.Files.ClientKey, cfg.AnyClientHost = t.PeerClientCertFile, t.PeerClientKeyFile, t.PeerSkipClientSAN
+		}
 		cfg.AllowedNames, cfg.AllowedHosts = URLs(t.PeerAllowedCN), URLs(t.PeerAllowedHost)
 		cfg.Node, cfg.NodeHosts = s.Name, hosts(s.InitialAdvertisePeerURLs)
 	}

@@ -12,19 +12,31 @@ import (
 type Endpoint struct {
 	// Address is its host:port or, with Unix, the path of a socket on this machine.
 	Address string
-	// TLS is set for https.
+	// TLS is set for https and unixs.
 	TLS bool
-	// Unix is set for unix.
+	// Unix is set for unix and unixs.
 	Unix bool
 }
 
-const unixScheme = "unix://"
+// socket reads the URL of a Unix socket: unix://PATH or unix:PATH, or the same with unixs for TLS.
+func socket(raw string) (e Endpoint, ok bool) {
+	scheme, path, _ := strings.Cut(raw, ":")
+	e = Endpoint{Address: strings.TrimPrefix(path, "//"), Unix: true, TLS: scheme == "unixs"}
+	return e, (scheme == "unix" || scheme == "unixs") && e.Address != ""
+}
+
+func isSocket(raw string) bool {
+	_, ok := socket(raw)
+	return ok
+}
 
 // URL returns the endpoint as a URL.
 func (e Endpoint) URL() string {
 	switch {
+	case e.Unix && e.TLS:
+		return "unixs://" + e.Address
 	case e.Unix:
-		return unixScheme + e.Address
+		return "unix://" + e.Address
 	case e.TLS:
 		return "https://" + e.Address
 	}
@@ -41,8 +53,11 @@ func Listening(list string) ([]Endpoint, error) { return endpointsOf(list, true)
 func endpointsOf(list string, sockets bool) ([]Endpoint, error) {
 	var endpoints []Endpoint
 	for _, raw := range URLs(list) {
-		if path, ok := strings.CutPrefix(raw, unixScheme); ok && sockets && path != "" {
-			endpoints = append(endpoints, Endpoint{Address: path, Unix: true})
+		if e, ok := socket(raw); ok {
+			if !sockets {
+				return nil, fmt.Errorf("%q: Unix sockets are supported for clients only, not for peers: use an http:// or https:// URL, such as http://127.0.0.1:2380", raw)
+			}
+			endpoints = append(endpoints, e)
 			continue
 		}
 		u, err := url.Parse(raw)

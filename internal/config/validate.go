@@ -56,7 +56,7 @@ func (s *Server) checkURLs() error {
 
 func (s *Server) checkEtcd() error {
 	if s.ListenMetricsURLs != "" {
-		if _, err := Endpoints(s.ListenMetricsURLs); err != nil {
+		if _, err := Listening(s.ListenMetricsURLs); err != nil {
 			return fmt.Errorf("--listen-metrics-urls: %w", err)
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"net"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/internal/pause"
 )
@@ -22,10 +22,14 @@ import (
 // between is the time between two looks at who is there.
 const between = 500 * time.Millisecond
 
-// member is a registered node: NAME=PEER-URL, and when it registered.
+// logEvery is how often a failing request is logged.
+const logEvery = 10 * time.Second
+
+// member is a registered node: NAME=PEER-URL, when it registered, and under which key.
 type member struct {
 	entry string
 	at    int64
+	key   string
 }
 
 // registry is where nodes register.
@@ -41,10 +45,18 @@ type registry interface {
 // errFinal are errors that another attempt does not cure.
 type errFinal struct{ error }
 
+// Node is the node that looks for the others.
+type Node struct {
+	Name, PeerURL string
+	// Log receives what the node waits for.
+	Log zerolog.Logger
+}
+
 // register registers a node and waits until its cluster is complete. It returns the value for
-// --initial-cluster. waiting is called with each new number of nodes that are there.
-func register(ctx context.Context, r registry, name, peerURL string, waiting func(there, size int)) (string, error) {
-	text, err := retried(ctx, r.size)
+// --initial-cluster.
+func register(ctx context.Context, r registry, self Node) (string, error) {
+	failures := self.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: logEvery})
+	text, err := retried(ctx, failures, r.size)
 	if err != nil {
 		return "", err
 	}
@@ -53,32 +65,39 @@ func register(ctx context.Context, r registry, name, peerURL string, waiting fun
 		return "", fmt.Errorf("the size of the cluster there is %q, which is no number", text)
 	}
 	hash := fnv.New64a()
-	_, _ = hash.Write([]byte(name))
-	own, id := name+"="+peerURL, strconv.FormatUint(hash.Sum64(), 16)
-	for seen := -1; ; {
-		all, err := retried(ctx, r.members)
+	_, _ = hash.Write([]byte(self.Name))
+	own, id := self.Name+"="+self.PeerURL, strconv.FormatUint(hash.Sum64(), 16)
+	for seen, registered := -1, false; ; {
+		all, err := retried(ctx, failures, r.members)
 		if err != nil {
 			return "", err
 		}
 		slices.SortFunc(all, func(a, b member) int { return cmp.Compare(a.at, b.at) })
 		entries := make([]string, 0, len(all))
 		for _, m := range all {
+			if name, url, _ := strings.Cut(m.entry, "="); (name == self.Name) != (url == self.PeerURL) {
+				return "", fmt.Errorf("this node is %s, but %s is already registered: correct --name or --initial-advertise-peer-urls, or delete the key %s at the discovery service",
+					own, m.entry, m.key)
+			}
 			entries = append(entries, m.entry)
 		}
 		switch i := slices.Index(entries, own); {
 		case i < 0 && len(entries) >= size || i >= size:
 			return "", fmt.Errorf("the cluster there has all of its %d nodes already: use another token, or add this node with `conclave member add`", size)
+		case i < 0 && registered:
+			return "", fmt.Errorf("the registration %s of this node was removed or replaced at the discovery service: check the entries of the token, and start the node again", id)
 		case i < 0:
-			if _, err := retried(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, r.register(ctx, id, own) }); err != nil {
+			if _, err := retried(ctx, failures, func(ctx context.Context) (struct{}, error) { return struct{}{}, r.register(ctx, id, own) }); err != nil {
 				return "", err
 			}
+			registered = true
 			continue
 		case len(entries) >= size:
 			return strings.Join(entries[:size], ","), nil
 		}
 		if len(entries) != seen {
 			seen = len(entries)
-			waiting(seen, size)
+			self.Log.Info().Int("nodes", seen).Int("of", size).Msg("waiting for the other nodes of this cluster")
 		}
 		if !pause.For(ctx, between) {
 			return "", context.Cause(ctx)
@@ -86,8 +105,8 @@ func register(ctx context.Context, r registry, name, peerURL string, waiting fun
 	}
 }
 
-// retried repeats a request until it is answered.
-func retried[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
+// retried repeats a request until it is answered, and logs the failures.
+func retried[T any](ctx context.Context, log zerolog.Logger, ask func(context.Context) (T, error)) (T, error) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, 10*time.Second)
 		answer, err := ask(attempt)
@@ -95,45 +114,11 @@ func retried[T any](ctx context.Context, ask func(context.Context) (T, error)) (
 		if err == nil || errors.As(err, new(errFinal)) {
 			return answer, err
 		}
+		if ctx.Err() == nil {
+			log.Warn().Err(err).Msg("a request to the discovery service failed; retrying")
+		}
 		if !pause.For(ctx, between) {
 			return answer, errors.Join(context.Cause(ctx), err)
 		}
 	}
-}
-
-// ByToken finds the nodes at a running cluster, under a token.
-func ByToken(ctx context.Context, client *http.Client, endpoints []string, token, user, password, name, peerURL string, waiting func(there, size int)) (string, error) {
-	return register(ctx, &keys{client: client, endpoints: endpoints, prefix: "/_etcd/registry/" + token, user: user, password: password}, name, peerURL, waiting)
-}
-
-// ByURL finds the nodes at a directory of etcd's v2 API.
-func ByURL(ctx context.Context, client *http.Client, url, name, peerURL string, waiting func(there, size int)) (string, error) {
-	return register(ctx, directory{client, strings.TrimRight(url, "/")}, name, peerURL, waiting)
-}
-
-// LookupSRV is net.Resolver's.
-type LookupSRV func(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
-
-// ByDNS finds the nodes by the SRV records of a domain: _etcd-server-ssl._tcp for https and
-// _etcd-server._tcp for http, with a suffix if there is one. Records have no names of nodes, so
-// each is called as its host.
-func ByDNS(ctx context.Context, lookup LookupSRV, domain, suffix string) (string, error) {
-	var entries []string
-	var failed error
-	for _, service := range []struct{ name, scheme string }{{"etcd-server-ssl", "https"}, {"etcd-server", "http"}} {
-		if suffix != "" {
-			service.name += "-" + suffix
-		}
-		_, records, err := lookup(ctx, service.name, "tcp", domain)
-		failed = errors.Join(failed, err)
-		for _, r := range records {
-			host := strings.TrimSuffix(r.Target, ".")
-			entries = append(entries, fmt.Sprintf("%s=%s://%s", host, service.scheme, net.JoinHostPort(host, strconv.Itoa(int(r.Port)))))
-		}
-	}
-	if len(entries) == 0 {
-		return "", fmt.Errorf("%s has no SRV records for nodes: %w", domain, cmp.Or(failed, errors.New("the answer is empty")))
-	}
-	slices.Sort(entries)
-	return strings.Join(entries, ","), nil
 }

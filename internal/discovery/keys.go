@@ -1,174 +1,152 @@
 package discovery
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/url"
+	"net"
 	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 )
 
-// maxAnswer bounds an answer.
-const maxAnswer = 1 << 20
-
-// keys is a registry in the keys of etcd's v3 API, by JSON.
-type keys struct {
-	client         *http.Client
-	endpoints      []string
-	prefix         string
-	user, password string
-	token          string
+// Service is a running cluster at which the nodes of a new one register.
+type Service struct {
+	// Endpoints are URLs or HOST:PORT. Those without a scheme use TLS if WantsTLS is set.
+	Endpoints []string
+	TLS       *tls.Config
+	WantsTLS  bool
+	// Token names the new cluster.
+	Token          string
+	User, Password string
 }
 
-type keyValues struct {
-	KVs []struct {
-		Value          []byte `json:"value"`
-		CreateRevision int64  `json:"create_revision,string"`
-	} `json:"kvs"`
+// ByToken finds the nodes at a running cluster, under a token.
+func ByToken(ctx context.Context, service Service, self Node) (_ string, err error) {
+	k := &keys{Service: service, prefix: "/_etcd/registry/" + service.Token}
+	defer func() {
+		for _, conn := range k.conns {
+			err = errors.Join(err, conn.Close())
+		}
+	}()
+	for _, endpoint := range service.Endpoints {
+		conn, err := service.connect(endpoint)
+		if err != nil {
+			return "", err
+		}
+		k.conns = append(k.conns, conn)
+	}
+	if len(k.conns) == 0 {
+		return "", errors.New("--discovery-endpoints lists no endpoint")
+	}
+	return register(ctx, k, self)
+}
+
+func (s *Service) connect(endpoint string) (*grpc.ClientConn, error) {
+	scheme, address, found := strings.Cut(strings.TrimRight(endpoint, "/"), "://")
+	if !found {
+		scheme, address = "", scheme
+	}
+	if _, _, err := net.SplitHostPort(address); err != nil && found {
+		address = net.JoinHostPort(strings.Trim(address, "[]"), map[string]string{"http": "80", "https": "443"}[scheme])
+	}
+	if _, port, err := net.SplitHostPort(address); err != nil || port == "" || strings.Contains(address, "/") || found && scheme != "http" && scheme != "https" {
+		return nil, fmt.Errorf("--discovery-endpoints: %q must be HOST:PORT, or an http or https URL", endpoint)
+	}
+	transport := insecure.NewCredentials()
+	if scheme == "https" || !found && s.WantsTLS {
+		transport = credentials.NewTLS(s.TLS)
+	}
+	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(transport),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
+}
+
+// keys is a registry in the keys of etcd's v3 API.
+type keys struct {
+	Service
+	prefix string
+	// conns has the connection in use first.
+	conns []*grpc.ClientConn
+	// login is the token of User, if it has logged in.
+	login string
 }
 
 func (k *keys) size(ctx context.Context) (string, error) {
-	var found keyValues
-	if err := k.call(ctx, "kv/range", map[string]any{"key": []byte(k.prefix + "/_config/size")}, &found); err != nil {
+	found, err := k.get(ctx, k.prefix+"/_config/size", "")
+	if err != nil {
 		return "", err
 	}
-	if len(found.KVs) == 0 {
+	if len(found) == 0 {
 		return "", errFinal{fmt.Errorf("the token is unknown there: write the number of nodes to the key %s/_config/size first", k.prefix)}
 	}
-	return string(found.KVs[0].Value), nil
+	return found[0].entry, nil
 }
 
 func (k *keys) register(ctx context.Context, id, entry string) error {
 	key := []byte(k.prefix + "/members/" + id)
-	return k.call(ctx, "kv/txn", map[string]any{
-		"compare": []any{map[string]any{"key": key, "target": "CREATE", "create_revision": "0"}},
-		"success": []any{map[string]any{"request_put": map[string]any{"key": key, "value": []byte(entry)}}},
-	}, &struct{}{})
+	return k.call(ctx, func(ctx context.Context, kv pb.KVClient) error {
+		_, err := kv.Txn(ctx, &pb.TxnRequest{
+			Compare: []*pb.Compare{{Key: key, Target: pb.Compare_CREATE, TargetUnion: &pb.Compare_CreateRevision{}}},
+			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: []byte(entry)}}}},
+		})
+		return err
+	})
 }
 
 func (k *keys) members(ctx context.Context) ([]member, error) {
-	prefix := k.prefix + "/members/"
-	var found keyValues
-	err := k.call(ctx, "kv/range", map[string]any{"key": []byte(prefix), "range_end": []byte(prefix[:len(prefix)-1] + "0")}, &found)
-	all := make([]member, 0, len(found.KVs))
-	for _, kv := range found.KVs {
-		all = append(all, member{string(kv.Value), kv.CreateRevision})
-	}
+	return k.get(ctx, k.prefix+"/members/", k.prefix+"/members0")
+}
+
+func (k *keys) get(ctx context.Context, key, end string) (all []member, err error) {
+	err = k.call(ctx, func(ctx context.Context, kv pb.KVClient) error {
+		found, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end)})
+		for _, kv := range found.GetKvs() {
+			all = append(all, member{string(kv.GetValue()), kv.GetCreateRevision(), string(kv.GetKey())})
+		}
+		return err
+	})
 	return all, err
 }
 
-// call asks the endpoints in turn.
-func (k *keys) call(ctx context.Context, path string, request, answer any) (err error) {
-	for _, endpoint := range k.endpoints {
-		endpoint = strings.TrimRight(endpoint, "/")
-		if k.user != "" && k.token == "" {
-			var login struct {
-				Token string `json:"token"`
-			}
-			if err = k.post(ctx, endpoint+"/v3/auth/authenticate", map[string]string{"name": k.user, "password": k.password}, &login); err != nil {
-				continue
-			}
-			k.token = login.Token
+// call makes one attempt. After an error, the next attempt logs in again, at the next endpoint.
+func (k *keys) call(ctx context.Context, do func(context.Context, pb.KVClient) error) error {
+	conn := k.conns[0]
+	err := k.logIn(ctx, conn)
+	if err == nil {
+		if k.login != "" {
+			ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, k.login)
 		}
-		if err = k.post(ctx, endpoint+"/v3/"+path, request, answer); err == nil {
-			return nil
-		}
+		err = do(ctx, pb.NewKVClient(conn))
 	}
-	return err
-}
-
-func (k *keys) post(ctx context.Context, url string, request, answer any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return errFinal{err}
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return errFinal{err}
-	}
-	r.Header.Set("Content-Type", "application/json")
-	if k.token != "" {
-		r.Header.Set("Authorization", k.token)
-	}
-	_, err = send(k.client, r, answer)
-	return err
-}
-
-// send returns the status of an answer. A refusal is final.
-func send(client *http.Client, r *http.Request, answer any) (int, error) {
-	res, err := client.Do(r)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = res.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
-	switch {
-	case err != nil:
-		return 0, err
-	case res.StatusCode >= 500 || res.StatusCode == http.StatusTooManyRequests:
-		return res.StatusCode, fmt.Errorf("%s answers %s", r.URL.Host, res.Status)
-	case res.StatusCode >= 400:
-		return res.StatusCode, errFinal{fmt.Errorf("%s answers %s: %s", r.URL.Host, res.Status, bytes.TrimSpace(body))}
-	}
-	return res.StatusCode, json.Unmarshal(body, answer)
-}
-
-// directory is a registry in a directory of etcd's v2 API.
-type directory struct {
-	client *http.Client
-	url    string
-}
-
-type directoryNode struct {
-	Node struct {
-		Value string `json:"value"`
-		Nodes []struct {
-			Value        string `json:"value"`
-			CreatedIndex int64  `json:"createdIndex"`
-			Dir          bool   `json:"dir"`
-		} `json:"nodes"`
-	} `json:"node"`
-}
-
-func (d directory) do(ctx context.Context, method, path string, form url.Values) (int, directoryNode, error) {
-	var found directoryNode
-	r, err := http.NewRequestWithContext(ctx, method, d.url+path, strings.NewReader(form.Encode()))
-	if err != nil {
-		return 0, found, errFinal{err}
-	}
-	if form != nil {
-		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	}
-	status, err := send(d.client, r, &found)
-	return status, found, err
-}
-
-func (d directory) size(ctx context.Context) (string, error) {
-	status, found, err := d.do(ctx, http.MethodGet, "/_config/size", nil)
-	if status == http.StatusNotFound {
-		return "", errFinal{errors.New("the token is unknown there: write the number of nodes to " + d.url + "/_config/size first")}
-	}
-	return found.Node.Value, err
-}
-
-func (d directory) register(ctx context.Context, id, entry string) error {
-	status, _, err := d.do(ctx, http.MethodPut, "/"+id+"?prevExist=false", url.Values{"value": {entry}})
-	if status == http.StatusPreconditionFailed { // it is there
+	if err == nil {
 		return nil
 	}
-	return err
+	k.login, k.conns = "", append(k.conns[1:], conn)
+	conn.ResetConnectBackoff() // retried sets the pace
+	described := fmt.Errorf("%s: %s", strings.TrimPrefix(conn.Target(), "passthrough:///"), status.Convert(err).Message())
+	code := status.Code(err)
+	if code == codes.PermissionDenied || code == codes.InvalidArgument && !errors.Is(rpctypes.Error(err), rpctypes.ErrAuthOldRevision) {
+		return errFinal{fmt.Errorf("%w: check --discovery-user, --discovery-password and --discovery-cert", described)}
+	}
+	return described
 }
 
-func (d directory) members(ctx context.Context) (all []member, err error) {
-	_, found, err := d.do(ctx, http.MethodGet, "", nil)
-	for _, n := range found.Node.Nodes {
-		if _, _, entry := strings.Cut(n.Value, "="); entry && !n.Dir {
-			all = append(all, member{n.Value, n.CreatedIndex})
-		}
+func (k *keys) logIn(ctx context.Context, conn *grpc.ClientConn) error {
+	if k.User == "" || k.login != "" {
+		return nil
 	}
-	return all, err
+	res, err := pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: k.User, Password: k.Password})
+	if errors.Is(rpctypes.Error(err), rpctypes.ErrAuthNotEnabled) {
+		return nil
+	}
+	k.login = res.GetToken()
+	return err
 }

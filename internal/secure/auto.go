@@ -41,7 +41,7 @@ const (
 )
 
 // fill sets the files that Auto replaces.
-func (a *Auto) fill(c *Config, files *[4][]byte) error {
+func (a *Auto) fill(c *Config, files *contents) error {
 	if !time.Now().Before(a.until) {
 		var pair authority.Pair
 		var err error
@@ -58,7 +58,10 @@ func (a *Auto) fill(c *Config, files *[4][]byte) error {
 		}
 		a.until = pair.Cert.NotAfter
 	}
-	files[0], files[1], files[2] = a.cert, a.key, a.ca
+	files.cert.data, files.key.data = a.cert, a.key
+	if c.Kind == Peers {
+		files.ca.data = a.ca
+	}
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package secure_test
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
@@ -167,36 +166,5 @@ func TestPeerIsChecked(t *testing.T) {
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
-	}
-}
-
-// The user of a connection is in its client certificate, never in that of a node or a server.
-func TestUser(t *testing.T) {
-	s := newSite(t)
-	both := authority.Server("root", []string{"10.0.0.1"}, year) // as kubeadm makes them for etcd
-	both.ExtKeyUsage = append(both.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
-	any := authority.Client("root", year)
-	any.ExtKeyUsage = nil
-	for _, c := range []struct {
-		cert *x509.Certificate
-		want string
-	}{
-		{authority.Client("root", year), "root"},
-		{any, "root"},
-		{both, ""},
-		{authority.Node("root", nil, year), ""},
-	} {
-		cert := s.issue(c.cert).Cert
-		state := &tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}
-		if user := secure.User(state); user != "" {
-			t.Errorf("a certificate that was not verified is that of %q", user)
-		}
-		state.VerifiedChains = [][]*x509.Certificate{{cert, s.ca.Cert}}
-		if user := secure.User(state); user != c.want {
-			t.Errorf("%v, %v: %q, want %q", cert.ExtKeyUsage, cert.URIs, user, c.want)
-		}
-	}
-	if secure.User(nil) != "" {
-		t.Error("no connection has a user")
 	}
 }

@@ -1,7 +1,6 @@
 package secure
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"slices"
@@ -18,20 +17,6 @@ func IsNode(cert *x509.Certificate) bool {
 		}
 	}
 	return false
-}
-
-// User returns the user that a client's certificate stands for: its common name. It is empty
-// without a verified certificate, and for one that is for servers, too: nodes have such
-// certificates, and one CA may sign those of nodes and clients.
-func User(connection *tls.ConnectionState) string {
-	if connection == nil || len(connection.VerifiedChains) == 0 {
-		return ""
-	}
-	cert := connection.VerifiedChains[0][0]
-	if IsNode(cert) || slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageServerAuth) {
-		return ""
-	}
-	return cert.Subject.CommonName
 }
 
 // Vouches returns an error unless a certificate belongs to the node of that name. If it names
@@ -52,3 +37,23 @@ func Vouches(cert *x509.Certificate, node string, hosts ...string) error {
 	}
 	return fmt.Errorf("the certificate of %q names neither node %q nor its host (%s)", cert.Subject.CommonName, node, strings.Join(hosts, ", "))
 }
+
+// AdmitsUnnamed reports whether a peer's client certificate is accepted for any node, as in etcd.
+// That requires this node to have a separate client certificate that names no node either. p may be nil.
+func (p *Port) AdmitsUnnamed(cert *x509.Certificate) bool {
+	if p == nil || IsNode(cert) || namesHosts(cert) && !p.cfg.AnyClientHost {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.cfg.admitsUnnamed(p.mu.newest.own)
+}
+
+func (c *Config) admitsUnnamed(o own) bool {
+	if o.client == nil || c.SystemCAs {
+		return false
+	}
+	return c.AnyClientHost || !namesHosts(o.client.Leaf) && !IsNode(o.client.Leaf) && (c.Lenient || len(c.AllowedNames) > 0)
+}
+
+func namesHosts(cert *x509.Certificate) bool { return len(cert.DNSNames)+len(cert.IPAddresses) > 0 }

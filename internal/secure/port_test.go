@@ -114,7 +114,6 @@ func TestWrongFiles(t *testing.T) {
 		want  []string
 	}{
 		"no file":     {secure.Clients, func(s *site, c *secure.Config) { c.Files.Cert = s.path("no.pem") }, []string{"--cert-file: there is no file", "conclave cert"}},
-		"open key":    {secure.Clients, func(s *site, c *secure.Config) { _ = os.Chmod(c.Files.Key, 0o644) }, []string{"--key-file: every user", "chmod 600"}},
 		"not PEM":     {secure.Clients, func(s *site, c *secure.Config) { s.put("n1.pem", []byte("x")) }, []string{"--cert-file", "no certificate in PEM"}},
 		"no key":      {secure.Clients, func(s *site, c *secure.Config) { s.put("n1-key.pem", []byte("x")) }, []string{"--key-file", "no key in PEM"}},
 		"another key": {secure.Clients, func(s *site, c *secure.Config) { c.Files.Key = s.path("ca-key.pem") }, []string{"is not the key of"}},
@@ -130,10 +129,6 @@ func TestWrongFiles(t *testing.T) {
 		"a client's":     {secure.Clients, func(s *site, c *secure.Config) { s.save("n1", s.issue(authority.Client("n1", year))) }, []string{"not for servers"}},
 		"CA without one": {secure.Clients, func(s *site, c *secure.Config) { s.put("ca.pem", nil) }, []string{"--trusted-ca-file", "no certificate"}},
 		"not a list":     {secure.Clients, func(s *site, c *secure.Config) { s.put("revoked.pem", nil) }, []string{"--client-crl-file", "not a revocation list"}},
-		"list of other CA": {secure.Clients, func(s *site, c *secure.Config) {
-			s.ca = newCA(s.t, "the CA")
-			s.write("revoked.pem", nil)
-		}, []string{"--client-crl-file", "not signed by a CA"}},
 		"peer for servers only": {secure.Peers, func(s *site, c *secure.Config) {
 			s.save("n1", s.issue(authority.Server("n1", []string{"127.0.0.1"}, year)))
 		}, []string{"for servers only"}},

@@ -2,20 +2,20 @@
 // so that no port and no client can miss a rule. A rule in internal/lint holds that.
 //
 // A [Port] has the files of one port. It reads them at each handshake, so that new files
-// count at once: certificate, CAs and revocation list alike. If new files are not valid, the
-// port goes on with the previous ones and logs why.
+// count at once: certificate, CAs and revocation list alike. If one of these is not valid,
+// the port keeps the previous one, still applies the others, and logs why.
 //
 // Sessions are never resumed, because a resumed one skips the exchange of certificates, and
 // all rules about them are checked in VerifyConnection.
 package secure
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -48,6 +48,15 @@ type Config struct {
 	// MinVersion is TLS 1.3 by default. MaxVersion and CipherSuites are Go's by default.
 	MinVersion, MaxVersion uint16
 	CipherSuites           []uint16
+	// SystemCAs checks the other side's certificate with the system's CAs instead of a file.
+	SystemCAs bool
+	// Lenient starts with a certificate that the other side would reject, and warns of it, as
+	// etcd starts with it. It also accepts peers' client certificates without a host, if this
+	// node has such a one.
+	Lenient bool
+	// AnyClientHost accepts peers' client certificates for any host, if this node has a separate
+	// client certificate.
+	AnyClientHost bool
 	// Warn receives problems that do not end the node. Nil discards them.
 	Warn func(text string)
 }
@@ -55,6 +64,8 @@ type Config struct {
 // Files are PEM files; the revocation list may also be DER.
 type Files struct {
 	Cert, Key string
+	// ClientCert and ClientKey are for connections to peers, if Cert is for servers only.
+	ClientCert, ClientKey string
 	// CA has the certificates of the authorities that the other side's is checked with.
 	CA string
 	// Revoked lists certificates that are not valid any more.
@@ -74,11 +85,20 @@ type Port struct {
 
 	mu struct {
 		sync.Mutex
-		files  [4][]byte // as read last
+		files  *contents // as read last
 		newest *material
+		// said are the warnings about these files that were logged.
+		said map[string]bool
 		// trouble is the last problem that was logged, warned when the certificate's end was.
 		trouble string
 		warned  time.Time
+	}
+
+	// peerKeys are the public keys that members use on a port for peers.
+	peerKeys struct {
+		sync.RWMutex
+		seen  map[string]bool
+		order []string // oldest first
 	}
 }
 
@@ -91,21 +111,30 @@ func New(cfg Config) (*Port, error) {
 		cfg.Warn = func(string) {}
 	}
 	p := &Port{cfg: cfg}
+	p.peerKeys.seen = make(map[string]bool)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p, p.refresh()
+	if problems := p.refresh(); len(problems) > 0 {
+		return nil, problems[0]
+	}
+	if cfg.admitsUnnamed(p.mu.newest.own) && len(cfg.AllowedNames) == 0 {
+		cfg.Warn(fmt.Sprintf("every client certificate of a CA in %s can act as a node: set --peer-cert-allowed-cn, or add the node's host to %s",
+			cfg.Files.CA, cfg.Files.ClientCert))
+	}
+	return p, nil
 }
 
 // current returns the newest valid certificates.
 func (p *Port) current() *material {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	trouble := ""
-	if err := p.refresh(); err != nil {
-		trouble = err.Error()
+	var problems []string
+	for _, err := range p.refresh() {
+		problems = append(problems, err.Error())
 	}
+	trouble := strings.Join(problems, "; ")
 	if trouble != p.mu.trouble && trouble != "" {
-		p.cfg.Warn("the previous certificates stay in use: " + trouble)
+		p.cfg.Warn("the previous version of a file stays in use: " + trouble)
 	}
 	p.mu.trouble = trouble
 	return p.mu.newest
@@ -114,31 +143,48 @@ func (p *Port) current() *material {
 // Expires returns when the certificate in use expires.
 func (p *Port) Expires() time.Time { return p.current().pair.Leaf.NotAfter }
 
-// refresh reads the files, and uses them if they have changed. p.mu must be locked.
-func (p *Port) refresh() error {
-	files, err := p.read()
-	if err != nil {
-		return err
+// refresh reads the files, and uses what is valid in them. It returns why the rest is not. p.mu must
+// be locked.
+func (p *Port) refresh() (problems []error) {
+	files := p.cfg.read()
+	changed := p.mu.files == nil || !files.equal(p.mu.files)
+	if changed {
+		p.mu.files, p.mu.said, p.mu.warned = files, make(map[string]bool), time.Time{}
 	}
-	if p.mu.newest == nil || !slices.EqualFunc(files[:], p.mu.files[:], bytes.Equal) {
-		fresh, err := p.cfg.parse(files)
-		if err != nil {
-			return err
+	if changed || p.mu.trouble != "" { // a certificate can become valid with time
+		fresh, failed := p.cfg.load(files, p.mu.newest, p.warnOnce)
+		if problems = failed; p.mu.newest == nil && len(problems) > 0 {
+			return problems
 		}
-		p.mu.files, p.mu.newest, p.mu.warned = files, fresh, time.Time{}
+		p.mu.newest = fresh
+		p.rememberPeer(fresh.pair.Leaf)
+		if fresh.client != nil {
+			p.rememberPeer(fresh.client.Leaf)
+		}
 	}
 	p.warnOfEnd()
-	return nil
+	return problems
+}
+
+// warnOnce logs a warning, unless it was logged for the same files. p.mu must be locked.
+func (p *Port) warnOnce(text string) {
+	if !p.mu.said[text] {
+		p.mu.said[text] = true
+		p.cfg.Warn(text)
+	}
 }
 
 // warnOfEnd logs if the certificate expires soon. p.mu must be locked.
 func (p *Port) warnOfEnd() {
-	end := p.mu.newest.pair.Leaf.NotAfter
+	file, end := p.cfg.Files.Cert, p.mu.newest.pair.Leaf.NotAfter
+	if client := p.mu.newest.client; client != nil && client.Leaf.NotAfter.Before(end) {
+		file, end = p.cfg.Files.ClientCert, client.Leaf.NotAfter
+	}
 	if p.cfg.Auto != nil || time.Until(end) > warnBefore || time.Since(p.mu.warned) < warnEvery {
 		return
 	}
 	p.mu.warned = time.Now()
-	p.cfg.Warn(fmt.Sprintf("%s expires on %s: replace the files before; no restart is needed", p.cfg.Files.Cert, day(end)))
+	p.cfg.Warn(fmt.Sprintf("%s expires on %s: replace the files before; no restart is needed", file, day(end)))
 }
 
 // Server returns the configuration for accepting connections. protocols are for ALPN.
@@ -155,7 +201,18 @@ func (p *Port) server(protocols []string) *tls.Config {
 	m := p.current()
 	cfg := p.base(protocols)
 	cfg.Certificates = []tls.Certificate{m.pair}
-	if m.roots != nil {
+	switch {
+	case p.cfg.Kind == Peers && p.cfg.SystemCAs:
+		// Public CAs issue certificates for servers only.
+		cfg.ClientAuth = tls.RequireAnyClientCert
+		cfg.VerifyConnection = func(state tls.ConnectionState) error {
+			chains, err := m.verify(state.PeerCertificates, x509.ExtKeyUsageAny)
+			if err != nil {
+				return err
+			}
+			return p.check(m, state.PeerCertificates, chains)
+		}
+	case m.roots != nil:
 		cfg.ClientCAs, cfg.ClientAuth = m.roots, tls.RequireAndVerifyClientCert
 		cfg.VerifyConnection = func(state tls.ConnectionState) error {
 			return p.check(m, state.PeerCertificates, state.VerifiedChains)
@@ -170,11 +227,14 @@ func (p *Port) Client(accept func(*x509.Certificate) error, protocols ...string)
 	m := p.current()
 	cfg := p.base(protocols)
 	cfg.Certificates = []tls.Certificate{m.pair}
+	if m.client != nil {
+		cfg.Certificates = []tls.Certificate{*m.client}
+	}
 	// crypto/tls would insist on the dialed host, which is not the name of a node.
 	// VerifyConnection checks everything else as it does.
 	cfg.InsecureSkipVerify = true
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
-		chains, err := m.verify(state.PeerCertificates)
+		chains, err := m.verify(state.PeerCertificates, x509.ExtKeyUsageServerAuth)
 		if err == nil {
 			err = p.check(m, state.PeerCertificates, chains)
 		}
@@ -184,6 +244,7 @@ func (p *Port) Client(accept func(*x509.Certificate) error, protocols ...string)
 		if err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 		}
+		p.rememberPeer(state.PeerCertificates[0])
 		return nil
 	}
 	return cfg
@@ -208,8 +269,10 @@ func (p *Port) check(m *material, certs []*x509.Certificate, chains [][]*x509.Ce
 	switch node := IsNode(leaf); {
 	case p.cfg.Kind == Clients && node:
 		return errors.New("a node's certificate is not for clients; make one with `conclave cert client`")
-	case p.cfg.Kind == Peers && !serves(leaf, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth):
+	case p.cfg.Kind == Peers && m.client == nil && !p.cfg.SystemCAs && !serves(leaf, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth):
 		return errors.New("a node's certificate must be for servers and clients; make one with `conclave cert node`")
+	case p.cfg.Kind == Peers && m.client != nil && !node && !namesHosts(leaf) && !p.cfg.admitsUnnamed(m.own):
+		return errors.New("a node's client certificate must be valid for the node's host")
 	}
 	if names := p.cfg.AllowedNames; len(names) > 0 && !slices.Contains(names, leaf.Subject.CommonName) {
 		return fmt.Errorf("the common name %q is not allowed", leaf.Subject.CommonName)

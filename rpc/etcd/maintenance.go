@@ -32,8 +32,10 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	}
 	state := answer.GetGetStatus()
 	header := m.header(where.Shard, answer.GetRevision())
-	// etcdctl divides by the size, so it must not be 0.
-	size := max(1, state.GetDiskBytes())
+	size, deleted := state.GetDiskBytes(), state.GetDeletedBytes()
+	if m.config.Size != nil {
+		size, deleted = m.config.Size()
+	}
 	res := &pb.StatusResponse{
 		Header:  header,
 		Version: Version,
@@ -42,10 +44,11 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 		RaftIndex:        state.GetAppliedIndex(),
 		RaftAppliedIndex: state.GetAppliedIndex(),
 		RaftTerm:         header.GetRaftTerm(),
-		DbSize:           size,
-		DbSizeInUse:      max(1, size-state.GetDeletedBytes()),
+		DbSize:           max(1, size), // etcdctl divides by it
+		DbSizeInUse:      max(1, size-deleted),
 		DbSizeQuota:      m.config.Quota,
 		StorageVersion:   clusterVersion,
+		IsLearner:        m.cluster.Status().IsLearner(),
 		DowngradeInfo:    &pb.DowngradeInfo{},
 	}
 	if res.GetLeader() == 0 {
@@ -57,9 +60,9 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	return res, nil
 }
 
-// Alarm lists the nodes whose disks are nearly full. Such an alarm ends by itself when there
-// is room again, so disarming it does nothing, and it cannot be raised. There is no alarm
-// for a damaged store, which stops its node.
+// Alarm lists the nodes that are low on disk or over their quota. Such an alarm ends by itself
+// when its cause does, and cannot be raised. Disarming it defragments the affected nodes at once.
+// There is no alarm for a damaged store, which stops its node.
 func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if req.GetAction() == pb.AlarmRequest_ACTIVATE && req.GetAlarm() != pb.AlarmType_NONE {
 		return nil, status.Error(codes.Unimplemented, "conclave: alarms come and go by themselves; /readyz and the metrics tell what is wrong")
@@ -69,15 +72,39 @@ func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb
 		return nil, err
 	}
 	res := &pb.AlarmResponse{Header: header}
-	if req.GetAction() == pb.AlarmRequest_GET {
-		for _, alarm := range m.alarms() {
-			ofKind := req.GetAlarm() == pb.AlarmType_NONE || req.GetAlarm() == alarm.GetAlarm()
-			if ofKind && (req.GetMemberID() == 0 || req.GetMemberID() == alarm.GetMemberID()) {
-				res.Alarms = append(res.Alarms, alarm)
-			}
-		}
+	switch req.GetAction() {
+	case pb.AlarmRequest_GET:
+		res.Alarms = m.alarmsOf(req)
+	case pb.AlarmRequest_DEACTIVATE:
+		res.Alarms, err = m.disarm(ctx, req)
+	}
+	if err != nil {
+		return nil, m.explain(ctx, err)
 	}
 	return res, nil
+}
+
+// alarmsOf returns the alarms that a request selects.
+func (m maintenanceServer) alarmsOf(req *pb.AlarmRequest) []*pb.AlarmMember {
+	return slices.DeleteFunc(m.alarms(), func(alarm *pb.AlarmMember) bool {
+		return req.GetAlarm() != pb.AlarmType_NONE && req.GetAlarm() != alarm.GetAlarm() ||
+			req.GetMemberID() != 0 && req.GetMemberID() != alarm.GetMemberID()
+	})
+}
+
+// disarm tries to end the selected alarms, and returns those that have ended.
+func (m maintenanceServer) disarm(ctx context.Context, req *pb.AlarmRequest) ([]*pb.AlarmMember, error) {
+	before := m.alarmsOf(req)
+	if len(before) == 0 || m.config.Rights == nil {
+		return nil, nil
+	}
+	if err := m.config.Rights.Disarm(ctx); err != nil {
+		return nil, err
+	}
+	after := m.alarmsOf(req)
+	return slices.DeleteFunc(before, func(alarm *pb.AlarmMember) bool {
+		return slices.ContainsFunc(after, func(left *pb.AlarmMember) bool { return left.GetMemberID() == alarm.GetMemberID() })
+	}), nil
 }
 
 // alarms returns the alarms that this node knows of.

@@ -25,12 +25,12 @@ func (s kvServer) RangeStream(req *pb.RangeRequest, stream grpc.ServerStreamingS
 	if err := checkRangeStream(req); err != nil {
 		return err
 	}
-	if req.GetCountOnly() {
+	if req.GetCountOnly() || req.GetSortTarget() != pb.RangeRequest_KEY { // these need the whole range
 		res, err := s.Range(stream.Context(), req)
 		if err != nil {
 			return err
 		}
-		return stream.Send(&pb.RangeStreamResponse{RangeResponse: res})
+		return sendInParts(res, stream)
 	}
 	parts := rangeParts{server: s, part: proto.CloneOf(req), limit: firstChunk, left: req.GetLimit()}
 	if parts.left <= 0 {
@@ -45,6 +45,22 @@ func (s kvServer) RangeStream(req *pb.RangeRequest, stream grpc.ServerStreamingS
 			return err
 		}
 	}
+}
+
+// sendInParts streams a complete response, in parts of about the size of the largest request.
+func sendInParts(res *pb.RangeResponse, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
+	first, size := 0, 0
+	for i, kv := range res.GetKvs() {
+		if size >= maxRequestBytes {
+			if err := stream.Send(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Kvs: res.Kvs[first:i]}}); err != nil {
+				return err
+			}
+			first, size = i, 0
+		}
+		size += proto.Size(kv)
+	}
+	res.Kvs = res.Kvs[first:]
+	return stream.Send(&pb.RangeStreamResponse{RangeResponse: res})
 }
 
 // rangeParts is the progress of a streamed read.
@@ -101,14 +117,13 @@ func (p *rangeParts) ask(ctx context.Context, part *pb.RangeRequest) (cluster.Na
 	return p.server.ask(ctx, part.GetSerializable(), &queryv1.Query{Body: &queryv1.Query_Range{Range: read}})
 }
 
-// checkRangeStream returns an error if a range cannot be read in parts. etcd accepts a sort
-// target without an order, sorts each part by it, and continues after the last key: some
-// keys then arrive twice, others never.
+// checkRangeStream returns an error for the ranges that etcd does not stream. It accepts a sort
+// target without an order.
 func checkRangeStream(req *pb.RangeRequest) error {
 	if err := checkRange(req); err != nil {
 		return err
 	}
-	if req.GetSortTarget() != pb.RangeRequest_KEY || req.GetSortOrder() == pb.RangeRequest_DESCEND {
+	if order := req.GetSortOrder(); order == pb.RangeRequest_DESCEND || order == pb.RangeRequest_ASCEND && req.GetSortTarget() != pb.RangeRequest_KEY {
 		return status.Error(codes.Unimplemented, "RangeStream does not support custom sort orders")
 	}
 	if boundsRevisions(req) {

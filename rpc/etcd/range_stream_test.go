@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestRangeStreamOrders: parts come in the order of the keys only.
+// TestRangeStreamOrders: the same orders are accepted as in etcd.
 func TestRangeStreamOrders(t *testing.T) {
 	for _, tt := range []struct {
 		target pb.RangeRequest_SortTarget
@@ -19,7 +19,7 @@ func TestRangeStreamOrders(t *testing.T) {
 		{pb.RangeRequest_KEY, pb.RangeRequest_ASCEND, codes.OK},
 		{pb.RangeRequest_KEY, pb.RangeRequest_DESCEND, codes.Unimplemented},
 		{pb.RangeRequest_MOD, pb.RangeRequest_ASCEND, codes.Unimplemented},
-		{pb.RangeRequest_MOD, pb.RangeRequest_NONE, codes.Unimplemented}, // etcd repeats and loses keys
+		{pb.RangeRequest_MOD, pb.RangeRequest_NONE, codes.OK},
 		{9, pb.RangeRequest_NONE, codes.InvalidArgument},
 	} {
 		err := checkRangeStream(&pb.RangeRequest{Key: []byte("a"), SortTarget: tt.target, SortOrder: tt.order})

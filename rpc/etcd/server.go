@@ -33,6 +33,9 @@ type Config struct {
 	ProgressEvery time.Duration
 	// Quota is how large the state may be on this node's disk, for the status; 0 is any size.
 	Quota int64
+	// Size returns the size that the quota limits, and how much of it is deleted records. Default:
+	// those of the namespace's shard.
+	Size func() (total, deleted int64)
 	// Scratch makes a directory for a snapshot of a state of so many bytes, which the caller
 	// removes. It fails if there is no room. Default: one for temporary files.
 	Scratch func(bytes int64) (dir string, err error)

@@ -44,6 +44,7 @@ func (d *DB) settle() error {
 
 // insert gives a commit to Pebble, and makes later views see it.
 func (d *DB) insert(c *commitment) error {
+	d.log.memory.add(c.batch.Len())
 	if err := errors.Join(c.batch.Commit(pebble.NoSync), c.batch.Close()); err != nil {
 		return err
 	}

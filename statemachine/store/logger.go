@@ -16,6 +16,8 @@ type logger struct {
 	fatal func(string)
 	// manifestMoved is set when files may have been added to or removed from the DB.
 	manifestMoved atomic.Bool
+	// memory counts the bytes that flushes have yet to write.
+	memory unwritten
 }
 
 var _ pebble.Logger = (*logger)(nil)
@@ -50,9 +52,13 @@ func (l *logger) listener() *pebble.EventListener {
 			}
 			l.Fatalf("background write: %v", err)
 		},
-		DataCorruption:  func(info pebble.DataCorruptionInfo) { l.Fatalf("damaged data: %s", info) },
-		DiskSlow:        func(info pebble.DiskSlowInfo) { l.log.Warn().Msgf("slow disk: %s", info) },
-		FlushEnd:        func(pebble.FlushInfo) { l.manifestMoved.Store(true) },
+		DataCorruption: func(info pebble.DataCorruptionInfo) { l.Fatalf("damaged data: %s", info) },
+		DiskSlow:       func(info pebble.DiskSlowInfo) { l.log.Warn().Msgf("slow disk: %s", info) },
+		FlushBegin:     func(pebble.FlushInfo) { l.memory.beginFlush() },
+		FlushEnd: func(pebble.FlushInfo) {
+			l.memory.endFlush()
+			l.manifestMoved.Store(true)
+		},
 		CompactionEnd:   func(pebble.CompactionInfo) { l.manifestMoved.Store(true) },
 		ManifestCreated: func(pebble.ManifestCreateInfo) { l.manifestMoved.Store(true) },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {

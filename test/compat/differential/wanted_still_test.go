@@ -112,18 +112,15 @@ func (w wanted) sortedStream(t *testing.T) {
 			break
 		}
 		if a := answered(piece, err); a.code != codes.OK {
-			if w.etcd || a.code != noOrder.code || a.problem != noOrder.problem {
-				t.Error(a)
-			}
-			return
+			t.Fatal(a)
 		}
 		for _, kv := range piece.GetRangeResponse().GetKvs() {
 			twice = twice || seen[string(kv.GetKey())]
 			seen[string(kv.GetKey())] = true
 		}
 	}
-	if !w.etcd || !twice {
-		t.Errorf("a key came twice: %t", twice)
+	if twice != w.etcd || !w.etcd && len(seen) != 40 {
+		t.Errorf("%d keys came, one of them twice: %t", len(seen), twice)
 	}
 }
 

@@ -27,8 +27,8 @@ import (
 // an order that nothing promises beyond that. (run.ties; in transactions
 // generate_kv_test.go sorts fewer keys)
 //
-// 3. RangeStream refuses a sort target without an order, as it does any other
-// order than that of the keys. etcd's check misses it: it sorts each part by
+// 3. RangeStream with a sort target and no order returns what Range does.
+// etcd sorts each part by
 // itself and goes on from the key that it put last, so that keys come twice or
 // never, and large values may keep it from ever coming to an end. (run.badStream)
 //
@@ -80,9 +80,6 @@ func (r *run) refused(o operation, txn *pb.TxnRequest) (send bool, err error) {
 	return false, nil
 }
 
-// noOrder is how RangeStream refuses what it does not sort by.
-var noOrder = answer{code: codes.Unimplemented, problem: "RangeStream does not support custom sort orders"}
-
 // badStream handles a stream that etcd would not refuse and cannot do right.
 func (r *run) badStream(o operation, request *pb.RangeRequest) (send bool) {
 	_, known := pb.RangeRequest_SortTarget_name[int32(request.GetSortTarget())]
@@ -92,7 +89,12 @@ func (r *run) badStream(o operation, request *pb.RangeRequest) (send bool) {
 	}
 	r.wanted++
 	if !r.sides[1].oracle {
-		r.compare(o, false, [2]answer{noOrder, r.sides[1].perform(o, r.resolve(r.sides[1], request))})
+		side, whole := r.sides[1], o
+		whole.streamed = false
+		if request.GetMinModRevision()|request.GetMaxModRevision()|request.GetMinCreateRevision()|request.GetMaxCreateRevision() != 0 {
+			return false // rejected, as other streams with these filters are
+		}
+		r.compare(o, false, [2]answer{side.perform(whole, r.resolve(side, request)), side.perform(o, r.resolve(side, request))})
 	}
 	return false
 }
