@@ -58,13 +58,14 @@ packages: build ## Build release archives, .deb and .rpm in dist/
 	VERSION=$(VERSION) PLATFORMS='$(PLATFORMS)' deploy/package/build
 
 # The links are called as in images of etcd, so that compose files keep their commands.
-image: ## Build the container image conclave with docker
+image: ## Build the container images conclave and conclave-etcd with docker
 	rm -rf dist/image
 	mkdir -p dist/image/bin dist/image/data/conclave dist/image/data/etcd
 	GOOS=linux $(MAKE) --no-print-directory build PROGRAM=dist/image/bin/
 	ln -s conclave dist/image/bin/etcd
 	ln -s conclave dist/image/bin/etcdctl
 	docker build --file deploy/Dockerfile --tag conclave dist/image
+	docker build --file deploy/Dockerfile.etcd --tag conclave-etcd dist/image
 	rm -r dist/image
 
 run: ## Start a single node that keeps its data in ./default.conclave
@@ -130,9 +131,9 @@ test-packages: ## Install the packages and run the image for this platform; need
 fuzz: ## Run each fuzz target for FUZZTIME (10m)
 	go run ./test/fuzz -time $(FUZZTIME) $(ARGS)
 
-compat: build ## Run etcd's tools and clients against Conclave, and etcd beside it
+compat: build ## Run etcd's tools and clients, and Kubernetes, against Conclave, and etcd beside it
 	$(TEST) -run='^($(DEBIAN))$$' ./rpc/etcdv2
-	cd test/compat && $(TEST) -p=2 ./...
+	cd test/compat && CONCLAVE_TEST_KUBERNETES=$$($(CURDIR)/.ci/kubernetes) $(TEST) -p=2 ./...
 
 faults-ci: build ## Inject each fault once and replay the regression seeds; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \

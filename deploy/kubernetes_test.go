@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/yaml"
@@ -21,9 +22,12 @@ func TestKubernetes(t *testing.T) {
 	var (
 		clients, nodes corev1.Service
 		budget         policyv1.PodDisruptionBudget
+		members        corev1.ConfigMap
 		set            appsv1.StatefulSet
+		backups        corev1.PersistentVolumeClaim
+		backup         batchv1.CronJob
 	)
-	objects := []any{&clients, &nodes, &budget, &set}
+	objects := []any{&clients, &nodes, &budget, &members, &set, &backups, &backup}
 	parts := strings.Split(string(raw), "\n---\n")
 	if len(parts) != len(objects) {
 		t.Fatalf("%d objects, want %d", len(parts), len(objects))
@@ -35,6 +39,11 @@ func TestKubernetes(t *testing.T) {
 	}
 	if set.Spec.ServiceName != nodes.Name || nodes.Spec.ClusterIP != corev1.ClusterIPNone {
 		t.Errorf("the nodes get no names from %q", set.Spec.ServiceName)
+	}
+	for key, value := range clients.Spec.Selector {
+		if backup.Spec.JobTemplate.Spec.Template.Labels[key] == value {
+			t.Errorf("the Service selects the pods of the backup job by %s=%s", key, value)
+		}
 	}
 	labels := set.Spec.Template.Labels
 	for what, selector := range map[string]map[string]string{
