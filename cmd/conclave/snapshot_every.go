@@ -16,11 +16,17 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// saveEvery saves into new files in a directory until ctx is done. A snapshot that fails is
-// reported, and the next one is made in time.
+// saveEvery saves into new files in a directory until ctx is done, or once if there is no period.
+// A periodic snapshot that fails is reported, and the next one is made in time.
 func (a *app) saveEvery(ctx context.Context, client *conclave.Client, s *saving, dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		if s.every == 0 {
+			return usageErrorf("%s is not a directory: with --keep, name one for the files", dir)
+		}
 		return fmt.Errorf("%s is not a directory: with --every, name one for the files", dir)
+	}
+	if s.every == 0 {
+		return a.saveNext(ctx, client, s, dir)
 	}
 	tick := time.NewTicker(s.every)
 	defer tick.Stop()
@@ -84,7 +90,10 @@ func (a *app) seriesOf(ctx context.Context, client *conclave.Client, s *saving) 
 		identity = append(identity, who.User)
 	}
 	sum := sha256.Sum256(fmt.Appendln(nil, identity...))
-	return series(fmt.Sprintf("conclave-%s-%s-%x-", label, short(s.every), sum[:6])), nil
+	if s.every > 0 {
+		label += "-" + short(s.every)
+	}
+	return series(fmt.Sprintf("conclave-%s-%x-", label, sum[:6])), nil
 }
 
 // seriesSuffix matches what newName appends.

@@ -33,7 +33,8 @@ administrator also users and roles. A warning names what a file leaves out.
 
 FILE is replaced once the snapshot is complete; - writes to standard output. With --every,
 DIR gets a new file each time, until this is interrupted, and --keep is how many stay.
-Files of another cluster, namespace, format or period are never touched.`
+--keep alone adds one file, for a scheduler such as cron. Files of another cluster,
+namespace, format or period are never touched.`
 
 const snapshotSaveExample = `  conclave snapshot save --all backup.conclave
   conclave snapshot save --all - | gpg --encrypt -r ops > backup.gpg
@@ -73,7 +74,7 @@ func newSnapshotSaveCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if s.every > 0 {
+			if s.every > 0 || s.keep > 0 {
 				return a.saveEvery(cmd.Context(), client, &s, args[0])
 			}
 			saved, err := a.save(cmd.Context(), client, &s, args[0])
@@ -88,7 +89,7 @@ func newSnapshotSaveCommand(a *app) *cobra.Command {
 	set.Int64Var(&s.from, "from-revision", 0, "save the history of keys from this revision on (default: all there is)")
 	set.StringVar(&s.format, "format", formatAll, "conclave, keys for the keys alone, or etcd for a file that etcdutl restores")
 	set.DurationVar(&s.every, "every", 0, "save again and again, into new files in DIR")
-	set.IntVar(&s.keep, "keep", 0, "with --every, how many files to keep (default: all)")
+	set.IntVar(&s.keep, "keep", 0, "save into a new file in DIR, and keep so many files (default with --every: all)")
 	offer(cmd, "format", formatAll, formatKeys, formatEtcd)
 	return cmd
 }
@@ -103,8 +104,8 @@ func (s *saving) check(cmd *cobra.Command) error {
 		return usageErrorf("--from-revision %d: must be at least 1, and is for a namespace with everything, without --all and --format", s.from)
 	case cmd.Flags().Changed("every") && s.every < time.Second:
 		return usageErrorf("--every %s: must be at least 1s", s.every)
-	case cmd.Flags().Changed("keep") && (s.keep < 1 || s.every == 0):
-		return usageErrorf("--keep %d: must be at least 1, and needs --every", s.keep)
+	case cmd.Flags().Changed("keep") && s.keep < 1:
+		return usageErrorf("--keep %d: must be at least 1", s.keep)
 	}
 	return nil
 }

@@ -200,7 +200,7 @@ func TestNewClusterAndManifest(t *testing.T) {
 	if out, err := w.command("backup-now", "job/backup-now").CombinedOutput(); err != nil {
 		t.Fatalf("the backup job: %v\n%s", err, out)
 	}
-	if status := w.run("conclave snapshot status -w json pods/backup-now/backups/*"); !strings.Contains(status, `"total_keys":1,`) {
+	if status := w.run("conclave snapshot status -w json pods/backup-now/backups/*"); !strings.Contains(status, `"shards":3,`) {
 		t.Errorf("the backup: %s", status)
 	}
 
