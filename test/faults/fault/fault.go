@@ -9,11 +9,11 @@ import (
 
 // Fault is one kind of harm.
 type Fault struct {
-	// ID is F01 to F29, Name a word or two for people and for specs.
+	// ID is F01 to F30, Name a word or two for people and for specs.
 	ID, Name string
 	// What says in one sentence what happens and what must hold.
 	What string
-	// Family is process, network, disk, clock, load, mixed or members.
+	// Family is process, network, disk, clock, load, mixed, members or operator.
 	Family string
 	// Disks: each node needs a disk of its own.
 	Disks bool
@@ -96,6 +96,8 @@ var All = []Fault{
 		What: "two or three of the others at a time"},
 	{ID: "F29", Name: "members", Family: "members", MayEnd: true, Every: time.Second, Hold: time.Second, Inject: changeMembers,
 		What: "a node is removed and added again, at once with a vote or as a learner, while others are killed or cut off"},
+	{ID: "F30", Name: "mistakes", Family: "operator", MayEnd: true, Every: time.Second, Hold: 500 * time.Millisecond, Inject: operatorMistake,
+		What: "an operator names the wrong member, starts a node with an empty, stale or foreign directory or with wrong flags, or restores only one node"},
 }
 
 // Find returns the fault with an id.

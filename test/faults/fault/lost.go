@@ -15,9 +15,10 @@ func (s *Scene) replace(ctx context.Context, n *rig.Node) error {
 	if err := os.RemoveAll(n.Dir()); err != nil {
 		return err
 	}
-	within, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if _, err := s.Client.ReplaceMember(within, n.Name()); err != nil {
+	if err := repeat(ctx, func(ctx context.Context) error { // it is rejected while the others elect a leader
+		_, err := s.Client.ReplaceMember(ctx, n.Name())
+		return err
+	}); err != nil {
 		return fmt.Errorf("replacing %s: %w", n.Name(), err)
 	}
 	n.SetFlag("--initial-cluster-state", "existing")

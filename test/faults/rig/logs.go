@@ -15,6 +15,21 @@ const logTail = 256 << 10
 // LogPath is the file with what all lives of the node logged.
 func (n *Node) LogPath() string { return n.logPath }
 
+// Logged reports whether the node has logged a text in its latest life.
+func (n *Node) Logged(text string) (found bool) {
+	n.mu.Lock()
+	l := n.life
+	n.mu.Unlock()
+	if l == nil {
+		return false
+	}
+	_ = n.eachLine(l.logged, func(line []byte) bool { // without a log it logged nothing
+		found = bytes.Contains(line, []byte(text))
+		return !found
+	})
+	return found
+}
+
 // LastLog is the last lines, at most count, that the node has logged, in this life or
 // an earlier one. There are none if the log cannot be read.
 func (n *Node) LastLog(count int) []string {

@@ -128,7 +128,10 @@ func (n *Node) ExitCode() int {
 }
 
 // Start starts the process and does not wait for it to serve.
-func (n *Node) Start(ctx context.Context) error {
+func (n *Node) Start(ctx context.Context) error { return n.StartWith(ctx) }
+
+// StartWith is Start with additional flags for this life, which win over earlier ones.
+func (n *Node) StartWith(ctx context.Context, flags ...string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -147,6 +150,7 @@ func (n *Node) Start(ctx context.Context) error {
 		return err
 	}
 	l := &life{cmd: n.command(), exited: make(chan struct{}), logged: before.Size()}
+	l.cmd.Args = append(l.cmd.Args, flags...)
 	l.cmd.Stdout, l.cmd.Stderr = log, log
 	if err := n.cluster.network.In(n.name, l.cmd.Start); err != nil {
 		return fmt.Errorf("starting node %s: %w", n.name, err)
