@@ -106,7 +106,7 @@ func (c *Cluster) checkPeers(ctx context.Context) error {
 	}
 	for _, v := range clusters {
 		forced := v.GetClusterId() == c.id.Former || v.GetFormerClusterId() == c.id.ClusterID // see deposed
-		if len(v.nodes) > len(c.cfg.InitialCluster)/2 && (v.GetKnown() || v.awaitsFounder()) && !forced {
+		if len(v.nodes) > len(c.cfg.InitialCluster)/2 && (v.GetKnown() || v.GetAwaited()) && !forced {
 			return c.foreignDir(v.label())
 		}
 	}

@@ -40,6 +40,8 @@ type directory struct {
 		// started has the peer URL with which a node last started, if UpdateMember has changed
 		// its record since. A wrong URL must not disconnect a running node.
 		started map[string]string
+		// heard has the nodes that peers reported and the table lacks; see hear.
+		heard map[string]*logv1.Node
 		// changed is closed and replaced by every load.
 		changed chan struct{}
 	}
@@ -51,6 +53,7 @@ func newDirectory(c *Cluster) *directory {
 		d.configured[p.Name] = p.URL
 	}
 	d.mu.moved = make(map[string]string)
+	d.mu.nodes, d.mu.heard = make(map[string]*logv1.Node), make(map[string]*logv1.Node)
 	d.mu.started = make(map[string]string)
 	d.mu.changed = make(chan struct{})
 	return d
@@ -115,6 +118,7 @@ func (d *directory) read(ctx context.Context) error {
 		d.followAddressLocked(before[node.GetName()], node)
 		d.mu.nodes[node.GetName()] = node
 	}
+	d.addHeardLocked()
 	d.mu.namespaces = make(map[string]*logv1.Namespace)
 	d.mu.active = make(map[string]*logv1.Namespace)
 	for _, ns := range namespaces.GetListNamespaces().GetNamespaces() {
@@ -308,7 +312,7 @@ func (d *directory) nameOf(replica uint64) string {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	for name, node := range d.mu.nodes {
-		if node.GetReplicaId() == replica {
+		if node.GetReplicaId() == replica && replica != 0 { // a node that peers reported has none
 			return name
 		}
 	}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -11,6 +10,9 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
+
+// lastFounderFormat is the command format that has AddNode.last_founder_id.
+const lastFounderFormat = 8
 
 // mayRemove returns an error if a shard would have no quorum without a replica. If replaced is
 // set, a replica that is not running yet takes its vote.
@@ -108,33 +110,28 @@ func (c *Cluster) mayReplace(ctx context.Context, name string, node *logv1.Node)
 			return err
 		}
 	}
-	return c.allStarted(ctx, name)
-}
-
-// allStarted returns an error if a member other than except has never registered. A new node
-// needs a replica ID that no member has, and the table only has those of registered ones.
-func (c *Cluster) allStarted(ctx context.Context, except string) error {
-	members, err := c.membership(ctx, systemShard)
-	if err != nil {
-		return err
-	}
-	nodes, err := c.nodes(ctx)
-	if err != nil {
-		return err
-	}
-	for _, node := range nodes {
-		delete(members.Nodes, node.GetReplicaId())
-	}
-	for _, replica := range slices.Sorted(maps.Keys(members.Nodes)) {
-		if name := c.directory.nameOf(replica); name != except && name != "" {
-			return neverStarted(name)
-		}
-	}
 	return nil
 }
 
-func neverStarted(name string) error {
-	return refused(logv1.Reason_REASON_WRONG_STATE, "node %q has never started; start it first, or run `conclave member remove %s`", name, name)
+// lastFounder returns the highest replica ID of a founder other than except that has never
+// registered, or 0. A new node needs a higher one, and the table only has the registered ones.
+func (c *Cluster) lastFounder(ctx context.Context, except string) (replica uint64, err error) {
+	nodes, err := c.nodes(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, founder := range c.directory.unstarted() {
+		name := founder.GetName()
+		if name == except || slices.ContainsFunc(nodes, func(n *logv1.Node) bool { return n.GetName() == name }) {
+			continue
+		}
+		if c.commonFormat() < lastFounderFormat {
+			return 0, refused(logv1.Reason_REASON_WRONG_STATE,
+				"node %q has never started; start it first, or run `conclave member remove %s`", name, name)
+		}
+		replica = max(replica, founder.GetReplicaId())
+	}
+	return replica, nil
 }
 
 // registerAbsent registers a founder that has never started, with a data directory that does not

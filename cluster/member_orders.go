@@ -40,11 +40,12 @@ func (c *Cluster) AddMember(ctx context.Context, name, url string, learner bool)
 	if unnamed(name) {
 		return nil, refused(logv1.Reason_REASON_INVALID_ARGUMENT, "the name of a node cannot begin with #")
 	}
-	if err := c.allStarted(ctx, ""); err != nil {
+	last, err := c.lastFounder(ctx, "")
+	if err != nil {
 		return nil, err
 	}
 	result, err := c.proposeSystem(ctx, &logv1.Command{Body: &logv1.Command_AddNode{
-		AddNode: &logv1.AddNode{Name: name, PeerUrl: url, Learner: learner},
+		AddNode: &logv1.AddNode{Name: name, PeerUrl: url, Learner: learner, LastFounderId: last},
 	}})
 	node := result.GetAddNode().GetNode()
 	if _, rejected := errors.AsType[*RefusedError](err); rejected {
@@ -178,7 +179,11 @@ func (c *Cluster) ReplaceMember(ctx context.Context, name string) (*logv1.Node, 
 	if err := c.mayReplace(ctx, name, old); err != nil {
 		return nil, err
 	}
-	order := &logv1.ReplaceNode{Name: name, Staged: true}
+	last, err := c.lastFounder(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	order := &logv1.ReplaceNode{Name: name, Staged: true, LastFounderId: last}
 	cmd := &logv1.Command{Body: &logv1.Command_ReplaceNode{ReplaceNode: order}}
 	if encoded, err := cmd.MarshalVT(); err != nil || c.knownToAll(encoded) != nil {
 		order.Staged = false // the leader may have a program that leaves the rest to this node

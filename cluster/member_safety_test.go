@@ -174,3 +174,30 @@ func TestAbsentFounderChanges(t *testing.T) {
 		r.nodes[2].put("k", "v")
 	})
 }
+
+// A member that was down, or had never started, while another one was added catches up although
+// that one leads.
+func TestAbsentMemberFindsNewLeader(t *testing.T) {
+	for name, start := range map[string]func(*testing.T) *rig{
+		"down": func(t *testing.T) *rig {
+			r := newRig(t, 3)
+			r.nodes[2].stop()
+			return r
+		},
+		"never started": func(t *testing.T) *rig { return twoOfThree(t) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := start(t)
+			c, d := r.nodes[2], r.grow("d")
+			if replica := d.Status().ReplicaID; replica != 4 {
+				t.Fatalf("the new node is replica %d", replica)
+			}
+			if err := d.TransferLeader(within(t), 0, "d"); err != nil {
+				t.Fatal(err)
+			}
+			d.put("k", "v")
+			r.startAll(c)
+			c.wantValue("k", "v", cluster.ReadOptions{})
+		})
+	}
+}

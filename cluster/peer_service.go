@@ -31,16 +31,21 @@ func (p *peerServer) Identify(ctx context.Context, req *peerv1.IdentifyRequest) 
 		return answer, nil
 	}
 	answer.Self = &peerv1.IdentifiedNode{Name: c.id.Name, Generation: c.id.Generation, Incarnation: c.id.Incarnation}
-	answer.Format, answer.DataShards = c.format, c.id.DataShards
+	answer.Format, answer.DataShards, answer.Founders = c.format, c.id.DataShards, c.id.Members
 	node := c.directory.node(req.GetName())
 	if node == nil {
 		node = c.nameNewcomer(ctx, req)
 	}
+	for _, node := range c.directory.records() {
+		answer.Nodes = append(answer.Nodes, &peerv1.IdentifiedNode{
+			Name: node.GetName(), Generation: node.GetGeneration(), Incarnation: node.GetIncarnation(), PeerUrl: node.GetPeerUrl(),
+		})
+	}
 	if node == nil {
 		if former := c.directory.removed(req.GetName()); former != nil {
 			answer.Removed, answer.RemovedGeneration = true, former.GetGeneration()
-		} else if slices.Contains(c.id.Members, req.GetName()) && !c.id.Join {
-			answer.Founders, answer.FounderUrl = c.id.Members, c.directory.founder(req.GetName()).GetPeerUrl()
+		} else if slices.Contains(c.id.Members, req.GetName()) {
+			answer.Awaited, answer.FounderUrl = true, c.directory.founder(req.GetName()).GetPeerUrl()
 		}
 		return answer, nil
 	}
@@ -50,11 +55,6 @@ func (p *peerServer) Identify(ctx context.Context, req *peerv1.IdentifyRequest) 
 	answer.ReplicaId = node.GetReplicaId()
 	answer.MustJoin = node.GetIncarnation() == 0
 	answer.JoinsAsLearner = node.GetJoinsAsLearner()
-	for _, node := range c.directory.records() {
-		answer.Nodes = append(answer.Nodes, &peerv1.IdentifiedNode{
-			Name: node.GetName(), Generation: node.GetGeneration(), Incarnation: node.GetIncarnation(), PeerUrl: node.GetPeerUrl(),
-		})
-	}
 	return answer, nil
 }
 

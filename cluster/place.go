@@ -77,13 +77,13 @@ func enterCluster(cfg *Config, id identity, v *view) (identity, error) {
 		id.Join, id.Learner = true, v.GetJoinsAsLearner()
 		id.Generation, id.ReplicaID = v.GetGeneration(), v.GetReplicaId()
 		if v.GetClusterId() != id.ClusterID { // it began with other members
-			id.Members = nil
+			id.Members = v.GetFounders()
 		}
 	case v.GetKnown():
 		return id, lost(id.Name, "the cluster knows this node, and its data directory "+cfg.Dir+" is empty")
 	case v.GetRemoved():
 		return id, &RemovedError{id.Name}
-	case !v.awaitsFounder():
+	case !v.GetAwaited():
 		return id, nil // the peers run an older release, which does not report founders
 	case !cfg.JoinExisting && !slices.Equal(id.DataShards, v.GetDataShards()):
 		return id, fmt.Errorf("%s has %d data shards, not %d: start this node with --data-shards %d",
@@ -123,7 +123,7 @@ func placeFounder(cfg *Config, id identity, reports []report) (identity, error) 
 	}
 	for _, v := range clusters {
 		switch {
-		case v.awaitsFounder():
+		case v.GetAwaited():
 			return id, otherFlags(id, v)
 		case v.sameToken && v.GetRemoved():
 			return id, &RemovedError{id.Name}

@@ -75,6 +75,9 @@ func (c *Cluster) reach(ctx context.Context, name string) bool {
 			}
 			c.conflicts.probe(name, "")
 			c.directory.found(name, url)
+			if leader, _ := c.shards[systemShard].leader(); leader.LeaderID == 0 && c.knownBy(answer) {
+				c.directory.hear(answer.GetNodes())
+			}
 			return true
 		}
 		if i == 0 {
@@ -104,6 +107,15 @@ func (c *Cluster) mismatch(name, url string, answer *peerv1.IdentifyResponse) st
 		return conflictWith(name, "has the data of another cluster with the same token and names")
 	}
 	return ""
+}
+
+// knownBy reports whether a peer has this node as a member, with its data directory or none yet.
+func (c *Cluster) knownBy(answer *peerv1.IdentifyResponse) bool {
+	if answer.GetIncarnation() != 0 {
+		return answer.GetIncarnation() == c.id.Incarnation
+	}
+	expected := answer.GetAwaited() || answer.GetMustJoin() && answer.GetGeneration() == c.id.Generation
+	return expected && !hasRegistered(c.directory.node(c.id.Name))
 }
 
 // confirmsRemoval reports whether a member's response proves that this node was removed. A member

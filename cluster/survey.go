@@ -101,20 +101,17 @@ func views(reports []report) []*view {
 // moreRecent reports whether response a reflects a later membership than b.
 func moreRecent(a, b *peerv1.IdentifyResponse) bool {
 	if !a.GetKnown() && !b.GetKnown() {
-		return a.GetRemoved() || !b.GetRemoved() && len(a.GetFounders()) > 0
+		return a.GetRemoved() || !b.GetRemoved() && a.GetAwaited()
 	}
 	// Within a generation, a peer that has seen the new node register is more recent.
 	return a.GetGeneration() > b.GetGeneration() || a.GetGeneration() == b.GetGeneration() && b.GetMustJoin()
 }
 
-// awaitsFounder reports whether this node is a founder of the cluster and has never registered.
-func (v *view) awaitsFounder() bool { return len(v.GetFounders()) > 0 }
-
 // expects reports whether the cluster is waiting for a node with this name and no data.
-func (v *view) expects() bool { return v.GetMustJoin() || v.awaitsFounder() }
+func (v *view) expects() bool { return v.GetMustJoin() || v.GetAwaited() }
 
 // knows reports whether the cluster has or had a member with this node's name.
-func (v *view) knows() bool { return v.GetKnown() || v.GetRemoved() || v.awaitsFounder() }
+func (v *view) knows() bool { return v.GetKnown() || v.GetRemoved() || v.GetAwaited() }
 
 // expectedURL returns the peer URL that the cluster has for the member with a name.
 func (v *view) expectedURL(name string) string {

@@ -139,7 +139,7 @@ func ReplaceNode(tx Tx, cmd *logv1.ReplaceNode) (*logv1.ReplaceNodeResult, *logv
 		return nil, refusal
 	}
 	numbers := loadNumbers(tx)
-	numbers.LastReplicaId++
+	numbers.LastReplicaId = max(numbers.GetLastReplicaId(), cmd.GetLastFounderId()) + 1
 	saveNumbers(tx, numbers)
 
 	if cmd.GetStaged() {

@@ -32,6 +32,7 @@ const (
 // same result.
 func AddNode(tx Tx, cmd *logv1.AddNode) (*logv1.AddNodeResult, *logv1.Refusal) {
 	numbers := loadNumbers(tx)
+	numbers.LastReplicaId = max(numbers.GetLastReplicaId(), cmd.GetLastFounderId())
 	name := cmd.GetName()
 	if name == "" {
 		name = unnamed + strconv.FormatUint(numbers.GetLastReplicaId()+1, 10)

@@ -486,7 +486,9 @@ type ReplaceNode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The node's stage says what is left to do. Without it, the caller changes the shards.
-	Staged        bool `protobuf:"varint,2,opt,name=staged,proto3" json:"staged,omitempty"`
+	Staged bool `protobuf:"varint,2,opt,name=staged,proto3" json:"staged,omitempty"`
+	// As in AddNode.
+	LastFounderId uint64 `protobuf:"varint,3,opt,name=last_founder_id,json=lastFounderId,proto3" json:"last_founder_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -533,6 +535,13 @@ func (x *ReplaceNode) GetStaged() bool {
 		return x.Staged
 	}
 	return false
+}
+
+func (x *ReplaceNode) GetLastFounderId() uint64 {
+	if x != nil {
+		return x.LastFounderId
+	}
+	return 0
 }
 
 type ReplaceNodeResult struct {
@@ -596,7 +605,10 @@ type AddNode struct {
 	PeerUrl string `protobuf:"bytes,2,opt,name=peer_url,json=peerUrl,proto3" json:"peer_url,omitempty"`
 	// It stays without a vote until it is promoted. Otherwise it gets one when it has caught
 	// up.
-	Learner       bool `protobuf:"varint,3,opt,name=learner,proto3" json:"learner,omitempty"`
+	Learner bool `protobuf:"varint,3,opt,name=learner,proto3" json:"learner,omitempty"`
+	// The highest replica ID of a founder that has not registered, if there is one. The new node
+	// gets a higher one.
+	LastFounderId uint64 `protobuf:"varint,4,opt,name=last_founder_id,json=lastFounderId,proto3" json:"last_founder_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -650,6 +662,13 @@ func (x *AddNode) GetLearner() bool {
 		return x.Learner
 	}
 	return false
+}
+
+func (x *AddNode) GetLastFounderId() uint64 {
+	if x != nil {
+		return x.LastFounderId
+	}
+	return 0
 }
 
 type AddNodeResult struct {
@@ -1691,17 +1710,19 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\fRegisterNode\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"?\n" +
 	"\x12RegisterNodeResult\x12)\n" +
-	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"C\n" +
+	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"u\n" +
 	"\vReplaceNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
-	"\x06staged\x18\x02 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x06staged\"l\n" +
+	"\x06staged\x18\x02 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x06staged\x120\n" +
+	"\x0flast_founder_id\x18\x03 \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\rlastFounderId\"l\n" +
 	"\x11ReplaceNodeResult\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\x12,\n" +
-	"\x12removed_replica_id\x18\x02 \x01(\x04R\x10removedReplicaId\"R\n" +
+	"\x12removed_replica_id\x18\x02 \x01(\x04R\x10removedReplicaId\"\x84\x01\n" +
 	"\aAddNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bpeer_url\x18\x02 \x01(\tR\apeerUrl\x12\x18\n" +
-	"\alearner\x18\x03 \x01(\bR\alearner\":\n" +
+	"\alearner\x18\x03 \x01(\bR\alearner\x120\n" +
+	"\x0flast_founder_id\x18\x04 \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\rlastFounderId\":\n" +
 	"\rAddNodeResult\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"?\n" +
 	"\n" +

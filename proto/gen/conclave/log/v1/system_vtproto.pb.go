@@ -135,6 +135,7 @@ func (m *ReplaceNode) CloneVT() *ReplaceNode {
 	r := new(ReplaceNode)
 	r.Name = m.Name
 	r.Staged = m.Staged
+	r.LastFounderId = m.LastFounderId
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -172,6 +173,7 @@ func (m *AddNode) CloneVT() *AddNode {
 	r.Name = m.Name
 	r.PeerUrl = m.PeerUrl
 	r.Learner = m.Learner
+	r.LastFounderId = m.LastFounderId
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -709,6 +711,9 @@ func (this *ReplaceNode) EqualVT(that *ReplaceNode) bool {
 	if this.Staged != that.Staged {
 		return false
 	}
+	if this.LastFounderId != that.LastFounderId {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -754,6 +759,9 @@ func (this *AddNode) EqualVT(that *AddNode) bool {
 		return false
 	}
 	if this.Learner != that.Learner {
+		return false
+	}
+	if this.LastFounderId != that.LastFounderId {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -1544,6 +1552,11 @@ func (m *ReplaceNode) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LastFounderId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastFounderId))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.Staged {
 		i--
 		if m.Staged {
@@ -1641,6 +1654,11 @@ func (m *AddNode) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LastFounderId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastFounderId))
+		i--
+		dAtA[i] = 0x20
 	}
 	if m.Learner {
 		i--
@@ -2715,6 +2733,9 @@ func (m *ReplaceNode) SizeVT() (n int) {
 	if m.Staged {
 		n += 2
 	}
+	if m.LastFounderId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastFounderId))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2752,6 +2773,9 @@ func (m *AddNode) SizeVT() (n int) {
 	}
 	if m.Learner {
 		n += 2
+	}
+	if m.LastFounderId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastFounderId))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3950,6 +3974,25 @@ func (m *ReplaceNode) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Staged = bool(v != 0)
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastFounderId", wireType)
+			}
+			m.LastFounderId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastFounderId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4191,6 +4234,25 @@ func (m *AddNode) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Learner = bool(v != 0)
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastFounderId", wireType)
+			}
+			m.LastFounderId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastFounderId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7050,6 +7112,25 @@ func (m *ReplaceNode) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Staged = bool(v != 0)
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastFounderId", wireType)
+			}
+			m.LastFounderId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastFounderId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7299,6 +7380,25 @@ func (m *AddNode) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Learner = bool(v != 0)
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastFounderId", wireType)
+			}
+			m.LastFounderId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastFounderId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

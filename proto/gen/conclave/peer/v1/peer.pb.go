@@ -415,12 +415,14 @@ type IdentifyResponse struct {
 	Self *IdentifiedNode `protobuf:"bytes,14,opt,name=self,proto3" json:"self,omitempty"`
 	// With removed: the generation of the node that was removed.
 	RemovedGeneration uint64 `protobuf:"varint,15,opt,name=removed_generation,json=removedGeneration,proto3" json:"removed_generation,omitempty"`
-	// The names of the cluster's founders, if the node is one of them and has never registered,
-	// and the peer URL at which it is expected.
-	Founders   []string `protobuf:"bytes,16,rep,name=founders,proto3" json:"founders,omitempty"`
-	FounderUrl string   `protobuf:"bytes,17,opt,name=founder_url,json=founderUrl,proto3" json:"founder_url,omitempty"`
+	// The names of the cluster's founders, if the responding node knows them.
+	Founders []string `protobuf:"bytes,16,rep,name=founders,proto3" json:"founders,omitempty"`
+	// With awaited: the peer URL at which the node is expected.
+	FounderUrl string `protobuf:"bytes,17,opt,name=founder_url,json=founderUrl,proto3" json:"founder_url,omitempty"`
 	// The newest command format that the responding node knows.
-	Format        uint32 `protobuf:"varint,18,opt,name=format,proto3" json:"format,omitempty"`
+	Format uint32 `protobuf:"varint,18,opt,name=format,proto3" json:"format,omitempty"`
+	// The node is a founder and has never registered.
+	Awaited       bool `protobuf:"varint,19,opt,name=awaited,proto3" json:"awaited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -579,6 +581,13 @@ func (x *IdentifyResponse) GetFormat() uint32 {
 		return x.Format
 	}
 	return 0
+}
+
+func (x *IdentifyResponse) GetAwaited() bool {
+	if x != nil {
+		return x.Awaited
+	}
+	return false
 }
 
 type IdentifiedNode struct {
@@ -1118,7 +1127,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
 	"\bpeer_url\x18\x03 \x01(\tR\apeerUrl\x12\x19\n" +
-	"\btoken_id\x18\x04 \x01(\x04R\atokenId\"\xfb\x04\n" +
+	"\btoken_id\x18\x04 \x01(\x04R\atokenId\"\x95\x05\n" +
 	"\x10IdentifyResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x12\n" +
@@ -1145,7 +1154,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\bfounders\x18\x10 \x03(\tR\bfounders\x12\x1f\n" +
 	"\vfounder_url\x18\x11 \x01(\tR\n" +
 	"founderUrl\x12\x16\n" +
-	"\x06format\x18\x12 \x01(\rR\x06format\"\x81\x01\n" +
+	"\x06format\x18\x12 \x01(\rR\x06format\x12\x18\n" +
+	"\aawaited\x18\x13 \x01(\bR\aawaited\"\x81\x01\n" +
 	"\x0eIdentifiedNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
