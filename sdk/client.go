@@ -89,6 +89,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		connections: connection.NewPool(connection.Config{
 			HTTPClient:  cfg.httpClient,
 			TLS:         cfg.tls,
+			RootCAs:     cfg.rootCAs,
 			DialTimeout: cfg.dialTimeout,
 			Alone:       cfg.unary,
 			Unreachable: nodeUnreachable,

@@ -3,6 +3,7 @@ package conclave
 import (
 	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"log/slog"
 	"net/http"
 	"time"
@@ -31,6 +32,7 @@ type config struct {
 	requestTimeout time.Duration
 	user           *credentials
 	tls            *tls.Config
+	rootCAs        func() *x509.CertPool
 	tlsErr         error
 	https          bool
 	httpClient     *http.Client
@@ -101,19 +103,23 @@ func WithRequestTimeout(d time.Duration) Option {
 // WithTLS sets the TLS configuration for https endpoints. Default: the system's
 // certificate authorities.
 func WithTLS(cfg *tls.Config) Option {
-	return optionFunc(func(c *config) { c.tls, c.tlsErr = cfg, nil })
+	return optionFunc(func(c *config) { c.tls, c.rootCAs, c.tlsErr = cfg, nil, nil })
 }
 
 // WithTLSFiles is WithTLS with PEM files: the certificate authorities of the nodes,
 // and the client's certificate and key. Without caFile, the nodes are checked with the
-// system's authorities; certFile and keyFile are for nodes that require them. These two
-// are read at each connection, so they can be renewed while the client runs. An endpoint
+// system's authorities; certFile and keyFile are for nodes that require them. All three
+// are read at each connection, so they can be replaced while the client runs. An endpoint
 // without a scheme is https then.
 func WithTLSFiles(caFile, certFile, keyFile string) Option {
 	return optionFunc(func(c *config) {
 		c.https = true
 		c.tls, c.tlsErr = secure.ForClient(secure.Files{CA: caFile, Cert: certFile, Key: keyFile},
 			secure.Files{CA: "WithTLSFiles: caFile", Cert: "WithTLSFiles: certFile", Key: "WithTLSFiles: keyFile"})
+		c.rootCAs = nil
+		if c.tlsErr == nil && secure.Reloadable(caFile) {
+			c.rootCAs = secure.ReloadingCAs(caFile, c.tls.RootCAs)
+		}
 	})
 }
 

@@ -101,6 +101,9 @@ func (f *tlsFlags) secure(endpoints []string) (conclave.Option, []string, error)
 	if err != nil {
 		return nil, nil, usageError{err}
 	}
+	if !f.skipVerify.is(true) && secure.Reloadable(f.files.CA) {
+		return conclave.WithTLSFiles(f.files.CA, f.files.Cert, f.files.Key), endpoints, nil // follows a change of CA
+	}
 	cfg.InsecureSkipVerify = f.skipVerify.is(true)
 	return conclave.WithTLS(cfg), endpoints, nil
 }

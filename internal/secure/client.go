@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"os"
+	"sync"
 
 	"github.com/conclavehq/conclave/internal/saved"
 )
@@ -55,4 +57,23 @@ func ForClient(files, names Files) (*tls.Config, error) {
 	}
 	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return load() }
 	return cfg, nil
+}
+
+// Reloadable reports whether a file can be read more than once, unlike a pipe.
+func Reloadable(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// ReloadingCAs returns a function that reads the CAs in a file. While the file is missing or
+// invalid, as during its replacement, it returns the last valid ones, at first those given.
+func ReloadingCAs(path string, first *x509.CertPool) func() *x509.CertPool {
+	var mu sync.Mutex
+	current := trust{roots: first}
+	return func() *x509.CertPool {
+		mu.Lock()
+		defer mu.Unlock()
+		_ = current.loadCAs(readFile("", path), false) // an error leaves it unchanged
+		return current.roots
+	}
 }

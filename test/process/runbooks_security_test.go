@@ -17,11 +17,15 @@ import (
 var afterStep = []string{
 	`rejected --user conclave --user= get greeting`,
 	`conclave put greeting plain`,
-	`conclave member list | grep -c 'https.*https' | grep -x 3; cp billing.pem old.pem; cp billing-key.pem old-key.pem`,
+	`conclave member list | grep -c 'https.*https' | grep -x 3; cp billing.pem old.pem; cp billing-key.pem old-key.pem
+conclave watch --rev 1 greeting >watched 2>&1 &
+until grep plain watched; do sleep 0.1; done`,
 	``,
 	`conclave --cert old.pem --key old-key.pem get greeting`,
 	`rejected certificate conclave --cert old.pem --key old-key.pem get greeting; restart 1; cp billing.pem old.pem; cp billing-key.pem old-key.pem`,
-	`rejected certificate conclave --cert old.pem --key old-key.pem get greeting`,
+	// The watch has lost all its connections since the CA was replaced.
+	`rejected certificate conclave --cert old.pem --key old-key.pem get greeting
+conclave put greeting rotated; until grep rotated watched; do sleep 0.1; done`,
 	`rejected password conclave --user root:secret get greeting; rejected --user conclave --user= get greeting`,
 	`conclave --user root:third get greeting`,
 }
@@ -57,6 +61,7 @@ rejected() { local text=$1 out; shift; if out=$("$@" 2>&1); then return 1; fi; g
 		cmd.Env = append(cmd.Env, "port_"+numbers[i]+"="+actual)
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	out, err := cmd.CombinedOutput()
 	if cmd.Process != nil {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the nodes; they may have ended

@@ -3,6 +3,7 @@ package connection
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"net/http"
 	"sync"
@@ -29,8 +30,10 @@ const (
 // Config configures a Pool.
 type Config struct {
 	// HTTPClient, if set, replaces all connections of the SDK.
-	HTTPClient  *http.Client
-	TLS         *tls.Config
+	HTTPClient *http.Client
+	TLS        *tls.Config
+	// RootCAs, if set, returns the CAs for a new connection instead of those in TLS.
+	RootCAs     func() *x509.CertPool
 	DialTimeout time.Duration
 	// Alone makes each call a separate request and gives each watch its own
 	// stream.
@@ -80,6 +83,7 @@ func (p *Pool) newHTTP1() *http.Client {
 	protocols.SetHTTP1(true)
 	return &http.Client{Transport: &http.Transport{
 		DialContext:         p.dial,
+		DialTLSContext:      p.dialTLS("http/1.1"),
 		TLSClientConfig:     p.cfg.TLS.Clone(),
 		TLSHandshakeTimeout: p.cfg.DialTimeout,
 		Protocols:           &protocols,
@@ -96,6 +100,7 @@ func (p *Pool) newHTTP2() *http.Client {
 	protocols.SetUnencryptedHTTP2(true)
 	return &http.Client{Transport: &http.Transport{
 		DialContext:         p.dial,
+		DialTLSContext:      p.dialTLS("h2"),
 		TLSClientConfig:     p.cfg.TLS.Clone(),
 		TLSHandshakeTimeout: p.cfg.DialTimeout,
 		Protocols:           &protocols,

@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/secure"
 	"github.com/conclavehq/conclave/internal/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
@@ -128,15 +127,7 @@ func (c *Pool) connect(ctx context.Context, u *url.URL) (net.Conn, error) {
 	if err != nil || u.Scheme != "https" {
 		return conn, err
 	}
-	cfg := secure.Default()
-	if c.cfg.TLS != nil {
-		cfg = c.cfg.TLS.Clone()
-	}
-	if cfg.ServerName == "" {
-		cfg.ServerName = u.Hostname()
-	}
-	cfg.NextProtos = []string{"http/1.1"}
-	secure := tls.Client(conn, cfg)
+	secure := c.tlsClient(conn, u.Hostname(), "http/1.1")
 	err = secure.HandshakeContext(ctx)
 	if err == nil {
 		return secure, nil
