@@ -192,9 +192,7 @@ func TestAbsentMemberFindsNewLeader(t *testing.T) {
 			if replica := d.Status().ReplicaID; replica != 4 {
 				t.Fatalf("the new node is replica %d", replica)
 			}
-			if err := d.TransferLeader(within(t), 0, "d"); err != nil {
-				t.Fatal(err)
-			}
+			eventually(t, func() error { return d.TransferLeader(within(t), 0, "d") })
 			d.put("k", "v")
 			r.startAll(c)
 			c.wantValue("k", "v", cluster.ReadOptions{})

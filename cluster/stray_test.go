@@ -235,7 +235,7 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.wipe()
-	a.config.ClusterToken, a.config.FoundingDelay = "", patience/10
+	a.config.ClusterToken, a.config.FoundingDelay = "", patience
 	wantSentence(t, a.try(), "does not serve as a second cluster")
 	a.config.InitialCluster, a.config.JoinExisting = c.config.InitialCluster, true
 	r.startAll(a)

@@ -12,11 +12,11 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"connectrpc.com/connect"
 
 	"github.com/conclavehq/conclave/cluster/transport"
-	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/secure"
 )
 
@@ -155,8 +155,14 @@ func (c *Cluster) awaitClaims(ctx context.Context, id identity, fresh bool) erro
 	}
 	c.sole.fresh.Store(fresh)
 	c.sole.id.Store(&id)
-	if fresh && c.cfg.FoundingDelay > 0 && !pause.For(ctx, c.cfg.FoundingDelay) {
-		return ctx.Err()
+	if fresh {
+		select {
+		case <-time.After(c.cfg.FoundingDelay):
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-c.stopped.Done():
+			c.sole.once.Do(func() {}) // waits until supersede has finished
+		}
 	}
 	return c.claimed()
 }

@@ -100,11 +100,21 @@ func views(reports []report) []*view {
 
 // moreRecent reports whether response a reflects a later membership than b.
 func moreRecent(a, b *peerv1.IdentifyResponse) bool {
-	if !a.GetKnown() && !b.GetKnown() {
-		return a.GetRemoved() || !b.GetRemoved() && a.GetAwaited()
+	// Within a generation, a node is expected, then registered, then removed.
+	progress := func(r *peerv1.IdentifyResponse) []uint64 {
+		switch {
+		case r.GetRemoved():
+			return []uint64{r.GetRemovedGeneration(), 4} // older releases report no generation
+		case r.GetMustJoin():
+			return []uint64{r.GetGeneration(), 2}
+		case r.GetKnown():
+			return []uint64{r.GetGeneration(), 3}
+		case r.GetAwaited():
+			return []uint64{0, 1}
+		}
+		return nil
 	}
-	// Within a generation, a peer that has seen the new node register is more recent.
-	return a.GetGeneration() > b.GetGeneration() || a.GetGeneration() == b.GetGeneration() && b.GetMustJoin()
+	return slices.Compare(progress(a), progress(b)) > 0
 }
 
 // expects reports whether the cluster is waiting for a node with this name and no data.
