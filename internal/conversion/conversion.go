@@ -72,9 +72,13 @@ func Snapshot(ctx context.Context, cfg cluster.Config, path string, log zerolog.
 func convert(ctx context.Context, log zerolog.Logger, draft *cluster.Draft, path, walDir string,
 	describe func(*etcddata.Data) (founders.Source, error)) (source founders.Source, err error) {
 	progress := log.Sample(&zerolog.BurstSampler{Burst: 1, Period: progressEvery})
-	data, err := etcddata.Open(ctx, path, etcddata.Options{WALDir: walDir, Scratch: draft.Scratch(), Progress: func(records int64) {
-		progress.Info().Int64("records", records).Msg("converting etcd's data: reading")
-	}})
+	data, err := etcddata.Open(ctx, path, etcddata.Options{
+		WALDir: walDir, Scratch: draft.Scratch(),
+		WALProgress: func(bytes int64) {
+			progress.Info().Int64("bytes", bytes).Msg("converting etcd's data: reading the WAL")
+		},
+		Progress: func(records int64) { progress.Info().Int64("records", records).Msg("converting etcd's data: reading") },
+	})
 	if err != nil {
 		return source, err
 	}

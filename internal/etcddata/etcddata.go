@@ -29,6 +29,8 @@ type Options struct {
 	Scratch string
 	// Progress, if set, gets the number of records that were read.
 	Progress func(records int64)
+	// WALProgress, if set, gets the number of bytes that were read from the WAL, which comes first.
+	WALProgress func(bytes int64)
 }
 
 // Info describes a directory. Of a snapshot file, only Members, Term, Index and Version are known.
@@ -61,7 +63,7 @@ func (d *Data) Close() error { return d.File.Close() }
 
 // Inspect describes a data directory without reading its keys.
 func Inspect(dir string, o Options) (info Info, err error) {
-	err = hold(dir, o, func(d *directory) error {
+	err = hold(context.Background(), dir, o, func(d *directory) error {
 		info = d.Info
 		return nil
 	})
@@ -84,7 +86,7 @@ func Open(ctx context.Context, path string, o Options) (data *Data, err error) {
 		}
 		return &Data{Info: infoOf(file.Meta), File: file}, nil
 	}
-	err = hold(path, o, func(d *directory) error {
+	err = hold(ctx, path, o, func(d *directory) error {
 		file, err := d.read(ctx, o)
 		if err == nil {
 			data = &Data{Info: d.Info, File: file}
@@ -110,7 +112,7 @@ type directory struct {
 }
 
 // hold calls use while no etcd can start on a directory.
-func hold(dir string, o Options, use func(*directory) error) error {
+func hold(ctx context.Context, dir string, o Options, use func(*directory) error) error {
 	database, found := boltfile.Database(dir)
 	if !found {
 		if _, err := os.Stat(database); errors.Is(err, os.ErrPermission) {
@@ -126,7 +128,10 @@ func hold(dir string, o Options, use func(*directory) error) error {
 		if walDir == "" {
 			walDir = filepath.Join(dir, "member", "wal")
 		}
-		log, err := readWAL(walDir)
+		if o.WALProgress == nil {
+			o.WALProgress = func(int64) {}
+		}
+		log, err := readWAL(ctx, walDir, meta.Index, o.WALProgress)
 		if err != nil {
 			return err
 		}
@@ -154,8 +159,8 @@ func combine(database string, meta boltfile.Meta, log *raftLog) (*directory, err
 	}
 	d := &directory{Info: infoOf(meta), database: database}
 	d.ClusterID, d.MemberID, d.Restored = log.clusterID, log.memberID, log.restored()
-	if term, index := log.last(); index >= meta.Index {
-		d.Term, d.Index = term, index
+	if log.index >= meta.Index {
+		d.Term, d.Index = log.term, log.index
 	}
 	members, err := readCluster(snapDir, meta, log)
 	if err != nil {

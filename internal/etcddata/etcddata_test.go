@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -15,6 +16,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/membershippb"
 	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -230,5 +232,54 @@ func TestEntriesWithUnknownResults(t *testing.T) {
 		if _, err := Open(t.Context(), killed(t, entries...), Options{Scratch: t.TempDir()}); !errors.Is(err, ErrReplay) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// extend saves each entry at the end of the WAL of a directory.
+func extend(t *testing.T, dir string, term, index uint64, entries ...*raftpb.Entry) {
+	t.Helper()
+	log, err := wal.Open(zap.NewNop(), filepath.Join(dir, "member", "wal"), &walpb.Snapshot{Index: new(uint64(0)), Term: new(uint64(0))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, state, _, err := log.ReadAll()
+	for i, entry := range entries {
+		entry.Term, entry.Index = &term, new(index+uint64(i))
+		err = errors.Join(err, log.Save(state, []*raftpb.Entry{entry}))
+	}
+	if err = errors.Join(err, log.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestALaterLeaderReplacesEntries(t *testing.T) {
+	dir := killed(t, v3(put("kept", "1")), v3(put("replaced", "1")), add(2, "http://b"), v3(put("dropped", "1")))
+	extend(t, dir, 3, 3, v3(put("later", "1")))
+	data, keys := open(t, dir, Options{})
+	if !cmp.Equal(keys, []string{"kept=1@2", "later=1@3"}) || data.Term != 3 || data.Index != 3 || len(data.Members) != 1 {
+		t.Errorf("%v, %+v", keys, data.Info)
+	}
+}
+
+func TestOnlyPendingEntriesOfALongWALAreKept(t *testing.T) {
+	dir, value := killed(t), strings.Repeat("v", 1<<20)
+	extend(t, dir, 2, 2, v3(put("a", value)), v3(put("b", value)), v3(put("c", value)), v3(put("d", "1")))
+	walDir, read := filepath.Join(dir, "member", "wal"), int64(0)
+	log, err := readWAL(t.Context(), walDir, 4, func(bytes int64) { read = bytes })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(log.requests) != 2 || log.requests[0].change == nil || log.requests[1].index != 5 || read < 3<<20 {
+		t.Errorf("kept %d requests, and reported %d bytes", len(log.requests), read)
+	}
+	segments, err := filepath.Glob(filepath.Join(walDir, "*.wal"))
+	if err != nil || len(segments) < 3 {
+		t.Fatal(segments, err)
+	}
+	if err := os.Remove(segments[1]); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Inspect(dir, Options{}); !errors.Is(err, ErrReplay) {
+		t.Errorf("without a segment: %v", err)
 	}
 }

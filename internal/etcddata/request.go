@@ -71,6 +71,11 @@ func textFields(message []byte) (map[protowire.Number][]byte, error) {
 	return fields, nil
 }
 
+// changesCluster reports whether a request may change the members or the v2 store.
+func (r request) changesCluster() bool {
+	return r.change != nil || r.v2 != nil && r.v2.path != "" || r.v3.GetClusterMemberAttrSet() != nil
+}
+
 // changesData reports whether a request may change keys, leases, users or roles, or the
 // outcome of later requests. An unknown request may.
 func (r request) changesData() bool {
