@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -71,6 +72,11 @@ func Snapshot(ctx context.Context, cfg cluster.Config, path string, log zerolog.
 // convert writes the data at a path to a draft, and returns what describe says of it.
 func convert(ctx context.Context, log zerolog.Logger, draft *cluster.Draft, path, walDir string,
 	describe func(*etcddata.Data) (founders.Source, error)) (source founders.Source, err error) {
+	defer func() {
+		if errors.Is(err, syscall.ENOSPC) {
+			err = fmt.Errorf("%w: free or add disk space, up to three times the size of etcd's database, and try again", err)
+		}
+	}()
 	progress := log.Sample(&zerolog.BurstSampler{Burst: 1, Period: progressEvery})
 	data, err := etcddata.Open(ctx, path, etcddata.Options{
 		WALDir: walDir, Scratch: draft.Scratch(),
