@@ -19,7 +19,7 @@ func adoptEtcdData(ctx context.Context, cfg cluster.Config, convert Converter) e
 	database, found := boltfile.Database(cfg.Dir)
 	if !found {
 		if _, err := os.Stat(database); os.IsPermission(err) {
-			return fmt.Errorf("the data directory may have etcd's data, which this user cannot read: %w", err)
+			return fmt.Errorf("this user cannot read the data directory: %w; run the node as the directory's owner, or change the owner with `chown -R`", err)
 		}
 		return nil
 	}
