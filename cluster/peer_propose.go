@@ -127,7 +127,7 @@ func (p *peerServer) submit(parts []part, shard uint64, proposals []*peerv1.Prop
 		commands[i], calls[i] = proposal.GetCommand(), proposal.GetCallId()
 	}
 	places, err := []leader.Place(nil), leader.ErrNotApplied
-	if s := p.cluster.shards[shard]; s != nil {
+	if s := p.cluster.shards[shard]; s != nil && (shard == systemShard || p.cluster.knowsFormat()) {
 		places, err = s.submit(nil, commands)
 	}
 	if err != nil {
