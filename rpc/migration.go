@@ -25,7 +25,7 @@ func (h migrationHandler) PrepareSnapshot(ctx context.Context, req *conclavev1.P
 	var c check
 	c.namespace(req.GetNamespace())
 	format, known := inventory.Formats[req.GetFormat()]
-	if !known {
+	if c.utf8("format", req.GetFormat()) && !known {
 		c.invalid("format", "must be conclave, keys or etcd")
 	}
 	if err := c.done(); err != nil {

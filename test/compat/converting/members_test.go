@@ -20,6 +20,7 @@ import (
 
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/manual"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }
@@ -62,11 +63,20 @@ func (m *member) identity() []string {
 	return []string{"--name", m.name, "--data-dir", m.dir, "--initial-advertise-peer-urls", m.peer, "--initial-cluster", m.cluster}
 }
 
+// replaceEtcd follows the manual to put Conclave in the place of an etcd, and returns that path.
+func (m *member) replaceEtcd() string {
+	bin := m.t.TempDir()
+	check(os.Symlink(rig.Etcd.Path(m.t), filepath.Join(bin, "etcd")))
+	commands := strings.ReplaceAll(manual.Blocks(m.t, "from-etcd-import.md", "In place", 1)[0], "/usr/local/bin", bin)
+	manual.Run(m.t, bin, []string{manual.Path(m.t, map[string]string{"conclave": rig.Conclave.Path(m.t)})}, commands)
+	return filepath.Join(bin, "etcd")
+}
+
 // command returns the same command line for etcd and for Conclave.
 func (m *member) command(program rig.Program) []string {
 	words := []string{program.Path(m.t)}
 	if program == rig.Conclave {
-		words = append(words, "etcd")
+		words[0] = m.replaceEtcd()
 	}
 	return slices.Concat(words, m.identity(), m.flags,
 		[]string{"--listen-peer-urls", m.peer, "--listen-client-urls", m.client, "--advertise-client-urls", m.client})

@@ -71,7 +71,9 @@ func (w *workloads) address(pod, text string) string {
 func (w *workloads) command(name, object string) *exec.Cmd {
 	w.t.Helper()
 	var owner struct {
-		Spec struct{ Template struct{ Spec json.RawMessage } }
+		Spec struct {
+			Template struct{ Spec json.RawMessage }
+		}
 	}
 	w.get(object, &owner)
 	var spec podSpec
