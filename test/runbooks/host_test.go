@@ -112,7 +112,7 @@ func (h *host) try(commands string) (string, error) {
 // until repeats commands until they succeed.
 func (h *host) until(commands string) {
 	h.t.Helper()
-	ctx, cancel := context.WithTimeout(h.t.Context(), 2*launch.Patience)
+	ctx, cancel := context.WithTimeout(h.t.Context(), launch.Patience)
 	defer cancel()
 	for out, err := h.try(commands); err != nil; out, err = h.try(commands) {
 		if !pause.For(ctx, 200*time.Millisecond) {
