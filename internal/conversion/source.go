@@ -1,6 +1,7 @@
 package conversion
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,6 +24,10 @@ func restoredSource(data *etcddata.Data) founders.Source {
 
 // directorySource describes a data directory.
 func directorySource(cfg *cluster.Config, data *etcddata.Data) (source founders.Source, err error) {
+	if data.Removed && !cfg.ForceNewCluster {
+		return source, errors.New("this member was removed from its etcd cluster, so its data is out of date: add it with `conclave member add` " +
+			"and an empty directory, or serve this data as a new cluster with --force-new-cluster")
+	}
 	source = restoredSource(data)
 	if !data.Restored {
 		source.Label = fmt.Sprintf("etcd's data at revision %d (Raft term %d, index %d)", data.File.Revision, data.Term, data.Index)

@@ -45,6 +45,8 @@ type Info struct {
 	// Restored reports that etcdutl snapshot restore wrote the directory, and that no etcd has
 	// added to it.
 	Restored bool
+	// Removed reports that the member was removed from its cluster, so its data is out of date.
+	Removed bool
 	// V2Keys reports that there are keys of the v2 API. They are not read.
 	V2Keys bool
 	// Version is the cluster version, like "3.5.0". It may be empty.
@@ -171,6 +173,8 @@ func combine(database string, meta boltfile.Meta, log *raftLog) (*directory, err
 			ErrReplay, log.dir, log.memberID)
 	}
 	d.Members, d.V2Keys = members.sorted(), len(members.v2Keys) > 0
+	_, listed := members.members[log.memberID]
+	d.Removed = !listed
 	for _, r := range log.requests {
 		if r.index > meta.Index && r.changesData() {
 			d.pending = append(d.pending, r)

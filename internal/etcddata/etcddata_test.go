@@ -204,6 +204,15 @@ func TestMembersAndV2KeysInTheWAL(t *testing.T) {
 	}
 }
 
+func TestRemovedMember(t *testing.T) {
+	for id, want := range map[uint64]bool{1: true, 2: false} {
+		info, err := Inspect(killed(t, add(2, "http://b"), change(raftpb.ConfChangeRemoveNode, id, map[string]any{})), Options{})
+		if err != nil || info.Removed != want {
+			t.Errorf("without member %d: %+v, %v", id, info, err)
+		}
+	}
+}
+
 func TestSeparateWAL(t *testing.T) {
 	dir, elsewhere := killed(t, v3(put("a", "1"))), filepath.Join(t.TempDir(), "wal")
 	if err := os.Rename(filepath.Join(dir, "member", "wal"), elsewhere); err != nil {
