@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log"
@@ -81,6 +82,10 @@ func serves(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 			Convert:  conversion.Directory,
 			Log:      logger,
 		})
+		if stop := cmd.Context(); stop.Err() != nil && (errors.Is(err, stop.Err()) || errors.Is(err, context.Cause(stop))) {
+			logger.Info().Msg("stopped before the start was complete; the next start continues it")
+			return nil
+		}
 		if err != nil {
 			return asEtcdExits(&settings, fmt.Errorf("cannot start: %w%s", err, startAdvice(err)))
 		}

@@ -244,3 +244,18 @@ func TestForceNewCluster(t *testing.T) {
 		t.Errorf("revision %d:\n%s", at, got)
 	}
 }
+
+func TestStopWhileWaitingForFounders(t *testing.T) {
+	all := newMembers(t, 2)
+	all.serve(rig.Etcd)
+	must(all.dial().Put(rig.Within(t, rig.Patience), "k", "v"))
+	settle(t, all)
+	all.end(syscall.SIGKILL)
+	all[0].start(all[0].command(rig.Conclave))
+	all[0].logs("waits for the other founders")
+	check(all[0].Signal(syscall.SIGTERM))
+	if code, err := all[0].Wait(); code != 0 || err != nil {
+		t.Fatalf("exit code %d, %v", code, err)
+	}
+	all.serve(rig.Conclave)
+}
