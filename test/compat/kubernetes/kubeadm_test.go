@@ -94,6 +94,27 @@ func wantPrograms(t *testing.T, all []*machine, conclave bool) {
 	}
 }
 
+// loseDisk restarts the first node without its data, as a kubelet would, and then repairs it.
+func loseDisk(t *testing.T, all []*machine) {
+	first := all[0]
+	first.run("mv " + apiManifest + " /etc/kubernetes/")
+	first.kubelet()
+	for range 2 {
+		first.pods["etcd.yaml"].Kill()
+		delete(first.pods, "etcd.yaml")
+		first.run("[ -e /var/lib/etcd/superseded ] || find /var/lib/etcd -mindepth 1 -delete")
+		first.kubelet()
+		if code, err := first.pods["etcd.yaml"].Wait(); code == 0 || err != nil {
+			t.Fatalf("the first node without its data: exit code %d, %v", code, err)
+		}
+	}
+	for _, step := range append(manual.Blocks(t, "kubeadm.md", "A lost disk", 2), "mv /etc/kubernetes/kube-apiserver.yaml "+apiManifest) {
+		first.run(step)
+		first.kubelet()
+		first.ready()
+	}
+}
+
 func TestMigrateBackUpAndRestore(t *testing.T) {
 	all := newMachines(t, 3, "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n")
 	first := all[0]
@@ -125,6 +146,9 @@ func TestMigrateBackUpAndRestore(t *testing.T) {
 	restore := manual.Blocks(t, "kubeadm.md", "Restore", 3)
 	everywhere(all, restore...)
 	expect("after the restore")
+
+	loseDisk(t, all)
+	expect("after a lost disk")
 
 	first.run("kubectl label configmap settings -n shop restored=yes")
 	want = objects(first)
