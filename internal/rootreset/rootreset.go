@@ -4,6 +4,7 @@
 package rootreset
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,10 +20,14 @@ import (
 )
 
 const (
-	// fileName is the file with the bcrypt hash. The node removes it once the password is set.
+	// fileName is the file with the bcrypt hash and, on a second line, the time at which the request
+	// expires. The node removes it once the password is set.
 	fileName = "reset-root"
-	// maxBytes is more than a bcrypt hash has.
+	// maxBytes is more than a request has.
 	maxBytes = 128
+	// lifetime keeps the request of a killed command from changing the password at a later start,
+	// or in a copy of the directory.
+	lifetime = 30 * time.Second
 	// Interval is how often a node looks for a request.
 	Interval = time.Second
 )
@@ -38,7 +43,7 @@ func Request(ctx context.Context, dir, password string) error {
 		return err
 	}
 	path := filepath.Join(dir, fileName)
-	if err := publish(path, hash); err != nil {
+	if err := publish(path, encode(hash, time.Now().Add(lifetime))); err != nil {
 		return err
 	}
 	for pause.For(ctx, Interval/10) {
@@ -69,28 +74,53 @@ func publish(path string, data []byte) error {
 	return nil
 }
 
-// Pending returns the requested password hash, nil if there is no request.
-func Pending(dir string) ([]byte, error) {
-	f, err := os.Open(filepath.Join(dir, fileName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	hash, err := io.ReadAll(io.LimitReader(f, maxBytes))
-	if err := errors.Join(err, f.Close()); err != nil {
-		return nil, err
-	}
-	if _, err := bcrypt.Cost(hash); err != nil { // the error may quote the content
-		return nil, fmt.Errorf("%s was not written by `conclave auth reset-root`: remove it", f.Name())
-	}
-	return hash, nil
+func encode(hash []byte, expires time.Time) []byte {
+	return fmt.Appendf(nil, "%s\n%s", hash, expires.UTC().Format(time.RFC3339))
 }
 
-// Confirm removes the request.
-func Confirm(dir string) error {
-	if err := os.Remove(filepath.Join(dir, fileName)); !errors.Is(err, fs.ErrNotExist) {
+// read returns the request in a file, a nil hash if there is no file.
+func read(path string) (hash []byte, expires time.Time, err error) {
+	foreign := fmt.Errorf("%s was not written by `conclave auth reset-root`: remove it", path)
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, expires, foreign
+	}
+	f, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, expires, nil
+	}
+	if err != nil {
+		return nil, expires, err
+	}
+	data, err := io.ReadAll(io.LimitReader(f, maxBytes))
+	if err := errors.Join(err, f.Close()); err != nil {
+		return nil, expires, err
+	}
+	hash, end, _ := bytes.Cut(data, []byte("\n"))
+	expires, err = time.Parse(time.RFC3339, string(end))
+	if _, invalid := bcrypt.Cost(hash); invalid != nil || err != nil { // the errors may quote the content
+		return nil, expires, foreign
+	}
+	return hash, expires, nil
+}
+
+// Pending returns the requested password hash, nil if there is no request. An expired request is
+// an error. It stays in place, because its removal would be taken for a confirmation.
+func Pending(dir string, now time.Time) ([]byte, error) {
+	path := filepath.Join(dir, fileName)
+	hash, expires, err := read(path)
+	if hash != nil && now.After(expires) {
+		return nil, fmt.Errorf("%s was left by an interrupted `conclave auth reset-root` and has expired: remove it, or run the command again", path)
+	}
+	return hash, err
+}
+
+// Confirm removes the request for a hash, unless another one has replaced it.
+func Confirm(dir string, hash []byte) error {
+	path := filepath.Join(dir, fileName)
+	if current, _, err := read(path); err != nil || !bytes.Equal(current, hash) {
+		return err
+	}
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
