@@ -96,6 +96,8 @@ type Holdings struct {
 	Prepared, Member bool
 	// Mark is that of the Conversion that made the data, if one did.
 	Mark string
+	// Founder is the name of the node that the data was restored or converted for, if it was.
+	Founder string
 }
 
 // Inspect returns what a data directory has.
@@ -109,7 +111,7 @@ func Inspect(dir string) (Holdings, error) {
 		return Holdings{Member: member}, nil
 	}
 	member = member || record.Decided
-	return Holdings{Prepared: !member, Member: member, Mark: record.Mark}, nil
+	return Holdings{Prepared: !member, Member: member, Mark: record.Mark, Founder: record.Name}, nil
 }
 
 // Conversion describes the data that was written to a Draft.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/boltfile"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/discovery"
 	"github.com/conclavehq/conclave/internal/secure"
@@ -29,12 +31,7 @@ func (n *Node) discover(ctx context.Context, s *config.Server) (err error) {
 	case err != nil:
 		return err
 	case known != "" && d.SRV != "":
-		// The first start took the name and the URL from a record, which may differ from the flags.
-		lookup, cancel := context.WithTimeout(ctx, restartLookupTimeout)
-		defer cancel()
-		s.Name, s.InitialAdvertisePeerURLs = known, discovery.ListedURL(lookup, net.DefaultResolver, known, s.InitialAdvertisePeerURLs)
-		s.InitialCluster = s.Name + "=" + s.InitialAdvertisePeerURLs
-		return nil
+		return resumeSRV(ctx, s, dir, known)
 	case known != "":
 		return nil
 	case d.SRV != "":
@@ -65,4 +62,44 @@ func (n *Node) discover(ctx context.Context, s *config.Server) (err error) {
 		return fmt.Errorf("discovery: %w", err)
 	}
 	return nil
+}
+
+// resumeSRV restores the name and the URL of a node that restarts with --discovery-srv.
+func resumeSRV(ctx context.Context, s *config.Server, dir, name string) error {
+	has, err := cluster.Inspect(dir)
+	if err != nil {
+		return err
+	}
+	// Unless the node was founded under its --name, the first start took the name and the URL from
+	// a record, which may differ from the flags.
+	if has.Founder != name || s.GivenName != name {
+		ctx, cancel := context.WithTimeout(ctx, restartLookupTimeout)
+		defer cancel()
+		s.InitialAdvertisePeerURLs = discovery.ListedURL(ctx, net.DefaultResolver, name, s.InitialAdvertisePeerURLs)
+	}
+	rename(s, name)
+	return nil
+}
+
+// nameFounder gives a founder the name that its data knows it by. With --discovery-srv, the
+// settings have its host instead.
+func nameFounder(s *config.Server, dir string) error {
+	if s.Discovery.SRV == "" {
+		return nil
+	}
+	has, err := cluster.Inspect(dir)
+	if err != nil {
+		return err
+	}
+	name := has.Founder
+	if _, etcd := boltfile.Database(dir); etcd {
+		name = s.GivenName
+	}
+	rename(s, cmp.Or(name, s.Name))
+	return nil
+}
+
+// rename sets the name of a node whose data lists the other members.
+func rename(s *config.Server, name string) {
+	s.Name, s.InitialCluster = name, name+"="+s.InitialAdvertisePeerURLs
 }

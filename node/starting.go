@@ -28,6 +28,7 @@ func (n *Node) startCluster(ctx context.Context, opts *Options, peers, ports []s
 	dir, err := opts.Settings.Dir()
 	if err == nil && founding(dir) {
 		defer n.answerUnavailable(ports)()
+		err = nameFounder(&opts.Settings, dir)
 	} else if err == nil {
 		err = n.discover(ctx, &opts.Settings)
 	}

@@ -130,6 +130,8 @@ type Server struct {
 
 	// AsEtcd is set if the program is called etcd.
 	AsEtcd bool `flag:"-"`
+	// GivenName is the value of --name if --discovery-srv has replaced Name.
+	GivenName string `flag:"-"`
 	// Notes are lines for the log about settings that have no effect, or another than they
 	// seem to.
 	Notes []string `flag:"-"`
@@ -198,8 +200,11 @@ func (s *Server) fill() {
 		s.InitialAdvertisePeerURLs, _, _ = strings.Cut(s.ListenPeerURLs, ",")
 	}
 	if s.Discovery.SRV != "" {
-		// Records have no names of nodes: each is called as its host, at every start.
+		// Records have no names of nodes: each is called as its host, unless its data has a name.
 		if own, err := url.Parse(s.InitialAdvertisePeerURLs); err == nil && own.Hostname() != "" {
+			if s.GivenName == "" {
+				s.GivenName = s.Name
+			}
 			s.Name, s.InitialCluster = own.Hostname(), ""
 		}
 	}
