@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -84,15 +85,20 @@ func (c *Cluster) checkClaim(r *http.Request) {
 	if malformed != nil || err != nil || claim.Get("name") != id.Name || claim.Get("incarnation") == formatID(id.Incarnation) {
 		return
 	}
-	// TLS has verified the certificate. This node does not know the peer's host, so it can only
-	// check a certificate that names a node.
-	if cert := transport.Certificate(connOf(r)); cert != nil && secure.IsNode(cert) && secure.Vouches(cert, peer) != nil {
+	if cert := transport.Certificate(connOf(r)); cert != nil && !c.mayClaim(cert, peer, r.Header.Get(peerURLHeader)) {
 		return
 	}
 	related := cluster == id.ClusterID || claim.Get("token") == formatID(clusterID(id.Token, nil)) || claim.Get("quorum") == "true"
 	if related && c.neverGrew() {
 		c.supersede(id, claimant{peer, cluster})
 	}
+}
+
+// mayClaim reports whether a certificate, which TLS has verified, can be that of a peer. This node
+// has no record of the peer, so it checks the name and the URL that the peer states. That rejects a
+// user's certificate without hosts, also one for both server and client use.
+func (c *Cluster) mayClaim(cert *x509.Certificate, peer, peerURL string) bool {
+	return c.cfg.Secure.AdmitsUnnamed(cert) || secure.Vouches(cert, peer, hostOf(peerURL)) == nil
 }
 
 // checkStranger stops a sole founder if a node that it never added has its cluster ID. Peers of
