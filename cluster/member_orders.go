@@ -198,6 +198,9 @@ func (c *Cluster) ReplaceMember(ctx context.Context, name string) (*logv1.Node, 
 		return nil, err
 	}
 	node := result.GetReplaceNode().GetNode()
+	if node.GetJoinsAsLearner() && !node.GetLearner() {
+		return node, nil // it was added and has never started; that change ends when it does
+	}
 	if order.GetStaged() {
 		return node, c.untilSettled(ctx, node, result.GetIndex())
 	}

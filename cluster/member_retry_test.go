@@ -48,6 +48,22 @@ func TestMembershipCallsAreIdempotent(t *testing.T) {
 	twice(t, func() error { return a.RemoveMember(within(t), "d") })
 }
 
+// Replacing a member that was added and has never started changes nothing, and does not wait for it.
+func TestReplaceBeforeTheFirstStart(t *testing.T) {
+	r := newRig(t, 1)
+	a, b := r.nodes[0], r.join("b")
+	added, err := a.AddMember(within(t), "b", b.url(), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	node, err := a.ReplaceMember(within(t), "b")
+	if err != nil || node.GetReplicaId() != added.GetReplicaId() {
+		t.Fatalf("ReplaceMember = %v, %v; want %v", node, err, added)
+	}
+	r.startAll(b)
+	r.complete(a, "b")
+}
+
 func twice(t *testing.T, call func() error) {
 	t.Helper()
 	for range 2 {
