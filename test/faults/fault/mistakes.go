@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,7 +34,9 @@ var mistakes = []mistake{
 		return s.stops(ctx, n, "does not serve as a second cluster", append(awayFromClients(n), "--initial-cluster", n.Name()+"="+n.PeerURL())...)
 	}},
 	{"another token", func(ctx context.Context, s *Scene, n *rig.Node, _ string) error {
-		return s.logs(ctx, n, "still running as another cluster", "--initial-cluster-token", "mistake")
+		// If a peer responds too late, the node founds its cluster, and stops when both reject it.
+		return s.logsAny(ctx, n, []string{"still running as another cluster", "peers are in another cluster"},
+			append(awayFromClients(n), "--initial-cluster-token", "mistake")...)
 	}},
 	{"restore of one node", restoreOne},
 }
@@ -164,6 +167,11 @@ func (s *Scene) rejects(ctx context.Context, what, text string, call func(contex
 // logs starts a node with additional flags, and complains unless it logs a text. The error is one
 // of the harness.
 func (s *Scene) logs(ctx context.Context, n *rig.Node, text string, flags ...string) error {
+	return s.logsAny(ctx, n, []string{text}, flags...)
+}
+
+// logsAny is like logs, for one of several texts.
+func (s *Scene) logsAny(ctx context.Context, n *rig.Node, texts []string, flags ...string) error {
 	// A node that was replaced before has "existing".
 	if err := n.StartWith(ctx, append(flags, "--initial-cluster-state", "new")...); err != nil {
 		return err
@@ -171,13 +179,13 @@ func (s *Scene) logs(ctx context.Context, n *rig.Node, text string, flags ...str
 	found := false
 	_ = repeat(ctx, func(context.Context) error { // found has the result
 		over := ended(n)
-		if found = n.Logged(text); found || over {
+		if found = slices.ContainsFunc(texts, n.Logged); found || over {
 			return nil
 		}
 		return errNothing
 	})
 	if !found && ctx.Err() == nil {
-		s.complain("%s: the log lacks %q; it ends with %v", s.target, text, n.LastLog(3))
+		s.complain("%s: the log lacks %q; it ends with %v", s.target, texts, n.LastLog(3))
 	}
 	return ctx.Err()
 }
