@@ -114,7 +114,7 @@ func (c *Cluster) planned(record founders.Record, plan *founders.Plan, token str
 		}
 	}
 	if source.EnableAuth {
-		f.system = []*logv1.Command{{Body: &logv1.Command_EnableAuth{EnableAuth: &logv1.EnableAuth{TokenKey: plan.Secret}}}}
+		f.system = []*logv1.Command{{Body: &logv1.Command_EnableAuth{EnableAuth: &logv1.EnableAuth{TokenKey: plan.Secret, FromEtcd: source.Converted}}}}
 	}
 	for i, m := range source.Members {
 		f.nodes = append(f.nodes, &logv1.Node{

@@ -199,7 +199,7 @@ func EnableAuth(tx Tx, cmd *logv1.EnableAuth) (*logv1.RightsChange, *logv1.Refus
 	}
 	rights.Enabled, rights.TokenKey = true, cmd.GetTokenKey()
 	// Stored, so that an upgrade does not change which certificates identify users.
-	rights.EtcdCertificates = since(tx, format8)
+	rights.EtcdCertificates, rights.FromEtcd = since(tx, format8) || cmd.GetFromEtcd(), cmd.GetFromEtcd()
 	rights.Floor = rights.GetRevision()
 	saveRights(tx, rights)
 	tx.SetFloor(rights.GetFloor(), false)
@@ -212,7 +212,7 @@ func DisableAuth(tx Tx, _ *logv1.DisableAuth) (*logv1.RightsChange, *logv1.Refus
 	if !rights.GetEnabled() {
 		return &logv1.RightsChange{Revision: rights.GetRevision()}, nil
 	}
-	rights.Enabled, rights.TokenKey, rights.EtcdCertificates = false, nil, false
+	rights.Enabled, rights.TokenKey, rights.EtcdCertificates, rights.FromEtcd = false, nil, false, false
 	rights.Revision++
 	logChange(tx, rights.GetRevision(), &storagev1.RightsChangeRecord{})
 	rights.Floor = rights.GetRevision()

@@ -45,6 +45,7 @@ func GetRights(r Reader, q *queryv1.GetRights) (*queryv1.Rights, *logv1.Refusal)
 		Same:     q.GetKnown() == rec.GetRevision() && q.GetKnownEnabled() == rec.GetEnabled(),
 
 		EtcdCertificates: rec.GetEtcdCertificates(),
+		FromEtcd:         rec.GetFromEtcd(),
 	}
 	if rights.GetSame() || q.GetBrief() {
 		return rights, nil

@@ -31,7 +31,10 @@ func (g *Guard) certificate(cert *x509.Certificate) *certificate {
 // ignored returns why the common name does not identify a user, "" if it does. etcdRules is set
 // unless an earlier release enabled authentication; its rule stays, so that an upgrade neither
 // grants nor removes access.
-func (c *certificate) ignored(etcdRules bool) string {
+//
+// Without --client-cert-auth, etcd has no users by certificate, but the earlier releases accept
+// client-only ones. So those are ignored only if the users came from etcd.
+func (c *certificate) ignored(etcdRules, fromEtcd bool) string {
 	switch {
 	case c.Subject.CommonName == "":
 		return "it has no common name"
@@ -40,7 +43,7 @@ func (c *certificate) ignored(etcdRules bool) string {
 			"use a client-only certificate (`conclave cert client`), or disable and enable authentication after all nodes are upgraded"
 	case !etcdRules:
 		return ""
-	case c.unused:
+	case c.unused && (fromEtcd || secure.NamesServerUse(c.Certificate)):
 		return "the node runs without --client-cert-auth; set that flag, or log in with a password"
 	case c.isPeer():
 		return "it is the certificate of a peer; use a separate one (`conclave cert client`), or log in with a password"
@@ -52,7 +55,7 @@ func (c *certificate) ignored(etcdRules bool) string {
 func (t *table) holder(c *certificate, etcdRules bool) (*user, *logv1.Refusal) {
 	name := c.Subject.CommonName
 	detail := fmt.Sprintf("users are enabled, and %q, the name in the certificate, is none", name)
-	if why := c.ignored(etcdRules); why != "" {
+	if why := c.ignored(etcdRules, t.GetFromEtcd()); why != "" {
 		detail = fmt.Sprintf("the client certificate %q does not identify a user: %s", name, why)
 	} else if u := t.named(name); u != nil {
 		return u, nil

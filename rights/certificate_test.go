@@ -25,7 +25,8 @@ func TestCertificateUsers(t *testing.T) {
 		"dual use":                   {dual, Config{}, "also valid for servers", ""},
 		"a peer's":                   {dual, peer, "also valid for servers", "certificate of a peer"},
 		"a node's":                   {authority.Node("root", nil, time.Hour), Config{}, "also valid for servers", "certificate of a peer"},
-		"without --client-cert-auth": {client, Config{IgnoreCertificates: true}, "", "--client-cert-auth"},
+		"without --client-cert-auth": {client, Config{IgnoreCertificates: true}, "", ""},
+		"dual use without it":        {dual, Config{IgnoreCertificates: true}, "also valid for servers", "--client-cert-auth"},
 		"unknown":                    {authority.Client("x", time.Hour), Config{}, "is none", "is none"},
 	} {
 		for etcdRules, want := range map[bool]string{false: c.earlier, true: c.etcd} {
@@ -34,6 +35,17 @@ func TestCertificateUsers(t *testing.T) {
 			if (u != nil) != (want == "") || !strings.Contains(refusal.GetDetail(), want) {
 				t.Errorf("%s, etcd's rules %t: %v, want %q", name, etcdRules, refusal, want)
 			}
+		}
+	}
+}
+
+// A conversion gives no access to a certificate that etcd ignored.
+func TestCertificatesAfterEtcd(t *testing.T) {
+	table := newTable(&queryv1.Rights{Enabled: true, EtcdCertificates: true, FromEtcd: true, Users: []*queryv1.User{{Name: "root", Id: 1}}})
+	for _, ignored := range []bool{false, true} {
+		cert := NewGuard(nil, Config{IgnoreCertificates: ignored}).certificate(authority.Client("root", time.Hour))
+		if u, refusal := table.who(with(t.Context(), caller{cert: cert})); (u == nil) != ignored {
+			t.Errorf("ignored %t: %v", ignored, refusal)
 		}
 	}
 }

@@ -31,8 +31,8 @@ type Config struct {
 	JWTs *JWTs
 	// IsPeer reports whether a client's certificate is that of a peer; may be nil.
 	IsPeer func(*x509.Certificate) bool
-	// IgnoreCertificates is set if client certificates identify no users, as in etcd without
-	// --client-cert-auth.
+	// IgnoreCertificates is set in etcd mode without --client-cert-auth, where etcd has no users
+	// by certificate; see certificate.ignored.
 	IgnoreCertificates bool
 	Log                zerolog.Logger
 }

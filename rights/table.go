@@ -36,7 +36,7 @@ func (t *table) after(news *queryv1.Rights) *table {
 	next := &table{
 		Rights: &queryv1.Rights{
 			Revision: news.GetRevision(), Enabled: news.GetEnabled(), Floor: news.GetFloor(), TokenKey: news.GetTokenKey(),
-			EtcdCertificates: news.GetEtcdCertificates(),
+			EtcdCertificates: news.GetEtcdCertificates(), FromEtcd: news.GetFromEtcd(),
 		},
 		users: t.users.Copy(), ids: t.ids.Copy(), roles: t.roles.Copy(),
 		replaced: make(chan struct{}),

@@ -128,5 +128,5 @@ func addUser(user *queryv1.User) *logv1.Command {
 }
 
 func enable(tokenKey []byte) *logv1.Command {
-	return &logv1.Command{Body: &logv1.Command_EnableAuth{EnableAuth: &logv1.EnableAuth{TokenKey: tokenKey}}}
+	return &logv1.Command{Body: &logv1.Command_EnableAuth{EnableAuth: &logv1.EnableAuth{TokenKey: tokenKey, FromEtcd: true}}}
 }

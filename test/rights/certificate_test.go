@@ -106,7 +106,7 @@ func TestCertificates(t *testing.T) {
 	add("nobody", "without a name", authority.Client("", time.Hour))
 	both := authority.Server("root", []string{"127.0.0.1"}, time.Hour)
 	both.ExtKeyUsage = append(both.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
-	add("nobody", "a server", both)
+	add("root", "for servers too", both)
 
 	m := &matrix{site: s}
 	at := []target{{"default", "b/a"}}

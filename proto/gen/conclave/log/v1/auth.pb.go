@@ -728,7 +728,9 @@ type EnableAuth struct {
 	// Random; signs the tokens.
 	TokenKey []byte `protobuf:"bytes,1,opt,name=token_key,json=tokenKey,proto3" json:"token_key,omitempty"`
 	// Give the user "root" its role if it has none.
-	GrantRoot     bool `protobuf:"varint,2,opt,name=grant_root,json=grantRoot,proto3" json:"grant_root,omitempty"`
+	GrantRoot bool `protobuf:"varint,2,opt,name=grant_root,json=grantRoot,proto3" json:"grant_root,omitempty"`
+	// The users come from etcd's data.
+	FromEtcd      bool `protobuf:"varint,3,opt,name=from_etcd,json=fromEtcd,proto3" json:"from_etcd,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -773,6 +775,13 @@ func (x *EnableAuth) GetTokenKey() []byte {
 func (x *EnableAuth) GetGrantRoot() bool {
 	if x != nil {
 		return x.GrantRoot
+	}
+	return false
+}
+
+func (x *EnableAuth) GetFromEtcd() bool {
+	if x != nil {
+		return x.FromEtcd
 	}
 	return false
 }
@@ -956,12 +965,13 @@ const file_conclave_log_v1_auth_proto_rawDesc = "" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12;\n" +
 	"\n" +
 	"permission\x18\x02 \x01(\v2\x1b.conclave.log.v1.PermissionR\n" +
-	"permission\"H\n" +
+	"permission\"o\n" +
 	"\n" +
 	"EnableAuth\x12\x1b\n" +
 	"\ttoken_key\x18\x01 \x01(\fR\btokenKey\x12\x1d\n" +
 	"\n" +
-	"grant_root\x18\x02 \x01(\bR\tgrantRoot\"\r\n" +
+	"grant_root\x18\x02 \x01(\bR\tgrantRoot\x12%\n" +
+	"\tfrom_etcd\x18\x03 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\bR\bfromEtcd\"\r\n" +
 	"\vDisableAuth\":\n" +
 	"\n" +
 	"RaiseFloor\x12\x1a\n" +

@@ -289,6 +289,7 @@ func (m *EnableAuth) CloneVT() *EnableAuth {
 	}
 	r := new(EnableAuth)
 	r.GrantRoot = m.GrantRoot
+	r.FromEtcd = m.FromEtcd
 	if rhs := m.TokenKey; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -660,6 +661,9 @@ func (this *EnableAuth) EqualVT(that *EnableAuth) bool {
 		return false
 	}
 	if this.GrantRoot != that.GrantRoot {
+		return false
+	}
+	if this.FromEtcd != that.FromEtcd {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -1375,6 +1379,16 @@ func (m *EnableAuth) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FromEtcd {
+		i--
+		if m.FromEtcd {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.GrantRoot {
 		i--
 		if m.GrantRoot {
@@ -1754,6 +1768,9 @@ func (m *EnableAuth) SizeVT() (n int) {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.GrantRoot {
+		n += 2
+	}
+	if m.FromEtcd {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -3349,6 +3366,26 @@ func (m *EnableAuth) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.GrantRoot = bool(v != 0)
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FromEtcd", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.FromEtcd = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5147,6 +5184,26 @@ func (m *EnableAuth) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.GrantRoot = bool(v != 0)
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FromEtcd", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.FromEtcd = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -105,8 +105,10 @@ type Rights struct {
 	GoneRoles []string `protobuf:"bytes,10,rep,name=gone_roles,json=goneRoles,proto3" json:"gone_roles,omitempty"`
 	// See RightsRecord.etcd_certificates.
 	EtcdCertificates bool `protobuf:"varint,11,opt,name=etcd_certificates,json=etcdCertificates,proto3" json:"etcd_certificates,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// See EnableAuth.from_etcd.
+	FromEtcd      bool `protobuf:"varint,12,opt,name=from_etcd,json=fromEtcd,proto3" json:"from_etcd,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Rights) Reset() {
@@ -212,6 +214,13 @@ func (x *Rights) GetGoneRoles() []string {
 func (x *Rights) GetEtcdCertificates() bool {
 	if x != nil {
 		return x.EtcdCertificates
+	}
+	return false
+}
+
+func (x *Rights) GetFromEtcd() bool {
+	if x != nil {
+		return x.FromEtcd
 	}
 	return false
 }
@@ -400,7 +409,7 @@ const file_conclave_query_v1_auth_proto_rawDesc = "" +
 	"\tGetRights\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\x04R\x05known\x12#\n" +
 	"\rknown_enabled\x18\x02 \x01(\bR\fknownEnabled\x12\x14\n" +
-	"\x05brief\x18\x03 \x01(\bR\x05brief\"\xe8\x02\n" +
+	"\x05brief\x18\x03 \x01(\bR\x05brief\"\x85\x03\n" +
 	"\x06Rights\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x12\n" +
@@ -415,7 +424,8 @@ const file_conclave_query_v1_auth_proto_rawDesc = "" +
 	"\n" +
 	"gone_roles\x18\n" +
 	" \x03(\tR\tgoneRoles\x12+\n" +
-	"\x11etcd_certificates\x18\v \x01(\bR\x10etcdCertificates\"\x87\x01\n" +
+	"\x11etcd_certificates\x18\v \x01(\bR\x10etcdCertificates\x12\x1b\n" +
+	"\tfrom_etcd\x18\f \x01(\bR\bfromEtcd\"\x87\x01\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +

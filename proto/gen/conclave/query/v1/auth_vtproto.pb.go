@@ -88,6 +88,9 @@ func (m *Rights) SizeVT() (n int) {
 	if m.EtcdCertificates {
 		n += 2
 	}
+	if m.FromEtcd {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }

@@ -34,8 +34,10 @@ type RightsRecord struct {
 	// Authentication was enabled with command format 8 or later, so client certificates
 	// identify users by etcd's rules.
 	EtcdCertificates bool `protobuf:"varint,6,opt,name=etcd_certificates,json=etcdCertificates,proto3" json:"etcd_certificates,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// See EnableAuth.from_etcd.
+	FromEtcd      bool `protobuf:"varint,7,opt,name=from_etcd,json=fromEtcd,proto3" json:"from_etcd,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RightsRecord) Reset() {
@@ -106,6 +108,13 @@ func (x *RightsRecord) GetTokenKey() []byte {
 func (x *RightsRecord) GetEtcdCertificates() bool {
 	if x != nil {
 		return x.EtcdCertificates
+	}
+	return false
+}
+
+func (x *RightsRecord) GetFromEtcd() bool {
+	if x != nil {
+		return x.FromEtcd
 	}
 	return false
 }
@@ -285,7 +294,7 @@ var File_conclave_storage_v1_auth_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_auth_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/storage/v1/auth.proto\x12\x13conclave.storage.v1\x1a\x1aconclave/log/v1/auth.proto\"\xc6\x01\n" +
+	"\x1econclave/storage/v1/auth.proto\x12\x13conclave.storage.v1\x1a\x1aconclave/log/v1/auth.proto\"\xe3\x01\n" +
 	"\fRightsRecord\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x14\n" +
@@ -293,7 +302,8 @@ const file_conclave_storage_v1_auth_proto_rawDesc = "" +
 	"\flast_user_id\x18\x04 \x01(\x04R\n" +
 	"lastUserId\x12\x1b\n" +
 	"\ttoken_key\x18\x05 \x01(\fR\btokenKey\x12+\n" +
-	"\x11etcd_certificates\x18\x06 \x01(\bR\x10etcdCertificates\"<\n" +
+	"\x11etcd_certificates\x18\x06 \x01(\bR\x10etcdCertificates\x12\x1b\n" +
+	"\tfrom_etcd\x18\a \x01(\bR\bfromEtcd\"<\n" +
 	"\x12RightsChangeRecord\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"y\n" +

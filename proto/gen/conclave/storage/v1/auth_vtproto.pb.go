@@ -31,6 +31,7 @@ func (m *RightsRecord) CloneVT() *RightsRecord {
 	r.Floor = m.Floor
 	r.LastUserId = m.LastUserId
 	r.EtcdCertificates = m.EtcdCertificates
+	r.FromEtcd = m.FromEtcd
 	if rhs := m.TokenKey; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -142,6 +143,9 @@ func (this *RightsRecord) EqualVT(that *RightsRecord) bool {
 		return false
 	}
 	if this.EtcdCertificates != that.EtcdCertificates {
+		return false
+	}
+	if this.FromEtcd != that.FromEtcd {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -276,6 +280,16 @@ func (m *RightsRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.FromEtcd {
+		i--
+		if m.FromEtcd {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
 	}
 	if m.EtcdCertificates {
 		i--
@@ -510,6 +524,9 @@ func (m *RightsRecord) SizeVT() (n int) {
 	if m.EtcdCertificates {
 		n += 2
 	}
+	if m.FromEtcd {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -740,6 +757,26 @@ func (m *RightsRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.EtcdCertificates = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FromEtcd", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.FromEtcd = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1282,6 +1319,26 @@ func (m *RightsRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.EtcdCertificates = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FromEtcd", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.FromEtcd = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
