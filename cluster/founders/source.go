@@ -52,6 +52,8 @@ func (s Source) Names() []string {
 // can found a cluster together.
 func (s Source) difference(name string, other Source) string {
 	switch {
+	case s.Digest != other.Digest && s.Converted && !s.Restored && s.Label == other.Label:
+		return fmt.Sprintf("node %q has other data at the same position, such as the password hashes that each member of etcd 3.4 computes itself", name)
 	case s.Digest != other.Digest || s.Restored != other.Restored:
 		return fmt.Sprintf("node %q has other data, %s", name, other.Label)
 	case !slices.Equal(s.Names(), other.Names()):

@@ -1,0 +1,80 @@
+package converting
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/conclavehq/conclave/test/compat/rig"
+	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/manual"
+	"github.com/conclavehq/conclave/test/profile"
+)
+
+const importPage = "from-etcd-import.md"
+
+// destination starts a cluster in the production profile, and returns the variables with which
+// conclave and etcdctl use it as root.
+func destination(t *testing.T) []string {
+	c, root := profile.ForTest(t, profile.Config{}), profile.Root()
+	ca, cert, key := c.ClientFiles()
+	return append(c.CLIEnv(profile.ClientPort, root), "ETCDCTL_ENDPOINTS="+c.Nodes[0].URL(profile.EtcdPort),
+		"ETCDCTL_CACERT="+ca, "ETCDCTL_CERT="+cert, "ETCDCTL_KEY="+key, "ETCDCTL_USER="+root.Name+":"+root.Password,
+		manual.Path(t, map[string]string{"conclave": rig.Conclave.Path(t), "etcdctl": rig.Etcdctl.Path(t), "etcdutl": rig.Etcdutl.Path(t)}))
+}
+
+// The manual's import of a live etcd, and its way back.
+func TestManualLiveImportAndBack(t *testing.T) {
+	all := newMembers(t, 2)
+	all.serve(rig.Etcd)
+	ctx, source, env, dir := rig.Within(t, 4*rig.Patience), all.dial(), destination(t), t.TempDir()
+	must(source.Put(ctx, "copied", "v"))
+	commands := strings.NewReplacer("http://10.0.0.1:2379", all[0].client, "http://10.0.0.2:2379", all[1].client).
+		Replace(manual.Blocks(t, importPage, "From a live etcd", 2)[0])
+	cmd := exec.Command("bash", "-c", "unset ${!ETCDCTL_*}; exec "+commands) // those variables would be the source's
+	cmd.Env = append(launch.Environment(), env...)
+	importing := must(launch.Start(cmd))
+	t.Cleanup(importing.Kill)
+	arrives := func(key string) {
+		rig.Eventually(t, func(ctx context.Context) error {
+			if out, err := manual.Try(ctx, dir, env, "conclave get "+key+" | grep "+key); err != nil {
+				return fmt.Errorf("%w: %s\n%s", err, out, importing.Tail())
+			}
+			return nil
+		})
+	}
+	arrives("copied")
+	must(source.Put(ctx, "followed", "v"))
+	arrives("followed")
+	if code, err := importing.End(syscall.SIGINT); code != 0 || err != nil || !strings.Contains(importing.Output(), "both sides have the same keys") {
+		t.Fatalf("exit code %d, %v:\n%s", code, err, importing.Tail())
+	}
+	keys, _ := settle(t, all)
+	all.end(syscall.SIGKILL)
+
+	for _, block := range manual.Blocks(t, importPage, "Back to an etcd", 2) {
+		manual.Run(t, dir, env, block)
+	}
+	manual.Run(t, dir, env, "conclave get -n restored followed | grep followed")
+	all[0].dir = filepath.Join(dir, "restored.etcd")
+	all[:1].serve(rig.Etcd)
+	if got, _ := settle(t, all[:1], profile.Root().Name, profile.Root().Password); got != keys {
+		t.Errorf("etcd has:\n%s\nwant:\n%s", got, keys)
+	}
+}
+
+// The manual's import of a stopped etcd.
+func TestManualOfflineImport(t *testing.T) {
+	all := newMembers(t, 1)
+	all.serve(rig.Etcd)
+	must(all.dial().Put(rig.Within(t, rig.Patience), "color", "blue"))
+	env, dir := destination(t), t.TempDir()
+	run(t, rig.Etcdctl, "--endpoints", all[0].client, "snapshot", "save", filepath.Join(dir, "backup.db"))
+	all.end(syscall.SIGKILL)
+	manual.Run(t, dir, env, strings.ReplaceAll(manual.Blocks(t, importPage, "An etcd that does not run", 1)[0], "/var/lib/etcd", all[0].dir))
+	manual.Run(t, dir, env, "conclave get color | grep blue; conclave get -n kube color | grep blue")
+}
