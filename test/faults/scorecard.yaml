@@ -1,7 +1,7 @@
-runs: 117
-passed: 117
+runs: 118
+passed: 118
 hours: 3.2
-faults: [F01, F02, F03, F04, F05, F06, F07, F08, F09, F10, F11, F12, F13, F14, F15, F16, F17, F18, F19, F20, F21, F22, F23, F24, F25, F26, F27, F28, F29]
+faults: [F01, F02, F03, F04, F05, F06, F07, F08, F09, F10, F11, F12, F13, F14, F15, F16, F17, F18, F19, F20, F21, F22, F23, F24, F25, F26, F27, F28, F29, F30]
 kills_of_one: 471
 kills_of_all: 115
 power_losses_of_one: 295
@@ -12,10 +12,10 @@ outage:
     p99: 1231
     max: 1237
 control:
-    lost: 1375
-    updates: 110398
+    lost: 1431
+    updates: 113852
     guarded_lost: 0
-    guarded_updates: 109140
+    guarded_updates: 112543
 rows:
     - fault: F01
       profile: open
@@ -307,6 +307,16 @@ rows:
       commits: [90b3f89b58, 8154733ba8, 3f21fa2536]
       again: go run ./test/faults run --fault F28 --seed 6 --nodes 3 --duration 1m0s --profile open --every 200ms --hold 900ms
       operations: {compactions: 8895, counters: 16523, elections: 11840, guarded: 5965, leases: 18793, lists: 15938, mutexes: 3635, namespaces: 12128, queues: 28814, registers: 79022, registry: 8256, watches: 305288}
+    - fault: F30
+      profile: production
+      workloads: 20
+      runs: 1
+      passed: 1
+      injections: 30
+      recovery: 154ms
+      commits: [5496ea4930]
+      again: go run ./test/faults run --fault F30 --seed 2 --nodes 3 --duration 2m30s
+      operations: {breaks: 2661, compactions: 8045, counters: 14553, elections: 20179, guarded: 13095, leases: 13846, lists: 16441, locks: 14168, meetings: 5608, mutexes: 10298, namespaces: 16089, numbers: 7029, partitions: 8656, queues: 26454, rates: 6108, registers: 64873, registry: 10042, schedules: 1395, shutdowns: 193, watches: 359801}
     - fault: all
       profile: open
       workloads: 18
