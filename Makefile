@@ -171,10 +171,8 @@ check-breaking: $(BUF) ## Check that the protos are compatible with every releas
 	.ci/breaking
 
 generate: $(BUF) ## Generate the Go code that follows from proto/conclave
-	$(BUF) generate
-	$(BUF) generate --template buf.gen.vt.yaml
-	$(BUF) generate --template buf.gen.pipeline.yaml
-	$(BUF) generate --template buf.gen.query.yaml
+	$(BUF) generate --template proto/buf.gen.yaml
+	$(BUF) generate --template proto/buf.gen.query.yaml
 	go run ./internal/generate
 
 bench: ## Measure against etcd on this machine; takes long (benchmarks/README.md)

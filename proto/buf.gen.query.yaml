@@ -1,4 +1,5 @@
-# Sizes without reflection for events, which are weighed as they are published.
+# Size methods for events, which are measured when they are published. This is a separate template
+# because a type filter would include the log's files, and buf rejects a file that is generated twice.
 version: v2
 managed:
   enabled: true
