@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // appliedMark is a file next to a replica's state with the index of the last applied
@@ -29,7 +29,7 @@ type appliedMark struct {
 const markBytes = 8 + 4
 
 func openMark(path string) (*appliedMark, error) {
-	if err := durable.MkdirAll(filepath.Dir(path)); err != nil {
+	if err := fileutil.MkdirAll(filepath.Dir(path)); err != nil {
 		return nil, err
 	}
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // The data directory:
@@ -35,7 +35,7 @@ const (
 // openDir creates the data directory if needed, checks that it is writable, and locks
 // it until release is called.
 func openDir(dir string) (release func(), err error) {
-	if err := durable.MkdirAll(dir); err != nil {
+	if err := fileutil.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("cannot create the data directory: %w", err)
 	}
 	file, err := os.OpenFile(filepath.Join(dir, lockName), os.O_CREATE|os.O_RDWR, 0o600)
@@ -120,7 +120,7 @@ func adoptHostname(dir string) error {
 	if err := os.Remove(filepath.Join(raft, "dragonboat.ds")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cannot adopt the hostname %q: %w", host, err)
 	}
-	if err := durable.Rename(filepath.Join(raft, folders[0]), filepath.Join(raft, host)); err != nil {
+	if err := fileutil.Rename(filepath.Join(raft, folders[0]), filepath.Join(raft, host)); err != nil {
 		return fmt.Errorf("cannot adopt the hostname %q: %w", host, err)
 	}
 	return nil

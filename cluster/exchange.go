@@ -8,7 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // rebornDir is the folder in which the data for a new cluster is made. Once it has an identity,
@@ -37,7 +37,7 @@ func exchange(ctx context.Context, dir string, log zerolog.Logger) error {
 	before := ""
 	if old != nil {
 		before = filepath.Join(dir, beforeDir(old))
-		if err := durable.MkdirAll(before); err != nil {
+		if err := fileutil.MkdirAll(before); err != nil {
 			return err
 		}
 		if err := old.save(before); err != nil {
@@ -76,7 +76,7 @@ func step(ctx context.Context, log zerolog.Logger, done string) error {
 
 // move renames a file or directory to another folder of the same disk.
 func move(from, to string) error {
-	return errors.Join(durable.Rename(from, to), durable.SyncDir(filepath.Dir(from)))
+	return errors.Join(fileutil.Rename(from, to), fileutil.SyncDir(filepath.Dir(from)))
 }
 
 func exists(path string) bool {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/founders"
 	"github.com/conclavehq/conclave/cluster/seed"
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -135,7 +135,7 @@ func (c *Cluster) linkLog(f *founding) error {
 	}
 	for _, dir := range []string{place, f.dir} {
 		if err == nil {
-			err = durable.MkdirAll(dir)
+			err = fileutil.MkdirAll(dir)
 		}
 	}
 	if err == nil {

@@ -11,8 +11,8 @@ import (
 	dblogger "github.com/lni/dragonboat/v4/logger"
 	"github.com/rs/zerolog"
 
+	_ "github.com/conclavehq/conclave/cluster/internal/enginesettings" // before Dragonboat
 	"github.com/conclavehq/conclave/cluster/logfile"
-	_ "github.com/conclavehq/conclave/internal/enginesettings" // before Dragonboat
 )
 
 // Dragonboat has one logger factory per process, and it can only be set once. So the

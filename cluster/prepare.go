@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/cluster/founders"
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -70,7 +70,7 @@ func prepare(cfg *Config, check func() error, fill func() (founders.Source, stri
 		return err
 	}
 	discard := func() error {
-		return errors.Join(os.RemoveAll(filepath.Join(cfg.Dir, founderFile)), durable.SyncDir(cfg.Dir), os.RemoveAll(filepath.Join(cfg.Dir, preparedDir)))
+		return errors.Join(os.RemoveAll(filepath.Join(cfg.Dir, founderFile)), fileutil.SyncDir(cfg.Dir), os.RemoveAll(filepath.Join(cfg.Dir, preparedDir)))
 	}
 	if err := discard(); err != nil {
 		return err
@@ -179,7 +179,7 @@ func (d *Draft) open() error {
 	if err == nil {
 		d.namespace = results[0].GetCreateNamespace().GetNamespace()
 	}
-	return errors.Join(err, durable.MkdirAll(d.Scratch()))
+	return errors.Join(err, fileutil.MkdirAll(d.Scratch()))
 }
 
 // close makes the shards durable.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/snapshot"
@@ -42,7 +42,7 @@ func (c *Cluster) stage(ctx context.Context, in io.Reader) (*staged, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := durable.MkdirAll(c.scratchDir()); err != nil {
+	if err := fileutil.MkdirAll(c.scratchDir()); err != nil {
 		return nil, err
 	}
 	s := &staged{id: ns.ID, made: r.Header().Made, owned: r.Header().Cluster == c.id.ClusterID}

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // loadSealed reads a file that saveSealed wrote, of a version up to known. It returns an error that matches
@@ -48,7 +48,7 @@ func saveSealed(path, kind string, version int, value any) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(path, seal(kind, version, append(body, '\n')))
+	return fileutil.WriteFile(path, seal(kind, version, append(body, '\n')))
 }
 
 // seal prepends the first line to the content of a file.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // placeLog has the Raft log in Config.WALDir, if there is one. Then raft in the data directory is
@@ -42,13 +42,13 @@ func (c *Cluster) placeLog() error {
 		return fmt.Errorf("the Raft log of this node is not in %s (--wal-dir): mount its disk or, if it was moved, move it there as %s; "+
 			"if it is lost, so is this node: see `conclave member replace`", dir, place)
 	}
-	if err := durable.MkdirAll(place); err != nil {
+	if err := fileutil.MkdirAll(place); err != nil {
 		return fmt.Errorf("--wal-dir: %w", err)
 	}
 	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("--wal-dir: %w", err)
 	}
-	if err := errors.Join(os.Symlink(place, link), durable.SyncDir(c.cfg.Dir)); err != nil {
+	if err := errors.Join(os.Symlink(place, link), fileutil.SyncDir(c.cfg.Dir)); err != nil {
 		return fmt.Errorf("--wal-dir: %w", err)
 	}
 	return nil

@@ -24,8 +24,8 @@ import (
 
 	"github.com/conclavehq/conclave/embed"
 	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/testport"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/launch"
 )
 
 // startTimeout allows for a busy machine.
@@ -65,7 +65,7 @@ func StartCluster(t testing.TB, n int) *Server {
 func start(t testing.TB, scheme string, names ...string) *Server {
 	t.Helper()
 	s := &Server{cluster: &cluster{paths: make(map[string]func() bool)}}
-	addresses := launch.Addresses(2 * len(names)) // which stay free while a node is down
+	addresses := testport.Addresses(2 * len(names)) // which stay free while a node is down
 	var members []string
 	for i, name := range names {
 		peer := "http://" + addresses[2*i+1]

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/relay"
+	"github.com/conclavehq/conclave/conclavetest/internal/relay"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

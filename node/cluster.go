@@ -9,9 +9,9 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/door"
 	"github.com/conclavehq/conclave/internal/secure"
 	"github.com/conclavehq/conclave/internal/version"
+	"github.com/conclavehq/conclave/node/internal/connlimit"
 	"github.com/conclavehq/conclave/statemachine"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
@@ -34,7 +34,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 	if settings.TLS.PeerAutoTLS && defaultToken(settings.InitialClusterToken) {
 		opts.Log.Warn().Msg("--peer-auto-tls encrypts, but everybody knows the default --initial-cluster-token, and so may pass for a node: only a secret one keeps others out")
 	}
-	_, peerConnections := door.Limits()
+	_, peerConnections := connlimit.Limits()
 	clients := advertised(opts, n)
 	cfg := cluster.Config{
 		Name:             settings.Name,

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/accept"
+	"github.com/conclavehq/conclave/internal/listener"
 	"github.com/conclavehq/conclave/rpc"
 )
 
@@ -47,7 +47,7 @@ func openDebug(ctx context.Context, opts Options) (debugPort, error) {
 		return debugPort{}, err
 	}
 	for i := range d.sockets {
-		d.sockets[i].Listener = accept.Retrying(d.sockets[i].Listener, opts.Log)
+		d.sockets[i].Listener = listener.Retrying(d.sockets[i].Listener, acceptFailed(opts.Log))
 	}
 	return d, nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/boltfile"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/discovery"
 	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/node/internal/discovery"
 )
 
 // restartLookupTimeout limits how long a restart waits for DNS.

@@ -17,7 +17,7 @@ import (
 // newRegistry makes a registry for the node, with the metrics of the process and the
 // shards.
 func newRegistry(n *Node) *prometheus.Registry {
-	c, d := n.cluster, n.door
+	c, d := n.cluster, n.limiter
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
 		collectors.NewGoCollector(),
@@ -31,7 +31,7 @@ func newRegistry(n *Node) *prometheus.Registry {
 		}, func() float64 { return float64(d.Open()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "conclave_client_connections_refused_total", Help: "Client connections refused because there were too many.",
-		}, func() float64 { return float64(d.Turned()) }),
+		}, func() float64 { return float64(d.Rejected()) }),
 	)
 	return registry
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/accept"
+	"github.com/conclavehq/conclave/internal/listener"
 )
 
 // monitoring are the paths of the port for monitoring: whoever reaches it sees nothing else.
@@ -28,7 +28,7 @@ func openMonitoring(ctx context.Context, opts Options) (m monitorPort, err error
 	}
 	m.bare = slices.Clone(m.sockets)
 	for i := range m.sockets {
-		m.sockets[i].Listener = accept.Retrying(m.sockets[i].Listener, opts.Log)
+		m.sockets[i].Listener = listener.Retrying(m.sockets[i].Listener, acceptFailed(opts.Log))
 	}
 	return m, err
 }

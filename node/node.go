@@ -17,9 +17,10 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/door"
+	"github.com/conclavehq/conclave/internal/listener"
 	"github.com/conclavehq/conclave/internal/secure"
 	"github.com/conclavehq/conclave/internal/version"
+	"github.com/conclavehq/conclave/node/internal/connlimit"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
 	"github.com/conclavehq/conclave/statemachine/store"
@@ -64,7 +65,7 @@ type Node struct {
 	api     *rpc.Server
 	http    *http.Server
 	etcd    etcdPort
-	door    *door.Door
+	limiter *connlimit.Limiter
 	debug   debugPort
 	monitor monitorPort
 	cache   *store.Cache
@@ -93,12 +94,12 @@ type Node struct {
 // Start starts a node and returns once its replicas run and its client port answers.
 // After an error, everything is closed.
 func Start(ctx context.Context, opts Options) (*Node, error) {
-	most, _ := door.Limits()
+	most, _ := connlimit.Limits()
 	n := &Node{
-		log:    opts.Log,
-		failed: make(chan error, 1),
-		door:   door.New(most, throttled(opts.Log)),
-		cache:  store.NewCache(cacheBytes),
+		log:     opts.Log,
+		failed:  make(chan error, 1),
+		limiter: connlimit.New(most, throttled(opts.Log)),
+		cache:   store.NewCache(cacheBytes),
 
 		handshakes: throttled(opts.Log),
 		asEtcd:     opts.Settings.AsEtcd,
@@ -206,11 +207,11 @@ func peerSockets(ctx context.Context, opts Options) ([]socket, error) {
 	return listen(ctx, opts, "--listen-peer-urls", opts.Settings.ListenPeerURLs)
 }
 
-// guard lets clients in through the door.
+// guard applies the connection limit to the sockets.
 func (n *Node) guard(lists ...[]socket) {
 	for _, sockets := range lists {
 		for i := range sockets {
-			sockets[i].Listener = n.door.Guard(sockets[i].Listener, n.gate(sockets[i]))
+			sockets[i].Listener = n.limiter.Guard(sockets[i].Listener, n.gate(sockets[i]))
 		}
 	}
 }
@@ -292,4 +293,9 @@ func (n *Node) Wait(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// acceptFailed logs the errors of a retrying listener.
+func acceptFailed(log zerolog.Logger) func(error) {
+	return func(err error) { log.Error().Err(err).Msg(listener.AcceptFailed) }
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/saved"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // JWTs signs and checks JSON Web Tokens with etcd's claims: username, revision and exp.
@@ -86,7 +86,7 @@ func readKeys[Private, Public any](j *JWTs, cfg *config.JWT, private func([]byte
 }
 
 func readKey[Key any](name, file string, parse func([]byte) (Key, error)) (key Key, err error) {
-	text, err := saved.ReadFile(file)
+	text, err := fileutil.ReadText(file)
 	if err != nil {
 		return key, fmt.Errorf("%s: %w", name, err)
 	}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 const (
@@ -50,7 +50,7 @@ func (d directory) current() (uint64, error) {
 
 // point makes CURRENT name a DB, atomically and durably. The DB must be durable before.
 func (d directory) point(number uint64) error {
-	return durable.WriteFile(filepath.Join(d.path, currentFile), fmt.Appendf(nil, "%s%d\n", dbPrefix, number))
+	return fileutil.WriteFile(filepath.Join(d.path, currentFile), fmt.Appendf(nil, "%s%d\n", dbPrefix, number))
 }
 
 // clean deletes what a crash left behind: all DBs but the current one, and a CURRENT

@@ -8,7 +8,7 @@ import (
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/keys"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"
@@ -86,7 +86,7 @@ func (m *Machine) Open(stop <-chan struct{}) (uint64, error) {
 
 // openDB opens the DB in use and deletes leftovers of a crash.
 func (m *Machine) openDB() (*store.DB, error) {
-	if err := durable.MkdirAll(m.dir.path); err != nil {
+	if err := fileutil.MkdirAll(m.dir.path); err != nil {
 		return nil, err
 	}
 	number, err := m.dir.current()

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // Clone makes a durable copy of the directory of a closed state machine. Table files never
@@ -17,7 +17,7 @@ func Clone(from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.MkdirAll(to); err != nil {
+	if err := fileutil.MkdirAll(to); err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -25,7 +25,7 @@ func Clone(from, to string) error {
 			return err
 		}
 	}
-	return durable.SyncDir(to)
+	return fileutil.SyncDir(to)
 }
 
 func cloneEntry(e fs.DirEntry, from, to string) error {

@@ -13,7 +13,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 	"github.com/lni/dragonboat/v4/tools"
 
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // Replica is a replica whose state is in place.
@@ -69,12 +69,12 @@ func (r Replica) export(dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.MkdirAll(dir); err != nil {
+	if err := fileutil.MkdirAll(dir); err != nil {
 		return err
 	}
 	sum := md5.Sum(content)
-	if err := durable.WriteFile(filepath.Join(dir, "snapshot.metadata"), append(sum[8:], content...)); err != nil {
+	if err := fileutil.WriteFile(filepath.Join(dir, "snapshot.metadata"), append(sum[8:], content...)); err != nil {
 		return err
 	}
-	return durable.WriteFile(filepath.Join(dir, name), blank)
+	return fileutil.WriteFile(filepath.Join(dir, name), blank)
 }

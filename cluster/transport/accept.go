@@ -37,7 +37,7 @@ func (m *Mux) admit(conn net.Conn) {
 	m.wg.Add(1)
 	m.mu.Unlock()
 
-	leave, pushed := m.handshakes.Enter(c)
+	leave, pushed := m.handshakes.Add(c)
 	if pushed {
 		m.log.Warn().Int("limit", m.cfg.MaxHandshakes).
 			Msg("too many peer connections in their handshake: closed the oldest")

@@ -10,8 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/internal/accept"
-	"github.com/conclavehq/conclave/internal/lobby"
+	"github.com/conclavehq/conclave/internal/listener"
 )
 
 // magic starts a Raft connection. No HTTP request or TLS record starts with it.
@@ -27,9 +26,9 @@ type Mux struct {
 	wg   sync.WaitGroup
 
 	// handshakes has the connections in their handshake.
-	handshakes *lobby.Lobby
+	handshakes *listener.Pending
 	// strangers has the HTTP connections that are not known to be a peer's.
-	strangers *lobby.Lobby
+	strangers *listener.Pending
 
 	listeners []net.Listener
 
@@ -53,13 +52,13 @@ func Listen(cfg MuxConfig, listeners ...net.Listener) (*Mux, error) {
 		done:      make(chan struct{}),
 		listeners: make([]net.Listener, len(listeners)),
 	}
-	m.handshakes = lobby.New(m.cfg.MaxHandshakes)
-	m.strangers = lobby.New(m.cfg.MaxStrangers)
+	m.handshakes = listener.NewPending(m.cfg.MaxHandshakes)
+	m.strangers = listener.NewPending(m.cfg.MaxStrangers)
 	m.http = newHTTPListener(listeners[0].Addr(), m.done)
 	m.mu.conns = make(map[*muxConn]struct{})
 
 	for i, ln := range listeners {
-		ln = accept.Retrying(ln, m.log)
+		ln = listener.Retrying(ln, func(err error) { m.log.Error().Err(err).Msg(listener.AcceptFailed) })
 		m.listeners[i] = ln
 		m.wg.Go(func() { m.accept(ln) })
 	}
@@ -135,7 +134,7 @@ func (m *Mux) sniff(c *muxConn, leave func()) {
 // admitStranger adds an HTTP connection to the strangers. Without their limit, idle
 // connections of strangers could leave no room for peers.
 func (m *Mux) admitStranger(c *muxConn) {
-	leave, pushed := m.strangers.Enter(c)
+	leave, pushed := m.strangers.Add(c)
 	c.setStranger(leave)
 	if pushed {
 		m.log.Warn().Int("limit", m.cfg.MaxStrangers).

@@ -16,8 +16,8 @@ import (
 
 	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/boltfile"
-	"github.com/conclavehq/conclave/internal/durable"
 	"github.com/conclavehq/conclave/internal/etcdauth"
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/internal/version"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -210,5 +210,5 @@ func (a *app) written(path string, write func(out io.Writer, part string) error)
 	if err := errors.Join(part.Sync(), part.Close()); err != nil {
 		return err
 	}
-	return durable.Rename(part.Name(), path)
+	return fileutil.Rename(part.Name(), path)
 }

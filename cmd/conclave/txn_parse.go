@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/conclavehq/conclave/internal/saved"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // txnText is a parsed transaction: three sections, separated by blank lines.
@@ -40,7 +40,7 @@ func parseTxn(in io.Reader, prompt func(section string)) (txnText, error) {
 	number, section := 0, 0
 	sections := []string{"compares", "success requests", "failure requests"}
 	prompt(sections[0])
-	lines := saved.Lines(in)
+	lines := fileutil.Lines(in)
 	for section < len(sections) && lines.Scan() {
 		number++
 		line := lines.Text()

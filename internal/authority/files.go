@@ -10,8 +10,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/conclavehq/conclave/internal/durable"
-	"github.com/conclavehq/conclave/internal/saved"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // The types of PEM blocks.
@@ -94,7 +93,7 @@ func (ca Pair) Revoke(list string, certFiles ...string) error {
 	}
 	var certs []*x509.Certificate
 	for _, file := range certFiles {
-		text, err := saved.ReadFile(file)
+		text, err := fileutil.ReadText(file)
 		if err != nil {
 			return err
 		}
@@ -118,5 +117,5 @@ func (ca Pair) Revoke(list string, certFiles ...string) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(list, pem.EncodeToMemory(&pem.Block{Type: listBlock, Bytes: der}))
+	return fileutil.WriteFile(list, pem.EncodeToMemory(&pem.Block{Type: listBlock, Bytes: der}))
 }

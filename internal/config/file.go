@@ -9,12 +9,12 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclavehq/conclave/internal/saved"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // readFile takes the settings of a YAML file. A key is the name of a flag, or one of etcd's.
 func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
-	raw, err := saved.ReadFile(file)
+	raw, err := fileutil.ReadText(file)
 	if err != nil {
 		return fmt.Errorf("cannot read --config-file: %w", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"io"
 	"unicode/utf8"
 
-	"github.com/conclavehq/conclave/internal/saved"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 
 // lines returns a function that returns the next line that is not blank.
 func lines(in io.Reader, isJSON bool) func() (Job, error) {
-	scanner, n := saved.Lines(in), 0
+	scanner, n := fileutil.Lines(in), 0
 	return func() (Job, error) {
 		for n++; scanner.Scan() && scanner.Err() == nil; n++ { // after an error, the line is incomplete
 			// Concatenated files have a byte order mark each, and a second conversion to CRLF doubles the CR.

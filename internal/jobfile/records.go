@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/saved"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // separators are detected in this order. Spreadsheets write semicolons where numbers have a
@@ -65,7 +65,7 @@ func openRecords(kind string, layout Layout, in io.Reader) (*records, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &records{layout: layout, source: &limited{in: &withNewlines{in: saved.Text(in)}}}
+	r := &records{layout: layout, source: &limited{in: &withNewlines{in: fileutil.Text(in)}}}
 	r.text = bufio.NewReader(r.source)
 	if err := r.findHeader(); err != nil {
 		return nil, err

@@ -152,13 +152,13 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "internal/etcddata", "internal/etcdauth", "internal/discovery", "benchmarks/...", "test/faults/..."},
+		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "internal/etcddata", "internal/etcdauth", "node/internal/discovery", "benchmarks/...", "test/faults/..."},
 		not:    grpc,
 		why:    "grpc-go and etcd's messages are there for the etcd surface alone, and for the packages that read and write the data of an etcd",
 	},
 	{
 		in:     everywhere,
-		except: []string{"conclavetest/...", "internal/testcluster/...", "internal/linear/...", "benchmarks/...", "test/compat/...", "test/faults/...", "test/launch", "test/profile"},
+		except: []string{"conclavetest/...", "benchmarks/...", "test/compat/...", "test/faults/...", "test/launch", "test/profile"},
 		not:    testOnly,
 		why:    "test libraries stay out of the binary",
 	},

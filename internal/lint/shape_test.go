@@ -121,8 +121,8 @@ func receivedFrom(x ast.Expr, name string) *ast.SelectorExpr {
 
 // exits are files outside of programs that may end the process.
 var exits = map[string]string{
-	"test/faults/rig/link/enter.go":             "the switch is a program inside of the one that it serves",
-	"internal/enginesettings/enginesettings.go": "runs before main, where nobody could take an error",
+	"test/faults/rig/link/enter.go":                     "the switch is a program inside of the one that it serves",
+	"cluster/internal/enginesettings/enginesettings.go": "runs before main, where nobody could take an error",
 }
 
 // TestExits: only a program may end the process.

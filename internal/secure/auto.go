@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/authority"
-	"github.com/conclavehq/conclave/internal/durable"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // Auto makes a port's certificate, and a new one when it has expired.
@@ -90,7 +90,7 @@ func (a *Auto) fromDir() (authority.Pair, error) {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return pair, fmt.Errorf("cannot use the certificate in %s: delete the directory to get a new one (%w)", a.Dir, err)
 	}
-	if err := durable.MkdirAll(a.Dir); err != nil {
+	if err := fileutil.MkdirAll(a.Dir); err != nil {
 		return pair, err
 	}
 	for _, file := range []string{cert, key} {

@@ -7,7 +7,7 @@ import (
 	"os"
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/saved"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // Default returns the configuration of a client without one of its own: the system's CAs.
@@ -19,7 +19,7 @@ func Default() *tls.Config { return &tls.Config{MinVersion: tls.VersionTLS12} }
 func ForClient(files, names Files) (*tls.Config, error) {
 	cfg := Default()
 	if files.CA != "" {
-		text, err := saved.ReadFile(files.CA)
+		text, err := fileutil.ReadText(files.CA)
 		if err != nil {
 			return nil, unreadable(names.CA, files.CA, err)
 		}
@@ -42,7 +42,7 @@ func ForClient(files, names Files) (*tls.Config, error) {
 		var texts [2][]byte
 		for i, file := range []struct{ name, path string }{{names.Cert, files.Cert}, {names.Key, files.Key}} {
 			var err error
-			if texts[i], err = saved.ReadFile(file.path); err != nil {
+			if texts[i], err = fileutil.ReadText(file.path); err != nil {
 				return nil, unreadable(file.name, file.path, err)
 			}
 		}

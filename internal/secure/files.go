@@ -8,7 +8,7 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/conclavehq/conclave/internal/saved"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // file is the result of reading one of a port's files. name is that of its setting.
@@ -56,7 +56,7 @@ func readFile(name, path string) file {
 	if path == "" {
 		return f
 	}
-	if f.data, f.err = saved.ReadFile(path); f.err != nil {
+	if f.data, f.err = fileutil.ReadText(path); f.err != nil {
 		f.err = unreadable(name, path, f.err)
 	}
 	return f

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/lobby"
+	"github.com/conclavehq/conclave/internal/listener"
 )
 
 const (
@@ -23,7 +23,7 @@ func (g Gate) Listener(l net.Listener) net.Listener {
 	if g.TLS == nil {
 		return l
 	}
-	e := &entrance{Listener: l, gate: g, waiting: lobby.New(maxHandshakes), conns: make(chan net.Conn), failed: make(chan error)}
+	e := &entrance{Listener: l, gate: g, waiting: listener.NewPending(maxHandshakes), conns: make(chan net.Conn), failed: make(chan error)}
 	e.open, e.end = context.WithCancel(context.Background())
 	e.work.Go(e.accept)
 	return e
@@ -32,7 +32,7 @@ func (g Gate) Listener(l net.Listener) net.Listener {
 type entrance struct {
 	net.Listener
 	gate    Gate
-	waiting *lobby.Lobby
+	waiting *listener.Pending
 
 	conns  chan net.Conn
 	failed chan error // of the listener
@@ -52,7 +52,7 @@ func (e *entrance) accept() {
 				return
 			}
 		}
-		leave, _ := e.waiting.Enter(conn)
+		leave, _ := e.waiting.Add(conn)
 		e.work.Go(func() {
 			defer leave()
 			e.admit(conn, leave)

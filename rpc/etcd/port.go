@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/conclavehq/conclave/internal/lobby"
+	"github.com/conclavehq/conclave/internal/listener"
 	"github.com/conclavehq/conclave/internal/secure"
 )
 
@@ -32,7 +32,7 @@ const (
 func (s *Server) Serve(l net.Listener, gate secure.Gate, web *http.Server) error {
 	s.served(l)
 	s.web.Store(web)
-	p := &port{Listener: l, gate: gate, undecided: lobby.New(maxUndecided)}
+	p := &port{Listener: l, gate: gate, undecided: listener.NewPending(maxUndecided)}
 	p.open, p.cancel = context.WithCancel(context.Background())
 	native, plain := &branch{port: p, conns: make(chan net.Conn)}, &branch{port: p, conns: make(chan net.Conn)}
 	var serving sync.WaitGroup
@@ -56,7 +56,7 @@ func (s *Server) Serve(l net.Listener, gate secure.Gate, web *http.Server) error
 type port struct {
 	net.Listener
 	gate      secure.Gate
-	undecided *lobby.Lobby
+	undecided *listener.Pending
 	deciding  sync.WaitGroup
 	once      sync.Once
 	open      context.Context // until the port ends
@@ -80,7 +80,7 @@ func (p *port) accept(native, plain *branch) error {
 
 // admit starts a goroutine that finds out what a connection speaks.
 func (p *port) admit(conn net.Conn, native, plain *branch) {
-	leave, _ := p.undecided.Enter(conn)
+	leave, _ := p.undecided.Add(conn)
 	p.deciding.Go(func() {
 		defer leave()
 		// The port's end does not wait for who says nothing.

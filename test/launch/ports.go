@@ -1,51 +1,9 @@
 package launch
 
-import (
-	"fmt"
-	"math/rand/v2"
-	"net"
-	"slices"
-	"sync"
-)
+import "github.com/conclavehq/conclave/internal/testport"
 
-// Ports are taken from below the range that systems give to outgoing connections: a
-// client of one node could otherwise sit on the port of another one that is down for
-// the moment. They come in blocks.
-const (
-	firstPort = 12000
-	lastPort  = 31000
-	blockSize = 100
-)
-
-// ports are those of this test process. It listens on the first port of each of its
-// blocks for as long as it lives: so other test processes, which do the same, leave the
-// block alone, and nothing is left behind that says it is taken.
-var ports struct {
-	sync.Mutex // protects what follows
-	blocks     []net.Listener
-	next, end  int // of the newest block
-}
-
-// Addresses returns n loopback addresses that nobody listens on. No other test gets one
-// of them while this process lives, not even while the node that has it is down. They
-// come in order, as text too.
-func Addresses(n int) []string {
-	ports.Lock()
-	defer ports.Unlock()
-	var free []string
-	for len(free) < n {
-		if ports.next == ports.end {
-			takeBlock()
-		}
-		if l, err := listen(ports.next); err == nil {
-			free = append(free, l.Addr().String())
-			_ = l.Close()
-		}
-		ports.next++
-	}
-	slices.Sort(free)
-	return free
-}
+// Addresses returns n free loopback addresses; see testport.Addresses.
+func Addresses(n int) []string { return testport.Addresses(n) }
 
 // URLs are n addresses as nodes take them.
 func URLs(n int) []string {
@@ -54,21 +12,4 @@ func URLs(n int) []string {
 		urls[i] = "http://" + urls[i]
 	}
 	return urls
-}
-
-// takeBlock takes a block that no test process has.
-func takeBlock() {
-	for _, i := range rand.Perm((lastPort - firstPort) / blockSize) {
-		first := firstPort + i*blockSize
-		if l, err := listen(first); err == nil {
-			ports.blocks = append(ports.blocks, l)
-			ports.next, ports.end = first+1, first+blockSize
-			return
-		}
-	}
-	panic("other test processes have all ports")
-}
-
-func listen(port int) (net.Listener, error) {
-	return net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 }

@@ -1,4 +1,4 @@
-package door
+package connlimit
 
 const (
 	// maxClients is how many connections all clients together may have to a node.

@@ -1,4 +1,4 @@
-package accept
+package listener
 
 import (
 	"errors"
@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-
-	"github.com/rs/zerolog"
 )
 
 // failing is a listener whose accept(2) fails first.
@@ -50,7 +48,7 @@ func TestServerSurvives(t *testing.T) {
 			var log strings.Builder
 			server := &http.Server{Handler: http.NotFoundHandler()}
 			ended := make(chan error, 1)
-			go func() { ended <- server.Serve(Retrying(l, zerolog.New(&log))) }()
+			go func() { ended <- server.Serve(Retrying(l, func(err error) { log.WriteString(err.Error() + "\n") })) }()
 			res, err := http.Get("http://" + l.Addr().String())
 			if err != nil {
 				t.Fatal(err)
@@ -74,7 +72,7 @@ func TestServerSurvives(t *testing.T) {
 func TestBroken(t *testing.T) {
 	l := listen(t, syscall.EINVAL)
 	l.left.Store(1)
-	if _, err := Retrying(l, zerolog.Nop()).Accept(); !errors.Is(err, syscall.EINVAL) {
+	if _, err := Retrying(l, func(error) {}).Accept(); !errors.Is(err, syscall.EINVAL) {
 		t.Error(err)
 	}
 }
@@ -94,7 +92,7 @@ func (a *always) Accept() (net.Conn, error) {
 // Close does not wait for the end of a pause.
 func TestCloseEndsPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := Retrying(&always{}, zerolog.Nop())
+		l := Retrying(&always{}, func(error) {})
 		ended := make(chan error, 1)
 		go func() {
 			_, err := l.Accept()

@@ -1,6 +1,4 @@
-// Package durable changes files and directories so that a power failure leaves either the
-// old state or the new one.
-package durable
+package fileutil
 
 import (
 	"errors"

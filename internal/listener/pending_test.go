@@ -1,4 +1,4 @@
-package lobby_test
+package listener_test
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/lobby"
+	"github.com/conclavehq/conclave/internal/listener"
 )
 
 func open(conn net.Conn) bool {
@@ -18,13 +18,13 @@ func open(conn net.Conn) bool {
 
 // The newest connection pushes out the oldest, but none that has left.
 func TestTheOldestGoes(t *testing.T) {
-	l := lobby.New(2)
+	l := listener.NewPending(2)
 	var conns []net.Conn
 	var leaves []func()
 	for i := range 4 {
 		conn, other := net.Pipe()
 		defer func() { _ = other.Close() }()
-		leave, pushed := l.Enter(conn)
+		leave, pushed := l.Add(conn)
 		if pushed != (i == 3) {
 			t.Errorf("connection %d pushed another out: %v", i, pushed)
 		}
@@ -45,13 +45,13 @@ func TestTheOldestGoes(t *testing.T) {
 	}
 }
 
-// A lobby of size 0 has room for one connection.
+// A limit of 0 allows one connection.
 func TestRoomForOne(t *testing.T) {
-	for _, l := range []*lobby.Lobby{lobby.New(0), lobby.New(-1), {}} {
+	for _, l := range []*listener.Pending{listener.NewPending(0), listener.NewPending(-1), {}} {
 		for i := range 3 {
 			conn, other := net.Pipe()
 			defer func() { _ = other.Close() }()
-			if _, pushed := l.Enter(conn); pushed != (i > 0) || l.Len() != 1 {
+			if _, pushed := l.Add(conn); pushed != (i > 0) || l.Len() != 1 {
 				t.Errorf("connection %d pushed another out: %v; %d are in", i, pushed, l.Len())
 			}
 		}
@@ -72,12 +72,12 @@ func (s slow) Close() error {
 
 // A connection that is slow to close does not block others.
 func TestSlowToClose(t *testing.T) {
-	l := lobby.New(1)
+	l := listener.NewPending(1)
 	s := slow{closing: make(chan struct{}), let: make(chan struct{})}
-	leave, _ := l.Enter(s)
+	leave, _ := l.Add(s)
 	entered := make(chan struct{})
 	go func() {
-		l.Enter(slow{closing: make(chan struct{})})
+		l.Add(slow{closing: make(chan struct{})})
 		close(entered)
 	}()
 	<-s.closing

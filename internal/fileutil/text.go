@@ -1,6 +1,4 @@
-// Package saved reads text files as people, editors and shells save them: with a byte
-// order mark, in UTF-16, and with any line ends.
-package saved
+package fileutil
 
 import (
 	"bufio"
@@ -117,8 +115,8 @@ func Lines(in io.Reader) *bufio.Scanner {
 	return lines
 }
 
-// ReadFile reads a text file like Text.
-func ReadFile(path string) ([]byte, error) {
+// ReadText reads a text file like Text.
+func ReadText(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package door
+package connlimit
 
 import (
 	"context"
@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	// maxLeaving is how many refused connections may wait for their answer. One more
-	// closes the oldest without an answer.
+	// maxLeaving is how many rejected connections may wait for their response. One more
+	// closes the oldest without a response.
 	maxLeaving = 256
-	// answerTimeout is how long one may take to send a request and get the answer.
-	answerTimeout = time.Second
+	// responseTimeout is how long one may take to send a request and get the response.
+	responseTimeout = time.Second
 	// retryAfter is how long a client should wait before it tries again.
 	retryAfter = time.Second
 )
 
-// turnedAway is the answer to a refused connection: an HTTP response with an error of the
+// rejection is the response to a rejected connection: an HTTP response with an error of the
 // API, which clients treat like that of a call.
-var turnedAway = turnedAwayAnswer()
+var rejection = rejectionResponse()
 
-func turnedAwayAnswer() []byte {
+func rejectionResponse() []byte {
 	info, err := proto.Marshal(&conclavev1.ErrorInfo{
 		Reason:     conclavev1.ErrorReason_ERROR_REASON_OVERLOADED,
 		RetryAfter: durationpb.New(retryAfter),
@@ -44,13 +44,13 @@ func turnedAwayAnswer() []byte {
 		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", retryAfter.Seconds(), len(body), body)
 }
 
-// turnAway answers and closes a connection in the background.
-func (d *Door) turnAway(conn net.Conn, gate secure.Gate) {
-	leave, _ := d.leaving.Enter(conn)
+// reject responds to and closes a connection in the background.
+func (d *Limiter) reject(conn net.Conn, gate secure.Gate) {
+	leave, _ := d.leaving.Add(conn)
 	go func() {
 		defer leave()
 		defer func() { _ = conn.Close() }()
-		deadline := time.Now().Add(answerTimeout)
+		deadline := time.Now().Add(responseTimeout)
 		ctx, cancel := context.WithDeadline(context.Background(), deadline)
 		defer cancel()
 		conn, _, err := gate.Enter(ctx, conn)
@@ -58,14 +58,14 @@ func (d *Door) turnAway(conn net.Conn, gate secure.Gate) {
 			return
 		}
 		_ = conn.SetDeadline(deadline)
-		// Clients ignore an answer that comes before their request.
+		// Clients ignore a response that comes before their request.
 		if _, err := conn.Read(make([]byte, 1)); err != nil {
 			return
 		}
-		if _, err := conn.Write(turnedAway); err != nil {
+		if _, err := conn.Write(rejection); err != nil {
 			return
 		}
-		// Closing a connection with unread data resets it, and may lose the answer.
+		// Closing a connection with unread data resets it, and may lose the response.
 		if half, ok := conn.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
 			return
 		}

@@ -1,5 +1,4 @@
-// Package accept keeps ports open while connections cannot be accepted.
-package accept
+package listener
 
 import (
 	"context"
@@ -7,10 +6,9 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
-
-	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/internal/pause"
 )
@@ -18,41 +16,47 @@ import (
 const (
 	minPause = 5 * time.Millisecond
 	maxPause = time.Second
-	// logEvery is how often a listener logs that it cannot accept connections.
-	logEvery = 10 * time.Second
+	// reportEvery is how often a listener reports that it cannot accept connections.
+	reportEvery = 10 * time.Second
 )
 
-// listener is a net.Listener that retries.
-type listener struct {
+// AcceptFailed is the log message for the errors that Retrying reports.
+const AcceptFailed = "cannot accept new connections, retrying; existing connections are not affected"
+
+// retrying is a net.Listener that retries.
+type retrying struct {
 	net.Listener
-	log    zerolog.Logger
-	once   sync.Once
-	closed chan struct{}
+	report   func(error)
+	reported atomic.Int64 // Unix time of the last report, in nanoseconds
+	once     sync.Once
+	closed   chan struct{}
 }
 
 // Retrying returns a listener whose Accept fails only if it is closed or broken. It
 // survives errors of single connections, and a lack of file descriptors or memory, of
-// which net/http retries a few and ends the server for the others.
-func Retrying(l net.Listener, log zerolog.Logger) net.Listener {
-	log = log.Sample(&zerolog.BurstSampler{Burst: 1, Period: logEvery})
-	return &listener{Listener: l, log: log, closed: make(chan struct{})}
+// which net/http retries a few and ends the server for the others. It passes such an error
+// to report at most once in ten seconds.
+func Retrying(l net.Listener, report func(error)) net.Listener {
+	return &retrying{Listener: l, report: report, closed: make(chan struct{})}
 }
 
 // Accept returns the next connection.
-func (l *listener) Accept() (net.Conn, error) {
+func (l *retrying) Accept() (net.Conn, error) {
 	for wait := minPause; ; wait = min(2*wait, maxPause) {
 		conn, err := l.Listener.Accept()
 		if err == nil || !passes(err) {
 			return conn, err
 		}
-		l.log.Error().Err(err).Stringer("address", l.Addr()).
-			Msg("cannot accept new connections; existing ones go on, and accepting is retried")
+		if now := time.Now(); now.Sub(time.Unix(0, l.reported.Load())).Abs() >= reportEvery {
+			l.reported.Store(now.UnixNano())
+			l.report(err)
+		}
 		pause.Unless(context.Background(), l.closed, wait)
 	}
 }
 
 // Close closes the listener, and ends a pause of Accept.
-func (l *listener) Close() error {
+func (l *retrying) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return l.Listener.Close()
 }

@@ -1,4 +1,4 @@
-package door
+package connlimit
 
 import (
 	"bufio"
@@ -63,7 +63,7 @@ func enter(t *testing.T, address string) net.Conn {
 	return conn
 }
 
-// A refused connection gets an answer to its request that clients of the API understand.
+// A rejected connection gets an answer to its request that clients of the API understand.
 func TestTurnedAway(t *testing.T) {
 	port, err := secure.New(secure.Config{Auto: &secure.Auto{ValidFor: time.Hour, Dir: t.TempDir(), Hosts: []string{"127.0.0.1"}}})
 	if err != nil {
@@ -90,7 +90,7 @@ func mustTurnAway(t *testing.T, url string) {
 	}
 }
 
-// A refused connection gets no answer before it has sent a request.
+// A rejected connection gets no answer before it has sent a request.
 func TestTurnedAwayIsAnAnswer(t *testing.T) {
 	address := full(t)
 	silent, asking := enter(t, address), enter(t, address)

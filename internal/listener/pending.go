@@ -1,7 +1,4 @@
-// Package lobby limits the connections of a port that have not identified themselves yet.
-// If there are too many, the oldest is closed. Refusing new ones instead would let silent
-// connections keep out those that identify themselves at once.
-package lobby
+package listener
 
 import (
 	"container/list"
@@ -9,22 +6,25 @@ import (
 	"sync"
 )
 
-// Lobby holds connections until they leave. The zero value has room for one. It is safe
-// for concurrent use.
-type Lobby struct {
+// Pending limits the connections of a port that have not identified themselves yet. If there
+// are too many, it closes the oldest. Rejecting new ones instead would let silent connections
+// lock out clients that identify themselves at once.
+//
+// The zero value has a limit of one. It is safe for concurrent use.
+type Pending struct {
 	most int
 
 	mu    sync.Mutex // protects conns
 	conns list.List  // of net.Conn, the oldest first
 }
 
-// New makes a lobby for most connections, but at least for one.
-func New(most int) *Lobby { return &Lobby{most: most} }
+// NewPending returns a set with a limit of most connections, but at least one.
+func NewPending(most int) *Pending { return &Pending{most: most} }
 
-// Enter adds a connection until leave is called, which may be called more than once.
+// Add adds a connection until leave is called, which may be called more than once.
 // pushed reports whether another one was closed for it. Closing does not block other
 // callers.
-func (l *Lobby) Enter(conn net.Conn) (leave func(), pushed bool) {
+func (l *Pending) Add(conn net.Conn) (leave func(), pushed bool) {
 	place, oldest := l.place(conn)
 	if oldest != nil {
 		_ = oldest.Close()
@@ -37,7 +37,7 @@ func (l *Lobby) Enter(conn net.Conn) (leave func(), pushed bool) {
 }
 
 // place adds a connection, and removes and returns the oldest one if there are too many.
-func (l *Lobby) place(conn net.Conn) (place *list.Element, oldest net.Conn) {
+func (l *Pending) place(conn net.Conn) (place *list.Element, oldest net.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conns.Len() >= max(1, l.most) {
@@ -47,7 +47,7 @@ func (l *Lobby) place(conn net.Conn) (place *list.Element, oldest net.Conn) {
 }
 
 // Len returns the number of connections.
-func (l *Lobby) Len() int {
+func (l *Pending) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.conns.Len()

@@ -1,0 +1,5 @@
+// Package listener keeps a port usable under pressure. Retrying survives temporary errors of
+// accept(2), and Pending limits the connections that have not finished their handshake.
+//
+// The SDK links this package through internal/secure, so it imports no logger.
+package listener
