@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/conclavehq/conclave/internal/etcddata"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcddata"
 )
 
 const importEtcdDataHelp = `Copy the data directory of an etcd (v3) that does not run, or a snapshot of one, into a

@@ -9,7 +9,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/conclavehq/conclave/internal/jobfile"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/jobfile"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

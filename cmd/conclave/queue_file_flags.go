@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/conclavehq/conclave/internal/jobfile"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/jobfile"
 )
 
 // fileFlags are the flags of "queue put --file".

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/profiles"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/conversion"
-	"github.com/conclavehq/conclave/internal/profiles"
 	"github.com/conclavehq/conclave/node"
 )
 

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
 	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/internal/boltfile"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/conversion"
 	"github.com/conclavehq/conclave/node"
 )
 

@@ -127,8 +127,8 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"internal/profiles", "cmd/...", "benchmarks/..."},
-		not:    append(own("internal/profiles"), "net/http/pprof"),
+		except: []string{"cmd/...", "benchmarks/..."},
+		not:    []string{"net/http/pprof"},
 		why:    "net/http/pprof registers itself with http.DefaultServeMux, which a program that embeds a node may serve to anybody",
 	},
 	{
@@ -152,7 +152,7 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "internal/etcddata", "internal/etcdauth", "node/internal/discovery", "benchmarks/...", "test/faults/..."},
+		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "cmd/conclave/internal/etcddata", "internal/etcdauth", "node/internal/discovery", "benchmarks/...", "test/faults/..."},
 		not:    grpc,
 		why:    "grpc-go and etcd's messages are there for the etcd surface alone, and for the packages that read and write the data of an etcd",
 	},

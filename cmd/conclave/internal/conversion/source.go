@@ -8,8 +8,8 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/founders"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcddata"
 	"github.com/conclavehq/conclave/internal/boltfile"
-	"github.com/conclavehq/conclave/internal/etcddata"
 )
 
 // restoredSource describes a snapshot, without the members.

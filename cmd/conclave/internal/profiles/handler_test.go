@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/profiles"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/profiles"
 )
 
 func TestHandler(t *testing.T) {
