@@ -103,7 +103,7 @@ test-product: build
 	$(TEST) -p=3 -skip='^($(TIMED)|$(DEBIAN))$$' $(PRODUCT)
 
 test-timed: build
-	$(TEST) -p=1 -run='^($(TIMED))$$' ./rpc ./sdk ./cmd/conclave
+	$(TEST) -p=1 -run='^($(TIMED))$$' ./rpc ./sdk ./cmd/conclave/internal/runner
 
 test-production: build ## Run the tests of the SDK, the CLI and the examples in the production profile
 	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 -skip='^($(TIMED))$$' ./sdk ./cmd/conclave ./examples/...
@@ -161,7 +161,7 @@ lint: $(BUF) ## Check format, protos, go vet, staticcheck and the rules in inter
 	go test -count=1 ./internal/lint
 
 lint-windows: ## Vet the SDK and the CLI for Windows
-	GOOS=windows go vet ./sdk/... ./cmd/conclave
+	GOOS=windows go vet ./sdk/... ./cmd/conclave/...
 
 check-generated: generate ## Check that the generated code is committed
 	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go); \

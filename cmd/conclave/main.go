@@ -1,11 +1,17 @@
-// Command conclave is the coordination service and its client in one binary:
-// `conclave server` runs a node, every other command talks to one.
+// Command conclave is the coordination service and its client in one binary: "conclave server" runs
+// a node, and the other commands are clients.
+//
+// This package only assembles the root command. Each command group is a package under internal,
+// built on runner (child processes), cli (shared state and errors) and output (formats), in that
+// import order.
 package main
 
 import (
 	"context"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"strings"
 )
 
 func main() {
@@ -14,4 +20,13 @@ func main() {
 	code := run(ctx, args, os.Stdin, os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
+}
+
+// arguments returns the arguments of a program that was started as args: a link called
+// etcd runs the command of that name.
+func arguments(args []string) []string {
+	if name := strings.TrimSuffix(filepath.Base(args[0]), ".exe"); name == "etcd" {
+		return append([]string{"etcd"}, args[1:]...)
+	}
+	return args[1:]
 }

@@ -5,8 +5,9 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/conclavehq/conclave/test/launch"
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/conclavehq/conclave/test/launch"
 )
 
 type nodesKey struct{}

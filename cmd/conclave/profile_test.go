@@ -18,6 +18,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
 )
@@ -138,16 +139,16 @@ func assumeRole(url string, args []string) error {
 	if err != nil {
 		return err
 	}
-	a := &app{}
+	a := cli.New(nil, nil, nil, nil)
 	cmd := parseCommand(a, args)
-	if to := cmd.Flags().Lookup("to"); strings.Contains(fmt.Sprint(a.endpoints), "http://") || to != nil && to.Changed && strings.Contains(to.Value.String(), "http://") {
+	if to := cmd.Flags().Lookup("to"); strings.Contains(fmt.Sprint(a.Endpoints()), "http://") || to != nil && to.Changed && strings.Contains(to.Value.String(), "http://") {
 		return nil
 	}
 	tasks := roles.tasks(cmd)
 	if also := os.Getenv(alsoVariable); also != "" {
 		tasks = append(tasks, profile.Task(also))
 	}
-	body, err := json.Marshal(invocation{Command: commandName(cmd), Endpoints: strings.Join(a.endpoints, ","), Tasks: tasks})
+	body, err := json.Marshal(invocation{Command: commandName(cmd), Endpoints: strings.Join(a.Endpoints(), ","), Tasks: tasks})
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 )
 
 // If no answer comes, the jobs that were on their way may be there.
@@ -18,7 +20,7 @@ func TestFileWithoutAnAnswer(t *testing.T) {
 	defer silent.Close()
 	var stderr strings.Builder
 	args := strings.Fields("queue put mails --file - --skip 1 --timeout 200ms --endpoints " + silent.URL)
-	if code := run(t.Context(), args, strings.NewReader("a\nb\nc\n"), io.Discard, &stderr); code != exitNoReach ||
+	if code := run(t.Context(), args, strings.NewReader("a\nb\nc\n"), io.Discard, &stderr); code != cli.ExitUnavailable ||
 		!strings.Contains(stderr.String(), "no jobs were added, and either all or none of the next 2 (lines 2 to 3): check with conclave queue stats mails, and continue with --skip 3 or 1") {
 		t.Errorf("%d, %s", code, &stderr)
 	}
@@ -50,18 +52,7 @@ func TestJobsOfAPipe(t *testing.T) {
 		t.Error("the job waits for the next one")
 	}
 	_ = out.Close()
-	if got := <-code; got != exitNoReach {
+	if got := <-code; got != cli.ExitUnavailable {
 		t.Errorf("exit code %d", got)
-	}
-}
-
-// Names stay names in the commands that an administrator is told.
-func TestShellWord(t *testing.T) {
-	for name, want := range map[string]string{
-		"invoice/42": "invoice/42", "a b": "'a b'", "a; rm x": "'a; rm x'", "it's": `'it'\''s'`, "-x": "'-x'", "": "''", "a\nb": "NAME", "ü": "'ü'",
-	} {
-		if got := shellWord(name); got != want {
-			t.Errorf("%q becomes %s, want %s", name, got, want)
-		}
 	}
 }

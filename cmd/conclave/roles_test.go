@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/snapshot"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
@@ -41,7 +43,7 @@ func readRoles(path string) (manualRoles, error) {
 
 // parseCommand finds the command of a command line and parses its flags. It ignores usage
 // errors, which the real run reports.
-func parseCommand(a *app, args []string) *cobra.Command {
+func parseCommand(a *cli.App, args []string) *cobra.Command {
 	root := newRootCommand(a)
 	if len(args) > 1 && args[0] == cobra.ShellCompRequestCmd {
 		args = []string{args[1], "list"} // completion lists names
@@ -80,7 +82,7 @@ func (r manualRoles) tasks(cmd *cobra.Command) []profile.Task {
 		return r["put"]
 	case "snapshot restore":
 		if file, err := os.Stat(cmd.Flags().Arg(0)); err == nil && file.Mode().IsRegular() {
-			if header, err := backupIn(cmd.Flags().Arg(0)); header == nil && err == nil {
+			if header, err := snapshot.BackupHeader(cmd.Flags().Arg(0)); header == nil && err == nil {
 				return r["import"]
 			}
 		}
@@ -116,5 +118,5 @@ func TestManualNamesARoleForEveryCommand(t *testing.T) {
 			visit(sub)
 		}
 	}
-	visit(newRootCommand(&app{}))
+	visit(newRootCommand(cli.New(nil, nil, nil, nil)))
 }

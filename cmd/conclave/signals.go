@@ -4,11 +4,9 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-)
 
-// inBackground reports whether a script started this program with &: its shell then
-// ignores SIGINT for it. It is read before anything else asks for signals.
-var inBackground = signal.Ignored(syscall.SIGINT)
+	"github.com/conclavehq/conclave/cmd/conclave/internal/server"
+)
 
 // stopSignals returns the signals that ask the program with these arguments to stop.
 func stopSignals(args []string) []os.Signal {
@@ -16,7 +14,7 @@ func stopSignals(args []string) []os.Signal {
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		stops = append(stops, syscall.SIGHUP)
 	}
-	if !isServer(args) { // a server prints its goroutines on SIGQUIT
+	if !server.IsCommand(args) { // a server prints its goroutines on SIGQUIT
 		stops = append(stops, syscall.SIGQUIT)
 	}
 	return stops

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/conclavetest"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -34,7 +35,7 @@ func TestWhyTellsWhatHoldersWaitFor(t *testing.T) {
 		}
 	}
 	var out, complaints bytes.Buffer
-	if code := run(ctx, []string{"why", "a", "--endpoints", srv.Endpoints()[0]}, nil, &out, &complaints); code != exitOK {
+	if code := run(ctx, []string{"why", "a", "--endpoints", srv.Endpoints()[0]}, nil, &out, &complaints); code != cli.ExitOK {
 		t.Fatalf("exit code %d: %s", code, &complaints)
 	}
 	want := `^mutex "a" is held by ann .*
@@ -151,7 +152,7 @@ func TestWhyTellsProgress(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out, complaints bytes.Buffer
-	if code := run(t.Context(), []string{"why", "crawl", "1", "--endpoints", srv.Endpoints()[0]}, nil, &out, &complaints); code != exitOK {
+	if code := run(t.Context(), []string{"why", "crawl", "1", "--endpoints", srv.Endpoints()[0]}, nil, &out, &complaints); code != cli.ExitOK {
 		t.Fatalf("exit code %d: %s", code, &complaints)
 	}
 	if !regexp.MustCompile(`^job 1 is at .*\n  its worker notes: page 17 of 40\n$`).MatchString(out.String()) {

@@ -32,7 +32,7 @@ type listed struct {
 }
 
 // resolved are the folders with such rules.
-var resolved = []string{"recipes", "statemachine", "sdk"}
+var resolved = []string{"recipes", "statemachine", "sdk", "cmd/conclave/internal"}
 
 var graphOnce = sync.OnceValues(func() (*graph, error) {
 	r, err := loadOnce()

@@ -117,8 +117,14 @@ var bans = []ban{
 	},
 	{
 		in:  []string{"cmd/...", "embed/...", "conclavetest/...", "examples/..."},
-		not: all([]string{log, query, storage}, own("statemachine/...", "recipes/...")),
+		not: all([]string{query, storage}, own("statemachine/...", "recipes/...")),
 		why: "programs are put together from node and sdk; rules and storage live below these",
+	},
+	{
+		in:     []string{"cmd/...", "embed/...", "conclavetest/...", "examples/..."},
+		except: []string{"cmd/conclave/internal/conversion"},
+		not:    []string{log},
+		why:    "programs use the public API; only the offline conversion of etcd's data writes log commands",
 	},
 	{
 		in:  []string{"node/..."},

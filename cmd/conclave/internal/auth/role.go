@@ -1,0 +1,210 @@
+package auth
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const roleHelp = "Say what the users of a role may do.\n\n" + rightsHelp
+
+const rightsHelp = `RIGHTS are read, write and admin, with commas between them. Admin includes the others, and
+acting on what other users hold. THING is key, mutex, election, queue, service, rate, counter,
+barrier, partition, lease, cluster, or all. Without --name, --prefix or --from, it is for all
+names. It counts in the namespace of --namespace, and without that flag in all of them.`
+
+const roleExample = `  conclave role grant billing read,write key --prefix billing/
+  conclave role grant billing write mutex --name invoice
+  conclave role grant readers read all
+  conclave role revoke billing mutex --name invoice`
+
+func newRoleCommand(a *cli.App) *cobra.Command {
+	group := cli.NewGroup("role", "Say what the users of a role may do", roleHelp,
+		newRoleGrantCommand(a), newRoleRevokeCommand(a), newRoleListCommand(a), newRoleAddCommand(a), newRoleDeleteCommand(a))
+	group.Example = roleExample
+	return group
+}
+
+// scopeFlags has the flags for the names of a permission.
+type scopeFlags struct{ name, prefix, from, to string }
+
+func (n *scopeFlags) flags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&n.name, "name", "", "for this name")
+	cmd.Flags().StringVar(&n.prefix, "prefix", "", "for all names that begin with this")
+	cmd.Flags().StringVar(&n.from, "from", "", "for the names from this one on")
+	cmd.Flags().StringVar(&n.to, "to", "", "for the names before this one; with --from, for those between")
+}
+
+// permission returns the permission for a thing and the names in the flags.
+func (n *scopeFlags) permission(a *cli.App, cmd *cobra.Command, thing string) (conclave.Permission, error) {
+	if thing == "all" {
+		thing = ""
+	}
+	p := conclave.Permission{
+		Namespace: a.Namespace(), Thing: thing, Name: n.name, Prefix: n.prefix, From: []byte(n.from), To: []byte(n.to),
+	}
+	var given []string
+	for _, flag := range []string{"name", "prefix", "from", "to"} {
+		if !cmd.Flags().Changed(flag) {
+			continue
+		}
+		if cmd.Flag(flag).Value.String() == "" { // such as a variable that is not set
+			return p, cli.UsageErrorf("--%s must not be empty; omit it for all names", flag)
+		}
+		given = append(given, flag)
+	}
+	if len(given) > 1 && given[0] != "from" {
+		return p, cli.UsageErrorf("--%s and --%s cannot both be set", given[0], given[1])
+	}
+	return p, nil
+}
+
+func newRoleGrantCommand(a *cli.App) *cobra.Command {
+	var n scopeFlags
+	cmd := &cobra.Command{
+		Use:   "grant ROLE RIGHTS THING",
+		Short: "Permit something to a role, which is added if there is none",
+		Long: `Permit something to a role, which is added if there is none. The rights replace those
+that the role has for exactly the same names.
+
+` + rightsHelp,
+		Example: `  conclave role grant billing read,write key --prefix billing/
+  conclave role grant readers read all`,
+		Args: cli.Args("ROLE", "RIGHTS", "THING"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := n.permission(a, cmd, args[2])
+			if err != nil {
+				return err
+			}
+			p.Rights = strings.Split(args[1], ",")
+			return applyChange(a, cmd, fmt.Sprintf("%s may %s %s", args[0], strings.Join(p.Rights, " and "), describePermission(p)),
+				func(c *conclave.Client, ctx context.Context) error { return c.GrantPermission(ctx, args[0], p) })
+		},
+	}
+	n.flags(cmd)
+	return cmd
+}
+
+func newRoleRevokeCommand(a *cli.App) *cobra.Command {
+	var n scopeFlags
+	cmd := &cobra.Command{
+		Use:   "revoke ROLE THING",
+		Short: "Take a permission from a role",
+		Args:  cli.Args("ROLE", "THING"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := n.permission(a, cmd, args[1])
+			if err != nil {
+				return err
+			}
+			return applyChange(a, cmd, fmt.Sprintf("%s has no permission for %s any more", args[0], describePermission(p)),
+				func(c *conclave.Client, ctx context.Context) error { return c.RevokePermission(ctx, args[0], p) })
+		},
+	}
+	n.flags(cmd)
+	return cmd
+}
+
+type roleJSON struct {
+	Name        string           `json:"name"`
+	Permissions []permissionJSON `json:"permissions"`
+}
+
+type permissionJSON struct {
+	Namespace string      `json:"namespace,omitempty"`
+	Thing     string      `json:"thing,omitempty"`
+	Name      output.Text `json:"name,omitempty"`
+	Prefix    output.Text `json:"prefix,omitempty"`
+	From      output.Text `json:"from,omitempty"`
+	To        output.Text `json:"to,omitempty"`
+	Rights    []string    `json:"rights"`
+}
+
+func newRoleListCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List all roles with what they permit",
+		Args:  cli.Args(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				roles, err := c.Roles(ctx)
+				if err != nil {
+					return err
+				}
+				views, rows := []roleJSON{}, [][]string{}
+				for _, r := range roles {
+					view := roleJSON{r.Name, []permissionJSON{}}
+					for _, p := range r.Permissions {
+						view.Permissions = append(view.Permissions, permissionJSON{
+							p.Namespace, p.Thing, output.Text(p.Name), output.Text(p.Prefix), output.Text(p.From), output.Text(p.To), p.Rights,
+						})
+						rows = append(rows, []string{r.Name, strings.Join(p.Rights, ","), describePermission(p)})
+					}
+					switch {
+					case r.Name == "root":
+						rows = append(rows, []string{r.Name, "admin", "everything"})
+					case len(r.Permissions) == 0:
+						rows = append(rows, []string{r.Name, "", ""})
+					}
+					views = append(views, view)
+				}
+				return a.Print(output.Result{Data: views, Header: []string{"ROLE", "RIGHTS", "FOR"}, Rows: rows})
+			})
+		},
+	}
+}
+
+// describePermission says what a permission is for.
+func describePermission(p conclave.Permission) string {
+	out := "everything"
+	if p.Thing != "" {
+		out = p.Thing
+	}
+	switch {
+	case p.Name != "":
+		out += " " + p.Name
+	case p.Prefix != "":
+		out += " " + p.Prefix + "*"
+	case len(p.From) > 0 && len(p.To) > 0:
+		out += fmt.Sprintf(" %s up to %s", p.From, p.To)
+	case len(p.From) > 0:
+		out += fmt.Sprintf(" from %s on", p.From)
+	case len(p.To) > 0:
+		out += fmt.Sprintf(" up to %s", p.To)
+	}
+	if p.Namespace != "" {
+		out += " in namespace " + p.Namespace
+	}
+	return out
+}
+
+func newRoleAddCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "add NAME",
+		Short: "Add a role without permissions",
+		Args:  cli.Args("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return applyChange(a, cmd, fmt.Sprintf("role %s added", args[0]), func(c *conclave.Client, ctx context.Context) error {
+				return c.AddRole(ctx, args[0])
+			})
+		},
+	}
+}
+
+func newRoleDeleteCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a role, and take it from all users",
+		Args:  cli.Args("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return applyChange(a, cmd, fmt.Sprintf("role %s deleted", args[0]), func(c *conclave.Client, ctx context.Context) error {
+				return c.DeleteRole(ctx, args[0])
+			})
+		},
+	}
+}

@@ -1,0 +1,165 @@
+package auth
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const userHelp = `Add, list and delete users, and give them roles. They count once users are on: see
+conclave auth.`
+
+const userExample = `  conclave user add worker --role billing
+  conclave user add worker:secret                   # the password is on the command line
+  conclave user add n1.example.org --no-password    # comes by client certificate
+  conclave user grant-role worker reports`
+
+func newUserCommand(a *cli.App) *cobra.Command {
+	group := cli.NewGroup("user", "Add, list and delete users", userHelp,
+		newUserAddCommand(a), newUserListCommand(a), newUserPasswdCommand(a), newUserLogoutCommand(a),
+		newUserGrantCommand(a), newUserRevokeCommand(a), newUserDeleteCommand(a))
+	group.Example = userExample
+	return group
+}
+
+func newUserAddCommand(a *cli.App) *cobra.Command {
+	var roles []string
+	var none bool
+	cmd := &cobra.Command{
+		Use:   "add NAME[:PASSWORD]",
+		Short: "Add a user",
+		Long: `Add a user. Without a password in the argument, it is asked for on the terminal, or
+read from the first line of standard input.`,
+		Args: cli.Args("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name, password, given := strings.Cut(args[0], ":")
+			if none && given {
+				return cli.UsageErrorf("--no-password: the argument has one")
+			}
+			if !none && !given {
+				var err error
+				if password, err = newPassword(cmd.Context(), a, name); err != nil {
+					return err
+				}
+			}
+			return applyChange(a, cmd, fmt.Sprintf("user %s added", name), func(c *conclave.Client, ctx context.Context) error {
+				return c.AddUser(ctx, name, password, roles...)
+			})
+		},
+	}
+	cmd.Flags().StringSliceVar(&roles, "role", nil, "give the user this role; can be repeated")
+	cmd.Flags().BoolVar(&none, "no-password", false, "the user comes by client certificate only")
+	return cmd
+}
+
+type userJSON struct {
+	Name        string   `json:"name"`
+	Roles       []string `json:"roles"`
+	HasPassword bool     `json:"has_password"`
+}
+
+func newUserListCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List all users with their roles",
+		Args:  cli.Args(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				users, err := c.Users(ctx)
+				if err != nil {
+					return err
+				}
+				views, rows := []userJSON{}, [][]string{}
+				for _, u := range users {
+					views = append(views, userJSON{u.Name, append([]string{}, u.Roles...), u.HasPassword})
+					rows = append(rows, []string{u.Name, strings.Join(u.Roles, ","), fmt.Sprint(u.HasPassword)})
+				}
+				return a.Print(output.Result{Data: views, Header: []string{"NAME", "ROLES", "HAS PASSWORD"}, Rows: rows})
+			})
+		},
+	}
+}
+
+func newUserPasswdCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "passwd NAME",
+		Short: "Change a user's password, and end the user's logins",
+		Args:  cli.Args("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			password, err := newPassword(cmd.Context(), a, args[0])
+			if err != nil {
+				return err
+			}
+			return applyChange(a, cmd, fmt.Sprintf("password of %s changed", args[0]), func(c *conclave.Client, ctx context.Context) error {
+				return c.ChangePassword(ctx, args[0], password)
+			})
+		},
+	}
+}
+
+func newUserLogoutCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "logout NAME",
+		Short: "End a user's logins everywhere",
+		Args:  cli.Args("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return applyChange(a, cmd, fmt.Sprintf("%s is logged out", args[0]), func(c *conclave.Client, ctx context.Context) error {
+				return c.RevokeTokens(ctx, args[0])
+			})
+		},
+	}
+}
+
+func newUserGrantCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "grant-role NAME ROLE",
+		Short: "Give a role to a user",
+		Args:  cli.Args("NAME", "ROLE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return applyChange(a, cmd, fmt.Sprintf("%s has the role %s", args[0], args[1]), func(c *conclave.Client, ctx context.Context) error {
+				return c.GrantRole(ctx, args[0], args[1])
+			})
+		},
+	}
+}
+
+func newUserRevokeCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "revoke-role NAME ROLE",
+		Short: "Take a role from a user",
+		Args:  cli.Args("NAME", "ROLE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return applyChange(a, cmd, fmt.Sprintf("%s no longer has the role %s", args[0], args[1]), func(c *conclave.Client, ctx context.Context) error {
+				return c.RevokeRole(ctx, args[0], args[1])
+			})
+		},
+	}
+}
+
+func newUserDeleteCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a user",
+		Args:  cli.Args("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return applyChange(a, cmd, fmt.Sprintf("user %s deleted", args[0]), func(c *conclave.Client, ctx context.Context) error {
+				return c.DeleteUser(ctx, args[0])
+			})
+		},
+	}
+}
+
+// newPassword asks for a user's new password: twice on a terminal, else it is the first line
+// of the input. It comes after the password of --user, which may be asked for as well.
+func newPassword(ctx context.Context, a *cli.App, name string) (string, error) {
+	if _, err := a.Dial(ctx); err != nil {
+		return "", err
+	}
+	return a.ReadNewPassword(ctx, name)
+}

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"io"
+	"log"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+)
+
+// DefineFlags adds the global flags to the root command and validates them before any command runs.
+// Environment variables provide their defaults.
+func (a *App) DefineFlags(root *cobra.Command) {
+	set := root.PersistentFlags()
+	endpoints := []string{defaultEndpoint}
+	if given := os.Getenv("CONCLAVE_ENDPOINTS"); given != "" {
+		endpoints = strings.Split(given, ",")
+	}
+	set.StringSliceVar(&a.endpoints, "endpoints", endpoints, "nodes to connect to (CONCLAVE_ENDPOINTS)")
+	a.tls.define(set)
+	a.login.define(set)
+	set.StringVarP(&a.namespace, "namespace", "n", os.Getenv("CONCLAVE_NAMESPACE"), "namespace (CONCLAVE_NAMESPACE; empty: default)")
+	set.StringVarP(&a.format, "write-out", "w", output.Simple, "output format: simple, json or table")
+	set.DurationVar(&a.timeout, "timeout", 5*time.Second, "how long to try; 0 for no limit; waits are exempt")
+	set.DurationVar(&a.dialTimeout, "dial-timeout", 2*time.Second, "how long to try to connect to a node")
+	CompleteFlag(root, "write-out", output.Simple, output.JSON, output.Table)
+	root.PersistentPreRunE = a.check
+}
+
+// check validates the global flags before a command runs.
+func (a *App) check(cmd *cobra.Command, _ []string) error {
+	log.SetOutput(io.Discard) // Go's HTTP client logs there
+	if !slices.Contains([]string{output.Simple, output.JSON, output.Table}, a.format) {
+		return UsageErrorf("--write-out %q: must be simple, json or table", a.format)
+	}
+	if a.timeout < 0 {
+		return UsageErrorf("--timeout %s: must be 0 (no limit) or more", a.timeout)
+	}
+	if a.dialTimeout <= 0 {
+		return UsageErrorf("--dial-timeout %s: must be above 0", a.dialTimeout)
+	}
+	return textFlags(cmd)
+}
+
+// DefineTargetFlags adds --to and its TLS and user flags, for a command whose --endpoints, --user
+// and TLS flags describe another system. The command must call use before it connects.
+func (a *App) DefineTargetFlags(cmd *cobra.Command) (use func()) {
+	set := cmd.Flags()
+	to := set.StringSlice("to", []string{defaultEndpoint}, "Conclave nodes to copy to (CONCLAVE_ENDPOINTS)")
+	set.StringVar(&a.tls.files.CA, "to-cacert", a.tls.files.CA, "CAs of the certificates of the nodes in --to (CONCLAVE_CACERT)")
+	set.StringVar(&a.tls.files.Cert, "to-cert", a.tls.files.Cert, "client certificate for the nodes in --to (CONCLAVE_CERT)")
+	set.StringVar(&a.tls.files.Key, "to-key", a.tls.files.Key, "key of --to-cert (CONCLAVE_KEY)")
+	set.StringVar(&a.login.user, "to-user", a.login.user, "user of the nodes in --to: NAME or NAME:PASSWORD (CONCLAVE_USER)")
+	return func() {
+		if a.toFlag = true; set.Changed("to") {
+			a.endpoints = *to
+		}
+	}
+}
+
+// endpointsFlag returns the flag that sets a.endpoints.
+func (a *App) endpointsFlag() string {
+	if a.toFlag {
+		return "--to"
+	}
+	return "--endpoints"
+}
+
+// Endpoints returns the endpoints of the cluster.
+func (a *App) Endpoints() []string { return slices.Clone(a.endpoints) }
+
+// Namespace returns the value of --namespace, which may be empty.
+func (a *App) Namespace() string { return a.namespace }
+
+// Format returns the value of --write-out.
+func (a *App) Format() string { return a.format }
+
+// Timeout returns the value of --timeout. Zero means no limit.
+func (a *App) Timeout() time.Duration { return a.timeout }
+
+// DialTimeout returns the value of --dial-timeout.
+func (a *App) DialTimeout() time.Duration { return a.dialTimeout }
+
+// UserName returns the name in --user, or "" if it is not set.
+func (a *App) UserName() string { return a.login.name() }
+
+// HasClientCert reports whether a client certificate is configured.
+func (a *App) HasClientCert() bool { return a.tls.files.Cert != "" }
+
+// Environment returns the environment variables that make a nested conclave use the same cluster,
+// namespace and credentials.
+func (a *App) Environment() []string {
+	env := append(a.tls.environment(), "CONCLAVE_ENDPOINTS="+strings.Join(a.endpoints, ","))
+	if a.namespace != "" || os.Getenv("CONCLAVE_NAMESPACE") != "" {
+		env = append(env, "CONCLAVE_NAMESPACE="+a.namespace)
+	}
+	env = append(env, a.login.variables()...)
+	return env
+}

@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+)
+
+// ReadStdin reads all of standard input.
+func (a *App) ReadStdin(ctx context.Context) (string, error) {
+	data, err := io.ReadAll(Interruptible(ctx, a.in))
+	if err != nil {
+		return "", fmt.Errorf("cannot read standard input: %w", err)
+	}
+	return string(data), nil
+}
+
+// interruptible is the reader that Interruptible returns.
+type interruptible struct {
+	ctx context.Context
+	io.Reader
+}
+
+// Interruptible returns a reader whose Read returns when ctx is done, so that Ctrl-C works while
+// the program waits for a terminal or a pipe.
+func Interruptible(ctx context.Context, r io.Reader) io.Reader { return interruptible{ctx, r} }
+
+func (r interruptible) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err // the read that was given up may still go on
+	}
+	data := make([]byte, len(p)) // not p, for the same reason
+	n, err := UntilDone(r.ctx, func() (int, error) { return r.Reader.Read(data) })
+	return copy(p, data[:n]), err
+}
+
+// UntilDone returns the result of do, or the error of ctx if ctx is done first. In that case do
+// keeps running.
+func UntilDone[T any](ctx context.Context, do func() (T, error)) (T, error) {
+	var (
+		result T
+		err    error
+		done   = make(chan struct{})
+	)
+	go func() {
+		defer close(done)
+		result, err = do()
+	}()
+	select {
+	case <-done:
+		return result, err
+	case <-ctx.Done():
+		var none T
+		return none, ctx.Err()
+	}
+}
+
+// ReadNewPassword reads a user's new password: twice from a terminal, otherwise from the first line
+// of standard input.
+func (a *App) ReadNewPassword(ctx context.Context, name string) (string, error) {
+	first, err := a.password(ctx, fmt.Sprintf("New password of %s: ", name))
+	if err == nil && first == "" {
+		return "", UsageErrorf("a password must not be empty; --no-password adds a user who comes by client certificate")
+	}
+	if err != nil || !output.IsTerminal(a.in) {
+		return first, err
+	}
+	again, err := a.password(ctx, "Again: ")
+	if err == nil && again != first {
+		err = UsageErrorf("the passwords differ")
+	}
+	return first, err
+}
+
+// password asks on the terminal, or reads the first line of the input if that is none.
+func (a *App) password(ctx context.Context, prompt string) (string, error) {
+	if output.IsTerminal(a.in) {
+		return askPassword(ctx, prompt)
+	}
+	line, err := bufio.NewReader(Interruptible(ctx, a.in)).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return "", fmt.Errorf("cannot read the password: %w", err)
+	}
+	return strings.TrimRight(line, "\r\n"), nil
+}
+
+// askPassword asks on the terminal itself: the standard input may be a value.
+func askPassword(ctx context.Context, prompt string) (string, error) {
+	terminal, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = terminal.Close() }()
+	fd := int(terminal.Fd())
+	before, err := term.GetState(fd)
+	if err != nil {
+		return "", err
+	}
+	fmt.Fprint(terminal, prompt)
+	password, err := UntilDone(ctx, func() ([]byte, error) { return term.ReadPassword(fd) })
+	if ctx.Err() != nil {
+		_ = term.Restore(fd, before) // else it stays without an echo
+	}
+	fmt.Fprintln(terminal)
+	return string(password), err
+}

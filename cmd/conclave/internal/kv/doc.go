@@ -1,0 +1,5 @@
+// Package kv implements put, get, del, watch, txn, compact and lease. It owns the syntax of guards
+// and transactions.
+//
+// It may call cli, runner, output and the SDK.
+package kv

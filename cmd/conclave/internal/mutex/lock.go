@@ -1,0 +1,190 @@
+package mutex
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const lockHelp = `Lock a mutex, waiting in line if it is held.
+
+With a command, the mutex is held while the command runs; the exit code is the
+command's. The command gets
+
+  CONCLAVE_LOCK    the name of the mutex
+  CONCLAVE_TOKEN   the fencing token, greater than all before it
+  CONCLAVE_SLOT    with --shared or --slots: a number that no other holder has
+  CONCLAVE_HOLDS   what is held, for "conclave put --guard", one a line
+
+and CONCLAVE_ENDPOINTS and CONCLAVE_NAMESPACE as set for this command, so it can
+write with "conclave put --guard mutex:$CONCLAVE_LOCK:$CONCLAVE_TOKEN".
+
+With --shared, readers hold the mutex together, and whoever locks it without is alone.
+With --slots N, up to N hold it together. Several names before -- are locked together
+or not at all, in any order; CONCLAVE_LOCK has one a line.
+
+A lock in the command of another one fails at once if it could never be had, because
+its holder waits for the outer one. The exit code is 1, as after --wait.
+
+The command uses the terminal, pauses and ends as it would by itself: signals to
+conclave are passed on, and the mutex is held until the command has ended.
+
+If the lock is lost, because the service did not answer for three quarters of the TTL,
+the command and the processes it started get SIGTERM, then SIGKILL, and have ended
+before somebody else can hold it. They have a fifth of the TTL for that, at most 5 s;
+--lock-delay 5s keeps others out longer and gives them all of it. If an administrator
+broke the lock, they have 5 s, and only --lock-delay keeps others out. The exit code
+is 4.
+
+If conclave itself is killed (SIGKILL), Linux kills the command too, but not the
+processes it started, nor sudo, which changes its user: write "sudo conclave lock",
+not "lock NAME -- sudo". Other systems kill none of them. Their guarded writes are
+refused once the TTL has passed.
+
+Without a command, it prints the token and holds the mutex until interrupted
+(Ctrl-C or SIGTERM).
+
+A mutex keeps runs apart, but cannot know that tonight's run is over: if two hosts
+start a short job with --wait 0 and their clocks differ, it runs twice. To run it once
+a day, keep the day of the last run in a key, as in the last example.`
+
+const lockExample = `  conclave lock invoice/42 -- ./send-invoice 42
+  conclave lock nightly --wait 0 -- ./report    # one at a time; exit code 1 if it is running
+  conclave lock report --shared -- ./read       # with other readers; "lock report" writes
+  conclave lock gpu --slots 3 -- ./train        # at most three; CONCLAVE_SLOT is 0, 1 or 2
+  conclave lock accounts/1 accounts/2 -- ./transfer
+  conclave lock cleanup --ttl 30s --purpose "old uploads" -- ./cleanup
+  conclave lock maintenance                     # hold it by hand
+  DAY=$(date +%F) conclave lock nightly -- sh -c 'last=$(conclave get --print-value-only ran/nightly) || exit; [ "$last" = $DAY ] || { ./report && conclave put ran/nightly $DAY; }'`
+
+// lockFlags are those of the lock command.
+type lockFlags struct {
+	session runner.SessionFlags
+	wait    runner.WaitFlags
+	delay   time.Duration
+	share   shareFlags
+}
+
+func newLockCommand(a *cli.App) *cobra.Command {
+	var flags lockFlags
+	cmd := &cobra.Command{
+		Use:               "lock NAME... [-- COMMAND...]",
+		Short:             "Hold a mutex, with or without a command",
+		Long:              lockHelp,
+		Example:           lockExample,
+		Args:              takesLocks,
+		ValidArgsFunction: a.Complete(mutexes.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			names, command := cli.SplitCommand(cmd, args)
+			if err := cmp.Or(flags.wait.Parse(cmd), flags.wait.CheckMax(), cli.CheckNotNegative(cmd, "lock-delay"), flags.share.check(cmd)); err != nil {
+				return err
+			}
+			if flags.delay > cli.MaxLockDelay {
+				return cli.UsageErrorf("--lock-delay %s: must be at most %s", flags.delay, output.FormatDuration(cli.MaxLockDelay))
+			}
+			return lock(cmd.Context(), a, names, command, flags)
+		},
+	}
+	flags.session.Define(cmd)
+	flags.wait.Define(cmd)
+	cmd.Flags().DurationVar(&flags.delay, "lock-delay", 0, "if lost, keep others out this long; at most 1m")
+	flags.share.define(cmd)
+	return cmd
+}
+
+func lock(ctx context.Context, a *cli.App, names, command []string, flags lockFlags) error {
+	var toEnd time.Duration
+	if command != nil {
+		toEnd = flags.session.ReserveGrace(flags.session.TTL(), flags.delay)
+	}
+	s, err := flags.session.Open(ctx, a)
+	if err != nil {
+		return err
+	}
+	defer runner.CloseSession(ctx, a, s)
+
+	holds, err := acquire(ctx, a, s, names, flags)
+	if err != nil {
+		return err
+	}
+	if command == nil {
+		if err := runner.PrintToken(a, "mutex", names[0], holds[0].Token(), s.ID()); err != nil {
+			return err
+		}
+	}
+	return runner.Hold{
+		Session:     s,
+		Description: describeMutexes(names, "and"),
+		Context:     holds.Context(),
+		Release:     holds.Unlock,
+		Env:         lockEnvironment(a, names, holds, flags.share.given()),
+		Command:     command,
+		Grace:       toEnd,
+	}.Keep(ctx, a)
+}
+
+// acquire locks the mutexes.
+func acquire(ctx context.Context, a *cli.App, s *conclave.Session, names []string, flags lockFlags) (conclave.Holds, error) {
+	var mutexes []*conclave.Mutex
+	for _, name := range names {
+		var options []conclave.MutexOption
+		if flags.delay > 0 {
+			options = append(options, conclave.WithLockDelay(flags.delay))
+		}
+		if flags.wait.Timeout() > 0 {
+			options = append(options, conclave.WithWait(flags.wait.Timeout()))
+		}
+		mutexes = append(mutexes, flags.share.mutex(s, name, options))
+	}
+	ctx = withOuterHolds(ctx, a, s)
+	try := flags.wait.IsSet() && flags.wait.Timeout() == 0
+	holds, err := lockAll(ctx, s, mutexes, try)
+	switch {
+	case errors.Is(err, conclave.ErrDeadlock):
+		return nil, cli.Exit(flags.wait.BusyExitCode(), output.OneLine(cli.Message(err)))
+	case errors.Is(err, conclave.ErrHeld) || errors.Is(err, conclave.ErrWaitTimeout):
+		return nil, flags.wait.TimeoutError(describeMutexes(names, "or"), holderOf(context.WithoutCancel(ctx), a, names[0], err))
+	}
+	return holds, err
+}
+
+// lockAll locks one mutex as any node knows how to, or several together.
+func lockAll(ctx context.Context, s *conclave.Session, mutexes []*conclave.Mutex, try bool) (conclave.Holds, error) {
+	if len(mutexes) > 1 {
+		if all := s.All(mutexes...); try {
+			return all.TryLock(ctx)
+		} else {
+			return all.Lock(ctx)
+		}
+	}
+	lock := (*conclave.Mutex).Lock
+	if try {
+		lock = (*conclave.Mutex).TryLock
+	}
+	hold, err := lock(mutexes[0], ctx)
+	return conclave.Holds{hold}, err
+}
+
+// holderOf returns the holder for an error message, or nil if it is not known.
+func holderOf(ctx context.Context, a *cli.App, name string, refused error) (card *conclave.Card) {
+	var e *conclave.Error
+	if errors.As(refused, &e) && e.Holder != nil {
+		return e.Holder
+	}
+	_ = a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+		m, err := c.GetMutex(ctx, name)
+		if err == nil && m.Hold != nil {
+			card = &m.Hold.Card
+		}
+		return err
+	})
+	return card
+}

@@ -1,0 +1,129 @@
+package queue
+
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+func newQueuePeekCommand(a *cli.App) *cobra.Command {
+	var (
+		stateName string
+		limit     int
+	)
+	cmd := &cobra.Command{
+		Use:   "peek QUEUE [JOB]",
+		Short: "Show jobs without taking them",
+		Long: `Show the jobs in one state, ready ones in the order they will be taken, or one job
+with its history. The table of --state all also has their groups, what their workers note,
+and which job a blocked one waits for.`,
+		Example: `  conclave queue peek emails
+  conclave queue peek emails --state dead --limit 5
+  conclave queue peek emails --state all
+  conclave queue peek emails 17`,
+		Args:              cli.Args("QUEUE", "[JOB]"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if limit < 1 {
+				return cli.UsageErrorf("--limit %d: must be 1 or more", limit)
+			}
+			if len(args) > 1 {
+				return peekJob(cmd.Context(), a, args)
+			}
+			states := allStates
+			if stateName != "all" {
+				state, err := conclave.ParseJobState(stateName)
+				if err != nil {
+					return cli.UsageErrorf("--state: %w, or all", err)
+				}
+				states = []conclave.JobState{state}
+			}
+			more, err := peek(cmd.Context(), a, args[0], states, limit)
+			if more && !cmd.Flags().Changed("limit") {
+				a.Notef("there are more than these %d jobs; see more with --limit", limit)
+			}
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&stateName, "state", "ready", "ready, delayed, claimed, dead, done, blocked or all")
+	cli.CompleteFlag(cmd, "state", "ready", "delayed", "claimed", "dead", "done", "blocked", "all")
+	cmd.Flags().IntVar(&limit, "limit", 20, "at most this many jobs")
+	return cmd
+}
+
+// allStates are those of jobs, what runs first.
+var allStates = []conclave.JobState{
+	conclave.JobClaimed, conclave.JobReady, conclave.JobDelayed, conclave.JobBlocked, conclave.JobDead, conclave.JobDone,
+}
+
+// peek prints the first jobs in some states, and reports whether there are more.
+func peek(ctx context.Context, a *cli.App, queue string, states []conclave.JobState, limit int) (more bool, err error) {
+	err = a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+		views, jobs := []jobJSON{}, []*conclave.JobInfo(nil)
+		for _, state := range states {
+			if more {
+				break
+			}
+			for job, err := range c.Queue(queue).Peek(ctx, state) {
+				if err != nil {
+					return err
+				}
+				if more = len(jobs) == limit; more {
+					break
+				}
+				views, jobs = append(views, jobView(queue, job)), append(jobs, job)
+			}
+		}
+		head, rows := jobTable(jobs, len(states) > 1)
+		return a.Print(output.Result{Data: views, Header: head, Rows: rows})
+	})
+	return more, err
+}
+
+func peekJob(ctx context.Context, a *cli.App, args []string) error {
+	id, err := cli.ParseNumber("JOB", args[1])
+	if err != nil {
+		return err
+	}
+	return a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+		job, err := c.Queue(args[0]).Get(ctx, conclave.JobID(id))
+		if err != nil {
+			return err
+		}
+		head, rows := jobTable([]*conclave.JobInfo{job}, false)
+		return a.Print(output.Result{Data: jobView(args[0], job), Header: head, Rows: rows, Plain: func(w io.Writer) {
+			printJob(w, job)
+		}})
+	})
+}
+
+func newQueueBuryCommand(a *cli.App) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use:               "bury QUEUE JOB",
+		Short:             "Mark a job as dead",
+		Long:              "Mark a job as dead, for a person to look at. If a worker has it, its command is ended.",
+		Example:           `  conclave queue bury emails 17 --reason "bad address"`,
+		Args:              cli.Args("QUEUE", "JOB"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := cli.ParseNumber("JOB", args[1])
+			if err != nil {
+				return err
+			}
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				if err := c.Queue(args[0]).Bury(ctx, conclave.JobID(id), reason); err != nil {
+					return err
+				}
+				return printOutcome(a, args[0], conclave.JobID(id), "buried")
+			})
+		},
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "why, for its worker and its history")
+	return cmd
+}

@@ -1,0 +1,222 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const queueKickHelp = `Make dead or delayed jobs ready. A dead job gets all its attempts again.
+
+Without JOB, all dead jobs are kicked. Delayed jobs, which include those that wait for their
+next attempt, are kicked only by ID or with --state delayed. If some of the listed jobs cannot
+be kicked, the others are, and the exit code is 1.`
+
+func newQueueKickCommand(a *cli.App) *cobra.Command {
+	var (
+		limit int
+		names []string
+	)
+	cmd := &cobra.Command{
+		Use:   "kick QUEUE [JOB...]",
+		Short: "Make dead or delayed jobs ready",
+		Long:  queueKickHelp,
+		Example: `  conclave queue kick emails
+  conclave queue kick emails 17 18 23
+  conclave queue kick emails --state delayed --limit 100`,
+		Args:              takesJobs,
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("limit") && limit < 1 {
+				return cli.UsageErrorf("--limit %d: must be 1 or more", limit)
+			}
+			ids, states, err := selectJobs(cmd, args[1:], names, []conclave.JobState{conclave.JobDelayed, conclave.JobDead})
+			if err != nil {
+				return err
+			}
+			if limit > 0 && len(ids) > limit {
+				return cli.UsageErrorf("--limit %d: %d jobs are listed; omit --limit", limit, len(ids))
+			}
+			return runBulk(cmd.Context(), a, args[0], "kicked", "ready", func(ctx context.Context, b *bulk) error {
+				switch {
+				case len(ids) == 1:
+					return b.one(ctx, ids[0], b.queue.KickJob)
+				case len(ids) > 1:
+					kicked, skipped, err := b.queue.KickJobs(ctx, ids, b.timeout)
+					return b.listed(kicked, skipped, "not found, or neither dead nor delayed", err)
+				case len(states) == 0:
+					return b.finish(b.kickDead(ctx, limit))
+				}
+				return b.finish(b.kick(ctx, states, limit))
+			})
+		},
+	}
+	cmd.Flags().IntVar(&limit, "limit", 0, "at most this many jobs (default: all)")
+	cmd.Flags().StringSliceVar(&names, "state", nil, "dead, delayed or both (default: dead)")
+	cli.CompleteFlag(cmd, "state", "dead", "delayed")
+	return cmd
+}
+
+// kickDead kicks dead jobs. As far as possible it uses the call that older nodes know.
+func (b *bulk) kickDead(ctx context.Context, limit int) error {
+	const oneCall = 1000
+	brief, cancel := b.app.WithTimeout(ctx)
+	defer cancel()
+	stats, err := b.queue.Stats(brief)
+	if err != nil {
+		return err
+	}
+	if limit == 0 && stats.Dead <= oneCall {
+		limit = oneCall
+	}
+	if limit == 0 || limit > oneCall {
+		return b.kick(ctx, []conclave.JobState{conclave.JobDead}, limit)
+	}
+	b.done, err = b.queue.Kick(brief, limit)
+	return err
+}
+
+func (b *bulk) kick(ctx context.Context, states []conclave.JobState, limit int) error {
+	for _, state := range states {
+		left := max(limit-int(b.done), 0)
+		if limit > 0 && left == 0 {
+			break
+		}
+		kicked, err := b.queue.KickByState(ctx, state, left, b.timeout)
+		if b.done += kicked; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func newQueueCancelCommand(a *cli.App) *cobra.Command {
+	var (
+		reason string
+		names  []string
+	)
+	cmd := &cobra.Command{
+		Use:   "cancel QUEUE [JOB...]",
+		Short: "Remove jobs by ID or by state",
+		Long: `Remove the listed jobs, in any state, or all jobs in --state. If a worker has one of them, its
+command is ended. If some of the listed jobs do not exist, the others are removed, and the exit
+code is 1.`,
+		Example: `  conclave queue cancel emails 17 18 --reason "bad address"
+  conclave queue cancel emails --state delayed`,
+		Args:              takesJobs,
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ids, states, err := selectJobs(cmd, args[1:], names, removalOrder)
+			if err != nil {
+				return err
+			}
+			if len(ids) == 0 && len(states) == 0 {
+				return cli.UsageErrorf("%s: JOB is missing: list jobs or set --state; %s", cli.CommandName(cmd), cli.HelpHint(cmd))
+			}
+			return runBulk(cmd.Context(), a, args[0], "canceled", "canceled", func(ctx context.Context, b *bulk) error {
+				switch {
+				case len(ids) == 1:
+					return b.one(ctx, ids[0], func(ctx context.Context, id conclave.JobID) error { return b.queue.Cancel(ctx, id, reason) })
+				case len(ids) > 1:
+					canceled, skipped, err := b.queue.CancelJobs(ctx, ids, reason, b.timeout)
+					return b.listed(canceled, skipped, "not found", err)
+				}
+				return b.finish(b.remove(ctx, states, reason))
+			})
+		},
+	}
+	defineRemoval(cmd, &names, &reason)
+	return cmd
+}
+
+func newQueuePurgeCommand(a *cli.App) *cobra.Command {
+	var (
+		reason string
+		names  []string
+	)
+	cmd := &cobra.Command{
+		Use:   "purge QUEUE",
+		Short: "Remove all jobs that are not claimed, or those in a state",
+		Long: `Remove all jobs that are not claimed, or those in --state. Workers finish the jobs that they
+have, unless --state is claimed or all. Jobs that are added meanwhile stay.
+
+Jobs are removed in steps of 1000, and --timeout applies to each step.`,
+		Example: `  conclave queue purge emails
+  conclave queue purge emails --state dead,done`,
+		Args:              cli.Args("QUEUE"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, states, err := selectJobs(cmd, nil, names, removalOrder)
+			if err != nil {
+				return err
+			}
+			return runBulk(cmd.Context(), a, args[0], "removed", "removed", func(ctx context.Context, b *bulk) (err error) {
+				if len(states) > 0 {
+					return b.finish(b.remove(ctx, states, reason))
+				}
+				b.done, err = b.queue.Purge(ctx, reason, b.timeout)
+				return b.finish(err)
+			})
+		},
+	}
+	defineRemoval(cmd, &names, &reason)
+	return cmd
+}
+
+// removalOrder has all states. Blocked jobs come first, because removing others would unblock them.
+var removalOrder = []conclave.JobState{
+	conclave.JobBlocked, conclave.JobDelayed, conclave.JobReady, conclave.JobClaimed, conclave.JobDead, conclave.JobDone,
+}
+
+func defineRemoval(cmd *cobra.Command, states *[]string, reason *string) {
+	cmd.Flags().StringSliceVar(states, "state", nil, "ready, delayed, claimed, dead, done, blocked, a list of them, or all")
+	cli.CompleteFlag(cmd, "state", "ready", "delayed", "claimed", "dead", "done", "blocked", "all")
+	cmd.Flags().StringVar(reason, "reason", "", "why, for the workers and the audit log")
+}
+
+func (b *bulk) remove(ctx context.Context, states []conclave.JobState, reason string) error {
+	for _, state := range states {
+		removed, err := b.queue.CancelByState(ctx, state, reason, b.timeout)
+		if b.done += removed; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func newQueueDeleteCommand(a *cli.App) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "delete QUEUE",
+		Short: "Delete a queue and all its jobs",
+		Long: `Delete a queue and all its jobs. If a worker has one of them, its command is ended.
+
+A producer, a schedule or a waiting worker creates the queue again, so stop those first. Job IDs
+are never reused. Jobs are removed in steps of 1000, and --timeout applies to each step.`,
+		Example:           "  conclave queue delete emails",
+		Args:              cli.Args("QUEUE"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runBulk(cmd.Context(), a, args[0], "removed", "removed", func(ctx context.Context, b *bulk) error {
+				result, err := b.queue.Delete(ctx, reason, b.timeout)
+				if b.done = result.Removed; err != nil {
+					return b.finish(err)
+				}
+				if result.NewJobs > 0 || result.WaitingWorkers > 0 {
+					a.Notef("the queue exists again, with %s and %s; stop its producers and workers, and delete it again",
+						output.Count(result.NewJobs, "new job"), output.Count(result.WaitingWorkers, "waiting worker"))
+				}
+				data := map[string]any{"queue": args[0], "removed": b.done, "new_jobs": result.NewJobs, "waiting_workers": result.WaitingWorkers}
+				return a.PrintOne(data, fmt.Sprintf("queue %s deleted with %s", args[0], output.Count(b.done, "job")),
+					[]string{"QUEUE", "REMOVED"}, args[0], fmt.Sprint(b.done))
+			})
+		},
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "why, for the workers and the audit log")
+	return cmd
+}

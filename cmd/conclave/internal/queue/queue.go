@@ -1,0 +1,288 @@
+package queue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const queueHelp = `Add, take and manage jobs in queues.
+
+A queue is created with its first job. Each job has one worker at a time; if the
+worker's session ends, the job is ready for the next one.`
+
+const queueExample = `  conclave queue put emails '{"to":"ada@example.com"}'
+  conclave queue put emails --delay 1h --dedup report-17 < report.json
+  conclave queue put emails hello --group ada --any-order --priority 5
+  conclave queue take emails -- ./send-email        # run for each job, body on standard input
+  conclave queue stats emails
+  conclave queue peek emails --state dead
+  conclave queue kick emails 17                     # try a dead job again
+  conclave queue purge emails --state dead`
+
+// Commands returns the queue and schedule commands.
+func Commands(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{newQueueCommand(a), newScheduleCommand(a)}
+}
+
+func newQueueCommand(a *cli.App) *cobra.Command {
+	group := cli.NewGroup("queue", "Add, take and manage jobs in queues", queueHelp,
+		newQueuePutCommand(a), newQueueTakeCommand(a), newQueueAckCommand(a), newQueueNackCommand(a),
+		queues.ListCommand(a, "List queues and count their jobs"),
+		queues.ShowCommand(a, "stats QUEUE", "Count the jobs of a queue", getStats), newQueuePeekCommand(a),
+		newQueueKickCommand(a), newQueueBuryCommand(a), newQueueCancelCommand(a), newQueuePurgeCommand(a), newQueueDeleteCommand(a))
+	group.Example = queueExample
+	return group
+}
+
+type enqueueFlags struct {
+	priority, attempts                 int
+	delay, backoff, maxBackoff, retain time.Duration
+	group, dedup                       string
+	anyOrder                           bool
+	headers                            []string
+}
+
+func newQueuePutCommand(a *cli.App) *cobra.Command {
+	var (
+		flags enqueueFlags
+		file  fileFlags
+	)
+	cmd := &cobra.Command{
+		Use:     "put QUEUE [BODY]",
+		Aliases: []string{"enqueue"},
+		Short:   "Add a job and print its ID, or all jobs of a file",
+		Long: `Add a job and print its ID. Without BODY, the body is read from standard input.
+
+Jobs of the same --group run one at a time, in the order in which they were added. Priorities
+have no effect among them, and a job that is delayed or tried again blocks those after it. With
+--any-order, the highest priority goes first, then the oldest, and such a job blocks none. If
+only some jobs of a group have --any-order, the others keep their order among themselves.
+
+With --file, each line of a file is a job, or each value of a .json file. Of a table (.csv,
+.tsv), each row is one, as a JSON object with the names in the first row. A regular file is
+checked completely before any job is added; the jobs of a pipe are added as they arrive.`,
+		Args:              cli.Args("QUEUE", "[BODY]"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			options, err := flags.options(cmd)
+			if err != nil {
+				return err
+			}
+			if err := file.read(cmd, len(args) > 1 || flags.dedup != ""); err != nil {
+				return err
+			}
+			if file.path != "" {
+				return putFile(cmd.Context(), a, args[0], file, options)
+			}
+			body := ""
+			if len(args) > 1 {
+				body = args[1]
+			} else if body, err = a.ReadStdin(cmd.Context()); err != nil {
+				return err
+			}
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				data := map[string]any{"queue": args[0]}
+				id, err := enqueue(ctx, a, c.Queue(args[0]), body, flags.dedup, options, data)
+				if err != nil {
+					return err
+				}
+				data["job_id"] = id
+				return a.PrintOne(data, id.String(),
+					[]string{"QUEUE", "JOB"}, args[0], id.String())
+			})
+		},
+	}
+	cmd.Flags().DurationVar(&flags.delay, "delay", 0, "make it ready after this long")
+	cmd.Flags().StringVar(&flags.dedup, "dedup", "", "if a job with this deduplication ID is unfinished or dead, print its ID and add none")
+	file.define(cmd)
+	flags.define(cmd)
+	return cmd
+}
+
+// define adds the flags that a job of a schedule has, too.
+func (f *enqueueFlags) define(cmd *cobra.Command) {
+	set := cmd.Flags()
+	set.IntVar(&f.priority, "priority", 0, "the highest is taken first; -1000 to 1000")
+	set.StringVar(&f.group, "group", "", "run the jobs of this group one at a time, in order")
+	set.BoolVar(&f.anyOrder, "any-order", false, "keep no order in --group: the highest priority first, and a delayed job blocks none")
+	set.IntVar(&f.attempts, "max-attempts", 0, "mark it dead after this many failures (default 10)")
+	set.DurationVar(&f.backoff, "backoff", time.Second, "delay after the first failure; doubles with each further one")
+	set.DurationVar(&f.maxBackoff, "max-backoff", time.Minute, "maximum delay after a failure")
+	set.DurationVar(&f.retain, "retain", 0, "how long to keep the finished job")
+	set.StringArrayVar(&f.headers, "header", nil, "NAME=VALUE to store with the body")
+}
+
+// enqueue adds a job. If another one has its deduplication ID, data gets the state
+// of that job, and a dead one is reported: it would keep all later jobs out.
+func enqueue(ctx context.Context, a *cli.App, q *conclave.Queue, body, dedup string, options []conclave.EnqueueOption, data map[string]any) (conclave.JobID, error) {
+	if dedup == "" {
+		return q.Enqueue(ctx, []byte(body), options...)
+	}
+	id, existing, err := q.EnqueueUnique(ctx, dedup, []byte(body), options...)
+	if id != 0 && errors.Is(err, conclave.ErrPermissionDenied) { // a duplicate, whose state requires read
+		data["duplicate"] = true
+		return id, nil
+	}
+	if err != nil || existing == nil {
+		return id, err
+	}
+	data["duplicate"], data["state"] = true, existing.State.String()
+	if existing.State == conclave.JobDead {
+		a.Notef("nothing was added, because job %d has this deduplication ID and is dead; try it again with %s queue kick %s %[1]d, or delete it with %[2]s queue cancel %[3]s %[1]d", id, a.CommandPrefix(), output.ShellQuote(q.Name()))
+	}
+	return id, nil
+}
+
+func (f *enqueueFlags) options(cmd *cobra.Command) ([]conclave.EnqueueOption, error) {
+	if err := cmp.Or(cli.CheckNotNegative(cmd, "delay", "backoff", "max-backoff", "retain"), cli.CheckPriority(f.priority)); err != nil {
+		return nil, err
+	}
+	if cmd.Flags().Changed("max-attempts") && f.attempts < 1 {
+		return nil, cli.UsageErrorf("--max-attempts %d: must be 1 or more", f.attempts)
+	}
+	options := []conclave.EnqueueOption{
+		conclave.WithPriority(f.priority), conclave.WithGroup(f.group), conclave.WithDedup(f.dedup),
+		conclave.WithMaxAttempts(f.attempts),
+	}
+	if f.anyOrder {
+		if f.group == "" {
+			return nil, cli.UsageErrorf("--any-order needs --group")
+		}
+		options = append(options, conclave.WithAnyOrder())
+	}
+	if f.delay > 0 {
+		options = append(options, conclave.WithDelay(f.delay))
+	}
+	if f.retain > 0 {
+		options = append(options, conclave.WithRetain(f.retain))
+	}
+	if cmd.Flags().Changed("backoff") || cmd.Flags().Changed("max-backoff") {
+		options = append(options, conclave.WithBackoff(f.backoff, max(f.backoff, f.maxBackoff)))
+	}
+	headers, err := cli.ParsePairs("--header", f.headers)
+	if len(headers) > 0 {
+		options = append(options, conclave.WithHeaders(headers))
+	}
+	return options, err
+}
+
+// claimArgs reads QUEUE JOB RECEIPT.
+func claimArgs(args []string) (id conclave.JobID, receipt conclave.Token, err error) {
+	job, err := cli.ParseNumber("JOB", args[1])
+	if err != nil {
+		return 0, 0, err
+	}
+	token, err := cli.ParseNumber("RECEIPT", args[2])
+	return conclave.JobID(job), conclave.Token(token), err
+}
+
+func newQueueAckCommand(a *cli.App) *cobra.Command {
+	var result string
+	cmd := &cobra.Command{
+		Use:               "ack QUEUE JOB RECEIPT",
+		Short:             "Finish a taken job",
+		Args:              cli.Args("QUEUE", "JOB", "RECEIPT"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, receipt, err := claimArgs(args)
+			if err != nil {
+				return err
+			}
+			var options []conclave.AckOption
+			if cmd.Flags().Changed("result") {
+				options = append(options, conclave.WithResult([]byte(result)))
+			}
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				if err := c.Queue(args[0]).Ack(ctx, id, receipt, options...); err != nil {
+					return explainFinished(ctx, c.Queue(args[0]), id, err)
+				}
+				return printOutcome(a, args[0], id, "acked")
+			})
+		},
+	}
+	cmd.Flags().StringVar(&result, "result", "", "result to keep with the finished job")
+	return cmd
+}
+
+func newQueueNackCommand(a *cli.App) *cobra.Command {
+	var (
+		delay     time.Duration
+		reason    anyText
+		notFailed bool
+	)
+	cmd := &cobra.Command{
+		Use:               "nack QUEUE JOB RECEIPT",
+		Short:             "Return a taken job as failed",
+		Args:              cli.Args("QUEUE", "JOB", "RECEIPT"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, receipt, err := claimArgs(args)
+			if err != nil {
+				return err
+			}
+			options := []conclave.NackOption{conclave.WithReason(string(reason))}
+			if cmd.Flags().Changed("delay") {
+				options = append(options, conclave.RetryIn(delay))
+			}
+			if notFailed {
+				options = append(options, conclave.NotFailed())
+			}
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				dead, err := c.Queue(args[0]).Nack(ctx, id, receipt, options...)
+				if err != nil {
+					return explainFinished(ctx, c.Queue(args[0]), id, err)
+				}
+				if dead {
+					return printOutcome(a, args[0], id, "dead")
+				}
+				return printOutcome(a, args[0], id, "nacked")
+			})
+		},
+	}
+	cmd.Flags().DurationVar(&delay, "delay", 0, "how long until it is ready again (default: its back-off)")
+	cmd.Flags().Var(&reason, "reason", "why, for its history; cut to 1024 bytes")
+	cmd.Flags().BoolVar(&notFailed, "not-failed", false, "do not count the attempt")
+	return cmd
+}
+
+// anyText is a flag that replaces invalid UTF-8 instead of rejecting it, for a command's own output.
+type anyText string
+
+func (t *anyText) String() string { return string(*t) }
+
+func (t *anyText) Type() string { return "string" }
+
+func (t *anyText) Set(text string) error {
+	*t = anyText(strings.ToValidUTF8(text, "\uFFFD"))
+	return nil
+}
+
+// explainFinished replaces the refusal of an ack or nack if the job is done already.
+func explainFinished(ctx context.Context, q *conclave.Queue, id conclave.JobID, refused error) error {
+	if errors.Is(refused, conclave.ErrJobNotFound) {
+		return cli.Exit(cli.ExitFailed, fmt.Sprintf("job %d is done already, or was never in queue %q", id, q.Name()))
+	}
+	if !errors.Is(refused, conclave.ErrStaleReceipt) {
+		return refused
+	}
+	if job, err := q.Get(ctx, id); err == nil && job.State == conclave.JobDone {
+		return cli.Exit(cli.ExitFailed, fmt.Sprintf("job %d of queue %q is done already", id, q.Name()))
+	}
+	return refused
+}
+
+// printOutcome prints the outcome for a job.
+func printOutcome(a *cli.App, queue string, id conclave.JobID, outcome string) error {
+	return a.PrintOne(map[string]any{"queue": queue, "job_id": id, "outcome": outcome},
+		fmt.Sprintf("job %d %s", id, outcome), []string{"QUEUE", "JOB", "OUTCOME"}, queue, id.String(), outcome)
+}

@@ -1,0 +1,189 @@
+package queue
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const queueTakeHelp = `Take jobs, waiting if there are none.
+
+With a command, it runs for each job, one at a time, until interrupted. It gets the
+body on standard input, and
+
+  CONCLAVE_QUEUE     the name of the queue
+  CONCLAVE_JOB_ID    the ID of the job
+  CONCLAVE_RECEIPT   the fencing token of the claim
+  CONCLAVE_ATTEMPT   the number of this attempt, from 1
+  CONCLAVE_HEADERS   all headers, as a JSON object
+  CONCLAVE_HEADER_*  each header, in upper case with _ for other characters than
+                     letters and digits: due-ms is CONCLAVE_HEADER_DUE_MS
+
+Exit code 0 acks the job; any other nacks it, and the job is retried after its
+back-off. If conclave is told to stop, the command is, too; unless it exits with 0,
+the job is ready again at once, and the attempt does not count. The claim is extended
+while the command runs. If it is lost, the command is ended as by "conclave lock".
+With --once, the exit code is the command's.
+
+If the command cannot be started, or fails while the output is closed or full, the job
+keeps its attempt and conclave exits: with 127 or 1. A rejected ack or nack is reported
+at once, and makes the exit code 1 when the worker ends by --count or --wait, unless
+the command or an administrator has finished the job.
+
+Without a command, it prints the job's ID and receipt on a line, then the body, and
+exits. Files and pipes get the body as it is, without a newline at its end, unless
+--count is above 1. The job stays claimed for --claim-for, which is not extended: finish it in
+time with "conclave queue ack QUEUE JOB RECEIPT", or return it with "conclave queue
+nack QUEUE JOB RECEIPT", with --not-failed if it was not tried. If there is no job, the exit code is 1.`
+
+const queueTakeExample = `  conclave queue take emails -- ./send-email
+  conclave queue take emails --wait 0 -- ./send-email     # until the queue is empty
+  conclave queue take emails --once --wait 10s -- ./send-email
+  conclave queue take emails --claim-for 5m               # by hand`
+
+type takeFlags struct {
+	session  runner.SessionFlags
+	wait     runner.WaitFlags
+	claimFor time.Duration
+	count    int
+	once     bool
+}
+
+func newQueueTakeCommand(a *cli.App) *cobra.Command {
+	var flags takeFlags
+	cmd := &cobra.Command{
+		Use:               "take QUEUE [-- COMMAND...]",
+		Short:             "Take jobs, with or without a command",
+		Long:              queueTakeHelp,
+		Example:           queueTakeExample,
+		Args:              cli.ArgsWithCommand("QUEUE"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			own, command := cli.SplitCommand(cmd, args)
+			if err := flags.read(cmd); err != nil {
+				return err
+			}
+			if command != nil && !cmd.Flags().Changed("busy-exit-code") {
+				flags.wait.SetBusyExitCode(cli.ExitOK) // it was to run until the queue is empty
+			}
+			// A closed pipe must be an error, not the end of a process that has jobs.
+			broken := make(chan os.Signal, 1)
+			signal.Notify(broken, syscall.SIGPIPE)
+			defer signal.Stop(broken)
+			if command == nil {
+				return takeManually(cmd.Context(), a, own[0], flags)
+			}
+			if err := runner.CheckCommand(command); err != nil {
+				// Every job would fail with it.
+				return err
+			}
+			return runWorker(cmd.Context(), a, own[0], flags, command)
+		},
+	}
+	flags.session.Define(cmd)
+	flags.wait.Define(cmd)
+	busy := cmd.Flags().Lookup("busy-exit-code")
+	busy.Usage, busy.DefValue = "exit code if no job came within --wait (default: 0 with a command, else 1)", "0"
+	cmd.Flags().DurationVar(&flags.claimFor, "claim-for", 30*time.Second, "how long a job stays claimed unless extended")
+	cmd.Flags().IntVar(&flags.count, "count", 0, "exit after this many jobs (default: no limit; 1 without a command)")
+	cmd.Flags().BoolVar(&flags.once, "once", false, "exit after one job")
+	return cmd
+}
+
+func (f *takeFlags) read(cmd *cobra.Command) error {
+	if f.once {
+		f.count = 1
+	}
+	if f.count < 0 {
+		return cli.UsageErrorf("--count %d: must be 0 or more", f.count)
+	}
+	return cmp.Or(cli.CheckTTL("--claim-for", f.claimFor), f.wait.Parse(cmd))
+}
+
+// claim claims up to n jobs. Finding none within --wait is not an error.
+func (f *takeFlags) claim(ctx context.Context, w *conclave.Worker, n int) ([]*conclave.Job, error) {
+	if f.wait.IsSet() && f.wait.Timeout() == 0 {
+		return w.TryClaim(ctx, n)
+	}
+	var options []conclave.ClaimOption
+	if f.wait.IsSet() {
+		options = append(options, conclave.WithWait(f.wait.Timeout()))
+	}
+	jobs, err := w.Claim(ctx, n, options...)
+	if errors.Is(err, conclave.ErrWaitTimeout) {
+		return nil, nil
+	}
+	return jobs, err
+}
+
+// takeManually prints jobs and leaves them claimed, for the commands ack and nack.
+func takeManually(ctx context.Context, a *cli.App, queue string, flags takeFlags) error {
+	flags.session.SetTTL(min(max(flags.session.TTL(), flags.claimFor), cli.MaxTTL))
+	s, err := flags.session.Open(ctx, a)
+	if err != nil {
+		return err
+	}
+	jobs, err := flags.claim(ctx, s.Worker(queue, conclave.WithClaimFor(flags.claimFor)), max(flags.count, 1))
+	if err != nil || len(jobs) == 0 {
+		runner.CloseSession(ctx, a, s)
+		if err == nil {
+			err = noJob(queue, flags.wait.BusyExitCode())
+		}
+		return err
+	}
+	if err := printClaims(a, queue, jobs, flags.count <= 1); err != nil {
+		defer runner.CloseSession(ctx, a, s)
+		if err := returnJobs(ctx, jobs, "the worker could not print the job"); err != nil {
+			a.Logf("%s", output.OneLine(cli.Message(err)))
+		}
+		return err
+	}
+	s.Detach()
+	// The session must outlast the claims, and its last renewal may be a third of its TTL old.
+	err = a.Call(context.WithoutCancel(ctx), func(ctx context.Context, c *conclave.Client) error {
+		_, err := c.RenewLease(ctx, s.ID())
+		return err
+	})
+	if err != nil {
+		a.Logf("%s; the claim may end before --claim-for", output.OneLine(cli.Message(err)))
+	}
+	return nil
+}
+
+// printClaims prints jobs in one write, so that a reader may exit after the first line.
+func printClaims(a *cli.App, queue string, jobs []*conclave.Job, single bool) error {
+	views, rows := []jobJSON{}, [][]string{}
+	var plain bytes.Buffer
+	for _, job := range jobs {
+		views = append(views, claimView(queue, job))
+		rows = append(rows, []string{job.ID.String(), job.Receipt.String(), fmt.Sprint(job.Attempt), string(job.Body)})
+		fmt.Fprintf(&plain, "%d %d\n", job.ID, job.Receipt)
+		a.PrintValue(&plain, job.Body, single)
+	}
+	written := 0
+	err := a.Print(output.Result{Data: views, Header: []string{"JOB", "RECEIPT", "ATTEMPT", "BODY"}, Rows: rows, Plain: func(w io.Writer) {
+		written, _ = w.Write(plain.Bytes()) // print returns the error
+	}})
+	if single && written > 0 && errors.Is(err, syscall.EPIPE) {
+		return nil // the reader has the receipt, and did not want all of a large body
+	}
+	return err
+}
+
+func noJob(queue string, code int) error {
+	return cli.Exit(code, fmt.Sprintf("queue %q has no ready job", queue))
+}

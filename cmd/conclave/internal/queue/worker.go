@@ -1,0 +1,219 @@
+package queue
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
+	"github.com/conclavehq/conclave/internal/pause"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// A command that cannot start for a transient reason is tried startAttempts times.
+const (
+	startAttempts = 5
+	startPause    = time.Second
+)
+
+// worker runs a command for each job of a queue, one at a time.
+type worker struct {
+	app     *cli.App
+	queue   *conclave.Worker
+	flags   takeFlags
+	command []string
+	toEnd   time.Duration // how long the command may take to exit if its job is lost
+
+	unrecorded int64 // jobs whose outcome the service did not record
+}
+
+// workerError is a failure that is not the job's. The job is returned with its attempt, and the
+// worker exits, because the next job would fail alike.
+type workerError struct{ error }
+
+func (e workerError) Unwrap() error { return e.error }
+
+// runWorker runs the command for each job.
+func runWorker(ctx context.Context, a *cli.App, queue string, flags takeFlags, command []string) error {
+	toEnd := flags.session.ReserveGrace(min(flags.session.TTL(), flags.claimFor), 0)
+	s, err := flags.session.Open(ctx, a)
+	if err != nil {
+		return err
+	}
+	defer runner.CloseSession(ctx, a, s)
+	if !flags.wait.IsSet() {
+		_ = a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+			if _, err := c.Queue(queue).Stats(ctx); errors.Is(err, conclave.ErrQueueNotFound) {
+				a.Notef("there is no queue %q yet; waiting for its first job", queue)
+			}
+			return nil // the claim says what else is wrong
+		})
+	}
+	w := &worker{app: a, queue: s.Worker(queue, conclave.WithClaimFor(flags.claimFor)), flags: flags, command: command, toEnd: toEnd}
+	if err := w.run(ctx, s); err != nil || w.unrecorded == 0 || ctx.Err() != nil {
+		return err
+	}
+	return cli.Exit(cli.ExitFailed, fmt.Sprintf("the outcome of %s was not recorded", output.Count(w.unrecorded, "job")))
+}
+
+func (w *worker) run(ctx context.Context, s *conclave.Session) error {
+	flags := w.flags
+	for done, failedStarts := 0, 0; flags.count == 0 || done < flags.count; {
+		jobs, err := flags.claim(ctx, w.queue, 1)
+		switch {
+		case ctx.Err() != nil:
+			return returnJobs(ctx, jobs, interruptedReason)
+		case err != nil:
+			return err
+		case len(jobs) == 0 && done == 0 && flags.wait.BusyExitCode() != cli.ExitOK:
+			return noJob(w.queue.Name(), flags.wait.BusyExitCode())
+		case len(jobs) == 0:
+			return nil
+		}
+		code, err := w.work(ctx, jobs[0])
+		if s.Context().Err() != nil {
+			return cli.Lost("the session was lost", context.Cause(s.Context()))
+		}
+		if runner.IsTransient(err) && failedStarts+1 < startAttempts {
+			failedStarts++
+			w.app.Logf("%s; trying again in %s", output.OneLine(err.Error()), output.FormatDuration(startPause))
+			pause.For(ctx, startPause)
+			continue
+		}
+		done, failedStarts = done+1, 0
+		if flags.once && err == nil && code != cli.ExitOK {
+			err = cli.Exit(code, "")
+		}
+		if flags.once || ctx.Err() != nil || affectsAllJobs(err) {
+			return err
+		}
+		if err != nil {
+			w.app.Logf("%s", output.OneLine(cli.Message(err)))
+			if !w.finishedElsewhere(ctx, jobs[0], err) {
+				w.unrecorded++
+			}
+		}
+	}
+	return nil
+}
+
+// finishedElsewhere reports whether a job has an outcome although work failed: an administrator
+// ended its claim, or the command did with the receipt. A claim that expires ends here before the
+// service rejects its receipt, so its context has another cause.
+func (w *worker) finishedElsewhere(ctx context.Context, job *conclave.Job, failure error) bool {
+	cause := context.Cause(job.Context())
+	if errors.Is(cause, conclave.ErrBroken) {
+		return true
+	}
+	if errors.Is(cause, conclave.ErrReleased) { // by a nack, before it was sent
+		cause = failure
+	}
+	if !errors.Is(cause, conclave.ErrStaleReceipt) && !errors.Is(cause, conclave.ErrJobNotFound) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, runner.ReleaseTimeout)
+	defer cancel()
+	info, err := w.queue.Get(ctx, job.ID)
+	if err != nil {
+		return errors.Is(err, conclave.ErrJobNotFound)
+	}
+	for _, past := range slices.Backward(info.History) {
+		if past.Attempt == job.Attempt {
+			return past.Outcome != "expired" && past.Outcome != "session lost"
+		}
+	}
+	return false
+}
+
+// affectsAllJobs reports whether an error would recur with each further job.
+func affectsAllJobs(err error) bool {
+	_, ours := errors.AsType[workerError](err)
+	return ours || errors.Is(err, conclave.ErrPermissionDenied) || errors.Is(err, conclave.ErrUnauthenticated)
+}
+
+const interruptedReason = "the worker was interrupted"
+
+// work runs the command for one job, and acks or nacks it.
+func (w *worker) work(ctx context.Context, job *conclave.Job) (code int, err error) {
+	code, interrupted, failed := w.execute(ctx, job)
+	if job.Context().Err() != nil {
+		return code, cli.Lost(fmt.Sprintf("job %d of %q was lost", job.ID, w.queue.Name()), context.Cause(job.Context()))
+	}
+	switch {
+	case interrupted && (failed != nil || code != cli.ExitOK):
+		return code, returnJobs(ctx, []*conclave.Job{job}, interruptedReason)
+	case failed != nil:
+		if err := returnJobs(ctx, []*conclave.Job{job}, failed.Error()); err != nil {
+			w.app.Logf("%s", output.OneLine(cli.Message(err)))
+		}
+		return code, workerError{failed}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), runner.ReleaseTimeout)
+	defer cancel()
+	if code == cli.ExitOK {
+		return code, job.Ack(ctx)
+	}
+	next := "is tried again later"
+	if job.Attempt >= job.MaxAttempts {
+		next = "is dead after its last attempt"
+	}
+	if err := job.Nack(ctx, conclave.WithReason(fmt.Sprintf("exit code %d", code))); err != nil {
+		return code, err
+	}
+	w.app.Notef("job %d failed with exit code %d, and %s", job.ID, code, next)
+	return code, nil
+}
+
+// execute runs the command. An error means that it failed for a reason other than the job.
+func (w *worker) execute(ctx context.Context, job *conclave.Job) (code int, interrupted bool, err error) {
+	a := w.app
+	headers, ambiguous, err := headerEnvironment(job.Headers)
+	if err != nil {
+		return 0, false, err
+	}
+	for _, variable := range ambiguous {
+		a.Logf("job %d: %s is not set, because several headers map to it; read them from CONCLAVE_HEADERS", job.ID, variable)
+	}
+	command := runner.Command{Args: w.command, Grace: w.toEnd, Stdin: bytes.NewReader(job.Body), UnsetPrefix: headerPrefix, Env: append(a.Environment(),
+		"CONCLAVE_QUEUE="+w.queue.Name(),
+		"CONCLAVE_JOB_ID="+job.ID.String(),
+		"CONCLAVE_RECEIPT="+job.Receipt.String(),
+		fmt.Sprintf("CONCLAVE_ATTEMPT=%d", job.Attempt))}
+	command.Env = append(command.Env, headers...)
+	code, err = command.Run(job.Context(), a)
+	if err == nil && code != cli.ExitOK {
+		err = cmp.Or(runner.MissingInterpreter(w.command[0], code), brokenOutput(a))
+	}
+	return code, command.Interrupted(ctx), err
+}
+
+// brokenOutput returns an error if a command cannot write to the output that it inherits.
+func brokenOutput(a *cli.App) error {
+	if err := outputError(a.Stdout()); err != nil {
+		return fmt.Errorf("cannot write to standard output: %w", err)
+	}
+	if err := outputError(a.Stderr()); err != nil {
+		return fmt.Errorf("cannot write to standard error: %w", err)
+	}
+	return nil
+}
+
+// returnJobs returns jobs without counting their attempts, even if ctx is done.
+func returnJobs(ctx context.Context, jobs []*conclave.Job, reason string) (first error) {
+	for _, job := range jobs {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), runner.ReleaseTimeout)
+		err := job.Nack(ctx, conclave.NotFailed(), conclave.WithReason(reason))
+		first = cmp.Or(first, err)
+		unreachable := ctx.Err() != nil
+		if cancel(); unreachable {
+			break
+		}
+	}
+	return first
+}

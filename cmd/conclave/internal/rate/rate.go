@@ -1,0 +1,242 @@
+package rate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/pause"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const limitHelp = `Limit how often something is done, by all hosts together. Each name is a bucket of tokens
+that fills at a steady rate, up to a burst; who takes a token may go on.`
+
+const limitExample = `  conclave limit take api --rate 10/s --burst 20 && ./call-api
+  conclave limit take mails --rate 100/h --wait 5m && ./send-mail
+  conclave limit set api --rate 2/s                 # counts for everybody from now on`
+
+const rateRule = "must be tokens per time, such as 10/s, 100/h or 5/10m"
+
+// Commands returns the limit command.
+func Commands(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{newLimitCommand(a)}
+}
+
+func newLimitCommand(a *cli.App) *cobra.Command {
+	group := cli.NewGroup("limit", "Limit how often something is done", limitHelp,
+		newLimitTakeCommand(a), newLimitSetCommand(a), newLimitUnsetCommand(a),
+		rates.ShowCommand(a, "show NAME", "Show the rate of a limit, and how many tokens are left", getRate),
+		rates.ListCommand(a, "List the limits that have a rate set, or tokens missing"))
+	group.Example = limitExample
+	return group
+}
+
+// rateFlags are the flags that describe a rate.
+type rateFlags struct {
+	rate  string
+	burst int
+}
+
+func (f *rateFlags) add(cmd *cobra.Command, rate string) {
+	cmd.Flags().StringVar(&f.rate, "rate", "", rate)
+	cmd.Flags().IntVar(&f.burst, "burst", 0, "how many can be taken at once (default: those of one period)")
+}
+
+// options returns the options for the flags that are set.
+func (f *rateFlags) options(cmd *cobra.Command) ([]conclave.RateOption, error) {
+	switch burst := cmd.Flags().Changed("burst"); {
+	case f.rate == "" && burst:
+		return nil, cli.UsageErrorf("--burst needs --rate: it %s", rateRule)
+	case f.rate == "":
+		return nil, nil
+	case burst && f.burst < 1:
+		return nil, cli.UsageErrorf("--burst %d: must be 1 or more", f.burst)
+	}
+	count, span, _ := strings.Cut(f.rate, "/")
+	tokens, err := strconv.Atoi(strings.TrimSpace(count))
+	period, bad := parsePeriod(strings.TrimSpace(span))
+	if err != nil || bad != nil || tokens < 1 || period < time.Millisecond {
+		return nil, cli.UsageErrorf("--rate %q: %s", f.rate, rateRule)
+	}
+	return []conclave.RateOption{conclave.Per(period, tokens), conclave.Burst(f.burst)}, nil
+}
+
+// periodUnits are the units of a period that time.ParseDuration lacks, in the singular.
+var periodUnits = map[string]time.Duration{
+	"sec": time.Second, "second": time.Second, "min": time.Minute, "minute": time.Minute, "hr": time.Hour, "hour": time.Hour,
+	"d": 24 * time.Hour, "day": 24 * time.Hour, "w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
+}
+
+// parsePeriod reads the time of a rate: s, 10m, 1h30m, min, 2 days.
+func parsePeriod(text string) (time.Duration, error) {
+	name := strings.TrimLeft(text, "0123456789")
+	count := cmp.Or(strings.TrimSuffix(text, name), "1")
+	unit, ok := periodUnits[strings.TrimSuffix(strings.ToLower(strings.TrimSpace(name)), "s")]
+	if !ok {
+		if !strings.ContainsAny(text, "0123456789") {
+			text = "1" + text
+		}
+		return time.ParseDuration(text)
+	}
+	n, err := strconv.ParseInt(count, 10, 64)
+	if err == nil && n > math.MaxInt64/int64(unit) {
+		err = strconv.ErrRange
+	}
+	return time.Duration(n) * unit, err
+}
+
+func newLimitTakeCommand(a *cli.App) *cobra.Command {
+	var (
+		rate   rateFlags
+		tokens int
+		wait   time.Duration
+	)
+	cmd := &cobra.Command{
+		Use:   "take NAME --rate N/TIME [--burst N] [--wait TIME]",
+		Short: "Take a token, or fail and say when there is one",
+		Long: `Take a token. If there is none, the exit code is 1, and the message says when to come
+back. With --wait, wait for it instead, unless that would take longer: then fail at once.
+--rate can be left out if "conclave limit set" has set one, which counts in any case.`,
+		Args: cli.Args("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			options, err := rate.options(cmd)
+			if err != nil {
+				return err
+			}
+			if tokens < 1 {
+				return cli.UsageErrorf("--tokens %d: must be 1 or more", tokens)
+			}
+			if wait < 0 || wait > cli.MaxTTL {
+				return cli.UsageErrorf("--wait %s: must be 0s to %s", output.FormatDuration(wait), output.FormatDuration(cli.MaxTTL))
+			}
+			taken, err := takeTokens(cmd.Context(), a, args[0], options, tokens, wait)
+			if err != nil {
+				return err
+			}
+			return a.PrintOne(map[string]any{"name": args[0], "tokens": tokens, "left": taken.Left, "waited": output.Duration(taken.Wait)},
+				fmt.Sprintf("took %d of %s, %d left", tokens, args[0], taken.Left),
+				[]string{"NAME", "TOKENS", "LEFT"}, args[0], fmt.Sprint(tokens), fmt.Sprint(taken.Left))
+		},
+	}
+	rate.add(cmd, "how many tokens come in which time: 10/s, 100/h, 5/10m")
+	cmd.Flags().IntVar(&tokens, "tokens", 1, "how many tokens to take")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "the longest wait")
+	return cmd
+}
+
+// takeTokens takes tokens and waits until they are due. If it is interrupted, it returns them.
+func takeTokens(ctx context.Context, a *cli.App, name string, options []conclave.RateOption, tokens int, wait time.Duration) (taken conclave.Reservation, err error) {
+	err = a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+		taken, err = c.Rate(name, options...).Reserve(ctx, tokens, wait)
+		return err
+	})
+	if err != nil || pause.For(ctx, taken.Wait) {
+		return taken, err
+	}
+	err = a.Call(context.WithoutCancel(ctx), func(ctx context.Context, c *conclave.Client) error { return c.Rate(name).Cancel(ctx, taken) })
+	if err != nil {
+		a.Notef("the tokens were not returned: %v", err)
+	}
+	return taken, ctx.Err()
+}
+
+func newLimitSetCommand(a *cli.App) *cobra.Command {
+	var rate rateFlags
+	cmd := &cobra.Command{
+		Use:               "set NAME --rate N/TIME [--burst N]",
+		Short:             "Set the rate of a limit, whatever its callers ask for",
+		Args:              cli.Args("NAME"),
+		ValidArgsFunction: a.Complete(rates.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			options, err := rate.options(cmd)
+			if err == nil && options == nil {
+				err = cli.UsageErrorf("--rate is missing: it %s", rateRule)
+			}
+			if err != nil {
+				return err
+			}
+			return setRate(cmd.Context(), a, args[0], options)
+		},
+	}
+	rate.add(cmd, "how many tokens come in which time (required)")
+	return cmd
+}
+
+func newLimitUnsetCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:               "unset NAME",
+		Short:             "Leave the rate of a limit to its callers again",
+		Args:              cli.Args("NAME"),
+		ValidArgsFunction: a.Complete(rates.Names),
+		RunE:              func(cmd *cobra.Command, args []string) error { return setRate(cmd.Context(), a, args[0], nil) },
+	}
+}
+
+// setRate sets a rate, and prints what counts now.
+func setRate(ctx context.Context, a *cli.App, name string, options []conclave.RateOption) error {
+	return a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+		if err := c.Rate(name).Set(ctx, options...); err != nil {
+			return err
+		}
+		r, err := c.Rate(name).Info(ctx)
+		if err != nil {
+			return err
+		}
+		return a.Print(rates.Result(r))
+	})
+}
+
+type rateJSON struct {
+	Name   string          `json:"name"`
+	Tokens int64           `json:"tokens,omitempty"`
+	Period output.Duration `json:"period,omitempty"`
+	Burst  int64           `json:"burst,omitempty"`
+	Set    bool            `json:"set"`
+	Left   int64           `json:"left"`
+	FullIn output.Duration `json:"full_in"`
+}
+
+func rateView(r *conclave.RateInfo) rateJSON {
+	return rateJSON{r.Name, r.Tokens, output.Duration(r.Period), r.Burst, r.Set, r.Left, output.Duration(r.FullIn)}
+}
+
+var rates = cli.Resource[*conclave.RateInfo, rateJSON]{
+	List: func(c *conclave.Client, ctx context.Context, prefix string) iter.Seq2[*conclave.RateInfo, error] {
+		return c.Rates(ctx, prefix)
+	},
+	Name: func(r *conclave.RateInfo) string { return r.Name }, View: rateView, Header: []string{"NAME", "RATE", "BURST", "SET BY", "LEFT", "FULL IN"}, Row: rateRow,
+}
+
+func rateRow(r *conclave.RateInfo) []string {
+	if r.Tokens == 0 {
+		return []string{r.Name, "", "", "callers", "all", "0s"}
+	}
+	by := "callers"
+	if r.Set {
+		by = "administrator"
+	}
+	return []string{r.Name, Format(r), fmt.Sprint(r.Burst), by, fmt.Sprint(r.Left), output.FormatDuration(r.FullIn)}
+}
+
+// Format returns a rate in the syntax of --rate.
+func Format(r *conclave.RateInfo) string {
+	period := output.FormatDuration(r.Period)
+	if len(period) == 2 && period[0] == '1' {
+		period = period[1:] // 10/s, as in --rate
+	}
+	return fmt.Sprintf("%d/%s", r.Tokens, period)
+}
+
+func getRate(c *conclave.Client, ctx context.Context, name string) (*conclave.RateInfo, error) {
+	return c.Rate(name).Info(ctx)
+}

@@ -1,0 +1,131 @@
+package registry
+
+import (
+	"context"
+	"net"
+	"net/url"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/pause"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// drainTimeout limits how long a stop waits for the cluster to record the drain.
+const drainTimeout = 3 * time.Second
+
+// trafficFlags decide when a registered instance gets traffic.
+type trafficFlags struct {
+	check        string
+	every, drain time.Duration
+}
+
+func (f *trafficFlags) define(cmd *cobra.Command) {
+	set := cmd.Flags()
+	set.StringVar(&f.check, "check", "", `health check: "tcp" to connect to ADDRESS, or an http or https URL`)
+	set.DurationVar(&f.every, "check-every", time.Second, "interval and timeout of the health check")
+	set.DurationVar(&f.drain, "drain", time.Second, "how long the instance drains before the command gets a signal to stop")
+}
+
+// read validates the flags and returns the health check, if there is one.
+func (f *trafficFlags) read(cmd *cobra.Command, address string) (conclave.Check, error) {
+	if err := cli.CheckNotNegative(cmd, "drain"); err != nil {
+		return nil, err
+	}
+	switch u, err := url.Parse(f.check); {
+	case f.check == "" && (cmd.Flags().Changed("check") || cmd.Flags().Changed("check-every")):
+		return nil, cli.UsageErrorf(`--check is missing or empty: set it to "tcp" or a URL`)
+	case f.check == "":
+		return nil, nil
+	case f.every <= 0:
+		return nil, cli.UsageErrorf("--check-every %s: must be more than 0", f.every)
+	case f.check == "tcp":
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			return nil, cli.UsageErrorf("--check tcp: ADDRESS must be HOST:PORT, not %q", address)
+		}
+		return conclave.CheckTCP(address), nil
+	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+		return nil, cli.UsageErrorf(`--check %q: must be "tcp" or a URL such as http://%s/healthz`, f.check, address)
+	}
+	return conclave.CheckHTTP(f.check), nil
+}
+
+// logFailures returns a check that reports on standard error when it starts to fail or recovers. The
+// first failure is not reported, because a command that has just started is not ready.
+func logFailures(a *cli.App, check conclave.Check) conclave.Check {
+	failures := 0
+	return func(ctx context.Context) error {
+		err := check(ctx)
+		if err == nil {
+			if failures > 1 {
+				a.Notef("the health check succeeds")
+			}
+			failures = 0
+		} else if failures++; failures == 2 {
+			a.Notef("the health check fails: %s", output.OneLine(err.Error()))
+		}
+		return err
+	}
+}
+
+// drainBeforeStop holds back the first signal that would stop the command until the instance has
+// drained for the delay, or until a second one arrives. SIGHUP is not held back: many servers
+// reload on it and continue. The caller must call done when the command has ended.
+func drainBeforeStop(a *cli.App, r *conclave.Registration, delay time.Duration) (done func()) {
+	if len(a.Signals()) > 0 {
+		return func() {} // the command is not going to start
+	}
+	in, out := a.Signals(), make(chan os.Signal, cap(a.Signals()))
+	restore := a.RedirectSignals(out)
+	ctx, cancel := context.WithCancel(context.Background())
+	pass := func(s os.Signal) {
+		select {
+		case out <- s:
+		case <-ctx.Done():
+		}
+	}
+	var tasks sync.WaitGroup
+	tasks.Go(func() {
+		draining, skip := context.WithCancel(ctx)
+		defer skip()
+		for stopping := false; ; {
+			select {
+			case <-ctx.Done():
+				return
+			case s := <-in:
+				switch {
+				case s == syscall.SIGHUP:
+					pass(s)
+				case stopping:
+					skip()
+					pass(s)
+				default:
+					stopping = true
+					tasks.Go(func() { drain(draining, a, r, delay); pass(s) })
+				}
+			}
+		}
+	})
+	return func() {
+		cancel()
+		tasks.Wait()
+		restore()
+	}
+}
+
+// drain marks an instance as draining, and gives its clients time to learn of it.
+func drain(ctx context.Context, a *cli.App, r *conclave.Registration, delay time.Duration) {
+	limited, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	if err := r.Drain(limited); err == nil {
+		pause.For(ctx, delay)
+	} else if ctx.Err() == nil {
+		a.Notef("%s; stopping the command without a drain", output.OneLine(cli.Message(err)))
+	}
+}

@@ -1,0 +1,250 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const serviceHelp = `Register and watch the instances of services.
+
+An instance exists as long as the command that registered it. If that is killed, the
+instance is removed within --ttl.`
+
+const serviceExample = `  conclave service register web 10.0.0.7:80 -- ./web --port 80
+  conclave service list
+  conclave service list web
+  conclave service watch web
+  conclave service drain web 10.0.0.7:80
+  conclave service update web 10.0.0.7:80 --status serving`
+
+// Commands returns the service command.
+func Commands(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{newServiceCommand(a)}
+}
+
+func newServiceCommand(a *cli.App) *cobra.Command {
+	group := cli.NewGroup("service", "Register and watch the instances of services", serviceHelp,
+		newServiceRegisterCommand(a), newServiceListCommand(a), newServiceWatchCommand(a),
+		newServiceUpdateCommand(a), newServiceDrainCommand(a), newServiceDeregisterCommand(a))
+	group.Example = serviceExample
+	return group
+}
+
+const statusNames = "starting, serving, warning, draining, down"
+
+type registerFlags struct {
+	session  runner.SessionFlags
+	traffic  trafficFlags
+	id       string
+	zone     string
+	status   string
+	weight   int
+	metadata []string
+}
+
+func newServiceRegisterCommand(a *cli.App) *cobra.Command {
+	var (
+		flags registerFlags
+		wait  runner.WaitFlags
+	)
+	cmd := &cobra.Command{
+		Use:   "register SERVICE ADDRESS [-- COMMAND...]",
+		Short: "Register an instance while a command runs, or until interrupted",
+		Long: `Register an instance of a service while a command runs or, without one, until
+interrupted. The command gets CONCLAVE_SERVICE and CONCLAVE_INSTANCE; the exit code
+is the command's. If the registration is lost (somebody deregistered the instance, or
+Conclave did not answer within the TTL), the command gets SIGTERM, 5 s later SIGKILL,
+and the exit code is 4.
+
+With --check, the instance is starting until the check succeeds, and down after two
+failures in a row. Without it, the instance is serving from the start.
+
+On SIGTERM, SIGINT or SIGQUIT, the instance drains for --drain before the command gets
+the signal; a second signal ends that wait. Ctrl-C in a terminal reaches the command at once.
+
+If another session has the instance's ID, such as that of a process that crashed less
+than its TTL ago, the command waits until that session ends, for at most --wait.`,
+		Example: `  conclave service register web 10.0.0.7:80 --zone eu-1 --meta version=1.2 -- ./web
+  conclave service register web 10.0.0.7:80 --check http://10.0.0.7/healthz -- ./web
+  conclave service register db 10.0.0.9:5432 --id db-1 --weight 2 --check tcp`,
+		Args:              cli.ArgsWithCommand("SERVICE", "ADDRESS"),
+		ValidArgsFunction: a.Complete(serviceNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			own, command := cli.SplitCommand(cmd, args)
+			if err := wait.Parse(cmd); err != nil {
+				return err
+			}
+			instance, err := flags.instance(own)
+			if err != nil {
+				return err
+			}
+			check, err := flags.traffic.read(cmd, instance.Address)
+			if err != nil {
+				return err
+			}
+			if check != nil && instance.Status == conclave.InstanceServing {
+				instance.Status = conclave.InstanceStarting
+			}
+			return register(cmd.Context(), a, instance, check, &flags, wait, command)
+		},
+	}
+	flags.session.Define(cmd)
+	flags.traffic.define(cmd)
+	wait.Define(cmd)
+	set := cmd.Flags()
+	set.StringVar(&flags.id, "id", "", "ID of the instance within the service (default: the address)")
+	set.StringVar(&flags.zone, "zone", "", "where it runs")
+	set.StringVar(&flags.status, "status", "serving", statusNames)
+	cli.CompleteFlag(cmd, "status", strings.Split(statusNames, ", ")...)
+	set.IntVar(&flags.weight, "weight", 1, "its share of the load")
+	set.StringArrayVar(&flags.metadata, "meta", nil, "NAME=VALUE for clients")
+	return cmd
+}
+
+func (f *registerFlags) instance(args []string) (conclave.Instance, error) {
+	instance := conclave.Instance{Service: args[0], Address: args[1], ID: f.id, Zone: f.zone, Weight: f.weight}
+	if instance.ID == "" {
+		instance.ID = args[1]
+	}
+	if f.weight < 1 {
+		return instance, cli.UsageErrorf("--weight %d: must be 1 or more", f.weight)
+	}
+	var err error
+	if instance.Status, err = conclave.ParseInstanceStatus(f.status); err != nil {
+		return instance, cli.UsageErrorf("--status: %w", err)
+	}
+	instance.Metadata, err = cli.ParsePairs("--meta", f.metadata)
+	return instance, err
+}
+
+func register(ctx context.Context, a *cli.App, instance conclave.Instance, check conclave.Check, flags *registerFlags, wait runner.WaitFlags, command []string) error {
+	if command != nil {
+		if err := runner.CheckCommand(command); err != nil { // before clients see the instance
+			return err
+		}
+	}
+	s, err := flags.session.Open(ctx, a)
+	if err != nil {
+		return err
+	}
+	defer runner.CloseSession(ctx, a, s)
+	registered, err := registerWhenFree(ctx, a, s, instance, wait)
+	if err != nil {
+		return err
+	}
+	if check != nil {
+		registered.KeepChecked(flags.traffic.every, logFailures(a, check))
+	}
+	if command != nil {
+		defer drainBeforeStop(a, registered, flags.traffic.drain)()
+	} else {
+		view := instanceView(registered.Instance())
+		err := a.PrintOne(view, fmt.Sprintf("registered %s/%s", view.Service, view.ID), instanceHead, instanceRow(registered.Instance())...)
+		if err != nil {
+			return err
+		}
+	}
+	return runner.Hold{
+		Session:     s,
+		Description: fmt.Sprintf("the registration of %s/%s", instance.Service, instance.ID),
+		Context:     registered.Context(),
+		Release:     registered.Deregister,
+		Env:         []string{"CONCLAVE_SERVICE=" + instance.Service, "CONCLAVE_INSTANCE=" + instance.ID},
+		Command:     command,
+	}.Keep(ctx, a)
+}
+
+func newServiceListCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list [SERVICE]",
+		Short: "List services, or the instances of one",
+		Long: `List the services that have instances, or the instances of one service. If there are
+none, the list is empty and the exit code is 0.`,
+		Args:              cli.Args("[SERVICE]"),
+		ValidArgsFunction: a.Complete(serviceNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				if len(args) == 0 {
+					return listServices(ctx, a, c)
+				}
+				return listInstances(ctx, a, c, args[0])
+			})
+		},
+	}
+}
+
+func listServices(ctx context.Context, a *cli.App, c *conclave.Client) error {
+	views, rows := []serviceJSON{}, [][]string{}
+	for s, err := range c.Services(ctx, "") {
+		if err != nil {
+			return err
+		}
+		views = append(views, serviceJSON{s.Service, s.Instances, s.Serving})
+		rows = append(rows, []string{s.Service, fmt.Sprint(s.Instances), fmt.Sprint(s.Serving)})
+	}
+	return a.Print(output.Result{Data: views, Header: []string{"SERVICE", "INSTANCES", "SERVING"}, Rows: rows})
+}
+
+func listInstances(ctx context.Context, a *cli.App, c *conclave.Client, service string) error {
+	views, rows := []instanceJSON{}, [][]string{}
+	for i, err := range c.Instances(ctx, service) {
+		if err != nil {
+			return err
+		}
+		views = append(views, instanceView(i))
+		rows = append(rows, instanceRow(i))
+	}
+	return a.Print(output.Result{Data: views, Header: instanceHead, Rows: rows})
+}
+
+func newServiceDrainCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "drain SERVICE INSTANCE",
+		Short: "Mark an instance as draining, so that it gets no new work",
+		Long: `Mark an instance as draining, so that it gets no new work. The instance's own status
+reports do not end the drain; "conclave service update --status serving" does.`,
+		Args:              cli.Args("SERVICE", "INSTANCE"),
+		ValidArgsFunction: a.Complete(serviceNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				i, err := c.UpdateInstance(ctx, args[0], args[1], conclave.SetStatus(conclave.InstanceDraining))
+				if err != nil {
+					return err
+				}
+				return a.PrintOne(instanceView(i), fmt.Sprintf("%s/%s is draining", i.Service, i.ID), instanceHead, instanceRow(i)...)
+			})
+		},
+	}
+}
+
+func newServiceDeregisterCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:               "deregister SERVICE INSTANCE",
+		Short:             "Remove an instance, whoever registered it",
+		Args:              cli.Args("SERVICE", "INSTANCE"),
+		ValidArgsFunction: a.Complete(serviceNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				if err := c.DeregisterInstance(ctx, args[0], args[1]); err != nil {
+					return err
+				}
+				return a.PrintOne(map[string]any{"service": args[0], "id": args[1]}, fmt.Sprintf("%s/%s is gone", args[0], args[1]),
+					[]string{"SERVICE", "INSTANCE"}, args[0], args[1])
+			})
+		},
+	}
+}
+
+// serviceNames lists service names for shell completion.
+func serviceNames(ctx context.Context, c *conclave.Client, prefix string) iter.Seq2[string, error] {
+	return cli.Names(c.Services(ctx, prefix), func(s conclave.ServiceInfo) string { return s.Service })
+}

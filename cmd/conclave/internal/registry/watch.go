@@ -1,0 +1,146 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+func newServiceWatchCommand(a *cli.App) *cobra.Command {
+	var count int
+	cmd := &cobra.Command{
+		Use:   "watch [SERVICE]",
+		Short: "Print the instances, now and at each change",
+		Long: `Print all instances of the service (without SERVICE, of all services), then each one
+that is added or changed (UP) or removed (DOWN, with the cause), until interrupted.
+With -w json, each line has the change and all instances.`,
+		Args:              cli.Args("[SERVICE]"),
+		ValidArgsFunction: a.Complete(serviceNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if a.Format() == output.Table {
+				return cli.UsageErrorf("--write-out table: only simple and json are supported here")
+			}
+			return watchService(cmd.Context(), a, cli.OptionalArg(args), count)
+		},
+	}
+	cmd.Flags().IntVar(&count, "count", 0, "exit after this many updates; 0 for no limit")
+	return cmd
+}
+
+func watchService(ctx context.Context, a *cli.App, service string, count int) error {
+	err := a.Probe(ctx, "watch services", func(ctx context.Context, c *conclave.Client) error {
+		for _, err := range c.Services(ctx, service) {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	c, err := a.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	seen := 0
+	for update, err := range c.WatchInstances(ctx, service) {
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return nil
+		case err != nil:
+			return err
+		}
+		if err := printInstances(a, update); err != nil {
+			return err
+		}
+		if seen++; seen == count {
+			return nil
+		}
+	}
+	return nil
+}
+
+func printInstances(a *cli.App, update conclave.InstancesUpdate) error {
+	if a.Format() == output.JSON {
+		return output.WriteJSON(a.Stdout(), updateView(update))
+	}
+	for _, change := range update.Changes {
+		var err error
+		if change.Removed {
+			_, err = fmt.Fprintf(a.Stdout(), "DOWN %s/%s %s\n", change.Instance.Service, change.Instance.ID, change.Cause)
+		} else {
+			i := change.Instance
+			_, err = fmt.Fprintf(a.Stdout(), "UP %s/%s %s %s\n", i.Service, i.ID, i.Address, i.Status)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type updateJSON struct {
+	Revision  conclave.Revision `json:"revision"`
+	Snapshot  bool              `json:"snapshot"`
+	Changes   []changeJSON      `json:"changes"`
+	Instances []instanceJSON    `json:"instances"`
+}
+
+type changeJSON struct {
+	Instance instanceJSON `json:"instance"`
+	Removed  bool         `json:"removed"`
+	Cause    string       `json:"cause,omitempty"`
+}
+
+func updateView(u conclave.InstancesUpdate) updateJSON {
+	view := updateJSON{Revision: u.Revision, Snapshot: u.Snapshot, Changes: []changeJSON{}, Instances: []instanceJSON{}}
+	for _, c := range u.Changes {
+		view.Changes = append(view.Changes, changeJSON{instanceView(c.Instance), c.Removed, c.Cause})
+	}
+	for _, i := range u.Instances {
+		view.Instances = append(view.Instances, instanceView(i))
+	}
+	return view
+}
+
+type serviceJSON struct {
+	Service   string `json:"service"`
+	Instances int64  `json:"instances"`
+	Serving   int64  `json:"serving"`
+}
+
+type instanceJSON struct {
+	Service  string            `json:"service"`
+	ID       string            `json:"id"`
+	Address  string            `json:"address"`
+	Status   string            `json:"status"`
+	Weight   int               `json:"weight"`
+	Zone     string            `json:"zone,omitempty"`
+	Metadata map[string]string `json:"metadata,omitempty"`
+	Lease    conclave.LeaseID  `json:"lease_id"`
+	Owner    *output.Card      `json:"owner,omitempty"`
+	Created  conclave.Revision `json:"create_revision"`
+	Modified conclave.Revision `json:"mod_revision"`
+}
+
+func instanceView(i conclave.Instance) instanceJSON {
+	return instanceJSON{
+		i.Service, i.ID, i.Address, i.Status.String(), i.Weight, i.Zone, i.Metadata,
+		i.Lease, output.NewCard(&i.Card), i.Created, i.Modified,
+	}
+}
+
+var instanceHead = []string{"SERVICE", "INSTANCE", "ADDRESS", "STATUS", "WEIGHT", "ZONE", "METADATA"}
+
+func instanceRow(i conclave.Instance) []string {
+	var metadata []string
+	for name, value := range output.Sorted(i.Metadata) {
+		metadata = append(metadata, name+"="+value)
+	}
+	return []string{i.Service, i.ID, i.Address, i.Status.String(), fmt.Sprint(i.Weight), i.Zone, strings.Join(metadata, " ")}
+}

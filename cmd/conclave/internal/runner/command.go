@@ -1,0 +1,197 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const (
+	// grace is how long processes may take at most to end after SIGTERM, before they
+	// get SIGKILL, when what they ran under is lost or their command has ended.
+	grace = 5 * time.Second
+	// echo is how much later than a command this program may get the same signal.
+	signalLag = 100 * time.Millisecond
+)
+
+// Command is a child process that runs under a lock, a leadership or a claim, or for a watch event.
+type Command struct {
+	Args []string
+	// Env is added to the environment, as NAME=value.
+	Env []string
+	// UnsetPrefix, if not empty, is the prefix of variables that are not inherited.
+	UnsetPrefix string
+	Stdin       io.Reader
+	// Grace is how long the processes may take to end if what they run under is lost,
+	// but not by an administrator; 0 means the constant.
+	Grace time.Duration
+	// stopped reports, after run, whether this program got a signal to stop.
+	stopped bool
+}
+
+// Run runs the command until it ends, and ends it if ctx is done. The exit code is that
+// of a shell: 128 + n if signal n ended the command.
+//
+// The command ends as it would without this program: signals to stop are passed on, and
+// it decides what to do. If it is ended, so are the processes that it started, before
+// run returns. What it leaves in the background when it ends by itself keeps running.
+func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
+	cmd := exec.Command(c.Args[0], c.Args[1:]...)
+	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return c.UnsetPrefix != "" && strings.HasPrefix(v, c.UnsetPrefix) })
+	cmd.Env = append(inherited, c.Env...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, a.Stdout(), a.Stderr()
+	// Processes that keep the output open must not delay Wait for long.
+	cmd.WaitDelay = grace
+	all, done := newProcessTree(cmd)
+	defer done()
+	if len(a.Signals()) > 0 {
+		c.stopped = true
+		return cli.ExitFailed, cli.Exit(cli.ExitFailed, "interrupted before the command started")
+	}
+	if err := cmd.Start(); err != nil {
+		return 0, &startError{err}
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+
+	told, kill, err := c.supervise(ctx, a, all, ended)
+	status, _ := cmd.ProcessState.Sys().(syscall.WaitStatus)
+	if status.Signaled() && !c.stopped {
+		c.stopped = follows(a.Signals())
+	}
+	if told || status.Signaled() {
+		all.end(kill)
+	}
+	return exitCode(cmd, err)
+}
+
+// supervise passes signals on until the command has ended. It reports whether the command
+// was told to end, and when what is left of its processes must be killed.
+func (c *Command) supervise(ctx context.Context, a *cli.App, all *processTree, ended <-chan error) (told bool, kill time.Time, err error) {
+	var late <-chan time.Time
+	lost := ctx.Done()
+	for {
+		select {
+		case err := <-ended:
+			c.stopped = c.stopped || len(a.Signals()) > 0
+			if kill.IsZero() {
+				kill = time.Now().Add(grace)
+			}
+			return told, kill, err
+		case <-lost:
+			lost, told = nil, true
+			kill = time.Now().Add(c.gracePeriod(ctx))
+			late = time.After(time.Until(kill))
+			all.send(syscall.SIGTERM)
+		case <-late:
+			all.send(syscall.SIGKILL)
+		case s := <-a.Signals():
+			c.stopped = true
+			if !all.sentByTerminal(s) {
+				told = true
+				all.pass(s.(syscall.Signal))
+			}
+		case <-all.suspends:
+			// Err reads the clock; Done may not be closed yet after a stop.
+			if !all.suspend(func() bool { return ctx.Err() != nil && errors.Is(context.Cause(ctx), conclave.ErrLost) }) {
+				fmt.Fprintln(a.Stderr(), "conclave: not suspending, because a process of the command cannot be stopped")
+			}
+		case <-all.orphans:
+			all.reap()
+		}
+	}
+}
+
+// gracePeriod returns how long the processes may take to end now that ctx is done.
+func (c *Command) gracePeriod(ctx context.Context) time.Duration {
+	if c.Grace == 0 || errors.Is(context.Cause(ctx), conclave.ErrBroken) {
+		return grace // nothing would keep the next holder out
+	}
+	return c.Grace
+}
+
+// follows reports whether a signal arrives that has already ended the command.
+func follows(signals <-chan os.Signal) bool {
+	select {
+	case <-signals:
+		return true
+	case <-time.After(signalLag):
+		return false
+	}
+}
+
+// Interrupted reports, after Run, whether this program received a stop signal. That signal also
+// cancels ctx, the program's context, but possibly later than it stops the command.
+func (c *Command) Interrupted(ctx context.Context) bool {
+	if c.stopped {
+		<-ctx.Done()
+	}
+	return ctx.Err() != nil
+}
+
+func exitCode(cmd *exec.Cmd, err error) (int, error) {
+	var ended *exec.ExitError
+	if err != nil && !errors.As(err, &ended) && !errors.Is(err, exec.ErrWaitDelay) {
+		return 0, fmt.Errorf("cannot wait for the command: %w", err)
+	}
+	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return 128 + int(status.Signal()), nil
+	}
+	return cmd.ProcessState.ExitCode(), nil
+}
+
+// startError means that a command could not be started.
+type startError struct{ cause error }
+
+func (e *startError) Error() string { return "cannot start the command: " + startFailure(e.cause) }
+
+// Unwrap provides the exit code.
+func (e *startError) Unwrap() error { return cli.Exit(cli.ExitCannotStart, e.Error()) }
+
+// startFailure returns the message of an error without the name of the system call.
+func startFailure(err error) string {
+	var missing *exec.Error
+	if errors.As(err, &missing) {
+		return missing.Name + ": " + missing.Err.Error()
+	}
+	var path *os.PathError
+	if errors.As(err, &path) {
+		if line := firstLine(path.Path); errors.Is(err, os.ErrNotExist) && strings.HasPrefix(line, "#!") {
+			return fmt.Sprintf("%s: interpreter %q not found", path.Path, line[2:])
+		}
+		return path.Path + ": " + path.Err.Error()
+	}
+	return err.Error()
+}
+
+// CheckCommand returns the error of Run for a program that is missing or not executable, without
+// starting it.
+func CheckCommand(args []string) error {
+	if _, err := exec.LookPath(args[0]); err != nil {
+		return &startError{err}
+	}
+	return nil
+}
+
+// IsTransient reports whether a command failed to start for a temporary reason, such as a lack of
+// file descriptors.
+func IsTransient(err error) bool {
+	if failure, ok := errors.AsType[*startError](err); ok {
+		for _, errno := range []syscall.Errno{syscall.ETXTBSY, syscall.EAGAIN, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE} {
+			if errors.Is(failure.cause, errno) {
+				return true
+			}
+		}
+	}
+	return false
+}

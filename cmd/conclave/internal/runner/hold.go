@@ -1,0 +1,73 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// Hold is an acquired mutex, leadership, barrier round or registration, and the command to run
+// under it.
+type Hold struct {
+	Session     *conclave.Session
+	Description string // e.g. `mutex "invoice"`
+	Context     context.Context
+	Release     func(context.Context) error
+	Env         []string
+	Command     []string // nil: hold until interrupted
+	Grace       time.Duration
+}
+
+// Keep runs the command, or waits for an interrupt if there is none, and then releases the hold.
+// The error carries the command's exit code, or cli.ExitLost if the hold was lost.
+func (t Hold) Keep(ctx context.Context, a *cli.App) error {
+	code := cli.ExitOK
+	if t.Command == nil {
+		select {
+		case <-ctx.Done():
+		case <-t.Context.Done():
+		}
+	} else {
+		var err error
+		command := Command{Args: t.Command, Env: append(a.Environment(), t.Env...), Stdin: a.Stdin(), Grace: t.Grace}
+		if code, err = command.Run(t.Context, a); err != nil {
+			return err
+		}
+	}
+	if t.Context.Err() != nil {
+		cause := context.Cause(t.Context)
+		if t.Session.Context().Err() != nil {
+			cause = context.Cause(t.Session.Context()) // has the details
+		}
+		return cli.Lost(t.Description+" was lost", cause)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReleaseTimeout)
+	defer cancel()
+	// The end of its session, which follows, frees it even if the user has lost the right to.
+	if err := t.Release(ctx); err != nil && !errors.Is(err, conclave.ErrPermissionDenied) {
+		a.Notef("%s; it is freed at most %s after the service is back", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
+		t.Session.Detach() // closing it would fail as well
+	}
+	if code != cli.ExitOK {
+		return cli.Exit(code, "")
+	}
+	return nil
+}
+
+// PrintToken prints a fencing token or term. The simple format prints only the number, for command
+// substitution.
+func PrintToken(a *cli.App, kind, name string, token conclave.Token, lease conclave.LeaseID) error {
+	number := "token"
+	if kind == "election" {
+		number = "term"
+	}
+	return a.PrintOne(
+		map[string]any{"name": name, number: token, "lease_id": lease}, token.String(),
+		[]string{"NAME", strings.ToUpper(number), "LEASE"}, name, token.String(), lease.String(),
+	)
+}

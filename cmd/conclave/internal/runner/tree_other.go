@@ -1,0 +1,33 @@
+//go:build unix && !linux
+
+package runner
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"os/exec"
+	"strings"
+)
+
+// tie does nothing: only Linux can kill a command with its parent.
+func tie(*exec.Cmd) (done func()) { return func() {} }
+
+// processes returns all processes, as ps lists them.
+func processes() []process {
+	ps := exec.Command("ps", "-A", "-o", "pid=,ppid=,stat=")
+	out, err := ps.Output()
+	if err != nil {
+		return nil
+	}
+	var all []process
+	for lines := bufio.NewScanner(bytes.NewReader(out)); lines.Scan(); {
+		var p process
+		var state string
+		if _, err := fmt.Sscan(lines.Text(), &p.id, &p.parent, &state); err == nil && p.id != ps.Process.Pid {
+			p.ended, p.stopped = strings.HasPrefix(state, "Z"), strings.HasPrefix(state, "T")
+			all = append(all, p)
+		}
+	}
+	return all
+}

@@ -1,0 +1,158 @@
+//go:build unix
+
+package runner
+
+import (
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// processTree is a command and the processes that it started.
+//
+// With a terminal, the command is in this program's process group. So the terminal
+// treats both as one job: Ctrl-C and Ctrl-Z reach both, and the command may ask the
+// user something, whatever its standard input is. Without one, the command has its own
+// group, so that a signal to the group of this program reaches it once.
+type processTree struct {
+	cmd      *exec.Cmd
+	terminal *os.File // nil if there is none
+	// others are processes that earlier commands left in the background.
+	others map[int]bool
+	// orphans receives a signal when a process may have to be reaped.
+	orphans chan os.Signal
+	// suspends receives the job-control signals that would stop this program.
+	suspends chan os.Signal
+	// terminated reports whether all have got SIGTERM.
+	terminated bool
+}
+
+// newProcessTree prepares a command that is about to start. The caller must call done when
+// the command has ended.
+func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{}
+	released := tie(cmd)
+	t = &processTree{cmd: cmd, orphans: make(chan os.Signal, 1), suspends: make(chan os.Signal, 1), others: map[int]bool{}}
+	for _, p := range t.descendants() {
+		t.others[p.id] = true
+	}
+	terminal, err := os.OpenFile("/dev/tty", os.O_RDWR|syscall.O_NOCTTY, 0)
+	if err == nil {
+		t.terminal = terminal
+	}
+	cmd.SysProcAttr.Setpgid = t.terminal == nil
+	signal.Notify(t.orphans, syscall.SIGCHLD)
+	routeSuspends(t.suspends)
+	return t, func() {
+		routeSuspends(nil)
+		signal.Stop(t.orphans)
+		t.reap()
+		released()
+		if t.terminal != nil {
+			_ = t.terminal.Close()
+		}
+	}
+}
+
+// sentByTerminal reports whether the terminal sent a signal to the command as well.
+func (t *processTree) sentByTerminal(s os.Signal) bool {
+	if t.terminal == nil || inBackground || s != syscall.SIGINT && s != syscall.SIGQUIT {
+		return false
+	}
+	front, err := unix.IoctlGetInt(int(t.terminal.Fd()), unix.TIOCGPGRP)
+	return err == nil && front == syscall.Getpgrp()
+}
+
+// pass passes a signal to this program on to the command's own group or, if it has none,
+// to the command.
+func (t *processTree) pass(s syscall.Signal) {
+	id := t.cmd.Process.Pid
+	if t.terminal == nil {
+		id = -id
+		t.terminated = s == syscall.SIGTERM
+	}
+	signalTo(id, s)
+}
+
+// send sends a signal to all processes.
+func (t *processTree) send(s syscall.Signal) {
+	t.terminated = true
+	members := t.descendants()
+	if len(members) == 0 { // the system does not list them
+		t.pass(s)
+	}
+	for _, p := range members {
+		signalTo(p.id, s)
+	}
+}
+
+// signalTo sends a signal to a process or a group, even if it is paused. It fails only
+// when that is gone, or belongs to another user.
+func signalTo(id int, s syscall.Signal) {
+	_ = syscall.Kill(id, s)
+	_ = syscall.Kill(id, syscall.SIGCONT)
+}
+
+// end ends what is left after the command, from the given time on with SIGKILL. It gives up
+// on processes that this user may not kill.
+func (t *processTree) end(kill time.Time) {
+	if len(t.descendants()) == 0 {
+		return
+	}
+	if !t.terminated {
+		t.send(syscall.SIGTERM)
+	}
+	tick := time.NewTicker(grace / 250)
+	defer tick.Stop()
+	for ; len(t.descendants()) > 0 && time.Since(kill) < grace; <-tick.C {
+		if time.Now().After(kill) {
+			t.send(syscall.SIGKILL)
+		}
+	}
+}
+
+// reap removes the zombies of processes whose parents have ended.
+func (t *processTree) reap() {
+	command := 0
+	if t.cmd.Process != nil {
+		command = t.cmd.Process.Pid // Wait reaps it
+	}
+	for _, p := range processes() {
+		if p.ended && p.parent == os.Getpid() && p.id != command {
+			_, _ = syscall.Wait4(p.id, nil, syscall.WNOHANG, nil)
+		}
+	}
+}
+
+// process is a row of the system's list of processes.
+type process struct {
+	id, parent int
+	ended      bool // and is a zombie
+	stopped    bool
+}
+
+// descendants returns the running processes that descend from this program, except the others.
+func (t *processTree) descendants() []process {
+	children := map[int][]process{}
+	for _, p := range processes() {
+		children[p.parent] = append(children[p.parent], p)
+	}
+	var found []process
+	for next := children[os.Getpid()]; len(next) > 0; next = next[1:] {
+		if p := next[0]; !t.others[p.id] {
+			next = append(next, children[p.id]...)
+			if !p.ended {
+				found = append(found, p)
+			}
+		}
+	}
+	return found
+}
+
+// inBackground reports whether a script started this program with &: its shell then
+// ignores SIGINT for it. It is read before anything else asks for signals.
+var inBackground = signal.Ignored(syscall.SIGINT)

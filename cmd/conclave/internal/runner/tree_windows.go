@@ -1,0 +1,32 @@
+package runner
+
+import (
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+)
+
+// processTree is a command. Without SIGTERM, it is killed at once, and the processes it
+// started keep running.
+type processTree struct {
+	cmd               *exec.Cmd
+	orphans, suspends chan os.Signal
+}
+
+func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
+	return &processTree{cmd: cmd}, func() {}
+}
+
+// sentByTerminal reports whether the console sent a signal to the command as well.
+func (t *processTree) sentByTerminal(s os.Signal) bool { return s == os.Interrupt }
+
+func (t *processTree) pass(s syscall.Signal) { t.send(s) }
+
+func (t *processTree) send(syscall.Signal) { _ = t.cmd.Process.Kill() }
+
+func (t *processTree) end(time.Time) {}
+
+func (t *processTree) reap() {}
+
+func (t *processTree) suspend(func() bool) bool { return false }

@@ -1,0 +1,150 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"runtime"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/profiles"
+	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/node"
+)
+
+const serverHelp = `Run a node.
+
+Without flags, it is a complete single node that keeps its data in
+./default.conclave and serves clients on http://127.0.0.1:7400.
+
+Every flag can also be set by a variable (--data-dir is CONCLAVE_DATA_DIR) or in a
+YAML file (--config-file). With a file, flags and variables are ignored with a warning.`
+
+const serverExample = `  # A single node
+  conclave server
+
+  # One node of three
+  conclave server --name n1 --data-dir n1 \
+    --listen-client-urls http://127.0.0.1:7410 --listen-peer-urls http://127.0.0.1:7411 \
+    --initial-cluster n1=http://127.0.0.1:7411,n2=http://127.0.0.1:7421,n3=http://127.0.0.1:7431`
+
+// Commands returns the server and etcd commands.
+func Commands() []*cobra.Command {
+	return []*cobra.Command{addRun(newServerCommand(), config.Default()), addRun(newEtcdCommand(), config.EtcdDefault())}
+}
+
+func newServerCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "server",
+		Short:   "Run a node",
+		Long:    serverHelp,
+		Example: serverExample,
+		Args:    cobra.NoArgs,
+	}
+}
+
+// addRun makes a command run a node with the defaults.
+func addRun(cmd *cobra.Command, defaults config.Server) *cobra.Command {
+	// The global flags apply only to client commands.
+	cmd.SetHelpTemplate(withoutGlobalFlags(cmd.HelpTemplate()))
+	cmd.SetUsageTemplate(withoutGlobalFlags(cmd.UsageTemplate()))
+	cmd.PersistentPreRunE = rejectClientFlags
+	config.Flags(cmd.Flags(), defaults)
+	cmd.Flags().Bool("version", false, "print the version and end")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if wanted, _ := cmd.Flags().GetBool("version"); wanted {
+			printEtcdVersion(cmd)
+			return nil
+		}
+		settings, err := config.Load(cmd.Flags(), os.Environ(), defaults)
+		if err != nil {
+			return cli.AsUsage(err)
+		}
+		logger, err := node.NewLogger(settings, cmd.ErrOrStderr())
+		if err != nil {
+			return cli.AsUsage(err)
+		}
+		for _, note := range settings.Notes {
+			logger.Info().Msg(note)
+		}
+		for _, warning := range settings.Warnings {
+			logger.Warn().Msg(warning)
+		}
+		// Dependencies write to the standard logger.
+		log.SetFlags(0)
+		log.SetOutput(node.StandardLog(logger))
+		keepGCHeadroom()
+		if settings.ListenDebugURL == "" {
+			// A program that links the profiles samples its allocations, even if it
+			// does not serve them.
+			runtime.MemProfileRate = 0
+		}
+		running, err := node.Start(cmd.Context(), node.Options{
+			Settings: settings,
+			Debug:    profiles.Handler(),
+			Convert:  conversion.Directory,
+			Log:      logger,
+		})
+		if stop := cmd.Context(); stop.Err() != nil && (errors.Is(err, stop.Err()) || errors.Is(err, context.Cause(stop))) {
+			logger.Info().Msg("stopped before the start was complete; the next start continues it")
+			return nil
+		}
+		if err != nil {
+			return withExitCode(&settings, fmt.Errorf("cannot start: %w%s", err, startAdvice(err)))
+		}
+		go notifySystemd(cmd.Context(), running, logger)
+		return withExitCode(&settings, running.Wait(cmd.Context()))
+	}
+	return cmd
+}
+
+// withExitCode gives a removed member its exit code. In etcd mode that is 0, as in etcd, so that
+// Restart=on-failure does not restart it.
+func withExitCode(settings *config.Server, err error) error {
+	if removed, ok := errors.AsType[*cluster.RemovedError](err); ok {
+		if settings.AsEtcd {
+			return cli.Exit(cli.ExitOK, removed.Error())
+		}
+		return cli.Exit(cli.ExitRemoved, removed.Error())
+	}
+	return err
+}
+
+// startAdvice returns what to do about an error that does not say so itself.
+func startAdvice(err error) string {
+	if errors.Is(err, syscall.ENOSPC) {
+		return "; nothing is lost: free some disk space and start the node again"
+	}
+	return ""
+}
+
+// rejectClientFlags rejects the flags of client commands.
+func rejectClientFlags(cmd *cobra.Command, _ []string) error {
+	var err error
+	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed {
+			err = cli.UsageErrorf("server: --%s is for client commands only: see conclave server --help", f.Name)
+		}
+	})
+	return err
+}
+
+// withoutGlobalFlags cuts the section of inherited flags from a cobra template.
+func withoutGlobalFlags(template string) string {
+	const begin, end = "{{if .HasAvailableInheritedFlags}}", "{{end}}"
+	before, rest, ok := strings.Cut(template, begin)
+	if !ok {
+		return template
+	}
+	_, after, _ := strings.Cut(rest, end)
+	return before + after
+}

@@ -1,0 +1,57 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/node"
+)
+
+// notifySystemd tells systemd when a node is ready and when it stops, which is once ctx is
+// done. In between, it resets the watchdog for as long as the node works. Without systemd,
+// it does nothing.
+func notifySystemd(ctx context.Context, running *node.Node, log zerolog.Logger) {
+	tell := func(state string) {
+		if _, err := daemon.SdNotify(false, state); err != nil {
+			log.Warn().Err(err).Str("state", state).Msg("cannot tell systemd about this node")
+		}
+	}
+	select {
+	case <-running.Ready():
+		tell(daemon.SdNotifyReady)
+		watchdog, err := daemon.SdWatchdogEnabled(false)
+		if err != nil {
+			log.Warn().Err(err).Msg("systemd's watchdog is not used")
+		}
+		if watchdog > 0 {
+			resetWatchdog(ctx, running, watchdog, log, tell)
+		}
+		<-ctx.Done()
+	case <-ctx.Done():
+	}
+	tell(daemon.SdNotifyStopping)
+}
+
+// resetWatchdog resets a watchdog that waits for the given time, until ctx is done.
+func resetWatchdog(ctx context.Context, running *node.Node, waits time.Duration, log zerolog.Logger, tell func(string)) {
+	for {
+		check, cancel := context.WithTimeout(ctx, waits/2)
+		err := running.Cluster().Works(check)
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err != nil:
+			log.Error().Err(err).Msg("this node does not work; systemd restarts it unless it recovers")
+		default:
+			tell(daemon.SdNotifyWatchdog)
+		}
+		if !pause.For(ctx, waits/4) {
+			return
+		}
+	}
+}

@@ -1,0 +1,238 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/backup"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// backupJSON describes a backup of a whole cluster.
+type backupJSON struct {
+	Cluster string    `json:"cluster_id"`
+	Shards  int       `json:"shards"`
+	Size    int64     `json:"total_size"`
+	Made    time.Time `json:"made"`
+	Program string    `json:"made_by"`
+}
+
+// savedNamespaceJSON describes a backup of one namespace.
+type savedNamespaceJSON struct {
+	snapshotJSON
+	Jobs int64 `json:"total_jobs"`
+}
+
+var (
+	backupHead         = []string{"CLUSTER", "SHARDS", "TOTAL SIZE", "MADE", "MADE BY"}
+	savedNamespaceHead = append(snapshotHead[:len(snapshotHead):len(snapshotHead)], "TOTAL JOBS")
+)
+
+// savedBackup is what was read of a backup.
+type savedBackup struct {
+	header   backup.Header
+	contents backup.Contents
+	size     int64
+}
+
+// readBackup reads and checks a whole backup.
+func readBackup(in io.Reader) (s savedBackup, err error) {
+	counted := &countingReader{in: in}
+	r, err := backup.NewReader(counted)
+	if err != nil {
+		return s, err
+	}
+	s.contents, err = r.Count()
+	s.header, s.size = r.Header(), counted.bytes
+	return s, err
+}
+
+// describe returns the backup as data, with the names of its columns.
+func (s savedBackup) describe() (data any, head, row []string) {
+	cluster := fmt.Sprintf("%x", s.header.Cluster)
+	if ns := s.header.Namespace; ns != nil {
+		c := s.contents
+		all := savedNamespaceJSON{Jobs: c.Jobs, snapshotJSON: snapshotJSON{
+			Hash: fmt.Sprintf("%016x", c.Sum), Revision: c.Revision, Keys: c.Keys, Leases: c.Leases, Size: s.size,
+			Namespace: ns.Name, Cluster: cluster, Made: s.header.Made, Program: s.header.Program,
+		}}
+		return all, savedNamespaceHead, append(all.row(), fmt.Sprint(all.Jobs))
+	}
+	all := backupJSON{cluster, len(s.header.Shards), s.size, s.header.Made, s.header.Program}
+	return all, backupHead, []string{all.Cluster, fmt.Sprint(all.Shards), output.FormatSize(all.Size), output.FormatTime(all.Made), all.Program}
+}
+
+// text says what was saved.
+func (s savedBackup) text(path string) string {
+	if ns := s.header.Namespace; ns != nil {
+		return fmt.Sprintf("saved namespace %s at revision %d, with %d keys, %d leases and %d jobs, to %s (%s)",
+			ns.Name, s.contents.Revision, s.contents.Keys, s.contents.Leases, s.contents.Jobs, path, output.FormatSize(s.size))
+	}
+	return fmt.Sprintf("saved the whole cluster, %d shards, to %s (%s)", len(s.header.Shards), path, output.FormatSize(s.size))
+}
+
+// saveBackup saves a namespace or the whole cluster. It reads what it writes, so that no damaged
+// backup is kept.
+func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, path string) (output.Result, error) {
+	var saved savedBackup
+	err := writeAtomically(a, path, func(out io.Writer, _ string) error {
+		show := a.NewProgress()
+		defer show.End()
+		progress := func(done, remaining int64) { show.Bytes("saving", done, done+remaining) }
+		checked, check := io.Pipe()
+		result := make(chan error, 1)
+		go func() {
+			var err error
+			saved, err = readBackup(checked)
+			_ = checked.CloseWithError(err)
+			result <- err
+		}()
+		both := io.MultiWriter(out, check)
+		var err error
+		if s.all {
+			err = client.Backup(ctx, both, progress)
+		} else {
+			err = client.BackupNamespace(ctx, both, conclave.Revision(s.from), progress)
+		}
+		_ = check.CloseWithError(err) // nil is the end
+		if err = errors.Join(err, <-result); err != nil && isOlder(ctx, client) {
+			return errors.New("the nodes are too old to save everything; upgrade them, or save the keys alone with --format keys")
+		}
+		return err
+	})
+	if err == nil && !s.all {
+		// The file is complete, and worth keeping without this.
+		scope, failed := scopeOf(ctx, a, client, formatAll)
+		if failed != nil {
+			scope.omitted = []string{"any users, roles and other namespaces"}
+		}
+		warnOmitted(a, s, scope.omitted)
+	}
+	data, head, row := saved.describe()
+	return output.Single(data, saved.text(path), head, row...), err
+}
+
+// isOlder reports whether the cluster is of a version without backups. It asks for something that
+// came with those of namespaces: the answer to a stream does not say so.
+func isOlder(ctx context.Context, client *conclave.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	_, err := client.Rate("any").Info(ctx)
+	return errors.Is(err, conclave.ErrNotUpgraded)
+}
+
+// countingReader counts what is read, and tells it to each unless that is nil.
+type countingReader struct {
+	in    io.Reader
+	bytes int64
+	each  func(done int64)
+}
+
+func (c *countingReader) Read(into []byte) (int, error) {
+	n, err := c.in.Read(into)
+	c.bytes += int64(n)
+	if c.each != nil {
+		c.each(c.bytes)
+	}
+	return n, err
+}
+
+// restoreNamespace restores the backup of a namespace.
+func restoreNamespace(ctx context.Context, a *cli.App, path string, bump int64, needsAuth bool) error {
+	if err := a.Probe(ctx, "snapshot restore", func(ctx context.Context, c *conclave.Client) error {
+		_, _, err := c.Members(ctx) // the namespace need not exist
+		return err
+	}); err != nil {
+		return err
+	}
+	client, err := a.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	in, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = in.Close() }()
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+	show := a.NewProgress()
+	defer show.End()
+	if needsAuth {
+		if err := requireAuth(ctx, a, client, "the snapshot of a namespace has no users"); err != nil {
+			return err
+		}
+	}
+	counted := &countingReader{in: in, each: func(done int64) { show.Bytes("restoring", done, info.Size()) }}
+	revision, err := client.RestoreNamespace(ctx, counted, bump)
+	show.End()
+	switch {
+	case ctx.Err() != nil:
+		return cli.Exit(cli.ExitFailed, "interrupted; nothing was restored")
+	case errors.Is(err, conclave.ErrNamespaceNotEmpty):
+		return fmt.Errorf("namespace %s is in use; name a new one with --namespace, which is created", client.Namespace())
+	case err != nil:
+		return err
+	}
+	return a.PrintOne(map[string]any{"namespace": client.Namespace(), "revision": revision},
+		fmt.Sprintf("restored namespace %s, which is at revision %d now; nobody holds what they held when the snapshot was made", client.Namespace(), revision),
+		[]string{"NAMESPACE", "REVISION"}, client.Namespace(), fmt.Sprint(revision))
+}
+
+// BackupHeader returns the header of a backup file, or nil if the file is a snapshot in another
+// format.
+func BackupHeader(path string) (*backup.Header, error) {
+	in, err := os.Open(path)
+	if path == "-" && errors.Is(err, os.ErrNotExist) {
+		return nil, cli.UsageErrorf("a snapshot cannot come from standard input: it is read more than once, so save it to a file first")
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = in.Close() }()
+	if info, err := in.Stat(); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file; a snapshot is read more than once, so save it to a file first", path)
+	}
+	r, err := backup.NewReader(in)
+	if errors.Is(err, backup.ErrForeign) {
+		// A file of keys alone has another beginning. What has neither is no snapshot.
+		if _, err := in.Seek(0, io.SeekStart); err != nil {
+			return nil, err
+		}
+		if _, err := archive.NewReader(in); errors.Is(err, archive.ErrForeign) {
+			return nil, snapshotFailed(path, err)
+		}
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	header := r.Header()
+	return &header, nil
+}
+
+// showBackup checks a backup and shows what is in it.
+func showBackup(a *cli.App, path string) error {
+	in, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = in.Close() }()
+	found, err := readBackup(in)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	data, head, row := found.describe()
+	return a.Print(output.Result{Data: data, Header: head, Rows: [][]string{row}})
+}

@@ -1,0 +1,129 @@
+package snapshot
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// saveEvery saves into new files in a directory until ctx is done, or once if there is no period.
+// A periodic snapshot that fails is reported, and the next one is made in time.
+func saveEvery(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, dir string) error {
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		if s.every == 0 {
+			return cli.UsageErrorf("%s is not a directory: with --keep, name one for the files", dir)
+		}
+		return fmt.Errorf("%s is not a directory: with --every, name one for the files", dir)
+	}
+	if s.every == 0 {
+		return saveNext(ctx, a, client, s, dir)
+	}
+	tick := time.NewTicker(s.every)
+	defer tick.Stop()
+	for {
+		if err := saveNext(ctx, a, client, s, dir); err != nil && ctx.Err() == nil {
+			fmt.Fprintf(a.Stderr(), "conclave: %v; the next one is in %s\n", err, output.FormatDuration(s.every))
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// saveNext adds a file to a series and prunes it. The series is determined each time, because
+// another cluster can take the place of the first.
+func saveNext(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, dir string) error {
+	series, err := seriesOf(ctx, a, client, s)
+	if err != nil {
+		return err
+	}
+	name := series.newName(time.Now())
+	saved, err := save(ctx, a, client, s, filepath.Join(dir, name))
+	if err != nil {
+		return err
+	}
+	return errors.Join(a.Print(saved), series.prune(dir, name, s.keep))
+}
+
+// series is the prefix of the names of periodic snapshots that can replace each other.
+type series string
+
+// seriesOf returns the series of a command's snapshots.
+func seriesOf(ctx context.Context, a *cli.App, client *conclave.Client, s *saving) (series, error) {
+	ctx, cancel := a.WithTimeout(ctx)
+	defer cancel()
+	cluster, _, err := client.Members(ctx)
+	if err != nil {
+		return "", err
+	}
+	namespaces, err := client.Namespaces(ctx)
+	if err != nil {
+		return "", err
+	}
+	label, namespace := "all", "default"
+	if !s.all {
+		namespace = client.Namespace()
+		label = namespace + "-" + s.format
+	}
+	identity := []any{cluster, s.all, namespace, s.format, s.from, s.every}
+	// Clusters that were set up alike have one ID, but not the same creation times.
+	if i := slices.IndexFunc(namespaces, func(ns conclave.NamespaceInfo) bool { return ns.Name == namespace }); i >= 0 {
+		identity = append(identity, namespaces[i].ID, namespaces[i].Created.UnixMilli())
+	}
+	if s.format != formatAll { // what these files have depends on the user's permissions
+		who, err := client.Auth(ctx)
+		if err != nil && !errors.Is(err, conclave.ErrNotUpgraded) {
+			return "", err
+		}
+		identity = append(identity, who.User)
+	}
+	sum := sha256.Sum256(fmt.Appendln(nil, identity...))
+	if s.every > 0 {
+		label += "-" + output.FormatDuration(s.every)
+	}
+	return series(fmt.Sprintf("conclave-%s-%x-", label, sum[:6])), nil
+}
+
+// seriesSuffix matches what newName appends.
+var seriesSuffix = regexp.MustCompile(`^\d{8}T\d{6}Z-[a-z2-7]{8}\.snapshot$`)
+
+// newName returns a name that sorts by time. Its random part keeps two writers apart.
+func (s series) newName(now time.Time) string {
+	return string(s) + now.UTC().Format("20060102T150405Z") + "-" + strings.ToLower(rand.Text()[:8]) + ".snapshot"
+}
+
+// prune deletes the oldest files of the series until keep are left, if there is a limit. The
+// latest one stays whatever its name says, because the clock may have been set back.
+func (s series) prune(dir, latest string, keep int) error {
+	if keep == 0 {
+		return nil
+	}
+	entries, err := os.ReadDir(dir) // sorted by name
+	if err != nil {
+		return err
+	}
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
+		suffix, ours := strings.CutPrefix(e.Name(), string(s))
+		return !ours || !seriesSuffix.MatchString(suffix) || !e.Type().IsRegular() || e.Name() == latest
+	})
+	for _, old := range entries[:max(0, len(entries)-(keep-1))] {
+		if failed := os.Remove(filepath.Join(dir, old.Name())); !errors.Is(failed, os.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}

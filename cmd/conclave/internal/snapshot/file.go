@@ -1,0 +1,101 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcdauth"
+	"github.com/conclavehq/conclave/internal/migrate"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// snapshotFile is what to restore from: an archive, or etcd's data, which is read once and then
+// given as an archive.
+type snapshotFile struct {
+	path string
+	etcd *boltfile.File // nil for an archive
+	auth etcdauth.State
+	// bare reports that the file was taken from a data directory of etcd.
+	bare bool
+}
+
+// openSnapshot finds out what a file is. progress gets the number of records that were read
+// from a database file.
+func openSnapshot(ctx context.Context, path string, progress func(int64)) (*snapshotFile, error) {
+	in, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	reader, err := archive.NewReader(in)
+	_ = in.Close()
+	f := &snapshotFile{path: path}
+	switch {
+	case errors.Is(err, archive.ErrBolt):
+		if f.etcd, err = boltfile.Read(ctx, path, "", progress); err != nil {
+			return nil, err
+		}
+		f.auth, f.bare = f.etcd.Auth, f.etcd.Size%archive.Align == 0
+	case err != nil:
+		return nil, err
+	case reader.Header().Protected:
+		f.auth = etcdauth.Withheld()
+	}
+	return f, nil
+}
+
+// restoreFile restores a file's users and roles, and then its keys.
+func restoreFile(ctx context.Context, a *cli.App, client *conclave.Client, f *snapshotFile, bump int64, hold time.Duration, skipAuth bool, show *output.Progress) (migrate.Contents, migrate.Result, error) {
+	users := &authImport{app: a, show: show, client: client, skipAuth: skipAuth}
+	defer users.close(ctx)
+	defer show.End()
+	if f.bare {
+		show.End()
+		a.Warnf("%s is a database without a snapshot's checksum, and may lack etcd's last writes; `conclave import etcd-data DIR` also reads the WAL", f.path)
+	}
+	return migrate.Restore{
+		Client: client, Open: f.open, Bump: bump, Hold: hold, Report: func(r migrate.Report) { reportProgress(show, r) },
+		Admit: func(ctx context.Context) (*conclave.Client, error) { return users.run(ctx, f.auth) },
+	}.Run(ctx)
+}
+
+// open returns the archive from its beginning.
+func (f *snapshotFile) open() (io.ReadCloser, error) {
+	if f.etcd == nil {
+		return os.Open(f.path)
+	}
+	out, in := io.Pipe()
+	go func() {
+		_, err := archive.Write(context.Background(), in, archive.Header{
+			Namespace: "etcd", Revision: f.etcd.Revision, Made: f.etcd.Made, Program: "etcd",
+		}, f.etcd)
+		_ = in.CloseWithError(err) // nil is the end
+	}()
+	return out, nil
+}
+
+func (f *snapshotFile) close() {
+	if f.etcd != nil {
+		_ = f.etcd.Close()
+	}
+}
+
+// snapshotFailed adds to an error which file it is about, and what to do.
+func snapshotFailed(path string, err error) error {
+	switch {
+	case errors.Is(err, archive.ErrForeign):
+		return fmt.Errorf("%s is not a snapshot", path)
+	case errors.Is(err, archive.ErrVersion):
+		return fmt.Errorf("%s: %w; use the version of conclave that wrote it, or a later one", path, err)
+	case errors.Is(err, archive.ErrDamaged), errors.Is(err, boltfile.ErrDamaged):
+		return fmt.Errorf("%s: %w; nothing was restored from it", path, err)
+	}
+	return err
+}

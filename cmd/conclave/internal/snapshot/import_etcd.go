@@ -1,0 +1,219 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/etcdsource"
+	"github.com/conclavehq/conclave/internal/migrate"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const importEtcdHelp = `Copy a live etcd (v3) into a namespace: all keys at one revision, with their
+revisions, versions and leases. The namespace must not have keys of its own, and
+nobody else may write to it meanwhile; afterwards it is at etcd's revision.
+
+With --follow, it also copies later changes, in order and revision by revision,
+until interrupted (Ctrl-C or SIGTERM). Then it catches up with etcd and ends. To cut
+over, let it follow, stop the writers, press Ctrl-C, and start the writers here.
+
+At the end, it compares both sides at one revision, and fails if they differ. Leases
+are kept alive until then, and start over with their full TTL.
+
+` + importAuthHelp + ` Reading them requires etcd's root.
+
+The flags for etcd and their ETCDCTL_* variables are those of etcdctl; --to
+(CONCLAVE_ENDPOINTS) and --namespace set where the keys go.
+
+If anything interrupts it, run it again: it continues where it was, or starts over.`
+
+const importEtcdExample = `  conclave import etcd --endpoints http://10.0.0.1:2379,http://10.0.0.2:2379
+  conclave import etcd --endpoints https://etcd:2379 --cacert ca.pem --user root:secret --follow
+  conclave import etcd --endpoints http://10.0.0.1:2379 --prefix /registry/ --to http://10.0.1.1:7400 -n kube`
+
+// minHold is the shortest --lease-hold: it leaves time to run the command again.
+const minHold = time.Minute
+
+type importEtcdFlags struct {
+	etcd   etcdFlags
+	prefix string
+	follow bool
+	until  int64
+	hold   time.Duration
+
+	skipAuth bool
+}
+
+func newImportEtcdCommand(a *cli.App) *cobra.Command {
+	var flags importEtcdFlags
+	var useTarget func()
+	cmd := &cobra.Command{
+		Use:     "etcd",
+		Short:   "Copy a live etcd, and follow it until the cut-over",
+		Long:    importEtcdHelp,
+		Example: importEtcdExample,
+		Args:    cli.Args(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			useTarget()
+			if err := flags.check(); err != nil {
+				return err
+			}
+			return importEtcd(cmd.Context(), a, flags)
+		},
+	}
+	set := cmd.Flags()
+	flags.etcd.define(cmd)
+	skipAuthFlag(cmd, &flags.skipAuth)
+	useTarget = a.DefineTargetFlags(cmd)
+	set.StringVar(&flags.prefix, "prefix", "", "only keys with this prefix")
+	set.BoolVar(&flags.follow, "follow", false, "keep copying changes until interrupted")
+	set.Int64Var(&flags.until, "until-revision", 0, "follow until etcd is at this revision")
+	set.DurationVar(&flags.hold, "lease-hold", migrate.DefaultHold, "how long leases stay alive if this is interrupted")
+	return cmd
+}
+
+func (f *importEtcdFlags) check() error {
+	switch {
+	case f.until < 0:
+		return cli.UsageErrorf("--until-revision %d: must be 1 or more", f.until)
+	case f.hold < minHold || f.hold > cli.MaxTTL:
+		return cli.UsageErrorf("--lease-hold %s: must be %s to %s", output.FormatDuration(f.hold), output.FormatDuration(minHold), output.FormatDuration(cli.MaxTTL))
+	case len(f.etcd.endpoints) == 0:
+		return cli.UsageErrorf("--endpoints is empty: name a member of etcd, such as http://127.0.0.1:2379")
+	}
+	return nil
+}
+
+func importEtcd(ctx context.Context, a *cli.App, flags importEtcdFlags) error {
+	config, err := flags.etcd.config()
+	if err != nil {
+		return err
+	}
+	notes := make(chan string, 16)
+	note := func(text string) {
+		select {
+		case notes <- text:
+		default: // the reader is behind
+		}
+	}
+	config.Span = migrate.Prefix(flags.prefix)
+	config.DialTimeout, config.Patience, config.Note = a.DialTimeout(), cmp.Or(a.Timeout(), cli.MaxTTL), note
+	etcd, err := etcdsource.Open(ctx, config)
+	if wrong := (*etcdsource.EndpointError)(nil); errors.As(err, &wrong) {
+		return cli.UsageErrorf("--endpoints: %w", wrong)
+	}
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	client, err := connect(ctx, a, "import etcd")
+	if err != nil {
+		return err
+	}
+	if err := checkDifferentCluster(ctx, a, client, etcd.ClusterID()); err != nil {
+		return err
+	}
+
+	show := a.NewProgress()
+	users := &liveAuthImport{authImport: authImport{app: a, show: show, client: client, skipAuth: flags.skipAuth}, etcd: etcd}
+	defer users.close(ctx)
+	move := migrate.Move{
+		Origin: etcd, Destination: migrate.NewDestination(client, etcd.Source(), flags.hold), Span: config.Span,
+		Follow: flags.follow, Until: flags.until, Admit: users.begin,
+		Report: func(r migrate.Report) {
+			for len(notes) > 0 {
+				show.Note(<-notes)
+			}
+			reportProgress(show, r)
+		},
+	}
+	if flags.follow {
+		// The first interrupt starts the cut-over, the second one aborts it.
+		var release context.CancelFunc
+		move.Stop = ctx.Done()
+		ctx, release = secondSignal(ctx, func() { note("catching up with etcd; interrupt again to abort") })
+		defer release()
+	}
+	result, err := move.Run(ctx)
+	show.End()
+	if err == nil && (flags.follow || flags.until > 0) {
+		err = users.catchUp(ctx)
+	}
+	if err != nil {
+		return importFailed(ctx, a, err)
+	}
+	return printImport(a, etcd.Source(), result)
+}
+
+// secondSignal returns a context that is done at the second signal; the first one cancels
+// ctx and calls once.
+func secondSignal(ctx context.Context, once func()) (context.Context, context.CancelFunc) {
+	hard, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		once()
+		signals := make(chan os.Signal, 1)
+		signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+		defer signal.Stop(signals)
+		select {
+		case <-signals:
+			cancel()
+		case <-hard.Done():
+		}
+	})
+	return hard, func() {
+		stop()
+		cancel()
+	}
+}
+
+// checkDifferentCluster refuses to copy a cluster into itself, an easy mistake: its etcd port is
+// etcd's default one.
+func checkDifferentCluster(ctx context.Context, a *cli.App, client *conclave.Client, etcd uint64) error {
+	ctx, cancel := a.WithTimeout(ctx)
+	defer cancel()
+	id, _, err := client.Members(ctx)
+	if err != nil {
+		return err
+	}
+	if id == etcd {
+		return cli.UsageErrorf("--endpoints and --to have the same cluster ID: name etcd's members with --endpoints or, if these are two clusters set up alike, give one its own --initial-cluster-token")
+	}
+	return nil
+}
+
+// importFailed adds to an error what to do next.
+func importFailed(ctx context.Context, a *cli.App, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return cli.Exit(cli.ExitFailed, "interrupted; run the same command again to continue")
+	case errors.Is(err, conclave.ErrOutcomeUnknown), errors.Is(err, conclave.ErrUnavailable), errors.Is(err, conclave.ErrNoQuorum):
+		// It does not matter whether the last part was written: a new run finds or replaces it.
+		return cli.Exit(cli.ExitUnavailable, fmt.Sprintf("%s has stopped answering; see the logs of its nodes, and run the same command again to continue",
+			strings.Join(a.Endpoints(), ", ")))
+	case errors.Is(err, conclave.ErrImportConflict), errors.Is(err, conclave.ErrNamespaceNotEmpty):
+		return fmt.Errorf("%s; make a fresh one with conclave namespace create, and name it with --namespace", cli.Message(err))
+	}
+	return err
+}
+
+func printImport(a *cli.App, source string, r migrate.Result) error {
+	digest := fmt.Sprintf("%016x", r.Digest)
+	text := fmt.Sprintf("imported %d keys and %d leases from %s at revision %d; both sides have the same keys, versions and values (digest %s)",
+		r.Keys, r.Leases, source, r.Revision, digest)
+	data := map[string]any{
+		"source": source, "revision": r.Revision, "keys": r.Keys, "leases": r.Leases, "digest": digest, "resumed": r.Resumed, "verified": true,
+	}
+	return a.PrintOne(data, text, []string{"SOURCE", "REVISION", "KEYS", "LEASES", "DIGEST"},
+		source, fmt.Sprint(r.Revision), fmt.Sprint(r.Keys), fmt.Sprint(r.Leases), digest)
+}

@@ -1,0 +1,45 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/conclavehq/conclave/internal/etcdauth"
+	"github.com/conclavehq/conclave/internal/etcdsource"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// liveAuthImport imports the users and roles of a running etcd.
+type liveAuthImport struct {
+	authImport
+	etcd  *etcdsource.Etcd
+	first etcdauth.State
+}
+
+// begin imports them before the keys are copied.
+func (l *liveAuthImport) begin(ctx context.Context) (client *conclave.Client, err error) {
+	if l.skipAuth {
+		return l.client, nil
+	}
+	if l.first, err = l.etcd.Auth(ctx); err != nil {
+		return nil, fmt.Errorf("%w; --skip-auth imports the keys without users and roles", err)
+	}
+	return l.run(ctx, l.first)
+}
+
+// catchUp imports those that were added while etcd was followed, and warns of other changes.
+func (l *liveAuthImport) catchUp(ctx context.Context) error {
+	if l.skipAuth {
+		return nil
+	}
+	last, err := l.etcd.Auth(ctx)
+	if err != nil {
+		return fmt.Errorf("the keys are imported, but etcd's users and roles cannot be read again: %w", err)
+	}
+	if last.Revision == l.first.Revision && last.Enabled == l.first.Enabled {
+		return nil
+	}
+	l.app.Warnf("etcd's users or roles changed during the import. New ones are added; repeat other changes and deletions with conclave user and conclave role")
+	_, err = l.run(ctx, last)
+	return err
+}

@@ -1,0 +1,118 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcddata"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+)
+
+const importEtcdDataHelp = `Copy the data directory of an etcd (v3) that does not run, or a snapshot of one, into a
+namespace without keys: all keys as they are at the last revision, with their revisions,
+versions and leases. Afterwards the namespace is at etcd's revision. Writes that are only
+in the write-ahead log (WAL) of a killed etcd are included. The source is not changed.
+
+` + importAuthHelp + `
+
+After a snapshot, etcd may have used later revisions: --bump-revision goes on above them,
+so that watches and fencing tokens from there are not mistaken for new ones.
+
+If anything interrupts it, run it again.`
+
+const importEtcdDataExample = `  conclave import etcd-data /var/lib/etcd
+  conclave import etcd-data backup.db --bump-revision 1000000000 -n kube`
+
+func newImportEtcdDataCommand(a *cli.App) *cobra.Command {
+	var (
+		bump     int64
+		skipAuth bool
+		options  etcddata.Options
+	)
+	cmd := &cobra.Command{
+		Use:     "etcd-data DIR|FILE",
+		Short:   "Copy the data directory or a snapshot of an etcd that does not run",
+		Long:    importEtcdDataHelp,
+		Example: importEtcdDataExample,
+		Args:    cli.Args("DIR|FILE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if bump < 0 || bump > maxBump {
+				return cli.UsageErrorf("--bump-revision %d: must be 0 to %d", bump, int64(maxBump))
+			}
+			return importEtcdData(cmd.Context(), a, args[0], bump, skipAuth, options)
+		},
+	}
+	cmd.Flags().Int64Var(&bump, "bump-revision", 0, "how far to set the namespace's revision above etcd's")
+	cmd.Flags().StringVar(&options.WALDir, "wal-dir", "", "etcd's --wal-dir, if it had one")
+	cmd.Flags().BoolVar(&options.IgnoreWAL, "ignore-log", false, "leave out the writes that are only in etcd's WAL, because it is lost or damaged")
+	cmd.MarkFlagsMutuallyExclusive("wal-dir", "ignore-log")
+	skipAuthFlag(cmd, &skipAuth)
+	return cmd
+}
+
+func importEtcdData(ctx context.Context, a *cli.App, path string, bump int64, skipAuth bool, options etcddata.Options) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if options.WALDir != "" && !info.IsDir() {
+		return cli.UsageErrorf("--wal-dir is for a data directory, and %s is a file", path)
+	}
+	client, err := connect(ctx, a, "import etcd-data")
+	if err != nil {
+		return err
+	}
+	show := a.NewProgress()
+	defer show.End()
+	options.Progress = func(keys int64) { show.Keys("reading", keys, 0, 0) }
+	var source *snapshotFile
+	if info.IsDir() {
+		source, err = openEtcdDirectory(ctx, a, path, options, show)
+	} else {
+		source, err = openSnapshot(ctx, path, options.Progress)
+	}
+	if err != nil {
+		return snapshotFailed(path, err)
+	}
+	defer source.close()
+	if source.etcd == nil {
+		return fmt.Errorf("%s is not a database file of etcd: restore it with conclave snapshot restore", path)
+	}
+	contents, result, err := restoreFile(ctx, a, client, source, bump, time.Hour, skipAuth, show)
+	if err != nil {
+		return importFailed(ctx, a, snapshotFailed(path, err))
+	}
+	result.Leases = contents.Leases
+	return printImport(a, path, result)
+}
+
+// openEtcdDirectory reads a data directory, and reports what the user should know about it.
+func openEtcdDirectory(ctx context.Context, a *cli.App, dir string, options etcddata.Options, show *output.Progress) (*snapshotFile, error) {
+	data, err := etcddata.Open(ctx, dir, options)
+	show.End()
+	switch {
+	case errors.Is(err, etcddata.ErrNoWAL):
+		return nil, fmt.Errorf("%w; name etcd's --wal-dir with --wal-dir, or accept the loss with --ignore-log", err)
+	case errors.Is(err, etcddata.ErrReplay):
+		return nil, fmt.Errorf("%w; import another member's directory, or start that etcd, stop it with SIGTERM and run the command again, or leave out the last writes with --ignore-log", err)
+	case err != nil:
+		return nil, err
+	}
+	if data.Pending > 0 {
+		show.Note(fmt.Sprintf("applied %d entries that were only in etcd's WAL", data.Pending))
+	}
+	if len(data.Members) > 1 {
+		a.Warnf("this is one of %d members, at term %d and index %d; writes that it had not received when it stopped are only on the others",
+			len(data.Members), data.Term, data.Index)
+	}
+	if data.V2Keys {
+		a.Warnf("keys of etcd's v2 API are not imported")
+	}
+	return &snapshotFile{path: dir, etcd: data.File, auth: data.File.Auth}, nil
+}

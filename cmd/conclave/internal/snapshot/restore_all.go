@@ -1,0 +1,125 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strings"
+
+	"github.com/rs/zerolog"
+	"github.com/spf13/pflag"
+
+	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
+	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/node"
+)
+
+// newNode has the flags about a node whose data directory is made from a backup. They are those
+// of the server, and of etcdutl.
+type newNode struct {
+	dir, name, cluster, token, peerURL string
+}
+
+func (n *newNode) flags(flags *pflag.FlagSet) {
+	d := config.Default()
+	flags.StringVar(&n.dir, "data-dir", "", "make this data directory of a node from a backup of a whole cluster or an etcd snapshot")
+	flags.StringVar(&n.name, "name", d.Name, "with --data-dir: the node's name")
+	flags.StringVar(&n.cluster, "initial-cluster", "", "with --data-dir: all nodes of the new cluster, as NAME=URL,…; by default this one alone")
+	flags.StringVar(&n.token, "initial-cluster-token", d.InitialClusterToken, "with --data-dir: word that distinguishes the cluster from others")
+	flags.StringVar(&n.peerURL, "initial-advertise-peer-urls", "", "with --data-dir: the node's URL for the others; by default that in --initial-cluster")
+}
+
+// settings returns the flags as those of a server.
+func (n *newNode) settings() (config.Server, error) {
+	settings := config.Default()
+	settings.DataDir, settings.Name, settings.InitialCluster = n.dir, n.name, n.cluster
+	settings.InitialClusterToken, settings.InitialAdvertisePeerURLs = n.token, n.peerURL
+	for _, member := range strings.Split(n.cluster, ",") {
+		if name, url, _ := strings.Cut(member, "="); name == n.name && n.peerURL == "" {
+			settings.InitialAdvertisePeerURLs = url
+		}
+	}
+	return settings, settings.Validate()
+}
+
+// restoreAll makes a data directory from a backup. It needs no cluster.
+func restoreAll(ctx context.Context, a *cli.App, path string, n newNode) error {
+	settings, err := n.settings()
+	if err != nil {
+		return cli.AsUsage(err)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	failures := fatalLogger(a)
+	log.SetOutput(node.StandardLog(failures))
+	switch err := node.Restore(ctx, settings, failures, file); {
+	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrVersion):
+		return fmt.Errorf("%s: %w; nothing was restored from it", path, err)
+	case err != nil:
+		return err
+	}
+	return printRestored(a, n)
+}
+
+// isEtcdSnapshot reports whether a file is in etcd's format.
+func isEtcdSnapshot(path string) bool {
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }()
+	_, err = archive.NewReader(file)
+	return errors.Is(err, archive.ErrBolt)
+}
+
+// restoreEtcd makes a data directory from a snapshot in etcd's format.
+func restoreEtcd(ctx context.Context, a *cli.App, path string, n newNode) error {
+	settings, err := n.settings()
+	if err != nil {
+		return cli.AsUsage(err)
+	}
+	failures := fatalLogger(a)
+	log.SetOutput(node.StandardLog(failures))
+	warnings := zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, level zerolog.Level, text string) {
+		if level == zerolog.WarnLevel {
+			_, _ = fmt.Fprintln(a.Stderr(), "conclave: warning:", text)
+		}
+	}))
+	err = node.Offline(settings, failures, func(cfg cluster.Config) error { return conversion.Snapshot(ctx, cfg, path, warnings) })
+	if errors.Is(err, boltfile.ErrDamaged) {
+		return fmt.Errorf("%s: %w; nothing was restored from it", path, err)
+	}
+	if err != nil {
+		return err
+	}
+	return printRestored(a, n)
+}
+
+func printRestored(a *cli.App, n newNode) error {
+	return a.PrintOne(map[string]any{"name": n.name, "data_dir": n.dir},
+		fmt.Sprintf("%s is the data directory of node %s now; restore the same file for each node of the new cluster, and then start them", n.dir, n.name),
+		[]string{"NAME", "DATA DIR"}, n.name, n.dir)
+}
+
+// fatalLogger is a log for what ends the process, such as a full disk: it becomes one sentence.
+func fatalLogger(a *cli.App) zerolog.Logger {
+	return zerolog.New(zerolog.ConsoleWriter{
+		Out: a.Stderr(), NoColor: true, PartsOrder: []string{zerolog.MessageFieldName},
+		FormatMessage: func(text any) string {
+			why := strings.TrimSuffix(fmt.Sprint(text), "; the process ends")
+			return "conclave: nothing was restored: " + why + "; run it again once that is mended"
+		},
+		FieldsExclude: []string{"shard", "dir", "engine"},
+	}).Level(zerolog.FatalLevel)
+}

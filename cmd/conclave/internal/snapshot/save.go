@@ -1,0 +1,216 @@
+package snapshot
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcdauth"
+	"github.com/conclavehq/conclave/internal/fileutil"
+	"github.com/conclavehq/conclave/internal/migrate"
+	"github.com/conclavehq/conclave/internal/version"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const snapshotSaveHelp = `Save everything that a namespace has: keys with their history, leases, locks, elections,
+jobs and services. With --all, save all namespaces, and users and roles.
+
+--from-revision leaves out the history of keys before a revision. --format keys saves
+only the keys at the current revision, with their leases, for which the right to read
+them is enough. --format etcd saves keys and leases for etcdutl, and for a cluster
+administrator also users and roles. A warning names what a file leaves out.
+
+FILE is replaced once the snapshot is complete; - writes to standard output. With --every,
+DIR gets a new file each time, until this is interrupted, and --keep is how many stay.
+--keep alone adds one file, for a scheduler such as cron. Files of another cluster,
+namespace, format or period are never touched.`
+
+const snapshotSaveExample = `  conclave snapshot save --all backup.conclave
+  conclave snapshot save --all - | gpg --encrypt -r ops > backup.gpg
+  conclave snapshot save --all --every 1h --keep 24 /backups`
+
+// What a file can have.
+const (
+	formatAll  = "conclave"
+	formatKeys = "keys"
+	formatEtcd = "etcd"
+)
+
+// saving is what the flags of snapshot save ask for.
+type saving struct {
+	format string
+	all    bool
+	from   int64
+	every  time.Duration
+	keep   int
+	// warned is the last warning about what a snapshot leaves out.
+	warned string
+}
+
+func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
+	var s saving
+	cmd := &cobra.Command{
+		Use:     "save FILE",
+		Short:   "Save a namespace, or the whole cluster",
+		Long:    snapshotSaveHelp,
+		Example: snapshotSaveExample,
+		Args:    cli.Args("FILE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := s.check(cmd); err != nil {
+				return err
+			}
+			client, err := connect(cmd.Context(), a, "snapshot save")
+			if err != nil {
+				return err
+			}
+			if s.every > 0 || s.keep > 0 {
+				return saveEvery(cmd.Context(), a, client, &s, args[0])
+			}
+			saved, err := save(cmd.Context(), a, client, &s, args[0])
+			if err != nil || args[0] == "-" {
+				return err
+			}
+			return a.Print(saved)
+		},
+	}
+	set := cmd.Flags()
+	set.BoolVar(&s.all, "all", false, "save everything that the cluster has")
+	set.Int64Var(&s.from, "from-revision", 0, "save the history of keys from this revision on (default: all there is)")
+	set.StringVar(&s.format, "format", formatAll, "conclave, keys for the keys alone, or etcd for a file that etcdutl restores")
+	set.DurationVar(&s.every, "every", 0, "save again and again, into new files in DIR")
+	set.IntVar(&s.keep, "keep", 0, "save into a new file in DIR, and keep so many files (default with --every: all)")
+	cli.CompleteFlag(cmd, "format", formatAll, formatKeys, formatEtcd)
+	return cmd
+}
+
+func (s *saving) check(cmd *cobra.Command) error {
+	switch {
+	case s.format != formatAll && s.format != formatKeys && s.format != formatEtcd:
+		return cli.UsageErrorf("--format %q: must be conclave, keys or etcd", s.format)
+	case s.all && s.format != formatAll:
+		return cli.UsageErrorf("--all and --format %s cannot both be set: such a file has the keys of one namespace", s.format)
+	case cmd.Flags().Changed("from-revision") && (s.from < 1 || s.all || s.format != formatAll):
+		return cli.UsageErrorf("--from-revision %d: must be at least 1, and is for a namespace with everything, without --all and --format", s.from)
+	case cmd.Flags().Changed("every") && s.every < time.Second:
+		return cli.UsageErrorf("--every %s: must be at least 1s", s.every)
+	case cmd.Flags().Changed("keep") && s.keep < 1:
+		return cli.UsageErrorf("--keep %d: must be at least 1", s.keep)
+	}
+	return nil
+}
+
+// save writes one snapshot, and returns what to say about it.
+func save(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, path string) (output.Result, error) {
+	if s.format == formatAll {
+		return saveBackup(ctx, a, client, s, path)
+	}
+	var saved snapshotJSON
+	var scope snapshotScope
+	err := writeAtomically(a, path, func(out io.Writer, part string) error {
+		show := a.NewProgress()
+		defer show.End()
+		moment, err := migrate.Begin(ctx, client, "conclave "+version.Version, func(r migrate.Report) { reportProgress(show, r) })
+		if err != nil {
+			return err
+		}
+		// After Begin: the file must not have keys that were written under authentication, and the
+		// state from before it was enabled.
+		if scope, err = scopeOf(ctx, a, client, s.format); err != nil {
+			return err
+		}
+		sum := sha256.New()
+		out = io.MultiWriter(out, sum)
+		if s.format == formatEtcd {
+			saved, err = saveForEtcd(ctx, moment, scope.auth, out, part)
+		} else {
+			saved, err = saveArchive(ctx, moment, scope.auth.Enabled, out)
+		}
+		if err != nil {
+			return err
+		}
+		// etcdctl, too, writes this sum after a snapshot.
+		_, err = out.Write(sum.Sum(nil))
+		return err
+	})
+	if errors.Is(err, conclave.ErrCompacted) {
+		return output.Result{}, errors.New("the revision was compacted while it was saved; run the command again")
+	}
+	if err == nil {
+		warnOmitted(a, s, scope.omitted)
+	}
+	text := fmt.Sprintf("saved %d keys and %d leases of namespace %s at revision %d to %s (%s)",
+		saved.Keys, saved.Leases, saved.Namespace, saved.Revision, path, output.FormatSize(saved.Size))
+	return output.Single(saved, text, snapshotHead, saved.row()...), err
+}
+
+func saveArchive(ctx context.Context, moment *migrate.Moment, protected bool, out io.Writer) (snapshotJSON, error) {
+	moment.Header.Protected = protected
+	summary, err := archive.Write(ctx, out, moment.Header, moment)
+	return snapshotOf(moment.Header, summary), err
+}
+
+// saveForEtcd writes a snapshot for etcdutl. It is made in a file beside part.
+func saveForEtcd(ctx context.Context, moment *migrate.Moment, auth etcdauth.State, out io.Writer, part string) (s snapshotJSON, err error) {
+	database := part + ".db"
+	if err := boltfile.Write(ctx, database, boltfile.Header{Revision: moment.Header.Revision, Auth: auth}, moment); err != nil {
+		return s, err
+	}
+	defer func() { err = errors.Join(err, os.Remove(database)) }()
+	in, err := os.Open(database)
+	if err != nil {
+		return s, err
+	}
+	defer func() { _ = in.Close() }()
+	s = snapshotOf(moment.Header, moment.Summary())
+	s.Size, err = io.Copy(out, in)
+	return s, err
+}
+
+// writeAtomically has write write to a temporary file, whose name it gets, and renames that once it is
+// complete and synced. If path is -, it writes to standard output.
+func writeAtomically(a *cli.App, path string, write func(out io.Writer, part string) error) (err error) {
+	if path == "-" {
+		dir, err := os.MkdirTemp("", "conclave-")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = os.RemoveAll(dir) }()
+		return write(a.Stdout(), filepath.Join(dir, "part"))
+	}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return cli.UsageErrorf("the snapshot needs a file, and %s is a directory", path)
+	}
+	part, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-")
+	if errors.Is(err, fs.ErrNotExist) {
+		return &fs.PathError{Op: "open", Path: path, Err: syscall.ENOENT} // without the temporary name
+	}
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			_ = part.Close()
+			_ = os.Remove(part.Name())
+		}
+	}()
+	if err := write(part, part.Name()); err != nil {
+		return err
+	}
+	if err := errors.Join(part.Sync(), part.Close()); err != nil {
+		return err
+	}
+	return fileutil.Rename(part.Name(), path)
+}

@@ -1,0 +1,55 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/etcdauth"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// snapshotScope is what a snapshot of one namespace has of users and roles, and what it leaves out.
+type snapshotScope struct {
+	// auth has users and roles only for the format etcd.
+	auth    etcdauth.State
+	omitted []string
+}
+
+// scopeOf asks for the scope of a snapshot of the client's namespace.
+func scopeOf(ctx context.Context, a *cli.App, client *conclave.Client, format string) (snapshotScope, error) {
+	ctx, cancel := a.WithTimeout(ctx)
+	defer cancel()
+	prepared, err := client.PrepareSnapshot(ctx, format)
+	scope := snapshotScope{omitted: prepared.Omitted}
+	switch {
+	case errors.Is(err, conclave.ErrNotUpgraded):
+		scope.omitted = []string{"any users, roles and other namespaces (the nodes are too old to list or export them)"}
+		if format != formatAll {
+			scope.omitted = append(scope.omitted, "any jobs, schedules and other resources that the format lacks")
+		}
+	case err != nil:
+		return scope, err
+	case format == formatEtcd:
+		scope.auth, err = etcdauth.Encoded(prepared.Auth).Decode()
+		return scope, err
+	}
+	state, err := client.Auth(ctx)
+	if state.Enabled {
+		scope.auth = etcdauth.Withheld()
+	}
+	if errors.Is(err, conclave.ErrNotUpgraded) {
+		return scope, nil // nodes without authentication
+	}
+	return scope, err
+}
+
+// warnOmitted names what a snapshot lacks. A series repeats the warning only when it changes.
+func warnOmitted(a *cli.App, s *saving, omitted []string) {
+	text := strings.Join(omitted, "; ")
+	if text != "" && text != s.warned {
+		a.Warnf("the snapshot leaves out %s. `conclave snapshot save --all` saves everything", text)
+	}
+	s.warned = text
+}

@@ -1,0 +1,95 @@
+package snapshot
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/migrate"
+)
+
+const snapshotHelp = `Save a namespace or the whole cluster to a file, check such a file, and restore it: a
+namespace into this or another cluster, a whole cluster into a new one.
+
+A snapshot has everything: keys with their history, leases, locks, elections, jobs and
+services, as they were at one moment.
+
+"status" and "restore" also read the snapshots of etcdctl, of any etcd 3. "save
+--format etcd" writes one, as etcdctl does with a Conclave endpoint; etcdutl restores
+it into an etcd.`
+
+const snapshotExample = `  conclave snapshot save backup.db
+  conclave snapshot status backup.db -w table
+  conclave snapshot restore backup.db -n restored`
+
+func newSnapshotCommand(a *cli.App) *cobra.Command {
+	group := cli.NewGroup("snapshot", "Save, check and restore a namespace or the cluster", snapshotHelp,
+		newSnapshotSaveCommand(a), newSnapshotStatusCommand(a), newSnapshotRestoreCommand(a))
+	group.Example = snapshotExample
+	return group
+}
+
+type snapshotJSON struct {
+	Hash      string    `json:"hash"`
+	Revision  int64     `json:"revision"`
+	Keys      int64     `json:"total_keys"`
+	Leases    int64     `json:"total_leases"`
+	Size      int64     `json:"total_size"`
+	Namespace string    `json:"namespace"`
+	Cluster   string    `json:"cluster_id"`
+	Made      time.Time `json:"made"`
+	Program   string    `json:"made_by"`
+}
+
+var snapshotHead = []string{"HASH", "REVISION", "TOTAL KEYS", "TOTAL LEASES", "TOTAL SIZE", "NAMESPACE", "MADE", "MADE BY"}
+
+func snapshotOf(h archive.Header, s archive.Summary) snapshotJSON {
+	return snapshotJSON{
+		Hash: fmt.Sprintf("%016x", s.Digest), Revision: h.Revision, Keys: s.Keys, Leases: s.Leases, Size: s.Bytes,
+		Namespace: h.Namespace, Cluster: fmt.Sprintf("%x", h.Cluster), Made: h.Made, Program: h.Program,
+	}
+}
+
+func (s snapshotJSON) row() []string {
+	return []string{
+		s.Hash, fmt.Sprint(s.Revision), fmt.Sprint(s.Keys), fmt.Sprint(s.Leases), output.FormatSize(s.Size), s.Namespace, output.FormatTime(s.Made), s.Program,
+	}
+}
+
+func newSnapshotStatusCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status FILE",
+		Short: "Check a snapshot, and show what is in it",
+		Args:  cli.Args("FILE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch header, err := BackupHeader(args[0]); {
+			case err != nil:
+				return err
+			case header != nil:
+				return showBackup(a, args[0])
+			}
+			show := a.NewProgress()
+			defer show.End()
+			checked := func(keys int64) { show.Keys("checking", keys, 0, 0) }
+			file, err := openSnapshot(cmd.Context(), args[0], checked)
+			if err != nil {
+				return snapshotFailed(args[0], err)
+			}
+			defer file.close()
+			contents, err := migrate.ReadContents(file.open, checked)
+			if file.etcd != nil {
+				contents.Bytes = file.etcd.Size
+			}
+			show.End()
+			if err != nil {
+				return snapshotFailed(args[0], err)
+			}
+			found := snapshotOf(contents.Header, contents.Summary)
+			return a.Print(output.Result{Data: found, Header: snapshotHead, Rows: [][]string{found.row()}})
+		},
+	}
+}
