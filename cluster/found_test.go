@@ -155,7 +155,7 @@ func TestFounderWithoutData(t *testing.T) {
 	config.PeerListeners = []net.Listener{ln}
 	waits := sync.OnceFunc(func() { close(listening) })
 	config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
-		if strings.Contains(message, "waits for the other founders") {
+		if strings.Contains(message, "waiting for the other founding members") {
 			waits()
 		}
 	}))

@@ -58,7 +58,7 @@ func TestVouch(t *testing.T) {
 			t.Errorf("%v, %v as %s: %v", c.cert.URIs, c.cert.IPAddresses, c.claims, err)
 		}
 	}
-	if err := knowing("https://10.0.0.2:1", "").livesAt(nil, "https://10.0.0.9:1"); err == nil || !strings.Contains(err.Error(), "no node is known") {
+	if err := knowing("https://10.0.0.2:1", "").livesAt(nil, "https://10.0.0.9:1"); err == nil || !strings.Contains(err.Error(), "no known node") {
 		t.Error(err)
 	}
 }
@@ -117,7 +117,7 @@ func TestDialerChecksTheName(t *testing.T) {
 		}
 		return p
 	}
-	for answers, want := range map[string]string{"b": "", "c": `not that of node "b"`} {
+	for answers, want := range map[string]string{"b": "", "c": `does not belong to node "b"`} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)

@@ -21,7 +21,7 @@ type Clock struct {
 // is done. A lease lives on only if it is renewed between two calls.
 func (c *Clock) Elapse(ctx context.Context, d time.Duration) error {
 	if err := c.cluster.Elapse(ctx, d); err != nil {
-		return fmt.Errorf("embed: time cannot pass: %w", err)
+		return fmt.Errorf("embed: cannot advance the clock: %w", err)
 	}
 	return nil
 }

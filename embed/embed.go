@@ -97,9 +97,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	case <-inner.Ready():
 		return n, nil
 	case <-n.done:
-		return nil, fmt.Errorf("embed: the node ended before it was ready: %w", n.err)
+		return nil, fmt.Errorf("embed: the node stopped before it was ready: %w", n.err)
 	case <-ctx.Done():
-		return nil, errors.Join(fmt.Errorf("embed: the node was not ready in time: %w", context.Cause(ctx)), n.Stop())
+		return nil, errors.Join(fmt.Errorf("embed: timed out waiting for the node to become ready: %w", context.Cause(ctx)), n.Stop())
 	}
 }
 
@@ -107,7 +107,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 // before the node announces it.
 func options(ctx context.Context, cfg Config) (node.Options, error) {
 	if cfg.Dir == "" {
-		return node.Options{}, errors.New("Config.Dir is empty: name a data directory")
+		return node.Options{}, errors.New("Config.Dir is empty: specify a data directory")
 	}
 	clients, clientURL, err := listen(ctx, "Config.ClientURL", cfg.ClientURL)
 	if err != nil {

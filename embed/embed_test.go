@@ -176,7 +176,7 @@ func TestPeersKnownByHost(t *testing.T) {
 		}
 		return err
 	}
-	if err := start(0, 1); err == nil || !strings.Contains(err.Error(), "the other nodes would refuse") {
+	if err := start(0, 1); err == nil || !strings.Contains(err.Error(), "the other nodes would reject") {
 		t.Errorf("a node with the certificate of another machine: %v", err)
 	}
 	var starting sync.WaitGroup

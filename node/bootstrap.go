@@ -26,8 +26,8 @@ func setBootstrap(cfg *cluster.Config, opts Options) {
 	}
 	cfg.TokenChanged = func(stored string) error {
 		if settings.TLS.PeerAutoTLS && defaultToken(settings.InitialClusterToken) && !defaultToken(stored) {
-			return errors.New("--peer-auto-tls derives its key from --initial-cluster-token, and this cluster has a token of its own: " +
-				"pass it at every start")
+			return errors.New("--peer-auto-tls derives its key from --initial-cluster-token, " +
+				"and this cluster uses a custom token: pass it at every start")
 		}
 		return nil
 	}

@@ -32,7 +32,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		return cluster.Config{}, err
 	}
 	if settings.TLS.PeerAutoTLS && defaultToken(settings.InitialClusterToken) {
-		opts.Log.Warn().Msg("--peer-auto-tls encrypts, but everybody knows the default --initial-cluster-token, and so may pass for a node: only a secret one keeps others out")
+		opts.Log.Warn().Msg("--peer-auto-tls encrypts peer traffic, but the default --initial-cluster-token is public, so anyone can impersonate a node: set a secret token")
 	}
 	_, peerConnections := connlimit.Limits()
 	clients := advertised(opts, n)
@@ -128,7 +128,7 @@ func newMachine(cache *store.Cache, recent int, log zerolog.Logger) func(cluster
 				Log:         c.Log,
 				Fatal: func(reason string) {
 					log.Fatal().Uint64("shard", c.Shard).Str("dir", c.Dir).
-						Msg(fmt.Sprintf("the state on disk cannot be relied on: %s; the process ends", reason))
+						Msg(fmt.Sprintf("the state on disk is unreliable: %s; the process ends", reason))
 				},
 			},
 		})

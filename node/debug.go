@@ -39,7 +39,7 @@ func openDebug(ctx context.Context, opts Options) (debugPort, error) {
 		return d, nil
 	case opts.Debug == nil: // otherwise net/http would serve http.DefaultServeMux
 		end()
-		return debugPort{}, errors.New("--listen-debug-url: this program has nothing to serve there")
+		return debugPort{}, errors.New("--listen-debug-url: this binary does not include a debug handler")
 	}
 	var err error
 	if d.sockets, err = listen(ctx, opts, "--listen-debug-url", url); err != nil {

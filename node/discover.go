@@ -48,7 +48,7 @@ func (n *Node) discover(ctx context.Context, s *config.Server) (err error) {
 	}
 	trust.InsecureSkipVerify = d.SkipVerify
 	self := discovery.Node{Name: s.Name, PeerURL: s.InitialAdvertisePeerURLs, Log: n.log}
-	n.log.Info().Msg("asking the discovery service for the other nodes of this cluster; this waits until it answers")
+	n.log.Info().Msg("querying the discovery service for the other nodes of this cluster; startup waits for its response")
 	if d.URL != "" {
 		transport := &http.Transport{TLSClientConfig: trust, Proxy: http.ProxyFromEnvironment}
 		defer transport.CloseIdleConnections()

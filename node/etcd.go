@@ -91,7 +91,7 @@ func (p *etcdPort) serve(n *Node, sockets ...socket) {
 	for _, s := range sockets {
 		n.serving.Go(func() {
 			if err := p.api.Serve(s, n.gate(s), n.http); err != nil {
-				n.fail(fmt.Errorf("the port for etcd's clients %s failed: %w", s.Addr(), err))
+				n.fail(fmt.Errorf("the etcd port %s failed: %w", s.Addr(), err))
 			}
 		})
 	}

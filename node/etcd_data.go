@@ -44,12 +44,12 @@ func adoptEtcdData(ctx context.Context, cfg cluster.Config, convert Converter) e
 			"delete it, or move it into an empty data directory to serve it", member)
 		return nil
 	case has.Member || has.Prepared && mark == nil:
-		return fmt.Errorf("%s has both Conclave's data and new or changed data of etcd. To serve etcd's, as after a restore, move %s "+
-			"into an empty directory and use that as --data-dir, on every node. To keep Conclave's, move %s away", cfg.Dir, member, member)
+		return fmt.Errorf("%s contains both Conclave data and new or changed etcd data. To serve the etcd data, as after a restore, move "+
+			"%s into an empty directory and use that as --data-dir, on every node. To keep the Conclave data, move %s away", cfg.Dir, member, member)
 	case convert == nil:
-		return fmt.Errorf("%s has the data of an etcd: start `conclave server` on it once to convert it", cfg.Dir)
+		return fmt.Errorf("%s contains etcd data: start `conclave server` on it once to convert it", cfg.Dir)
 	case has.Prepared:
-		cfg.Log.Warn().Msg("etcd's data or the settings have changed since the conversion, which has never served: converting again")
+		cfg.Log.Warn().Msg("etcd's data or the settings changed after the conversion, and the converted data was never served: converting again")
 	}
 	return convert(ctx, cfg, func() (string, error) { return newEtcdMark(&cfg, database) })
 }

@@ -69,7 +69,7 @@ func given(listeners []net.Listener, urls string) ([]socket, error) {
 	}
 	ports := config.Ports(endpoints)
 	if len(ports) != len(listeners) {
-		return nil, fmt.Errorf("%d listeners do not fit %d URLs", len(listeners), len(ports))
+		return nil, fmt.Errorf("%d listeners do not match %d URLs", len(listeners), len(ports))
 	}
 	var sockets []socket
 	for i, l := range listeners {

@@ -24,13 +24,13 @@ func newRegistry(n *Node) *prometheus.Registry {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		shardMetrics{c},
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "conclave_corruptions_total", Help: "Comparisons in which replicas differed (--corrupt-check-time).",
+			Name: "conclave_corruptions_total", Help: "Corruption checks that found diverged replicas (--corrupt-check-time).",
 		}, func() float64 { return float64(n.corrupt.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "conclave_client_connections", Help: "Open client connections.",
 		}, func() float64 { return float64(d.Open()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "conclave_client_connections_refused_total", Help: "Client connections refused because there were too many.",
+			Name: "conclave_client_connections_refused_total", Help: "Client connections rejected at the connection limit.",
 		}, func() float64 { return float64(d.Rejected()) }),
 	)
 	return registry
@@ -39,7 +39,7 @@ func newRegistry(n *Node) *prometheus.Registry {
 // certificateMetric returns how long a port's certificate is still valid.
 func certificateMetric(kind string, port *secure.Port) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "conclave_certificate_expires_seconds", Help: "Seconds until the node's certificate for a kind of port expires.",
+		Name: "conclave_certificate_expires_seconds", Help: "Seconds until the node's certificate expires, by type of port.",
 		ConstLabels: prometheus.Labels{"port": kind},
 	}, func() float64 { return time.Until(port.Expires()).Seconds() })
 }
@@ -57,25 +57,25 @@ var (
 	appliedDesc = prometheus.NewDesc("conclave_shard_applied_index",
 		"Index of the last log entry applied by this node's replica.", []string{"shard"}, nil)
 	termDesc = prometheus.NewDesc("conclave_shard_term",
-		"Raft term of the shard as this node knows it.", []string{"shard"}, nil)
+		"Current Raft term of the shard on this node.", []string{"shard"}, nil)
 	leadsDesc = prometheus.NewDesc("conclave_shard_is_leader",
-		"1 if this node leads the shard.", []string{"shard"}, nil)
+		"1 if this node is the leader of the shard.", []string{"shard"}, nil)
 	hasLeaderDesc = prometheus.NewDesc("conclave_shard_has_leader",
-		"1 if this node knows a leader of the shard.", []string{"shard"}, nil)
+		"1 if the shard has a leader known to this node.", []string{"shard"}, nil)
 	diskFreeDesc = prometheus.NewDesc("conclave_disk_free_bytes",
-		"Free bytes on the disk of the data directory, minus those waiting in memory to be written.", nil, nil)
+		"Free bytes on the data directory's disk, minus buffered writes.", nil, nil)
 	diskLeastDesc = prometheus.NewDesc("conclave_disk_least_bytes",
-		"Bytes that must stay free (--min-free-space).", nil, nil)
+		"Minimum free disk space in bytes (--min-free-space).", nil, nil)
 	noSpaceDesc = prometheus.NewDesc("conclave_no_space",
-		"1 for each node whose disk is nearly full; the cluster refuses writes that grow its state.", []string{"member"}, nil)
+		"1 for each node that is low on disk space; the cluster rejects writes that grow its state.", []string{"member"}, nil)
 	keysDesc = prometheus.NewDesc("conclave_keys_bytes",
 		"Size of all keys on this node's disk.", nil, nil)
 	historyDesc = prometheus.NewDesc("conclave_history_bytes",
-		"Size on this node's disk of the history of all keys (--auto-compaction-retention).", nil, nil)
+		"On-disk size of the key history on this node (--auto-compaction-retention).", nil, nil)
 	successorDesc = prometheus.NewDesc("conclave_has_successor",
-		"1 if another cluster was made of this one with --force-new-cluster, so that there are two.", nil, nil)
+		"1 if --force-new-cluster created a second cluster from this one (split brain).", nil, nil)
 	conflictsDesc = prometheus.NewDesc("conclave_peer_conflicts",
-		"Peers that are running, but belong to another cluster, have other data or reject this node.", nil, nil)
+		"Running peers that belong to another cluster, have different data or reject this node.", nil, nil)
 )
 
 // Describe sends the descriptions of all metrics.

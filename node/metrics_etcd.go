@@ -22,7 +22,7 @@ type etcdMetrics struct {
 
 func newEtcdMetrics(n *Node, s *config.Server) etcdMetrics {
 	m := etcdMetrics{n, s, prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "etcd_disk_wal_fsync_duration_seconds", Help: "Time that a sync of the Raft log takes.",
+		Name: "etcd_disk_wal_fsync_duration_seconds", Help: "Latency of Raft log fsyncs.",
 		Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
 	})}
 	logfile.OnDone(func(operation string, took time.Duration) {
@@ -39,16 +39,16 @@ func etcdDesc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	etcdHasLeader = etcdDesc("server_has_leader", "1 if this node knows a leader.")
-	etcdIsLeader  = etcdDesc("server_is_leader", "1 if this node leads.")
+	etcdHasLeader = etcdDesc("server_has_leader", "1 if the cluster has a leader known to this node.")
+	etcdIsLeader  = etcdDesc("server_is_leader", "1 if this node is the leader.")
 	etcdIsLearner = etcdDesc("server_is_learner", "1 if this node is a learner.")
-	etcdChanges   = etcdDesc("server_leader_changes_seen_total", "Leaders that this node has seen.")
+	etcdChanges   = etcdDesc("server_leader_changes_seen_total", "Leader changes that this node has seen.")
 	etcdApplied   = etcdDesc("server_proposals_applied_total", "Index of the last log entry that this node has applied.")
 	etcdCommitted = etcdDesc("server_proposals_committed_total", "Index of the last log entry that this node knows to be committed.")
 	etcdSize      = etcdDesc("mvcc_db_total_size_in_bytes", "Size of the state on this node's disk.")
-	etcdInUse     = etcdDesc("mvcc_db_total_size_in_use_in_bytes", "Size of the state on this node's disk, without deleted records, whose space a defragmentation frees.")
-	etcdQuota     = etcdDesc("server_quota_backend_bytes", "Largest state on this node's disk, if there is a limit.")
-	etcdVersion   = etcdDesc("server_version", "Version of etcd whose API is served.", "server_version")
+	etcdInUse     = etcdDesc("mvcc_db_total_size_in_use_in_bytes", "Size of the state on this node's disk, excluding deleted records that defragmentation would reclaim.")
+	etcdQuota     = etcdDesc("server_quota_backend_bytes", "Quota for the state on this node's disk, if one is set.")
+	etcdVersion   = etcdDesc("server_version", "Version of the etcd API that is served.", "server_version")
 )
 
 // Describe implements prometheus.Collector.

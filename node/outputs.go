@@ -30,7 +30,7 @@ func outputs(settings *config.Server, standard io.Writer) (io.Writer, error) {
 		}
 	}
 	if settings.EnableLogRotation && len(files) != 1 {
-		return nil, fmt.Errorf("--enable-log-rotation needs one file in --log-outputs, not %d", len(files))
+		return nil, fmt.Errorf("--enable-log-rotation requires exactly one file in --log-outputs, not %d", len(files))
 	}
 	for _, name := range files {
 		// It must be possible to write to the file from the beginning.
@@ -44,7 +44,7 @@ func outputs(settings *config.Server, standard io.Writer) (io.Writer, error) {
 		}
 		rotating := &lumberjack.Logger{Filename: name}
 		if err := errors.Join(file.Close(), json.Unmarshal([]byte(settings.LogRotation), rotating)); err != nil {
-			return nil, fmt.Errorf(`--log-rotation-config-json: must be like {"maxsize": 100}: %w`, err)
+			return nil, fmt.Errorf(`--log-rotation-config-json: must be a JSON object such as {"maxsize": 100}: %w`, err)
 		}
 		writers = append(writers, rotating)
 	}

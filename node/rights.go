@@ -98,7 +98,7 @@ func (n *Node) warnIfOpen() {
 	}
 	for _, url := range slices.Concat(n.urls, n.EtcdURLs()) {
 		if config.Remote(url) {
-			n.log.Warn().Msg(url + " lets everybody who reaches it do everything: enable users (conclave auth enable), or ask for client certificates (--client-cert-auth)")
+			n.log.Warn().Msg(url + " gives every client full access: enable authentication (conclave auth enable), or require client certificates (--client-cert-auth)")
 			return
 		}
 	}

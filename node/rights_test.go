@@ -125,7 +125,7 @@ func TestRights(t *testing.T) {
 	testtier.Slow(t)
 	g := startGuarded(t)
 	g.expect("", "KVService/Put", `{"key":"open","value":{"text":"1"}}`, "revision")
-	g.expect("", "AuthService/EnableAuth", `{}`, "there is no user")
+	g.expect("", "AuthService/EnableAuth", `{}`, "but does not exist")
 	g.expect("", "AuthService/AddUser", `{"name":"root","password":"secret-of-root"}`, "{}")
 	g.expect("", "AuthService/EnableAuth", `{}`, "{}")
 
@@ -150,7 +150,7 @@ func TestRights(t *testing.T) {
 	g.expect("basic:worker:secret-of-worker", "AuthService/GetAuth", `{}`, `"user":"worker"`)
 	g.expect("basic:worker:secret-of-worker", "KVService/Get", `{"key":"billing/a"}`, "a value")
 	g.expect("basic:worker:wrong", "KVService/Get", `{"key":"billing/a"}`, "unauthenticated: ")
-	g.expect(root, "MutexService/BreakMutex", `{"name":"m","reason":"it hangs"}`, "nobody holds")
+	g.expect(root, "MutexService/BreakMutex", `{"name":"m","reason":"it hangs"}`, "is not held")
 
 	g.expect(root, "AuthService/RevokeRole", `{"user":"worker","role":"billing"}`, "{}")
 	g.expect(worker, "KVService/Put", `{"key":"billing/a","value":{"text":"2"}}`, "permission_denied: ")

@@ -28,10 +28,10 @@ func openScratch(s *config.Server) (scratch, error) {
 func (s scratch) make(n *Node, bytes int64) (string, error) {
 	// The copy is sorted before it is written, so it takes its room twice.
 	if room := n.cluster.DiskRoom(); room.Least > 0 && room.Free-room.Least < 2*bytes {
-		return "", fmt.Errorf("the disk has no room for the snapshot, which is made beside the state: %d MiB are needed; save it with `conclave snapshot save`, which needs none", 2*bytes>>20)
+		return "", fmt.Errorf("not enough disk space for the snapshot's temporary file: %d MiB are needed; use `conclave snapshot save`, which needs no space on the node", 2*bytes>>20)
 	}
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return "", errors.Join(errors.New("cannot make a snapshot"), err)
+		return "", errors.Join(errors.New("cannot create a snapshot"), err)
 	}
 	return os.MkdirTemp(s.dir, "snapshot-")
 }

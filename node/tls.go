@@ -22,7 +22,7 @@ func (n *Node) warnOfPlain(lists ...[]socket) {
 		}
 	}
 	if len(open) > 0 {
-		n.log.Warn().Strs("urls", open).Msg("these ports are open to the network without TLS: whoever is on the way can read and change everything; use https URLs")
+		n.log.Warn().Strs("urls", open).Msg("these ports are open to the network without TLS: traffic can be intercepted and modified; use https URLs")
 	}
 }
 

@@ -72,7 +72,7 @@ func (n *Node) compact(ctx context.Context, keep retention) {
 				err = &cluster.RefusedError{Refusal: r}
 			}
 			if err != nil && ctx.Err() == nil {
-				n.log.Warn().Err(err).Str("namespace", ns.GetName()).Msg("cannot compact the history; trying again later")
+				n.log.Warn().Err(err).Str("namespace", ns.GetName()).Msg("cannot compact the history; retrying later")
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func (n *Node) compareStates(ctx context.Context) {
 		index, hashes, err := n.cluster.Hash(ctx, shard)
 		if err != nil {
 			if ctx.Err() == nil {
-				n.log.Warn().Err(err).Uint64("shard", shard).Msg("cannot compare the replicas; trying again later")
+				n.log.Warn().Err(err).Uint64("shard", shard).Msg("cannot compare the replicas; retrying later")
 			}
 			continue
 		}

@@ -57,10 +57,10 @@ var theNode = &user{root: true}
 func notLoggedIn() *logv1.Refusal {
 	return &logv1.Refusal{
 		Reason: logv1.Reason_REASON_NOT_LOGGED_IN,
-		Detail: "users are enabled, and the request does not say which one it comes from",
+		Detail: "authentication is enabled, and the request has no credentials",
 	}
 }
 
 func invalidToken() *logv1.Refusal {
-	return &logv1.Refusal{Reason: logv1.Reason_REASON_INVALID_TOKEN, Detail: "the token has ended; log in again"}
+	return &logv1.Refusal{Reason: logv1.Reason_REASON_INVALID_TOKEN, Detail: "the token has expired or was revoked; log in again"}
 }

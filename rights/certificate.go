@@ -54,7 +54,7 @@ func (c *certificate) ignored(etcdRules, fromEtcd bool) string {
 // holder returns the user that a certificate identifies, or why there is none.
 func (t *table) holder(c *certificate, etcdRules bool) (*user, *logv1.Refusal) {
 	name := c.Subject.CommonName
-	detail := fmt.Sprintf("users are enabled, and %q, the name in the certificate, is none", name)
+	detail := fmt.Sprintf("authentication is enabled, and the certificate's common name %q is not a user", name)
 	if why := c.ignored(etcdRules, t.GetFromEtcd()); why != "" {
 		detail = fmt.Sprintf("the client certificate %q does not identify a user: %s", name, why)
 	} else if u := t.named(name); u != nil {

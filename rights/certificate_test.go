@@ -27,7 +27,7 @@ func TestCertificateUsers(t *testing.T) {
 		"a node's":                   {authority.Node("root", nil, time.Hour), Config{}, "also valid for servers", "certificate of a peer"},
 		"without --client-cert-auth": {client, Config{IgnoreCertificates: true}, "", ""},
 		"dual use without it":        {dual, Config{IgnoreCertificates: true}, "also valid for servers", "--client-cert-auth"},
-		"unknown":                    {authority.Client("x", time.Hour), Config{}, "is none", "is none"},
+		"unknown":                    {authority.Client("x", time.Hour), Config{}, "is not a user", "is not a user"},
 	} {
 		for etcdRules, want := range map[bool]string{false: c.earlier, true: c.etcd} {
 			table := newTable(&queryv1.Rights{Enabled: true, EtcdCertificates: etcdRules, Users: []*queryv1.User{{Name: "root", Id: 1}}})

@@ -71,7 +71,7 @@ func NewGuard(c *cluster.Cluster, cfg Config) *Guard {
 func (g *Guard) Follow(ctx context.Context) {
 	changes, err := g.cluster.Subscribe(ctx, cluster.SystemShard, feed.System())
 	if err != nil {
-		g.log.Error().Err(err).Msg("cannot follow the changes of users and roles")
+		g.log.Error().Err(err).Msg("cannot watch users and roles for changes")
 		return
 	}
 	defer changes.Close()
@@ -183,7 +183,7 @@ func denied(u *user, need entry.Need) *logv1.Refusal {
 	case "read_write":
 		detail += "read and write "
 	case "nobody":
-		return &logv1.Refusal{Reason: logv1.Reason_REASON_PERMISSION_DENIED, Detail: "only the cluster itself does this"}
+		return &logv1.Refusal{Reason: logv1.Reason_REASON_PERMISSION_DENIED, Detail: "this operation is internal to the cluster"}
 	default:
 		detail += right + " "
 	}

@@ -50,7 +50,7 @@ func NewJWTs(cfg *config.JWT) (*JWTs, error) {
 // readSecret reads the secret that both signs and checks. It is any bytes.
 func (j *JWTs) readSecret(cfg *config.JWT) error {
 	if cfg.PrivateKey == "" {
-		return fmt.Errorf("sign-method=%s needs priv-key=FILE, a file with a secret", cfg.SignMethod)
+		return fmt.Errorf("sign-method=%s requires priv-key=FILE, a file that contains a secret", cfg.SignMethod)
 	}
 	secret, err := os.ReadFile(cfg.PrivateKey)
 	if err != nil {
@@ -66,7 +66,7 @@ func (j *JWTs) readSecret(cfg *config.JWT) error {
 // readKeys reads the keys from the files that there are.
 func readKeys[Private, Public any](j *JWTs, cfg *config.JWT, private func([]byte) (Private, error), public func([]byte) (Public, error)) error {
 	if cfg.PrivateKey == "" && cfg.PublicKey == "" {
-		return fmt.Errorf("sign-method=%s needs priv-key=FILE to sign tokens, or pub-key=FILE to check those of others", cfg.SignMethod)
+		return fmt.Errorf("sign-method=%s requires priv-key=FILE to sign tokens, or pub-key=FILE to verify tokens issued elsewhere", cfg.SignMethod)
 	}
 	if cfg.PrivateKey != "" {
 		key, err := readKey("priv-key", cfg.PrivateKey, private)
@@ -91,7 +91,7 @@ func readKey[Key any](name, file string, parse func([]byte) (Key, error)) (key K
 		return key, fmt.Errorf("%s: %w", name, err)
 	}
 	if key, err = parse(text); err != nil {
-		return key, fmt.Errorf("%s=%s is not such a key in PEM format, as the sign-method needs: name another file (%w)", name, file, err)
+		return key, fmt.Errorf("%s=%s is not a PEM key of the type that sign-method requires: specify another file (%w)", name, file, err)
 	}
 	return key, nil
 }
@@ -100,7 +100,7 @@ func readKey[Key any](name, file string, parse func([]byte) (Key, error)) (key K
 func (j *JWTs) fit(cfg *config.JWT) error {
 	if method, ok := j.method.(*jwt.SigningMethodECDSA); ok {
 		if bits := j.public.(*ecdsa.PublicKey).Curve.Params().BitSize; bits != method.CurveBits {
-			return fmt.Errorf("sign-method=%s needs a key of %d bits, not %d: name another file, or another method", cfg.SignMethod, method.CurveBits, bits)
+			return fmt.Errorf("sign-method=%s requires a key of %d bits, not %d: specify another file or method", cfg.SignMethod, method.CurveBits, bits)
 		}
 	}
 	if j.private == nil {
@@ -109,10 +109,10 @@ func (j *JWTs) fit(cfg *config.JWT) error {
 	const text = "anything"
 	signature, err := j.method.Sign(text, j.private)
 	if err != nil {
-		return fmt.Errorf("priv-key=%s cannot sign by %s: name another file (%w)", cfg.PrivateKey, cfg.SignMethod, err)
+		return fmt.Errorf("priv-key=%s cannot sign with %s: specify another file (%w)", cfg.PrivateKey, cfg.SignMethod, err)
 	}
 	if j.method.Verify(text, signature, j.public) != nil {
-		return fmt.Errorf("priv-key=%s was not made with pub-key=%s: name two that belong together", cfg.PrivateKey, cfg.PublicKey)
+		return fmt.Errorf("priv-key=%s does not match pub-key=%s: specify a matching key pair", cfg.PrivateKey, cfg.PublicKey)
 	}
 	return nil
 }

@@ -171,14 +171,14 @@ func TestJWTKeyMistakes(t *testing.T) {
 	_, otherPublic := keyFiles(t, rsaKey(t))
 	p384, p384Public := keyFiles(t, ecKey(t, elliptic.P384()))
 	for want, cfg := range map[string]config.JWT{
-		"must be one of RS256":                     {SignMethod: "none", PrivateKey: rsaPrivate},
-		"needs priv-key=FILE to sign tokens":       {SignMethod: "RS256"},
-		"needs priv-key=FILE, a file with":         {SignMethod: "HS256", PublicKey: rsaPublic},
-		"is empty":                                 {SignMethod: "HS256", PrivateKey: secretFile(t, "", 0o600)},
-		"no such file":                             {SignMethod: "RS256", PrivateKey: filepath.Join(t.TempDir(), "missing")},
-		"is not such a key in PEM format":          {SignMethod: "RS256", PrivateKey: p384},
-		"was not made with pub-key=" + otherPublic: {SignMethod: "RS256", PrivateKey: rsaPrivate, PublicKey: otherPublic},
-		"needs a key of 256 bits, not 384":         {SignMethod: "ES256", PublicKey: p384Public},
+		"must be one of RS256":                  {SignMethod: "none", PrivateKey: rsaPrivate},
+		"requires priv-key=FILE to sign tokens": {SignMethod: "RS256"},
+		"requires priv-key=FILE, a file that":   {SignMethod: "HS256", PublicKey: rsaPublic},
+		"is empty":                              {SignMethod: "HS256", PrivateKey: secretFile(t, "", 0o600)},
+		"no such file":                          {SignMethod: "RS256", PrivateKey: filepath.Join(t.TempDir(), "missing")},
+		"is not a PEM key of the type":          {SignMethod: "RS256", PrivateKey: p384},
+		"does not match pub-key=" + otherPublic: {SignMethod: "RS256", PrivateKey: rsaPrivate, PublicKey: otherPublic},
+		"requires a key of 256 bits, not 384":   {SignMethod: "ES256", PublicKey: p384Public},
 	} {
 		if _, err := NewJWTs(&cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %s", cfg, err, want)

@@ -23,7 +23,7 @@ const settleEvery = 5 * time.Second
 func (g *Guard) KeepLines(ctx context.Context) {
 	for pause.For(ctx, settleEvery) {
 		if err := g.settle(ctx); err != nil && ctx.Err() == nil {
-			g.log.Warn().Err(err).Msg("cannot end the waits of users who lost the right to them; trying again")
+			g.log.Warn().Err(err).Msg("cannot cancel the waits of users whose permissions were revoked; retrying")
 		}
 	}
 }

@@ -26,7 +26,7 @@ func (g *Guard) Login(ctx context.Context, name, password string) (text string, 
 		return "", time.Time{}, err
 	}
 	if !t.GetEnabled() {
-		return "", time.Time{}, refused(logv1.Reason_REASON_AUTH_DISABLED, "users are not enabled, so there is no need to log in")
+		return "", time.Time{}, refused(logv1.Reason_REASON_AUTH_DISABLED, "authentication is not enabled, so there is no need to log in")
 	}
 	u := t.named(name)
 	right, err := g.logins.try(ctx, t, name, u, password)
@@ -125,7 +125,7 @@ func (l *logins) try(ctx context.Context, t *table, name string, u *user, passwo
 		defer leave()
 	}
 	if exhausted() { // also by those who were before this one
-		return false, refused(logv1.Reason_REASON_LOGIN_FAILED, "too many wrong passwords; wait a minute")
+		return false, refused(logv1.Reason_REASON_LOGIN_FAILED, "too many failed logins; wait a minute")
 	}
 	hash := u.hash()
 	if hash == nil {
@@ -212,7 +212,7 @@ func (l *logins) hashPassword(ctx context.Context, password string) ([]byte, err
 	defer leave()
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), l.cost)
 	if errors.Is(err, bcrypt.ErrPasswordTooLong) {
-		return nil, refused(logv1.Reason_REASON_INVALID_ARGUMENT, "a password has at most 72 bytes")
+		return nil, refused(logv1.Reason_REASON_INVALID_ARGUMENT, "a password must have at most 72 bytes")
 	}
 	if err == nil {
 		err = ctx.Err() // it took its time, and the caller may have gone

@@ -67,7 +67,7 @@ func (g *Guard) ExportAuth(ctx context.Context, where cluster.Namespace, withAut
 		}
 	default:
 		export.Auth = etcdauth.Withheld()
-		export.Omitted = []string{"users and roles, which only a cluster administrator's snapshot has (a cluster that is restored from this one admits only a client certificate of root)"}
+		export.Omitted = []string{"users and roles, which only a cluster administrator's snapshot includes (a cluster restored from this snapshot accepts only a client certificate for root)"}
 	}
 	return export, nil
 }

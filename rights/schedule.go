@@ -32,7 +32,7 @@ func (p *proposal) checkRun(ctx context.Context, by *user, cmd *logv1.Command) (
 			found(entry.Need{Right: logv1.Right_RIGHT_WRITE, Thing: logv1.Thing_THING_QUEUE, Name: []byte(queue)})
 		})
 		if refusal.GetReason() == logv1.Reason_REASON_PERMISSION_DENIED { // the queue's name requires read
-			refusal.Detail = fmt.Sprintf("user %q may not write the queue to which schedule %q adds its jobs", by.GetName(), run.GetName())
+			refusal.Detail = fmt.Sprintf("user %q may not write the target queue of schedule %q", by.GetName(), run.GetName())
 		}
 		return refusal
 	})

@@ -75,7 +75,7 @@ func (u *user) visible(q *queryv1.Query, answer *queryv1.Answer) *queryv1.Answer
 		u.hideBreaks(ns, body.GetLease.GetLost())
 		lease := body.GetLease.GetLease()
 		if !u.seesLease(ns, lease) {
-			return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_NOT_OWNER, Detail: "the session is that of another user"}}
+			return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_NOT_OWNER, Detail: "the session belongs to another user"}}
 		}
 		if slices.ContainsFunc(lease.GetKeys(), func(key []byte) bool {
 			return !u.may(ns, entry.Need{Right: logv1.Right_RIGHT_READ, Thing: logv1.Thing_THING_KEY, Name: key})

@@ -261,10 +261,10 @@ func (c *check) permission(p *conclavev1.Permission, granted bool) {
 	}
 	whole := p.GetThing() == "" || p.GetThing() == "lease" || p.GetThing() == "cluster"
 	if whole && p.GetNames() != nil {
-		c.invalid("names", "can only be given for keys, mutexes, elections, queues and services")
+		c.invalid("names", "cannot be set for leases, the cluster or all resource types")
 	}
 	if p.GetThing() == "cluster" && p.GetNamespace() != "" {
-		c.invalid("namespace", "must be empty: the cluster is in none")
+		c.invalid("namespace", "must be empty for a cluster permission")
 	}
 	if max(len(p.GetName()), len(p.GetPrefix()), len(p.GetRange().GetFrom()), len(p.GetRange().GetTo())) > maxKeyBytes {
 		c.tooLarge("names", "must have at most %d bytes", maxKeyBytes)

@@ -77,19 +77,19 @@ func granted(end *queryv1.TicketEvent) (*queryv1.TicketEvent, error) {
 		return end, nil
 	case logv1.TicketOutcome_TICKET_OUTCOME_TIMED_OUT:
 		f = apierror.New(conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT,
-			"the wait ended without a grant; try again, or wait longer")
+			"the wait timed out; try again, or wait longer")
 	case logv1.TicketOutcome_TICKET_OUTCOME_CANCELED:
 		f = apierror.New(conclavev1.ErrorReason_ERROR_REASON_WAIT_CANCELED,
 			"the wait was canceled")
 	case logv1.TicketOutcome_TICKET_OUTCOME_SESSION_LOST:
 		f = apierror.New(conclavev1.ErrorReason_ERROR_REASON_SESSION_LOST,
-			"the session ended while it waited; open a new one and try again")
+			"the session ended during the wait; open a new session and try again")
 	default:
 		f = apierror.New(conclavev1.ErrorReason_ERROR_REASON_TICKET_NOT_FOUND,
 			"the wait has ended, and its outcome is no longer kept; try again with a new request_id")
 	}
 	if detail := end.GetDetail(); detail != "" {
-		f.Message += " (" + detail + ")"
+		f.Message += " (" + apierror.Reword(detail) + ")"
 	}
 	return nil, f
 }
@@ -103,5 +103,5 @@ func stillInLine(ctx context.Context, err error) error {
 		return err
 	}
 	return apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,
-		"the call ended before the wait did, and the place in line is kept; resend the same request to keep waiting, or cancel the wait").EndedBy(ctx)
+		"the call ended before the wait did, and the position in the wait queue is kept; resend the same request to keep waiting, or cancel the wait").EndedBy(ctx)
 }

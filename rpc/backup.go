@@ -25,7 +25,7 @@ const (
 
 // errStalled ends a backup or a restoration whose client does nothing.
 var errStalled = apierror.New(conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT,
-	"given up, because nothing was transferred for %s; start again, and use a file if a program at the other end of the pipe takes longer", backupPatience)
+	"timed out: no data was transferred for %s; start again, and use a file if the other end of the pipe is slow", backupPatience)
 
 // Backup streams the state of the whole cluster.
 func (h clusterHandler) Backup(ctx context.Context, _ *conclavev1.BackupRequest, stream *connect.ServerStream[conclavev1.BackupResponse]) error {
@@ -83,7 +83,7 @@ func pump(ctx context.Context, write func(io.Writer) error, send func([]byte) er
 // RestoreNamespace restores the backup of a namespace that the client streams.
 func (h clusterHandler) RestoreNamespace(ctx context.Context, stream *connect.ClientStream[conclavev1.RestoreNamespaceRequest]) (*conclavev1.RestoreNamespaceResponse, error) {
 	if !stream.Receive() {
-		return nil, errors.Join(stream.Err(), apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "there is no backup in the request"))
+		return nil, errors.Join(stream.Err(), apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "the request contains no backup"))
 	}
 	first := stream.Msg()
 	if err := asked(first, func(c *check) { c.restoration(first) }); err != nil {

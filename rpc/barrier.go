@@ -29,12 +29,12 @@ func planEnterBarrier(req *conclavev1.EnterBarrierRequest) (out change[conclavev
 		c.name("name", req.GetName())
 		between(c, "parties", req.GetParties(), 1, maxParties)
 		if _, known := conclavev1.OnLoss_name[int32(req.GetOnLoss())]; !known {
-			c.invalid("on_loss", "must be one of OnLoss, not %d", req.GetOnLoss())
+			c.invalid("on_loss", "must be an OnLoss value, not %d", req.GetOnLoss())
 		}
 		c.lease("lease_id", req.GetLeaseId())
 		c.wait(req.GetWait(), req.GetWaitForever())
 		if wait == 0 {
-			c.invalid("wait", "must be more than 0, or wait_forever set: the others have to come")
+			c.invalid("wait", "must be greater than 0 unless wait_forever is set: a barrier waits for the other parties")
 		}
 		c.card(req.GetCard())
 	})

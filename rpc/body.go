@@ -51,7 +51,7 @@ func refuseBody(w http.ResponseWriter) {
 	w.Header().Set("Connection", "close") // the body may follow all the same
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusRequestEntityTooLarge)
-	_, _ = fmt.Fprintf(w, `{"code":%q,"message":"the body of the request is larger than %d bytes"}`+"\n", connect.CodeResourceExhausted, maxBodyBytes)
+	_, _ = fmt.Fprintf(w, `{"code":%q,"message":"the request body is larger than %d bytes"}`+"\n", connect.CodeResourceExhausted, maxBodyBytes)
 }
 
 // streams reports whether a request may have more than one message.
@@ -96,9 +96,9 @@ func (b *body) Read(p []byte) (n int, err error) {
 		return n, err
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		b.w.Header().Set("Connection", "close") // nobody knows where the next request begins
-		return n, connect.NewError(connect.CodeDeadlineExceeded, errors.New("the body of the request comes too slowly"))
+		return n, connect.NewError(connect.CodeDeadlineExceeded, errors.New("timed out reading the request body"))
 	}
-	return n, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("the body of the request cannot be read: %w", err))
+	return n, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("cannot read the request body: %w", err))
 }
 
 // look fails the body if too little has arrived since the last look.

@@ -31,7 +31,7 @@ func (b browsers) guard(next http.Handler) http.Handler {
 		}
 		grpc := r.Method == http.MethodPost && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
 		if !grpc && len(b.answered) > 0 && !slices.Contains(b.answered, host) || fromBrowser(r) && !b.knows(host) {
-			http.Error(w, "this node is not called "+host+": see --host-whitelist", http.StatusMisdirectedRequest)
+			http.Error(w, "this node does not accept the host name "+host+": see --host-whitelist", http.StatusMisdirectedRequest)
 			return
 		}
 		next.ServeHTTP(w, r)

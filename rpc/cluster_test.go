@@ -50,7 +50,7 @@ func TestStatusTellsProblems(t *testing.T) {
 	h := clusterHandler{core: c, problems: func() []string { return []string{"the disk is full"} }}
 	drain()
 	res, err := h.GetStatus(t.Context(), &conclavev1.GetStatusRequest{})
-	want := "this node is stopping|shard 2 has no leader that this node knows; a majority of the nodes is needed|the disk is full"
+	want := "this node is shutting down|shard 2 has no leader known to this node; a quorum of the nodes is needed|the disk is full"
 	if got := strings.Join(res.GetProblems(), "|"); err != nil || got != want {
 		t.Errorf("problems: %s, %v", got, err)
 	}
@@ -62,7 +62,7 @@ func TestMoveLeaderFails(t *testing.T) {
 	f.set(ledBy("a"))
 	c.cluster = administered{fake: f, transfer: cluster.ErrUnavailable}
 	_, err := clusterHandler{core: c}.MoveLeader(t.Context(), &conclavev1.MoveLeaderRequest{To: "b"})
-	if err == nil || err.Error() != "b did not take over the leadership in time; check that it runs and has caught up" {
+	if err == nil || err.Error() != "the leadership transfer to b timed out; check that the node is running and has caught up" {
 		t.Errorf("%v", err)
 	}
 }

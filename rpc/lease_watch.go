@@ -71,7 +71,7 @@ func (s *core) missedLosses(ctx context.Context, where cluster.Namespace, id int
 	if err != nil {
 		return apierror.Unanswered(ctx, err)
 	}
-	return resync(revision, "events of the session were dropped; check what it holds and watch again")
+	return resync(revision, "session events were dropped; check the session's grants and watch again")
 }
 
 // resync returns the error for a watcher that has missed something.

@@ -81,7 +81,7 @@ func TestPages(t *testing.T) {
 	}
 
 	s.server.Drain()
-	if res, body := s.get(t, "/readyz"); res.StatusCode != http.StatusServiceUnavailable || body != "this node is stopping" {
+	if res, body := s.get(t, "/readyz"); res.StatusCode != http.StatusServiceUnavailable || body != "this node is shutting down" {
 		t.Errorf("drained: %d %q", res.StatusCode, body)
 	}
 	if res, body := s.get(t, "/livez"); res.StatusCode != http.StatusOK || body != "ok" {

@@ -70,7 +70,7 @@ func (c *check) schedule(s *conclavev1.Schedule) *schedules.Times {
 	known(c, "schedule.missed", s.GetMissed(), conclavev1.Missed_name)
 	c.within("schedule.job", func() {
 		if s.GetJob().GetDelay() != nil || s.GetJob().GetDedupId() != "" {
-			c.invalid("delay", "and dedup_id are not for jobs of schedules")
+			c.invalid("delay", "and dedup_id cannot be set for scheduled jobs")
 		}
 		c.text("namespace", s.GetJob().GetNamespace(), maxNameBytes)
 		c.text("request_id.client", s.GetJob().GetRequestId().GetClient(), maxNameBytes)
@@ -80,12 +80,12 @@ func (c *check) schedule(s *conclavev1.Schedule) *schedules.Times {
 		return nil // reported above
 	}
 	if _, err := schedules.Zone(s.GetTimeZone()); err != nil {
-		c.invalid("schedule.time_zone", "is wrong: %v", err)
+		c.invalid("schedule.time_zone", "is invalid: %v", err)
 		return nil
 	}
 	times, err := schedules.ParseNew(s.GetCron(), s.GetTimeZone())
 	if err != nil {
-		c.invalid("schedule.cron", "is wrong: %v", err)
+		c.invalid("schedule.cron", "is invalid: %v", err)
 	}
 	return times
 }

@@ -100,7 +100,7 @@ func isNamespaceID(text string) bool {
 }
 
 func (c *check) namespaceName(field, name string) {
-	const rule = "1 to 64 of a-z, 0-9, '-', '_' and '.', the first a letter or digit"
+	const rule = "1 to 64 of a-z, 0-9, '-', '_' and '.', starting with a letter or digit"
 	if len(name) == 0 || len(name) > maxNamespaceName {
 		c.invalid(field, "must be %s; it has %d bytes", rule, len(name))
 		return

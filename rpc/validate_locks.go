@@ -29,10 +29,10 @@ func (c *check) acquireLocks(req *conclavev1.AcquireLocksRequest) {
 				c.invalid("units", "must be at most room, %d, not %d", part.GetRoom(), part.GetUnits())
 			}
 			if part.GetUpgradable() && part.GetUnits() != 1 {
-				c.invalid("upgradable", "is for a reader, who takes 1 unit, not %d", part.GetUnits())
+				c.invalid("upgradable", "requires 1 unit, not %d", part.GetUnits())
 			}
 			if seen[part.GetName()] {
-				c.invalid("name", "%q is there twice", part.GetName())
+				c.invalid("name", "%q is listed twice", part.GetName())
 			}
 			seen[part.GetName()] = true
 		})
@@ -47,7 +47,7 @@ func (c *check) acquireLocks(req *conclavev1.AcquireLocksRequest) {
 
 func (c *check) ask(ask uint64) {
 	if ask == 0 {
-		c.invalid("ask", "is required: a number by which CancelLocks finds the request")
+		c.invalid("ask", "is required: a number that identifies the request for CancelLocks")
 	}
 }
 

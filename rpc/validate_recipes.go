@@ -35,7 +35,7 @@ func (c *check) enqueue(req *conclavev1.EnqueueRequest) {
 	c.duration("delay", req.GetDelay(), 0, maxJobDelay)
 	c.optionalName("group", req.GetGroup())
 	if req.GetAnyOrder() && req.GetGroup() == "" {
-		c.invalid("any_order", "needs a group")
+		c.invalid("any_order", "requires a group")
 	}
 	c.optionalName("dedup_id", req.GetDedupId())
 	between(c, "max_attempts", req.GetMaxAttempts(), 0, maxAttempts)

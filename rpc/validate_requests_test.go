@@ -103,7 +103,7 @@ func TestRecipeRules(t *testing.T) {
 		}, "max_attempts must be 0 to 1048576, not -1"},
 		{"any order of no group", func(c *check) {
 			c.enqueue(&conclavev1.EnqueueRequest{Queue: "q", AnyOrder: true})
-		}, "any_order needs a group"},
+		}, "any_order requires a group"},
 		{"many headers", func(c *check) {
 			c.enqueue(&conclavev1.EnqueueRequest{Queue: "q", Headers: labels(65, 0)})
 		}, "headers must have at most 64 entries, not 65"},
@@ -123,6 +123,6 @@ func TestRecipeRules(t *testing.T) {
 		}, "weight must be 0 to 1048576, not 1048577"},
 		{"listing", func(c *check) {
 			c.listing(&conclavev1.ListMutexesRequest{Namespace: "A"})
-		}, `namespace must be 1 to 64 of a-z, 0-9, '-', '_' and '.', the first a letter or digit; it is "A"`},
+		}, `namespace must be 1 to 64 of a-z, 0-9, '-', '_' and '.', starting with a letter or digit; it is "A"`},
 	})
 }

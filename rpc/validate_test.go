@@ -44,7 +44,7 @@ func TestTextRules(t *testing.T) {
 	text := func(s string) func(*check) { return func(c *check) { c.text("note", s, 1024) } }
 	space := func(s string) func(*check) { return func(c *check) { c.namespaceName("name", s) } }
 	place := func(s string) func(*check) { return func(c *check) { c.namespace(s) } }
-	const rule64 = "name must be 1 to 64 of a-z, 0-9, '-', '_' and '.', the first a letter or digit; it "
+	const rule64 = "name must be 1 to 64 of a-z, 0-9, '-', '_' and '.', starting with a letter or digit; it "
 	testRules(t, []rule{
 		{"name", name("invoice/42 – Ä"), ""},
 		{"longest name", name(long(256)), ""},

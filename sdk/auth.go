@@ -57,13 +57,13 @@ func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
 				return fromWire(err).from(at)
 			}
 			if res.GetEnabled() && res.GetUser() == "" {
-				return &Error{Reason: reasonUnauthenticated, Message: "the node does not accept the token"}
+				return &Error{Reason: reasonUnauthenticated, Message: "the node rejected the token"}
 			}
 			return nil
 		})
 	}
 	if err != nil {
-		return AuthInfo{}, withOp(err, "ask for the user")
+		return AuthInfo{}, withOp(err, "get the current user")
 	}
 	return AuthInfo{Enabled: res.GetEnabled(), User: res.GetUser(), Roles: res.GetRoles()}, nil
 }
@@ -72,13 +72,13 @@ func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
 // who may do everything.
 func (c *Client) EnableAuth(ctx context.Context) error {
 	_, err := call(ctx, c, repeats, procedures.EnableAuth, &conclavev1.EnableAuthRequest{})
-	return withOp(err, "enable users")
+	return withOp(err, "enable authentication")
 }
 
 // DisableAuth permits everything to everybody again. Users and roles stay.
 func (c *Client) DisableAuth(ctx context.Context) error {
 	_, err := call(ctx, c, repeats, procedures.DisableAuth, &conclavev1.DisableAuthRequest{})
-	return withOp(err, "disable users")
+	return withOp(err, "disable authentication")
 }
 
 // AddUser adds a user. Without a password, the user comes by client certificate.
@@ -102,7 +102,7 @@ func (c *Client) ChangePassword(ctx context.Context, name, password string) erro
 // RevokeTokens ends a user's logins. Whoever knows the password can log in again.
 func (c *Client) RevokeTokens(ctx context.Context, name string) error {
 	_, err := call(ctx, c, repeats, procedures.RevokeTokens, &conclavev1.RevokeTokensRequest{Name: name})
-	return withOp(err, "end the logins of %q", name)
+	return withOp(err, "revoke the tokens of %q", name)
 }
 
 // Users returns all users.

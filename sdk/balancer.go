@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNoInstance means that no instance of a service serves.
-var ErrNoInstance = errors.New("conclave: no instance of the service serves")
+var ErrNoInstance = errors.New("conclave: no instance of the service is serving")
 
 // avoidFor is how long an unreachable instance is used only if there is no other one.
 const avoidFor = 5 * time.Second
@@ -134,7 +134,7 @@ func (b *Balancer) follow() {
 			b.mu.Unlock()
 			first()
 			if err != nil {
-				b.client.log.Warn("the instances of a service are not current", "service", b.service, "error", err)
+				b.client.log.Warn("the list of a service's instances is stale", "service", b.service, "error", err)
 				break
 			}
 			listed = true

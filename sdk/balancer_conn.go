@@ -195,7 +195,7 @@ func (c *instanceConn) admit(p []byte) (move bool, err error) {
 	case c.http1:
 		move = !c.sending && requestLine.Match(p)
 	case c.condition == conditionFailed, !c.sending && time.Since(c.since) >= drain:
-		return false, fmt.Errorf("conclave: the instance at %s no longer serves: %w", c.address, net.ErrClosed)
+		return false, fmt.Errorf("conclave: the instance at %s is no longer serving: %w", c.address, net.ErrClosed)
 	}
 	c.sending = true
 	return move, nil

@@ -166,7 +166,7 @@ func (s *Session) undelivered(ctx context.Context, queues map[string]queueReques
 	}
 	grants, err := s.Grants(ctx)
 	if err != nil {
-		s.client.sessionLog.Warn("session: listing the claims failed; a job that was on its way may lose an attempt", "session", s.id, "error", err)
+		s.client.sessionLog.Warn("session: listing the claims failed; a job in transit may lose an attempt", "session", s.id, "error", err)
 	}
 	for _, g := range grants {
 		if q, open := queues[g.Name]; open && g.Kind == GrantClaim && g.Token > q.delivered {

@@ -73,7 +73,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		return nil, err
 	}
 	if i := slices.IndexFunc(urls, connection.IsSocket); i >= 0 && cfg.httpClient != nil {
-		return nil, invalid("WithHTTPClient cannot connect to %s: name an http or https endpoint", urls[i])
+		return nil, invalid("WithHTTPClient cannot connect to %s: specify an http or https endpoint", urls[i])
 	}
 	if cfg.dialTimeout < 0 || cfg.requestTimeout < 0 {
 		return nil, invalid("timeouts must not be negative")
@@ -111,7 +111,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 func (c *Client) waitForAnswer(ctx context.Context) error {
 	_, _, err := c.Members(ctx)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrUnavailable) {
-		silence := &Error{Reason: reasonUnavailable, Message: "no answer from " + strings.Join(c.Endpoints(), ", ")}
+		silence := &Error{Reason: reasonUnavailable, Message: "no response from " + strings.Join(c.Endpoints(), ", ")}
 		return interrupted(ctx, silence, false)
 	}
 	return err
@@ -183,7 +183,7 @@ func (c *Client) warnThatNoneServes(last *Error) {
 	}
 	c.mu.Unlock()
 	if due {
-		c.warnings.Warn("conclave: no endpoint serves; calls retry until their contexts are done", "endpoints", c.Endpoints(), "last", last)
+		c.warnings.Warn("conclave: no endpoint is available; calls retry until their contexts are done", "endpoints", c.Endpoints(), "last", last)
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 // Errors of counters. Value is where the counter is.
 var (
 	// ErrOutOfBounds means that a counter would pass a bound, or give IDs twice.
-	ErrOutOfBounds = newSentinel("the counter would pass a bound", "OUT_OF_BOUNDS")
+	ErrOutOfBounds = newSentinel("the counter would go out of bounds", "OUT_OF_BOUNDS")
 	// ErrValueChanged means that a counter has another value than expected.
-	ErrValueChanged = newSentinel("the counter has another value", "VALUE_CHANGED")
+	ErrValueChanged = newSentinel("the counter has a different value", "VALUE_CHANGED")
 )
 
 // Counter counts, exactly once for each call, and gives out IDs.

@@ -154,7 +154,7 @@ func (c *Client) logIn(ctx context.Context, at *node, timeout time.Duration, sin
 	return loginTimedOut()
 }
 
-func loginTimedOut() error { return noAnswer("no response to the login in time", connection.ErrUnsent) }
+func loginTimedOut() error { return noAnswer("the login timed out", connection.ErrUnsent) }
 
 // runLogin sends a login after a delay, and publishes its result.
 func (c *Client) runLogin(at *node, l *login, delay time.Duration) {

@@ -135,7 +135,7 @@ func parseEndpoint(raw, scheme string) (string, error) {
 
 func parseEndpoints(raw []string, scheme string) ([]string, error) {
 	if len(raw) == 0 {
-		return nil, invalid("no endpoints; name one such as http://127.0.0.1:7400")
+		return nil, invalid("no endpoints; specify one such as http://127.0.0.1:7400")
 	}
 	var urls []string
 	for _, r := range raw {

@@ -34,7 +34,7 @@ func fromWire(err error) *Error {
 	}
 	failure, ok := errors.AsType[*connect.Error](err)
 	if !ok {
-		return noAnswer("no answer", err)
+		return noAnswer("no response", err)
 	}
 	for _, detail := range failure.Details() {
 		value, err := detail.Value()
@@ -55,7 +55,7 @@ func fromWire(err error) *Error {
 // one before it was asked.
 func noAnswer(message string, cause error) *Error {
 	if wrong, ok := errors.AsType[*tls.CertificateVerificationError](cause); ok {
-		message = "its certificate cannot be trusted: " + strings.TrimPrefix(wrong.Err.Error(), "x509: ")
+		message = "its certificate is not trusted: " + strings.TrimPrefix(wrong.Err.Error(), "x509: ")
 	}
 	return &Error{Reason: reasonUnavailable, Message: message, cause: cause}
 }
@@ -92,7 +92,7 @@ func fromCode(failure *connect.Error) *Error {
 	}
 	if failure.Code() == connect.CodeNotFound && strings.Contains(failure.Message(), nothingThere) {
 		return &Error{
-			Reason: reasonUnavailable, Message: "the endpoint is a node that does not know this request; upgrade it",
+			Reason: reasonUnavailable, Message: "the endpoint is a node that does not support this request; upgrade it",
 			notConclave: true, unknownCall: true,
 		}
 	}
@@ -115,16 +115,16 @@ func fromCode(failure *connect.Error) *Error {
 	case connect.CodeUnimplemented:
 		e.Reason = reasonUnimplemented
 	case connect.CodeDeadlineExceeded, connect.CodeCanceled:
-		e.Reason, e.Message = reasonUnavailable, "no answer in time"
+		e.Reason, e.Message = reasonUnavailable, "timed out waiting for a response"
 	case connect.CodeUnavailable, connect.CodeUnknown, connect.CodeAborted, connect.CodeInternal:
 		e.Reason = reasonUnavailable
 	default:
 		e.Reason = reasonInternal
 	}
 	if e.Reason == reasonUnavailable && !connect.IsWireError(failure) {
-		e = noAnswer("no answer", failure.Unwrap())
+		e = noAnswer("no response", failure.Unwrap())
 		if errors.Is(failure, http.ErrSchemeMismatch) {
-			e.cause, e.notConclave, e.Message = nil, true, "the server there does not speak TLS; use http://, not https://"
+			e.cause, e.notConclave, e.Message = nil, true, "the server does not use TLS; use http://, not https://"
 		}
 	}
 	return e
@@ -244,7 +244,7 @@ func interrupted(ctx context.Context, last *Error, unknown bool) error {
 		if !unknown {
 			return ended
 		}
-		last = &Error{Message: "no answer yet"}
+		last = &Error{Message: "no response yet"}
 	}
 	failure := *last
 	switch {
@@ -252,11 +252,11 @@ func interrupted(ctx context.Context, last *Error, unknown bool) error {
 		if failure.Reason == reasonNoQuorum {
 			// The service's message adds that nothing happened, which is true of one
 			// attempt only.
-			failure.Message = "no majority of the nodes answers"
+			failure.Message = "there is no quorum"
 		}
 		return &Error{
 			Reason:  reasonOutcomeUnknown,
-			Message: "it may or may not have happened",
+			Message: "the request may or may not have taken effect",
 			cause:   &endedError{ended, &failure},
 		}
 	case failure.cause != nil:

@@ -65,7 +65,7 @@ func TestCallOfALaterRelease(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
 		err := dial(t, []string{"http://old"}, network{"old": old}.everywhere()).AddUser(ctx, "root", "")
-		const want = "http://old is a node that does not know this request; upgrade it"
+		const want = "http://old is a node that does not support this request; upgrade it"
 		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), want) {
 			t.Error(err)
 		}
@@ -127,7 +127,7 @@ func TestADeadServiceIsLogged(t *testing.T) {
 			_, err := c.Get(ctx, "a")
 			cancel()
 			// At 0 s and, in the second call, at 30 s.
-			if got, want := strings.Count(log.String(), "no endpoint serves"), min(calls, 2); got != want || err == nil {
+			if got, want := strings.Count(log.String(), "no endpoint is available"), min(calls, 2); got != want || err == nil {
 				t.Errorf("after call %d: %d lines, %v:\n%s", calls, got, err, log.String())
 			}
 		}
@@ -147,7 +147,7 @@ func TestSilenceIsLogged(t *testing.T) {
 			}
 			cancel()
 		}
-		if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "no answer in time") {
+		if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "timed out waiting for a response") {
 			t.Errorf("logged:\n%s", text)
 		}
 	})

@@ -30,7 +30,7 @@ func CheckHTTP(url string) Check {
 		}
 		defer func() { _ = res.Body.Close() }()
 		if res.StatusCode >= http.StatusBadRequest {
-			return fmt.Errorf("%s answers %s", url, res.Status)
+			return fmt.Errorf("%s returned %s", url, res.Status)
 		}
 		return nil
 	}
@@ -77,7 +77,7 @@ func (r *Registration) KeepChecked(every time.Duration, check Check) {
 			}
 			r.health.record(p, result)
 			if err := r.exclusively(ctx, func() error { return r.reportHealth(ctx) }); err != nil && ctx.Err() == nil {
-				r.session.client.log.Warn("the status of an instance is not current", "error", err) // the next check tries again
+				r.session.client.log.Warn("the registered status of an instance is stale", "error", err) // the next check tries again
 			}
 		}
 	})
@@ -101,7 +101,7 @@ func (r *Registration) reportHealth(ctx context.Context) error {
 	if failure != nil {
 		log.Warn("an instance is down: its health check fails", "error", failure)
 	} else {
-		log.Info("an instance serves: its health check succeeds")
+		log.Info("an instance is serving: its health check succeeds")
 	}
 	return r.update(ctx, SetStatus(status))
 }

@@ -80,7 +80,7 @@ func (k *keeper) run(ctx context.Context) {
 func (k *keeper) endIfGone(err error) bool {
 	gone := isReason(err, reasonLeaseNotFound, reasonNoNamespace)
 	if gone {
-		k.deadline.stop(&Error{Reason: reasonSessionLost, Message: "the service has ended the session", cause: err})
+		k.deadline.stop(&Error{Reason: reasonSessionLost, Message: "the server has ended the session", cause: err})
 	}
 	return gone
 }

@@ -156,7 +156,7 @@ func (s *Session) releaseLocks(ctx context.Context, id *requestID, holds []*conc
 func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 	s := l.session
 	if len(l.mutexes) == 0 {
-		return nil, invalid("there is no mutex to lock")
+		return nil, invalid("no mutex was specified")
 	}
 	req := &conclavev1.AcquireLocksRequest{
 		Namespace: s.client.namespaceAddress(),

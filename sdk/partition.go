@@ -18,7 +18,7 @@ const sharePatience = time.Second
 var (
 	// ErrPartitionsDiffer means that the members of the group divide another number of
 	// partitions, which Value has.
-	ErrPartitionsDiffer = newSentinel("the group divides another number of partitions", "PARTITIONS_DIFFER")
+	ErrPartitionsDiffer = newSentinel("the group has a different number of partitions", "PARTITIONS_DIFFER")
 	// ErrPartitionsChanged is the cause of the context in Group.Do when the member has other
 	// partitions now.
 	ErrPartitionsChanged = newSentinel("the partitions have changed", reasonPartitionsChanged)
@@ -63,7 +63,7 @@ func (s *Session) Partitions(name string, of int, opts ...GroupOption) *Group {
 func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partitions) error) (err error) {
 	// The service accepts a second join after a break, but the first Do has yet to leave.
 	if _, running := g.session.groups.LoadOrStore(g.name, nil); running {
-		return withOp(&Error{Reason: "ALREADY_HELD", Message: "this session is a member already"}, "join group %q", g.name)
+		return withOp(&Error{Reason: "ALREADY_HELD", Message: "this session is already a member"}, "join group %q", g.name)
 	}
 	defer g.session.groups.Delete(g.name)
 	if err := g.join(ctx); err != nil {

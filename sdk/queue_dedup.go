@@ -39,7 +39,7 @@ func (q *Queue) warnIfDead(ctx context.Context, id JobID) {
 		return
 	}
 	if job, err := q.Get(ctx, id); err == nil && job.State == JobDead {
-		q.client.log.Warn("queue: nothing was added, because a dead job has the dedup ID; kick or cancel it",
+		q.client.log.Warn("queue: nothing was added, because a dead-lettered job has the dedup ID; kick or cancel it",
 			"queue", q.name, "job", id, "dedup", job.DedupID)
 	}
 }

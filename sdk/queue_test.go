@@ -273,7 +273,7 @@ func TestEnqueueUnique(t *testing.T) {
 	if same, err := q.Enqueue(ctx, nil, conclave.WithDedup("daily")); err != nil || same != id {
 		t.Errorf("job %d, %v", same, err)
 	}
-	if !strings.Contains(logged.String(), "a dead job has the dedup ID") {
+	if !strings.Contains(logged.String(), "a dead-lettered job has the dedup ID") {
 		t.Errorf("logged: %s", &logged)
 	}
 	if err := q.Cancel(ctx, id, ""); err != nil {
@@ -357,7 +357,7 @@ func TestGroupsInOrderAndInAnyOrder(t *testing.T) {
 			t.Errorf("blocked: %+v, %v", job, err)
 		}
 	}
-	if _, err := q.Enqueue(ctx, nil, conclave.WithAnyOrder()); err == nil || !strings.Contains(err.Error(), "any_order needs a group") {
+	if _, err := q.Enqueue(ctx, nil, conclave.WithAnyOrder()); err == nil || !strings.Contains(err.Error(), "any_order requires a group") {
 		t.Errorf("any order of no group: %v", err)
 	}
 }

@@ -55,17 +55,17 @@ var (
 	ErrInvalid = newSentinel("invalid request", reasonInvalid, "DUPLICATE_KEY")
 	// ErrTooLarge is returned for a request that exceeds a limit, which the
 	// message names.
-	ErrTooLarge = newSentinel("over a limit", reasonTooLarge, "TOO_MANY_OPERATIONS", "TOO_MANY")
+	ErrTooLarge = newSentinel("limit exceeded", reasonTooLarge, "TOO_MANY_OPERATIONS", "TOO_MANY")
 	// ErrNamespaceNotFound means that the namespace does not exist.
 	ErrNamespaceNotFound = newSentinel("no such namespace", reasonNoNamespace)
 	// ErrNamespaceExists means that the namespace exists already.
-	ErrNamespaceExists = newSentinel("the namespace exists", "NAMESPACE_EXISTS")
+	ErrNamespaceExists = newSentinel("the namespace already exists", "NAMESPACE_EXISTS")
 	// ErrNamespaceNotEmpty is returned when a copy starts in a namespace with
 	// keys it did not import.
-	ErrNamespaceNotEmpty = newSentinel("the namespace has keys", "NAMESPACE_NOT_EMPTY")
+	ErrNamespaceNotEmpty = newSentinel("the namespace is not empty", "NAMESPACE_NOT_EMPTY")
 	// ErrImportConflict is returned when a namespace is not as the import
 	// expects, e.g. after another write; Revision is its current one.
-	ErrImportConflict = newSentinel("the namespace is not as the import expects", "IMPORT_CONFLICT")
+	ErrImportConflict = newSentinel("the namespace has changed since the last import", "IMPORT_CONFLICT")
 	// ErrMemberNotFound means that no node has the name.
 	ErrMemberNotFound = newSentinel("no such member", "MEMBER_NOT_FOUND")
 )
@@ -74,16 +74,16 @@ var (
 var (
 	// ErrUnauthenticated means that users are enabled, and the client is none: it has no
 	// WithUser and no certificate with a user's name, or the password is wrong.
-	ErrUnauthenticated = newSentinel("the client is no user", reasonUnauthenticated)
+	ErrUnauthenticated = newSentinel("not authenticated", reasonUnauthenticated)
 	// ErrPermissionDenied means that no role of the client's user permits this, or that the
 	// session is that of another user.
-	ErrPermissionDenied = newSentinel("no permission", reasonPermissionDenied, "NOT_OWNER")
+	ErrPermissionDenied = newSentinel("permission denied", reasonPermissionDenied, "NOT_OWNER")
 	// ErrUserNotFound and ErrRoleNotFound mean that no user or role has the name, and
 	// ErrUserExists and ErrRoleExists that one has it already.
 	ErrUserNotFound = newSentinel("no such user", "USER_NOT_FOUND")
 	ErrRoleNotFound = newSentinel("no such role", "ROLE_NOT_FOUND")
-	ErrUserExists   = newSentinel("the user exists", "USER_EXISTS")
-	ErrRoleExists   = newSentinel("the role exists", "ROLE_EXISTS")
+	ErrUserExists   = newSentinel("the user already exists", "USER_EXISTS")
+	ErrRoleExists   = newSentinel("the role already exists", "ROLE_EXISTS")
 )
 
 // Errors of keys, transactions and leases.
@@ -98,25 +98,25 @@ var (
 	ErrFutureRevision = newSentinel("the revision is in the future", "FUTURE_REVISION")
 	// ErrGuardFailed means that a guard's token, term or receipt is not the
 	// current one. Nothing was written.
-	ErrGuardFailed = newSentinel("a guard is not current", "GUARD_FAILED")
+	ErrGuardFailed = newSentinel("a fencing check (guard) failed", "GUARD_FAILED")
 	// ErrLeaseNotFound means that the lease has ended or never existed.
 	ErrLeaseNotFound = newSentinel("no such lease", reasonLeaseNotFound)
 	// ErrLeaseExists means that the requested lease ID is taken.
-	ErrLeaseExists = newSentinel("the lease exists", "LEASE_EXISTS")
+	ErrLeaseExists = newSentinel("the lease already exists", "LEASE_EXISTS")
 )
 
 // Errors of mutexes and elections.
 var (
 	// ErrHeld means that another session has the mutex or election: Holder says
 	// who, RetryAfter how long at most unless renewed.
-	ErrHeld = newSentinel("held by somebody else", "HELD", "LOCK_DELAY")
+	ErrHeld = newSentinel("held by another session", "HELD", "LOCK_DELAY")
 	// ErrAlreadyHeld means that the caller's session has the mutex or election;
 	// Token is its token.
-	ErrAlreadyHeld = newSentinel("held by this session already", "ALREADY_HELD")
+	ErrAlreadyHeld = newSentinel("already held by this session", "ALREADY_HELD")
 	// ErrAlreadyWaiting means that the caller's session is already in that line.
-	ErrAlreadyWaiting = newSentinel("this session waits for it already", "ALREADY_WAITING")
+	ErrAlreadyWaiting = newSentinel("this session is already waiting for it", "ALREADY_WAITING")
 	// ErrStaleToken means that the token or term is not the current one.
-	ErrStaleToken = newSentinel("the token is not the current one", reasonStaleToken)
+	ErrStaleToken = newSentinel("the fencing token is stale", reasonStaleToken)
 	// ErrNotHeld means that the mutex is not held.
 	ErrNotHeld = newSentinel("not held", reasonNotHeld)
 	// ErrWaitTimeout means that the wait reached the limit set by WithWait.
@@ -125,11 +125,11 @@ var (
 	// ErrDeadlock means that the wait could never end, because those it would wait for
 	// wait for the caller; Circle has them all. It is found if a mutex is locked with
 	// the context of Do, or of a Hold, that the program keeps meanwhile.
-	ErrDeadlock = newSentinel("the wait could never end", reasonDeadlock)
+	ErrDeadlock = newSentinel("waiting would deadlock", reasonDeadlock)
 	// ErrWaitCanceled means that the place in line was given up.
 	ErrWaitCanceled = newSentinel("the wait was canceled", reasonWaitCanceled)
 	// ErrNoLeader means that nobody leads the election.
-	ErrNoLeader = newSentinel("nobody leads", reasonNoLeader)
+	ErrNoLeader = newSentinel("the election has no leader", reasonNoLeader)
 	// ErrCandidateNotFound means that no candidate has the identity.
 	ErrCandidateNotFound = newSentinel("no such candidate", "CANDIDATE_NOT_FOUND")
 )
@@ -163,17 +163,17 @@ var (
 	ErrJobNotFound = newSentinel("no such job", reasonJobNotFound)
 	// ErrStaleReceipt means that the claim has ended; another worker may have the
 	// job.
-	ErrStaleReceipt = newSentinel("the receipt is not the current one", reasonStaleReceipt)
+	ErrStaleReceipt = newSentinel("the receipt is stale", reasonStaleReceipt)
 	// ErrWrongState means that the job's state does not allow the operation.
-	ErrWrongState = newSentinel("the job is in another state", reasonWrongState)
+	ErrWrongState = newSentinel("the current state does not allow this operation", reasonWrongState)
 	// ErrScheduleNotFound means that the schedule does not exist.
 	ErrScheduleNotFound = newSentinel("no such schedule", "SCHEDULE_NOT_FOUND")
 	// ErrScheduleExists means that a schedule has the name; see Replace.
-	ErrScheduleExists = newSentinel("the schedule exists", "SCHEDULE_EXISTS")
+	ErrScheduleExists = newSentinel("the schedule already exists", "SCHEDULE_EXISTS")
 	// ErrInstanceNotFound means that the instance does not exist.
 	ErrInstanceNotFound = newSentinel("no such instance", "INSTANCE_NOT_FOUND")
 	// ErrInstanceExists means that another session registered the instance.
-	ErrInstanceExists = newSentinel("the instance exists", "INSTANCE_EXISTS")
+	ErrInstanceExists = newSentinel("the instance already exists", "INSTANCE_EXISTS")
 )
 
 // ErrNoSpace is returned when a node's disk is too full for a request that would
@@ -181,18 +181,18 @@ var (
 // compacted, so delete in parts and compact after each. The request had no
 // effect. Calls are not retried, because making room may take an operator;
 // RetryAfter is how long to wait before trying again.
-var ErrNoSpace = newSentinel("a node's disk is too full", reasonNoSpace)
+var ErrNoSpace = newSentinel("a node is low on disk space", reasonNoSpace)
 
 // Cluster and connection errors. Calls that can be repeated safely retry all but
 // ErrClosed until their context is done.
 var (
 	// ErrUnavailable means that no endpoint answered.
-	ErrUnavailable = newSentinel("no endpoint answered", reasonUnavailable, reasonShuttingDown)
+	ErrUnavailable = newSentinel("no endpoint responded", reasonUnavailable, reasonShuttingDown)
 	// ErrNotUpgraded means that a node is too old for the request. A client goes on
 	// looking for one that is not, until its context is done.
-	ErrNotUpgraded = newSentinel("a node does not know the request", "NOT_UPGRADED", reasonUnimplemented)
+	ErrNotUpgraded = newSentinel("a node does not support the request", "NOT_UPGRADED", reasonUnimplemented)
 	// ErrNoQuorum means that a majority of the nodes is unavailable.
-	ErrNoQuorum = newSentinel("no majority of the nodes", reasonNoQuorum)
+	ErrNoQuorum = newSentinel("no quorum", reasonNoQuorum)
 	// ErrOverloaded means that too many requests are waiting.
 	ErrOverloaded = newSentinel("overloaded", reasonOverloaded)
 	// ErrOutcomeUnknown means that the mutation may or may not have taken effect.

@@ -8,7 +8,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-const registeredAgain = "somebody deregistered it, and it has been registered again"
+const registeredAgain = "another client deregistered it, and it has been registered again"
 
 // Registration is an instance registered by this session.
 type Registration struct {
@@ -173,7 +173,7 @@ func (r *Registration) poll(own Instance) error {
 		now, err := r.session.client.updateInstance(r.ctx, own.Service, own.ID, r.session.id, nil)
 		switch {
 		case isReason(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS"), err == nil && now.Created != own.Created:
-			r.cancel(&Error{Reason: reasonLost, Message: "somebody deregistered it"})
+			r.cancel(&Error{Reason: reasonLost, Message: "another client deregistered it"})
 		case err != nil:
 			return err
 		default:
@@ -202,13 +202,13 @@ func (r *Registration) lossIn(res *conclavev1.WatchInstancesResponse, own Instan
 		case Revision(now.GetCreateRevision()) != own.Created:
 			return nil // an earlier registration
 		case change.GetCause() == "deregistered":
-			return &Error{Reason: reasonLost, Message: "somebody deregistered it"}
+			return &Error{Reason: reasonLost, Message: "another client deregistered it"}
 		}
 		r.session.keeper.check() // the session has ended, too, and is about to learn of it
 		return nil
 	}
 	if res.GetSnapshot() {
-		return &Error{Reason: reasonLost, Message: "somebody deregistered it"}
+		return &Error{Reason: reasonLost, Message: "another client deregistered it"}
 	}
 	return nil
 }

@@ -140,7 +140,7 @@ func TestRegistrationEnds(t *testing.T) {
 	if err := c.DeregisterInstance(t.Context(), "api", "1"); err != nil {
 		t.Fatal(err)
 	}
-	if cause := ended(t, removed.Context()); !errors.Is(cause, conclave.ErrLost) || cause.Error() != "somebody deregistered it" {
+	if cause := ended(t, removed.Context()); !errors.Is(cause, conclave.ErrLost) || cause.Error() != "another client deregistered it" {
 		t.Errorf("removed: %v", cause)
 	}
 

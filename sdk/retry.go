@@ -115,7 +115,7 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 		a.client.answered()
 		if a.unknown && !a.waits && isReason(e, reasonUnauthenticated, reasonPermissionDenied) {
 			// The node rejected the retry without looking up the outcome of the earlier attempt.
-			return &Error{Reason: reasonOutcomeUnknown, Message: "it may or may not have happened", cause: e}
+			return &Error{Reason: reasonOutcomeUnknown, Message: "the request may or may not have taken effect", cause: e}
 		}
 		return e
 	}
@@ -125,7 +125,7 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	a.unknown = a.unknown || (a.effect != reads && !e.hadNoEffect())
 	if ctx.Err() != nil {
 		if !a.waits && ctx.Err() == context.DeadlineExceeded && a.silence() >= heardAfter*time.Duration(len(a.client.endpoints.nodes)) {
-			a.client.warnThatNoneServes(cmp.Or(a.last, &Error{Message: "no answer in time"}))
+			a.client.warnThatNoneServes(cmp.Or(a.last, &Error{Message: "timed out waiting for a response"}))
 		}
 		// The context cut the attempt short, so its error is no news.
 		return interrupted(ctx, a.last, a.unknown)
@@ -141,7 +141,7 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	if a.unknown && a.effect == repeats {
 		unclear := *e
 		unclear.Reason = reasonOutcomeUnknown
-		unclear.Message = "it may or may not have happened: " + e.Message
+		unclear.Message = "the request may or may not have taken effect: " + e.Message
 		return &unclear
 	}
 
@@ -166,7 +166,7 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 		// An attempt that is cut short would only make the outcome unknown.
 		wait = max(wait, time.Until(deadline)+leastAttempt)
 	}
-	a.client.log.Debug("trying again", "endpoint", at.url, "after", wait, "error", e)
+	a.client.log.Debug("retrying", "endpoint", at.url, "after", wait, "error", e)
 	if !pause.For(ctx, wait) {
 		return interrupted(ctx, a.last, a.unknown)
 	}

@@ -109,7 +109,7 @@ func lossOf(lost *conclavev1.Lost) *Error {
 	if e.Message == "" {
 		e.Message = "the session no longer holds it: it was broken, or released by another client"
 		if lost.GetKind() == conclavev1.Lost_KIND_CLAIM { // as if an extension had found out
-			e.cause = &Error{Reason: reasonStaleReceipt, Message: "the receipt is not current"}
+			e.cause = &Error{Reason: reasonStaleReceipt, Message: "the receipt is stale"}
 		}
 	}
 	switch lost.GetCause() {

@@ -35,9 +35,9 @@ func TestSchemeFollowsTLS(t *testing.T) {
 func TestTLSFilesThatAreMissing(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing.pem")
 	for want, option := range map[string]Option{
-		"WithTLSFiles: caFile: there is no file": WithTLSFiles(missing, "", ""),
-		"certFile: there is no file":             WithTLSFiles("", missing, missing),
-		"must be set together":                   WithTLSFiles("", "", missing),
+		"WithTLSFiles: caFile: file " + missing + " does not exist": WithTLSFiles(missing, "", ""),
+		"certFile: file " + missing + " does not exist":             WithTLSFiles("", missing, missing),
+		"must be set together":                                      WithTLSFiles("", "", missing),
 	} {
 		_, err := Dial(t.Context(), []string{"a:1"}, option)
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {

@@ -17,7 +17,7 @@ const graceToFinish = 20 * time.Second
 var errHandlerExited = errors.New("the handler's goroutine exited")
 
 // errStopping is why a context ends that FinishWithin had made outlast another.
-var errStopping = &Error{Reason: reasonReleased, Message: "asked to stop, and the time to finish is over"}
+var errStopping = &Error{Reason: reasonReleased, Message: "the worker is stopping, and its grace period is over"}
 
 // Handler does a job. Its error says what becomes of the job:
 //
@@ -70,7 +70,7 @@ func (v *verdict) Unwrap() error { return v.err }
 // e.g. ErrSessionLost. An outcome that the service does not record is logged; see WithLogger.
 func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOption) error {
 	if n < 1 {
-		return invalid("work on %q: needs 1 handler or more, not %d", w.name, n)
+		return invalid("work on %q: requires at least 1 handler, not %d", w.name, n)
 	}
 	cfg := workConfig{grace: graceToFinish}
 	for _, opt := range opts {

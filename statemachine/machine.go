@@ -118,7 +118,7 @@ func newApplier(db *store.DB) (*applier, error) {
 	batch := db.NewBatch()
 	a := &applier{db: db, shard: loadShard(batch), namespaces: make(map[keys.Namespace]*namespace)}
 	if a.shard.GetFormat() > FloorFormat {
-		return nil, fmt.Errorf("the directory has format %d, this program knows %d", a.shard.GetFormat(), FloorFormat)
+		return nil, fmt.Errorf("the directory has format %d; this version supports format %d", a.shard.GetFormat(), FloorFormat)
 	}
 	var live []*namespace
 	scanNamespaces(batch, func(id keys.Namespace, rec *storagev1.NamespaceRecord) {

@@ -83,14 +83,14 @@ type record interface {
 // would diverge.
 func mustDecode(key, value []byte, rec record) {
 	if err := rec.UnmarshalVT(value); err != nil {
-		panic(fmt.Sprintf("statemachine: the record at key %x does not decode: %v", key, err))
+		panic(fmt.Sprintf("statemachine: cannot decode the record at key %x: %v", key, err))
 	}
 }
 
 func mustEncode(rec record) []byte {
 	value, err := rec.MarshalVT()
 	if err != nil {
-		panic(fmt.Sprintf("statemachine: a %T does not encode: %v", rec, err))
+		panic(fmt.Sprintf("statemachine: cannot encode a %T: %v", rec, err))
 	}
 	return value
 }

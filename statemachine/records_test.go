@@ -45,7 +45,7 @@ func TestOtherFormatsAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := New(r.config).Open(make(chan struct{}))
-	if err == nil || !strings.Contains(err.Error(), "the directory has format 3, this program knows 2") {
+	if err == nil || !strings.Contains(err.Error(), "the directory has format 3; this version supports format 2") {
 		t.Errorf("got %v", err)
 	}
 }

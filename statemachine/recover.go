@@ -66,7 +66,7 @@ func (m *Machine) build(in io.Reader, path string, stop <-chan struct{}) (*stora
 		return nil, err
 	}
 	if shard := r.Header().GetShardId(); shard != m.config.Shard {
-		return nil, fmt.Errorf("the snapshot is of shard %d", shard)
+		return nil, fmt.Errorf("the snapshot belongs to shard %d", shard)
 	}
 	builder, err := store.NewBuilder(path, m.config.Store)
 	if err != nil {

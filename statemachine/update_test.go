@@ -214,11 +214,11 @@ func TestUnknownEntriesStopTheReplica(t *testing.T) {
 		entry dbsm.Entry
 		want  string
 	}{
-		"future format":   {dbsm.Entry{Index: 9, Cmd: []byte{7}}, "unknown log entry format 7, this program knows 1"},
+		"future format":   {dbsm.Entry{Index: 9, Cmd: []byte{7}}, "unknown log entry format 7; this version supports format 1"},
 		"garbage":         {dbsm.Entry{Index: 9, Cmd: []byte{1, 200}}, "malformed log entry"},
 		"unknown field":   {batch(9, 1, 0, withUnknownField(put("a", "1"))), "fields that are unknown"},
 		"unknown command": {batch(9, 1, 0, &logv1.Command{NamespaceId: 1}), "must be upgraded"},
-		"an index again":  {batch(1, 1, 0), "comes again"},
+		"an index again":  {batch(1, 1, 0), "out of order"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -51,7 +51,7 @@ func (f *Founder) Agree(ctx context.Context, opts Options) (*Plan, error) {
 			return nil, err
 		}
 		if plan == nil && !pause.For(ctx, retryPause/2+rand.N(retryPause)) {
-			return nil, fmt.Errorf("stopped before the founders agreed on a cluster: %w", context.Cause(ctx))
+			return nil, fmt.Errorf("stopped before the founding members agreed on a cluster: %w", context.Cause(ctx))
 		}
 	}
 }
@@ -84,8 +84,8 @@ func (a *agreement) attempt(ctx context.Context) (*Plan, error) {
 		}
 		switch {
 		case r == nil || r.Decided && !r.Plan.admits(a.self.Name, a.self.Incarnation):
-			absent = append(absent, fmt.Sprintf("node %q runs in a cluster that does not know this data directory: restore that node too, or else run "+
-				"`conclave member replace %s` against it and start this node with an empty directory and --initial-cluster-state existing", name, a.self.Name))
+			absent = append(absent, fmt.Sprintf("node %q runs in a cluster that does not recognize this data directory: restore that node too, or run `conclave "+
+				"member replace %s` against it and start this node with an empty directory and --initial-cluster-state existing", name, a.self.Name))
 		case r.Decided && a.self.Source.difference(name, r.Source) != "":
 			absent = append(absent, a.self.Source.difference(name, r.Source)+", and has started a cluster with it: to join that cluster, "+
 				"start this node with an empty directory and --initial-cluster-state existing")
@@ -104,7 +104,7 @@ func (a *agreement) attempt(ctx context.Context) (*Plan, error) {
 	}
 	if len(absent) > 0 && (!a.majority(ready) || time.Since(a.began) < a.Grace) {
 		slices.Sort(absent)
-		a.report(zerolog.WarnLevel, fmt.Sprintf("this node has %s, and waits for the other founders of its cluster; %s",
+		a.report(zerolog.WarnLevel, fmt.Sprintf("this node has %s, and is waiting for the other founding members of its cluster; %s",
 			a.self.Source.Label, strings.Join(absent, "; ")))
 		return nil, nil
 	}
@@ -196,7 +196,7 @@ func (a *agreement) broadcast(ctx context.Context, req Request) (responses map[s
 func (r *Record) check(name string) error {
 	switch {
 	case r.Name != name:
-		return fmt.Errorf("node %q answers there", r.Name)
+		return fmt.Errorf("the URL belongs to node %q", r.Name)
 	case r.Plan == nil && (r.Decided || r.Accepted != 0):
 		return errors.New("its response has no plan")
 	}
@@ -205,7 +205,7 @@ func (r *Record) check(name string) error {
 
 // mismatch says how the founders differ, and what to do.
 func (a *agreement) mismatch(responses map[string]Response) string {
-	parts := []string{"the founders of this cluster differ, so it serves nothing: this node has " + a.self.Source.Label}
+	parts := []string{"the founding members of this cluster do not match, so it cannot serve requests: this node has " + a.self.Source.Label}
 	sources, sameData := make(map[string]Source), true
 	for name, response := range responses { // all of them, so that each founder names the same node
 		if r := response.Record; r != nil && !r.Decided {

@@ -53,16 +53,16 @@ func (s Source) Names() []string {
 func (s Source) difference(name string, other Source) string {
 	switch {
 	case s.Digest != other.Digest && s.Converted && !s.Restored && s.Label == other.Label:
-		return fmt.Sprintf("node %q has other data at the same position, such as the password hashes that each member of etcd 3.4 computes itself", name)
+		return fmt.Sprintf("node %q has different data at the same position, such as the password hashes that each member of etcd 3.4 computes independently", name)
 	case s.Digest != other.Digest || s.Restored != other.Restored:
-		return fmt.Sprintf("node %q has other data, %s", name, other.Label)
+		return fmt.Sprintf("node %q has different data, %s", name, other.Label)
 	case !slices.Equal(s.Names(), other.Names()):
-		return fmt.Sprintf("node %q expects the members %s, and this node %s: restore with the same --initial-cluster on every node",
+		return fmt.Sprintf("node %q expects the members %s, but this node expects %s: restore with the same --initial-cluster on every node",
 			name, strings.Join(other.Names(), ", "), strings.Join(s.Names(), ", "))
 	case s.Origin != other.Origin:
-		return fmt.Sprintf("node %q was restored for another cluster: restore with the same program, --initial-cluster and --initial-cluster-token on every node", name)
+		return fmt.Sprintf("node %q was restored for a different cluster: restore with the same version, --initial-cluster and --initial-cluster-token on every node", name)
 	case !slices.Equal(s.DataShards, other.DataShards):
-		return fmt.Sprintf("node %q has %d data shards, and this node %d: use the same --data-shards on every node",
+		return fmt.Sprintf("node %q has %d data shards, but this node has %d: use the same --data-shards on every node",
 			name, len(other.DataShards), len(s.DataShards))
 	case s.Format != other.Format:
 		return fmt.Sprintf("node %q prepared its data with another version of Conclave: use the same version on every node", name)
@@ -81,5 +81,5 @@ func remedy(sources map[string]Source) string {
 			newest, best.Label)
 	}
 	return fmt.Sprintf("the newest data is on node %q, %s; stop the nodes, replace the directory \"member\" in the data directory "+
-		"of each other node by a copy of that of %q (with etcd's --wal-dir, copy that too), and start them", newest, best.Label, newest)
+		"of each other node with a copy from %q (with etcd's --wal-dir, copy that too), and start them", newest, best.Label, newest)
 }

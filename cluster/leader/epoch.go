@@ -18,7 +18,7 @@ func (l *Leader) follow(ctx context.Context) {
 		if term != 0 {
 			l.open(term)
 			if l.claim(ctx, term, moved) {
-				l.config.Log.Info().Uint64("epoch", term).Msg("this node leads the shard")
+				l.config.Log.Info().Uint64("epoch", term).Msg("this node is now the leader of the shard")
 				l.serve()
 				var scheduling sync.WaitGroup
 				scheduling.Go(func() { l.runSchedules(ctx, moved) })

@@ -12,7 +12,7 @@ var (
 	ErrOverloaded = errors.New("overloaded: too many commands are waiting")
 	// ErrNoSpace is returned when a node's disk is too full for a command that grows
 	// the state or deletes much at once.
-	ErrNoSpace = errors.New("no space: the disk of a node has too little room")
+	ErrNoSpace = errors.New("no space: a node is low on disk space")
 	// ErrTooLarge is returned for a command that does not fit in a log entry.
 	ErrTooLarge = errors.New("the command is too large")
 	// ErrOutcomeUnknown is returned when the command may have been applied, or may

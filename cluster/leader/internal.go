@@ -20,7 +20,7 @@ const maxRejectedPause = time.Second
 func (l *Leader) encodeCommand(command *logv1.Command) []byte {
 	data, err := entry.Internal(command, l.config.Floor()).MarshalVT()
 	if err != nil {
-		panic(fmt.Sprintf("leader: a command does not encode: %v", err))
+		panic(fmt.Sprintf("leader: cannot encode a command: %v", err))
 	}
 	return data
 }

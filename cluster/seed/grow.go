@@ -16,7 +16,7 @@ func Grow(open func() statemachine.IOnDiskStateMachine, snapshot io.Reader, then
 	machine := open()
 	index, err := machine.Open(never)
 	if err == nil && snapshot != nil && index != 0 {
-		err = fmt.Errorf("the state is not empty but at entry %d", index)
+		err = fmt.Errorf("the state is not empty: it is at entry %d", index)
 	}
 	if err == nil && snapshot != nil {
 		err = machine.RecoverFromSnapshot(snapshot, never)

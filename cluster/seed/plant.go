@@ -44,11 +44,11 @@ func Plant(host config.NodeHostConfig, r Replica) (err error) {
 	host.RaftAddress = r.Members[r.ID]
 	source := filepath.Join(host.NodeHostDir, fmt.Sprintf("seed-%d", r.Shard))
 	if err := r.export(source); err != nil {
-		return fmt.Errorf("cannot write the beginning of shard %d: %w", r.Shard, err)
+		return fmt.Errorf("cannot write the initial state of shard %d: %w", r.Shard, err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(source)) }()
 	if err := tools.ImportSnapshot(host, source, r.Members, r.ID); err != nil {
-		return fmt.Errorf("cannot begin the Raft log of shard %d: %w", r.Shard, err)
+		return fmt.Errorf("cannot initialize the Raft log of shard %d: %w", r.Shard, err)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func (m *Mux) admit(conn net.Conn) {
 	leave, pushed := m.handshakes.Add(c)
 	if pushed {
 		m.log.Warn().Int("limit", m.cfg.MaxHandshakes).
-			Msg("too many peer connections in their handshake: closed the oldest")
+			Msg("too many pending peer handshakes: closed the oldest connection")
 	}
 	go func() {
 		defer m.wg.Done()

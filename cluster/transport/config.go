@@ -14,7 +14,7 @@ import (
 
 // ErrNotYet is returned, or wrapped, by [Config].Admit if it cannot judge a peer yet.
 // The connection is closed, but the peer may retry.
-var ErrNotYet = errors.New("cannot judge this node yet")
+var ErrNotYet = errors.New("cannot verify this node yet")
 
 // Config is the configuration of a node's transport.
 type Config struct {

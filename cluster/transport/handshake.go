@@ -32,7 +32,7 @@ type RefusedError struct {
 
 // Error repeats the peer's reason.
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("refused by %v: %s", e.Peer, e.Reason)
+	return fmt.Sprintf("rejected by %v: %s", e.Peer, e.Reason)
 }
 
 // accept does the handshake of the accepting side, after the magic. It also answers if
@@ -51,13 +51,13 @@ func (t *Transport) accept(conn net.Conn) (Hello, error) {
 		v, reason = notNow, err.Error()
 	}
 	if v == accepted && !t.enroll(peer.Name) {
-		v, reason = notNow, "this node has too many connections from you already"
+		v, reason = notNow, "too many connections from this peer"
 	}
 	reply := answer{verdict: v, reason: reason, from: t.cfg.Self}
 	_, err = conn.Write(sealHandshake(nil, kindAnswer, reply.appendTo))
 	switch {
 	case v != accepted:
-		return Hello{}, fmt.Errorf("%v turned away: %s", peer, reason)
+		return Hello{}, fmt.Errorf("rejected %v: %s", peer, reason)
 	case err != nil:
 		t.dismiss(peer.Name)
 		return Hello{}, err
@@ -75,7 +75,7 @@ func (t *Transport) introduce(conn net.Conn, names []string) error {
 	}
 	body, err := readHandshake(conn, kindAnswer)
 	if err != nil {
-		return fmt.Errorf("no answer to the handshake: %w", err)
+		return fmt.Errorf("no response to the handshake: %w", err)
 	}
 	a, err := parseAnswer(body)
 	if err != nil {
@@ -96,7 +96,7 @@ func (t *Transport) introduce(conn net.Conn, names []string) error {
 		return &RefusedError{Peer: a.from, Reason: a.reason}
 	}
 	if own != accepted {
-		return fmt.Errorf("%v is not the peer of this node: %s", a.from, ownReason)
+		return fmt.Errorf("%v is not a peer of this node: %s", a.from, ownReason)
 	}
 	if a.verdict == notNow {
 		return fmt.Errorf("%v is not ready: %s", a.from, a.reason)
@@ -117,7 +117,7 @@ func (t *Transport) vouch(conn net.Conn, name string) error {
 // judge returns the verdict on a peer, and the reason unless it is accepted.
 func (t *Transport) judge(peer Hello) (verdict, string) {
 	if t.former(peer) {
-		return notNow, fmt.Sprintf("cluster %016x lost its majority, and cluster %016x has taken its place", peer.ClusterID, t.cfg.Self.ClusterID)
+		return notNow, fmt.Sprintf("cluster %016x lost quorum and was replaced by cluster %016x", peer.ClusterID, t.cfg.Self.ClusterID)
 	}
 	if peer.ClusterID != t.cfg.Self.ClusterID {
 		return refused, fmt.Sprintf("%q belongs to cluster %016x, but %q belongs to cluster %016x; one of them has the wrong data directory, or was first started with another --initial-cluster or cluster token",

@@ -142,7 +142,7 @@ func parseAnswer(b []byte) (answer, error) {
 	return a, err
 }
 
-var errShortHandshake = errors.New("handshake message ends early")
+var errShortHandshake = errors.New("truncated handshake message")
 
 func appendText(b []byte, s string) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(len(s)))

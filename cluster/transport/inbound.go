@@ -24,7 +24,7 @@ func (t *Transport) serve(conn net.Conn, identified func()) {
 
 	peer, err := t.accept(conn)
 	if err != nil {
-		t.log.Warn().Err(err).Stringer("remote", conn.RemoteAddr()).Msg("peer connection refused")
+		t.log.Warn().Err(err).Stringer("remote", conn.RemoteAddr()).Msg("peer connection rejected")
 		return
 	}
 	defer t.dismiss(peer.Name)
@@ -81,7 +81,7 @@ func (t *Transport) receiveChunk(payload []byte, order *chunkOrder) error {
 		return err
 	}
 	if accept := t.cfg.AcceptSnapshot; accept != nil && !accept(chunk.ShardID, chunk.ReplicaID) {
-		return fmt.Errorf("%w: replica %d of shard %d does not run here",
+		return fmt.Errorf("%w: replica %d of shard %d is not running on this node",
 			errBadFrame, chunk.ReplicaID, chunk.ShardID)
 	}
 	if room := t.cfg.RoomForSnapshot; room != nil && chunk.ChunkId == 0 && !room(chunk.ShardID, chunk.From) {

@@ -138,7 +138,7 @@ func (m *Mux) admitStranger(c *muxConn) {
 	c.setStranger(leave)
 	if pushed {
 		m.log.Warn().Int("limit", m.cfg.MaxStrangers).
-			Msg("too many connections of strangers on the peer port: closed the oldest")
+			Msg("too many unauthenticated connections on the peer port: closed the oldest")
 	}
 }
 

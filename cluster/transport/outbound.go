@@ -63,7 +63,7 @@ func (t *Transport) dial(ctx context.Context, target string) (*peerConn, error) 
 	addr := addrOf(target)
 	names := t.cfg.Registry.namesAt(addr)
 	if len(names) == 0 {
-		return nil, fmt.Errorf("transport: no node is known at %s", addr)
+		return nil, fmt.Errorf("transport: no known node at %s", addr)
 	}
 	if !t.enter() {
 		return nil, net.ErrClosed

@@ -100,7 +100,7 @@ func TestNamesInCertificates(t *testing.T) {
 	a, b, liar := start("n1", "n1"), start("n2", "n2"), start("n3", "n9")
 	a.knows(b).knows(liar).mustReach(t, b)
 	for _, dial := range []struct{ from, to *testPeer }{{a, liar}, {liar.knows(b), b}} {
-		if _, err := dial.from.dial(t, dial.to); err == nil || !strings.Contains(err.Error(), `not that of node "n3"`) {
+		if _, err := dial.from.dial(t, dial.to); err == nil || !strings.Contains(err.Error(), `does not belong to node "n3"`) {
 			t.Errorf("%s reaches %s: %v", dial.from.self.Name, dial.to.self.Name, err)
 		}
 	}

@@ -92,13 +92,13 @@ func checkDensity(payload []byte) error {
 				return errors.New("snapshot metadata in a batch")
 			}
 			if budget < 0 {
-				return errors.New("more messages than bytes for them")
+				return errors.New("message count exceeds the frame size")
 			}
 			return nil
 		})
 	})
 	if err == nil && budget < 0 {
-		err = errors.New("more messages than bytes for them")
+		err = errors.New("message count exceeds the frame size")
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %v", errBadFrame, err)

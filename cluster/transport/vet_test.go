@@ -44,7 +44,7 @@ func TestDenseBatchIsRefused(t *testing.T) {
 	entries := bytes.Repeat([]byte{0x5a, 0x01, 0x7f}, 1000)
 	nested := binary.AppendUvarint([]byte{0x0a}, uint64(len(entries)))
 	for name, payload := range map[string][]byte{"messages": empty, "entries": append(nested, entries...)} {
-		if _, err := decodeBatch(payload); !errors.Is(err, errBadFrame) || !strings.Contains(err.Error(), "more messages") {
+		if _, err := decodeBatch(payload); !errors.Is(err, errBadFrame) || !strings.Contains(err.Error(), "message count exceeds") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

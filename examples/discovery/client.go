@@ -26,7 +26,7 @@ func call(ctx context.Context, client *conclave.Client, n int, every time.Durati
 		}
 		response, err := web.Get("http://greeter/")
 		if errors.Is(err, conclave.ErrNoInstance) {
-			out.Print("client: no instance serves")
+			out.Print("client: no instance is serving")
 			continue
 		}
 		if err != nil {
@@ -35,7 +35,7 @@ func call(ctx context.Context, client *conclave.Client, n int, every time.Durati
 		answer, err := io.ReadAll(response.Body)
 		_ = response.Body.Close()
 		if err != nil || response.StatusCode != http.StatusOK {
-			return errors.Join(fmt.Errorf("the answer is %s", response.Status), err)
+			return errors.Join(fmt.Errorf("unexpected response: %s", response.Status), err)
 		}
 		out.Printf("client: %s", answer)
 		sent++

@@ -38,8 +38,8 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	endpoints := flags.String("endpoints", "", "comma-separated `URLs` of a cluster (default: start a node)")
 	role := flags.String("role", "both", "service, client or both")
 	name := flags.String("name", "greeter", "name of this instance")
-	requests := flags.Int("requests", 5, "how many requests to send; 0: until Ctrl-C")
-	every := flags.Duration("every", 300*time.Millisecond, "time between requests")
+	requests := flags.Int("requests", 5, "number of requests to send (0: until Ctrl-C)")
+	every := flags.Duration("every", 300*time.Millisecond, "interval between requests")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

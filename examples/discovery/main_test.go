@@ -23,7 +23,7 @@ func testRun(t *testing.T, endpoints string) {
 	if err := run(ctx, []string{"-endpoints", endpoints, "-requests", "3", "-every", "10ms"}, &out); err != nil || ctx.Err() != nil {
 		t.Fatal(err, ctx.Err())
 	}
-	if answers := strings.Count(out.String(), "client: hello from greeter\n"); answers != 3 || !strings.HasSuffix(out.String(), "greeter drains\n") {
+	if answers := strings.Count(out.String(), "client: hello from greeter\n"); answers != 3 || !strings.HasSuffix(out.String(), "greeter is draining\n") {
 		t.Errorf("%d answers, want 3, and then that the service drains:\n%s", answers, out.String())
 	}
 }

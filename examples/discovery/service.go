@@ -51,7 +51,7 @@ func serve(ctx context.Context, client *conclave.Client, name string, out *log.L
 			return context.Cause(live) // the session was lost: register again
 		}
 		// Clients first start nothing new, then the requests that they have begun end.
-		out.Printf("%s drains", name)
+		out.Printf("%s is draining", name)
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
 		drainErr := entry.Drain(last)

@@ -10,7 +10,7 @@ import (
 )
 
 // errStale means that the file has seen a newer token.
-var errStale = errors.New("refused by the file")
+var errStale = errors.New("rejected by the file")
 
 // journal is the shared file: a counter that knows nothing of Conclave but
 // compares tokens. Each write appends a line in one step, e.g. "token 7 count 3".

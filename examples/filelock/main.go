@@ -38,11 +38,11 @@ func main() {
 func run(ctx context.Context, args []string, stdout io.Writer) error {
 	flags := flag.NewFlagSet("filelock", flag.ExitOnError)
 	endpoints := flags.String("endpoints", "", "comma-separated `URLs` of a cluster (default: start a node)")
-	file := flags.String("file", "", "`path` of the file to count in (default: a temporary one)")
+	file := flags.String("file", "", "`path` of the counter file (default: a temporary file)")
 	name := flags.String("name", "worker", "name prefix of the workers")
-	workers := flags.Int("workers", 4, "how many workers to run")
-	increments := flags.Int("increments", 3, "how many times each worker counts")
-	ttl := flags.Duration("ttl", time.Second, "how long a worker that stalls keeps the mutex")
+	workers := flags.Int("workers", 4, "number of workers")
+	increments := flags.Int("increments", 3, "number of increments per worker")
+	ttl := flags.Duration("ttl", time.Second, "session TTL: how long a stalled worker keeps the mutex")
 	stall := flags.Bool("stall", true, "let the first worker stall past its TTL")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -79,6 +79,6 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 		return err
 	}
 	count, err := journal(*file).read("")
-	out.Printf("%d workers counted %d times each, and the file says %d", *workers, *increments, count)
+	out.Printf("%d workers counted %d times each, and the file contains %d", *workers, *increments, count)
 	return err
 }

@@ -30,9 +30,9 @@ func testRun(t *testing.T, endpoints string) {
 	}
 	for _, want := range []string{
 		`(?m)^worker-1 stalls while it holds token \d+$`,
-		`(?m)^worker-1 wakes up and writes with token \d+: refused by the file: it has seen token \d+$`,
+		`(?m)^worker-1 wakes up and writes with token \d+: rejected by the file: it has seen token \d+$`,
 		`(?m)^worker-[123] holds token \d+ and counts to 12$`,
-		`3 workers counted 4 times each, and the file says 12\n$`,
+		`3 workers counted 4 times each, and the file contains 12\n$`,
 	} {
 		if !regexp.MustCompile(want).Match(out.Bytes()) {
 			t.Errorf("no line like %s in\n%s", want, out.Bytes())

@@ -91,7 +91,7 @@ func (w *worker) stall(ctx context.Context) error {
 		}
 		err := w.file.write(old.Token(), count+1)
 		if !errors.Is(err, errStale) {
-			return fmt.Errorf("the late write was not refused, but: %v", err)
+			return fmt.Errorf("the late write was not rejected as stale: %v", err)
 		}
 		w.out.Printf("%s wakes up and writes with token %d: %v", w.name, old.Token(), err)
 		return nil

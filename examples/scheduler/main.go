@@ -36,8 +36,8 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	flags := flag.NewFlagSet("scheduler", flag.ExitOnError)
 	endpoints := flags.String("endpoints", "", "comma-separated `URLs` of a cluster (default: start a node)")
 	name := flags.String("name", "scheduler", "name of this process")
-	cron := flags.String("cron", "@every 1s", "when to write a report, if there is no schedule yet")
-	runs := flags.Int("runs", 3, "how many reports to write; 0: until Ctrl-C")
+	cron := flags.String("cron", "@every 1s", "cron expression for the reports, used if the schedule does not exist yet")
+	runs := flags.Int("runs", 3, "number of reports to write (0: until Ctrl-C)")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

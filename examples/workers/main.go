@@ -34,9 +34,9 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	flags := flag.NewFlagSet("workers", flag.ExitOnError)
 	endpoints := flags.String("endpoints", "", "comma-separated `URLs` of a cluster (default: start a node)")
 	name := flags.String("name", "worker", "name of this process")
-	mails := flags.Int("mails", 20, "how many mails to add")
-	handlers := flags.Int("handlers", 4, "how many to send at a time")
-	stay := flags.Bool("stay", false, "wait for more when the queue is empty, until Ctrl-C")
+	mails := flags.Int("mails", 20, "number of emails to enqueue")
+	handlers := flags.Int("handlers", 4, "number of emails to send concurrently")
+	stay := flags.Bool("stay", false, "keep waiting for jobs when the queue is empty, until Ctrl-C")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -31,9 +31,9 @@ var (
 	ErrVersion = errors.New("unknown archive format")
 	// ErrBolt means that a stream is a database file of etcd, which only etcd can
 	// restore.
-	ErrBolt = errors.New("this is a database file of etcd (bbolt), not an archive")
+	ErrBolt = errors.New("this is an etcd database file (bbolt), not an archive")
 	// ErrForeign means that a stream is neither an archive nor a database file of etcd.
-	ErrForeign = errors.New("this is not an archive: it does not begin like one")
+	ErrForeign = errors.New("this is not an archive: unrecognized file header")
 )
 
 // Header describes an archive.

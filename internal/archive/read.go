@@ -53,7 +53,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 	case n < len(magic)+1 || string(start[:len(magic)]) != magic:
 		return nil, foreign(start[:n])
 	case start[len(magic)] != Version:
-		return nil, fmt.Errorf("%w %d, this program knows %d", ErrVersion, start[len(magic)], Version)
+		return nil, fmt.Errorf("%w %d; this version supports format %d", ErrVersion, start[len(magic)], Version)
 	}
 	r.in = io.MultiReader(bytes.NewReader(start[:n]), in)
 	if _, err := r.readBytes(len(magic) + 1); err != nil {
@@ -170,10 +170,10 @@ func (r *Reader) finish() error {
 	}
 	switch {
 	case t.GetKeys() != uint64(r.digest.Count()) || t.GetLeases() != uint64(r.leases):
-		return fmt.Errorf("%w: it has %d keys and %d leases and should have %d and %d",
+		return fmt.Errorf("%w: found %d keys and %d leases, expected %d and %d",
 			ErrDamaged, r.digest.Count(), r.leases, t.GetKeys(), t.GetLeases())
 	case t.GetHash() != r.hash.Sum64():
-		return fmt.Errorf("%w: the hash of the blocks is wrong", ErrDamaged)
+		return fmt.Errorf("%w: block hash mismatch", ErrDamaged)
 	}
 	pad, err := r.readBytes(int(padding(r.size)))
 	if err != nil {
@@ -197,9 +197,9 @@ func (r *Reader) checkSum() error {
 	case n == 0:
 		return nil
 	case n != sha256.Size:
-		return fmt.Errorf("%w: it is followed by something other than a SHA-256", ErrDamaged)
+		return fmt.Errorf("%w: unexpected data after the end of the archive", ErrDamaged)
 	case !bytes.Equal(tail[:n], want):
-		return fmt.Errorf("%w: the SHA-256 at its end is wrong", ErrDamaged)
+		return fmt.Errorf("%w: SHA-256 mismatch", ErrDamaged)
 	}
 	r.sealed = true
 	return nil
@@ -216,7 +216,7 @@ func (r *Reader) read() ([]byte, error) {
 		return nil, nil
 	}
 	if length > maxBlockBytes {
-		return nil, fmt.Errorf("%w: a block claims %d bytes", ErrDamaged, length)
+		return nil, fmt.Errorf("%w: invalid block size of %d bytes", ErrDamaged, length)
 	}
 	block, err := r.readBytes(int(length))
 	if err != nil {
@@ -227,7 +227,7 @@ func (r *Reader) read() ([]byte, error) {
 		return nil, err
 	}
 	if crc32.Checksum(block, castagnoli) != binary.BigEndian.Uint32(word) {
-		return nil, fmt.Errorf("%w: the checksum of a block is wrong", ErrDamaged)
+		return nil, fmt.Errorf("%w: block checksum mismatch", ErrDamaged)
 	}
 	return block, nil
 }
@@ -238,7 +238,7 @@ func (r *Reader) readBytes(n int) ([]byte, error) {
 	r.buffer.Reset()
 	if _, err := io.CopyN(&r.buffer, r.in, int64(n)); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, fmt.Errorf("%w: it is cut off", ErrDamaged)
+			return nil, fmt.Errorf("%w: the file is truncated", ErrDamaged)
 		}
 		return nil, err
 	}

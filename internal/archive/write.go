@@ -161,7 +161,7 @@ func (w *writer) addKey(k *Key, revision int64) error {
 	case w.digest.Count() > 0 && bytes.Compare(k.Key, w.last) <= 0:
 		return fmt.Errorf("archive: key %q comes after key %q", k.Key, w.last)
 	case k.ModRevision > revision:
-		return fmt.Errorf("archive: key %q is of revision %d, after that of the archive, %d", k.Key, k.ModRevision, revision)
+		return fmt.Errorf("archive: key %q has revision %d, above the archive's revision %d", k.Key, k.ModRevision, revision)
 	}
 	w.last = append(w.last[:0], k.Key...)
 	w.digest.Add(k)

@@ -28,7 +28,7 @@ func Load(certFile, keyFile string) (Pair, error) {
 	}
 	key, ok := pair.PrivateKey.(crypto.Signer)
 	if !ok {
-		return Pair{}, fmt.Errorf("%s has a key that cannot sign", keyFile)
+		return Pair{}, fmt.Errorf("%s contains a key that cannot be used for signing", keyFile)
 	}
 	return Pair{pair.Leaf, key}, nil
 }
@@ -85,7 +85,7 @@ func (ca Pair) Revoke(list string, certFiles ...string) error {
 			return fmt.Errorf("%s is damaged: %w", list, err)
 		}
 		if err := old.CheckSignatureFrom(ca.Cert); err != nil {
-			return fmt.Errorf("%s was made by another CA: %w", list, err)
+			return fmt.Errorf("%s was issued by a different CA: %w", list, err)
 		}
 		earlier = old.RevokedCertificateEntries
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -109,7 +109,7 @@ func (ca Pair) Revoke(list string, certFiles ...string) error {
 			return fmt.Errorf("%s was not signed by this CA: %w", file, err)
 		}
 		if cert.Equal(ca.Cert) {
-			return fmt.Errorf("%s is the CA itself, which no list can revoke: replace it and all of its certificates", file)
+			return fmt.Errorf("%s is the CA certificate, which cannot be revoked: replace the CA and all of its certificates", file)
 		}
 		certs = append(certs, cert)
 	}

@@ -27,11 +27,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
 	// ErrForeign means that a file is no backup.
-	ErrForeign = errors.New("this is not a backup of a cluster")
+	ErrForeign = errors.New("this is not a cluster backup")
 	// ErrDamaged means that a backup is incomplete or was changed.
 	ErrDamaged = errors.New("damaged backup")
 	// ErrVersion means that this program does not know the format of a backup.
-	ErrVersion = errors.New("unknown format of a backup")
+	ErrVersion = errors.New("unknown backup format")
 )
 
 // Header describes a backup.
@@ -105,11 +105,11 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, ErrForeign
 	}
 	if version := start[len(magic)]; version != Version {
-		return nil, fmt.Errorf("%w: %d, this program knows %d", ErrVersion, version, Version)
+		return nil, fmt.Errorf("%w: %d; this version supports format %d", ErrVersion, version, Version)
 	}
 	length := binary.BigEndian.Uint32(start[len(magic)+1:])
 	if length > maxHeader {
-		return nil, fmt.Errorf("%w: its header has %d bytes", ErrDamaged, length)
+		return nil, fmt.Errorf("%w: invalid header size of %d bytes", ErrDamaged, length)
 	}
 	raw := make([]byte, length+4)
 	if _, err := io.ReadFull(r.in, raw); err != nil {
@@ -117,7 +117,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 	}
 	var h storagev1.BackupHeader
 	if crc32.Checksum(raw[:length], castagnoli) != binary.BigEndian.Uint32(raw[length:]) || h.UnmarshalVT(raw[:length]) != nil {
-		return nil, fmt.Errorf("%w: its header is wrong", ErrDamaged)
+		return nil, fmt.Errorf("%w: invalid header", ErrDamaged)
 	}
 	r.header = Header{Cluster: h.GetClusterId(), Shards: h.GetShardIds(), Made: time.UnixMilli(h.GetMadeMs()), Program: h.GetProgram()}
 	if ns := h.GetNamespace(); ns != nil {
@@ -153,14 +153,14 @@ func (r *Reader) checkSum() error {
 	got := make([]byte, sha256.Size+1)
 	n, err := io.ReadFull(r.plain, got)
 	if !errors.Is(err, io.ErrUnexpectedEOF) || !bytes.Equal(got[:n], want) {
-		return fmt.Errorf("%w: its checksum is wrong", ErrDamaged)
+		return fmt.Errorf("%w: checksum mismatch", ErrDamaged)
 	}
 	return io.EOF
 }
 
 func cutOff(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is cut off", ErrDamaged)
+		return fmt.Errorf("%w: the file is truncated", ErrDamaged)
 	}
 	return err
 }
@@ -196,7 +196,7 @@ func (s *state) advance() error {
 			return fmt.Errorf("%w: shard %d: %w", ErrDamaged, s.shard, err)
 		}
 		if shard := reader.Header().GetShardId(); shard != s.shard {
-			return fmt.Errorf("%w: the state of shard %d is that of shard %d", ErrDamaged, s.shard, shard)
+			return fmt.Errorf("%w: the section for shard %d contains the state of shard %d", ErrDamaged, s.shard, shard)
 		}
 		s.reader = reader
 		return nil

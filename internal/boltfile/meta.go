@@ -58,7 +58,7 @@ func view(path string, read func(*bolt.Tx) error) (err error) {
 	defer func() {
 		// The library trusts the file: invalid pages panic, and pages beyond its end are a fault.
 		if recover() != nil {
-			err = fmt.Errorf("%w: its pages make no sense; it was cut off or changed", ErrDamaged)
+			err = fmt.Errorf("%w: invalid pages; the file was truncated or modified", ErrDamaged)
 		}
 	}()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))

@@ -23,7 +23,7 @@ import (
 )
 
 // ErrDamaged means that a file is incomplete or was changed.
-var ErrDamaged = errors.New("damaged database file of etcd")
+var ErrDamaged = errors.New("damaged etcd database file")
 
 // File is a file that was read: its keys at the last revision, in key order.
 type File struct {
@@ -84,7 +84,7 @@ func checkSum(path string, size int64) error {
 		return err
 	}
 	if !bytes.Equal(want, sum.Sum(nil)) {
-		return fmt.Errorf("%w: its checksum is wrong", ErrDamaged)
+		return fmt.Errorf("%w: checksum mismatch", ErrDamaged)
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func checkSum(path string, size int64) error {
 func (f *File) read(ctx context.Context, tx *bolt.Tx, progress func(int64)) error {
 	keys := tx.Bucket(keyBucket)
 	if keys == nil {
-		return fmt.Errorf("%w: it has no keys of etcd 3", ErrDamaged)
+		return fmt.Errorf("%w: it contains no etcd v3 keys", ErrDamaged)
 	}
 	load, last, count := f.sorted.load(ctx), []byte(nil), int64(0)
 	for cursor, at, value := keys.Cursor(), []byte(nil), []byte(nil); ; {

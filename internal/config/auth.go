@@ -30,9 +30,9 @@ const (
 )
 
 func authFlags(flags *pflag.FlagSet, d *Auth) {
-	flags.String("auth-token", d.AuthToken, "what a login returns: simple, or jwt,sign-method=METHOD,pub-key=FILE,priv-key=FILE,ttl=5m")
-	flags.Int("auth-token-ttl", d.AuthTokenTTL, "seconds that simple tokens last")
-	flags.Int("bcrypt-cost", d.BcryptCost, "how much work it is to check a password that is set from now on: each step doubles it")
+	flags.String("auth-token", d.AuthToken, "type of auth token: simple, or jwt,sign-method=METHOD,pub-key=FILE,priv-key=FILE,ttl=5m")
+	flags.Int("auth-token-ttl", d.AuthTokenTTL, "lifetime of simple tokens in seconds")
+	flags.Int("bcrypt-cost", d.BcryptCost, "bcrypt cost for new passwords, 4 to 16; each step doubles the time of a login")
 }
 
 // JWT says how JWTs are signed and checked.
@@ -81,7 +81,7 @@ func (s *Server) checkAuth() error {
 	case s.Auth.AuthTokenTTL < 1 || s.Auth.AuthTokenTTL > mostTokenTTL:
 		return fmt.Errorf("--auth-token-ttl %d: must be 1 to 31622400, a year (seconds)", s.Auth.AuthTokenTTL)
 	case s.Auth.BcryptCost < leastBcryptCost || s.Auth.BcryptCost > mostBcryptCost:
-		return fmt.Errorf("--bcrypt-cost %d: must be 4 to 16, at which a login takes seconds", s.Auth.BcryptCost)
+		return fmt.Errorf("--bcrypt-cost %d: must be 4 to 16; at 16, a login takes seconds", s.Auth.BcryptCost)
 	}
 	return nil
 }

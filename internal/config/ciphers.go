@@ -29,7 +29,7 @@ func (s *Server) suites() ([]uint16, error) {
 			for _, safe := range tls.CipherSuites() {
 				names = append(names, safe.Name)
 			}
-			return nil, fmt.Errorf("--cipher-suites: %q is unknown or not safe: use some of %s", name, strings.Join(names, ", "))
+			return nil, fmt.Errorf("--cipher-suites: %q is unknown or insecure: choose from %s", name, strings.Join(names, ", "))
 		}
 		ids = append(ids, found.ID)
 	}

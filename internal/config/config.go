@@ -1,6 +1,7 @@
-// Package config reads a server's settings from flags, environment variables or a YAML
-// file, with etcd's names and precedence: a flag overrides its variable (CONCLAVE_, or ETCD_
-// for `conclave etcd`), which overrides the default. With a file, flags and variables are ignored.
+// Package config reads a server's settings from flags, environment variables or a YAML file,
+// under etcd's names. A flag overrides its CONCLAVE_ environment variable, which overrides its
+// ETCD_ one, which overrides the default. That holds for both `conclave server` and `conclave
+// etcd`. With a file, flags and environment variables are ignored.
 package config
 
 import (

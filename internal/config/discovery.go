@@ -31,17 +31,24 @@ type Discovery struct {
 }
 
 func discoveryFlags(flags *pflag.FlagSet) {
-	flags.String("discovery-endpoints", "", "a running cluster, of etcd or Conclave, where the nodes of a new one find each other")
-	flags.String("discovery-token", "", "name of the new cluster there")
-	flags.String("discovery-srv", "", "domain whose SRV records list the nodes of a new cluster")
-	for _, name := range []string{"discovery", "discovery-srv-name", "discovery-user", "discovery-password", "discovery-cacert", "discovery-cert", "discovery-key"} {
-		flags.String(name, "", "")
+	flags.String("discovery-endpoints", "", "endpoints of a running etcd or Conclave cluster that serves as the discovery service")
+	flags.String("discovery-token", "", "token that identifies the new cluster at the discovery service")
+	flags.String("discovery-srv", "", "DNS domain whose SRV records list the members of the new cluster")
+	flags.String("discovery-srv-name", "", "suffix of the SRV service name, to distinguish clusters in one domain")
+	flags.String("discovery", "", "URL of a directory at an etcd v2 discovery service")
+	flags.String("discovery-user", "", "user name for --discovery-endpoints")
+	flags.String("discovery-password", "", "password for --discovery-user")
+	flags.String("discovery-cacert", "", "path to the CA certificates that verify the discovery service")
+	flags.String("discovery-cert", "", "path to the client certificate for the discovery service")
+	flags.String("discovery-key", "", "path to the private key for --discovery-cert")
+	flags.Bool("discovery-insecure-skip-tls-verify", false, "do not verify the certificate of the discovery service")
+	flags.Bool("discovery-insecure-transport", true, "connect without TLS to discovery endpoints that have no scheme, unless other TLS flags are set")
+	for _, name := range []string{
+		"discovery", "discovery-srv-name", "discovery-user", "discovery-password", "discovery-cacert", "discovery-cert", "discovery-key",
+		"discovery-insecure-skip-tls-verify", "discovery-insecure-transport",
+	} {
 		flags.Lookup(name).Hidden = true
 	}
-	flags.Bool("discovery-insecure-skip-tls-verify", false, "")
-	flags.Lookup("discovery-insecure-skip-tls-verify").Hidden = true
-	flags.Bool("discovery-insecure-transport", true, "")
-	flags.Lookup("discovery-insecure-transport").Hidden = true
 }
 
 // WantsTLS reports whether endpoints without a scheme use TLS.

@@ -47,14 +47,14 @@ const (
 )
 
 func etcdFlags(flags *pflag.FlagSet, d *Etcd) {
-	flags.Int("max-txn-ops", d.MaxTxnOps, "most operations in a transaction of an etcd client")
-	flags.Int("max-request-bytes", d.MaxRequestBytes, "largest request of an etcd client, in bytes")
-	flags.Uint32("max-concurrent-streams", d.MaxConcurrentStreams, "most open calls on a connection of an etcd client")
-	flags.Duration("grpc-keepalive-min-time", d.KeepaliveMinTime, "an etcd client that pings more often is disconnected")
-	flags.Duration("grpc-keepalive-interval", d.KeepaliveInterval, "how long an etcd client may be silent until it gets a ping")
-	flags.Duration("grpc-keepalive-timeout", d.KeepaliveTimeout, "how long an etcd client may take to answer a ping")
-	flags.Bool("enable-grpc-gateway", d.EnableGateway, "serve etcd's API as JSON, too")
-	flags.String("feature-gates", "", "etcd's feature gates as NAME=true,...")
+	flags.Int("max-txn-ops", d.MaxTxnOps, "maximum number of operations in an etcd API transaction")
+	flags.Int("max-request-bytes", d.MaxRequestBytes, "maximum size of an etcd API request in bytes")
+	flags.Uint32("max-concurrent-streams", d.MaxConcurrentStreams, "maximum number of concurrent streams per etcd client connection")
+	flags.Duration("grpc-keepalive-min-time", d.KeepaliveMinTime, "minimum interval between pings from an etcd client; clients that ping more often are disconnected")
+	flags.Duration("grpc-keepalive-interval", d.KeepaliveInterval, "idle time after which the server pings an etcd client")
+	flags.Duration("grpc-keepalive-timeout", d.KeepaliveTimeout, "time to wait for an etcd client's response to a ping")
+	flags.Bool("enable-grpc-gateway", d.EnableGateway, "also serve the etcd API as JSON over HTTP")
+	flags.String("feature-gates", "", "etcd feature gates, as NAME=true,...")
 	hidden(flags)
 }
 
@@ -89,7 +89,7 @@ const (
 	batched       = "writes are batched automatically"
 	paced         = "compaction is paced automatically"
 	notTraced     = "tracing is not supported"
-	withDiscovery = "a node asks the discovery service until it answers"
+	withDiscovery = "requests to the discovery service are retried until they succeed"
 	noProxy       = "Conclave has no proxy mode"
 	etcdIgnores   = "etcd ignores this flag, too"
 	timedCalls    = "slow calls are not logged; see the metric conclave_rpc_duration_seconds"
@@ -111,10 +111,10 @@ var unusedFlags = []unused{
 	{"discovery-request-timeout", "5s", withDiscovery},
 	{"discovery-keepalive-time", "2s", withDiscovery},
 	{"discovery-keepalive-timeout", "6s", withDiscovery},
-	{"discovery-proxy", "", "the proxy in the variable HTTPS_PROXY is used"},
+	{"discovery-proxy", "", "the proxy in the environment variable HTTPS_PROXY is used"},
 	{"discovery-fallback", "exit", noProxy},
 
-	{"strict-reconfig-check", "true", "changes that would cost the majority are always refused"},
+	{"strict-reconfig-check", "true", "membership changes that would cause quorum loss are always rejected"},
 	{"pre-vote", "true", "pre-vote is always enabled"},
 	{"v2-deprecation", "write-only", "the v2 API is always enabled"},
 	{"enable-v2", "true", "the v2 API is always enabled"},
@@ -138,7 +138,7 @@ var unusedFlags = []unused{
 	{"compaction-batch-limit", "1000", paced},
 	{"compaction-sleep-interval", "", paced},
 	{"bootstrap-defrag-threshold-megabytes", "0", "disk space is reclaimed automatically"},
-	{"max-learners", "1", "there is one learner at a time"},
+	{"max-learners", "1", "only one learner is allowed at a time"},
 	{"downgrade-check-time", "5s", "a downgrade needs no preparation"},
 	{"unsafe-no-fsync", "false", "writes are always fsynced"},
 

@@ -100,8 +100,8 @@ func TestEtcdVariables(t *testing.T) {
 	}
 	want := []string{
 		"settings are taken from ETCD_CFG_LOG_FORMAT, ETCD_MAX_WALS, ETCD_NAME",
-		"a flag or a variable that begins with CONCLAVE_ overrides ETCD_LOG_LEVEL, ETCD_SNAPSHOT_COUNT",
-		"etcd has no setting for ETCD_NO_SUCH_THING, which has no effect",
+		"a flag or a CONCLAVE_ environment variable overrides ETCD_LOG_LEVEL, ETCD_SNAPSHOT_COUNT",
+		"ignoring ETCD_NO_SUCH_THING: no such etcd setting",
 		"--max-wals has no effect: old log files are deleted automatically",
 	}
 	if !slices.Equal(s.Notes, want) {

@@ -21,7 +21,7 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 	var content map[string]any
 	if err := yaml.Unmarshal(raw, &content); err != nil {
 		if before, _, found := strings.Cut(string(raw), "\u00a0"); found {
-			return fmt.Errorf("--config-file %s is not valid YAML: line %d has a non-breaking space, as text copied from a page does; replace it with a space",
+			return fmt.Errorf("--config-file %s is not valid YAML: line %d has a non-breaking space, which is common in text copied from a web page; replace it with a space",
 				file, strings.Count(before, "\n")+1)
 		}
 		return fmt.Errorf("--config-file %s is not valid YAML: %w", file, err)

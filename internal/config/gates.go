@@ -45,7 +45,7 @@ func (g *given) readGates() error {
 		name, value, _ := strings.Cut(entry, "=")
 		gate := gateOf(name)
 		if gate == nil {
-			return fmt.Errorf("--feature-gates: there is no gate %q", name)
+			return fmt.Errorf("--feature-gates: unknown feature gate %q", name)
 		}
 		on, err := strconv.ParseBool(strings.TrimSpace(value))
 		switch {

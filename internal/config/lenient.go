@@ -78,12 +78,12 @@ func (g *given) toleratePeerTLS(s *Server) {
 		g.ignored("because no peer URL is https, so nodes connect without TLS", f.all()...)
 		t.PeerCertFile, t.PeerKeyFile, t.PeerClientCertAuth, t.PeerAutoTLS = "", "", false, false
 	case f.auto.is && !f.cert.is && !f.key.is:
-		g.ignored("because --peer-auto-tls makes the certificates of all nodes", f.ca, f.revoked, f.cn, f.host, f.clientCert, f.clientKey)
+		g.ignored("because --peer-auto-tls generates the certificates of all nodes", f.ca, f.revoked, f.cn, f.host, f.clientCert, f.clientKey)
 	default:
 		g.ignored("because --peer-cert-file is set", f.auto)
 		t.PeerAutoTLS = false
 		if !f.ca.is {
-			g.warn("without --peer-trusted-ca-file, nodes check each other's certificates with the CAs that this system trusts")
+			g.warn("without --peer-trusted-ca-file, nodes verify each other's certificates against the system's CAs")
 		}
 		return
 	}

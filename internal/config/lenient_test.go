@@ -28,7 +28,7 @@ func TestEtcdModeTolerates(t *testing.T) {
 		"--client-cert-auth --trusted-ca-file=a":                          "connect without TLS",
 		"--listen-client-urls=http://127.0.0.1:1 --auto-tls":              "connect without TLS",
 		"--peer-auto-tls --initial-cluster=default=http://localhost:2380": "nodes connect without TLS",
-		peers + "--peer-cert-file=a --peer-key-file=b":                    "CAs that this system trusts",
+		peers + "--peer-cert-file=a --peer-key-file=b":                    "against the system's CAs",
 		peers + "--peer-auto-tls --peer-trusted-ca-file=a":                "--peer-trusted-ca-file: ignored",
 		"--bcrypt-cost=20":                                                "using 16",
 		"--auth-token-ttl=0":                                              "using 43200",
@@ -47,7 +47,7 @@ func TestEtcdModeTolerates(t *testing.T) {
 
 func TestURLMessages(t *testing.T) {
 	for args, want := range map[string]string{
-		"--listen-metrics-urls=https://127.0.0.1:2381": "https URLs in --listen-metrics-urls need",
+		"--listen-metrics-urls=https://127.0.0.1:2381": "https URLs in --listen-metrics-urls require",
 		"--listen-peer-urls=unix://localhost:2380":     "Unix sockets are supported for clients only",
 		"--listen-peer-urls=unixs://localhost:2380":    "Unix sockets are supported for clients only",
 	} {

@@ -38,7 +38,7 @@ func (g *given) fit(s *Server) {
 		s.SnapshotCount = leastSnapshotCount
 	}
 	if s.TLS.PeerSkipClientSAN && s.TLS.PeerClientCertFile == "" {
-		g.note("--peer-skip-client-san-verification has no effect without --peer-client-cert-file: nodes always check that a certificate names its node or its host")
+		g.note("--peer-skip-client-san-verification has no effect without --peer-client-cert-file: nodes always verify that a certificate names its node or its host")
 	}
 	if _, note, _ := readRetention(s.AutoCompactionMode, s.AutoCompactionRetention); note != "" {
 		g.notes = append(g.notes, note)

@@ -24,7 +24,7 @@ func readRetention(mode, value string) (r Retention, note string, err error) {
 	case value == "" || notNumber == nil && number == 0 || notPeriod == nil && period == 0:
 		return r, "", nil
 	case strings.HasPrefix(value, "-") || notNumber != nil && notPeriod != nil:
-		return r, "", fmt.Errorf("--auto-compaction-retention %q: must be a time such as 1h or, with --auto-compaction-mode revision, a number of revisions", value)
+		return r, "", fmt.Errorf("--auto-compaction-retention %q: must be a duration such as 1h or, with --auto-compaction-mode revision, a number of revisions", value)
 	case mode == "revision" && notNumber == nil:
 		return Retention{Revisions: number}, "", nil
 	case mode == "revision": // etcd counts its nanoseconds

@@ -19,9 +19,9 @@ func TestRetention(t *testing.T) {
 		{"periodic", "1000", Retention{For: 1000 * time.Hour}, "1000 hours", ""},
 		{"revision", "1000", Retention{Revisions: 1000}, "", ""},
 		{"revision", "1h", Retention{}, "not a number of revisions", ""},
-		{"periodic", "-1", Retention{}, "", "must be a time"},
-		{"periodic", "0.5", Retention{}, "", "must be a time"},
-		{"revision", "-1", Retention{}, "", "must be a time"},
+		{"periodic", "-1", Retention{}, "", "must be a duration"},
+		{"periodic", "0.5", Retention{}, "", "must be a duration"},
+		{"revision", "-1", Retention{}, "", "must be a duration"},
 		{"periodic", "9000000000", Retention{}, "", "means hours"},
 		{"sometimes", "1h", Retention{}, "", "one of periodic, revision"},
 	} {

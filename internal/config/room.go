@@ -58,5 +58,5 @@ func leastRoom(setting string) (func(total int64) int64, error) {
 		}
 		return func(int64) int64 { return n * unit.size }, nil
 	}
-	return nil, fmt.Errorf("--min-free-space %q: must be a size such as 512MiB, a share such as 10%%, auto, or 0 for no check", setting)
+	return nil, fmt.Errorf("--min-free-space %q: must be a size such as 512MiB, a percentage such as 10%%, auto, or 0 to disable the check", setting)
 }

@@ -50,29 +50,29 @@ type TLS struct {
 }
 
 func tlsFlags(flags *pflag.FlagSet, d *TLS) {
-	flags.String("cert-file", "", "certificate for https URLs for clients")
-	flags.String("key-file", "", "key of --cert-file")
-	flags.Bool("client-cert-auth", false, "clients need a certificate of a CA in --trusted-ca-file, as they always do if that is set")
-	flags.String("trusted-ca-file", "", "CAs of clients' certificates")
-	flags.String("client-crl-file", "", "revoked certificates of clients")
-	flags.String("client-cert-allowed-cn", "", "common names that clients' certificates may have, comma-separated (default: any)")
-	flags.String("client-cert-allowed-hostname", "", "host names of which clients' certificates need one, comma-separated")
-	flags.Bool("auto-tls", false, "make a certificate for https URLs for clients, in DATA-DIR/fixtures/client")
-	flags.String("peer-cert-file", "", "certificate for https URLs between nodes")
-	flags.String("peer-key-file", "", "key of --peer-cert-file")
-	flags.String("peer-client-cert-file", "", "certificate for connections to other nodes, if --peer-cert-file is for servers only")
-	flags.String("peer-client-key-file", "", "key of --peer-client-cert-file")
-	flags.Bool("peer-skip-client-san-verification", false, "with --peer-client-cert-file: accept the client certificates of nodes for any host")
-	flags.Bool("peer-client-cert-auth", false, "nodes check each other's certificates, as they always do with https")
-	flags.String("peer-trusted-ca-file", "", "CAs of the nodes' certificates")
-	flags.String("peer-crl-file", "", "revoked certificates of nodes")
-	flags.String("peer-cert-allowed-cn", "", "common names that nodes' certificates may have, comma-separated (default: any)")
-	flags.String("peer-cert-allowed-hostname", "", "host names of which nodes' certificates need one, comma-separated")
-	flags.Bool("peer-auto-tls", false, "make certificates for https URLs between nodes; only a secret --initial-cluster-token keeps others out")
-	flags.Int("self-signed-cert-validity", d.SelfSignedCertValidity, "years for which --auto-tls and --peer-auto-tls make certificates")
-	flags.String("cipher-suites", "", "cipher suites for TLS 1.2, comma-separated (default: Go's)")
-	flags.String("tls-min-version", d.TLSMinVersion, "oldest version of TLS to accept: TLS1.2 or TLS1.3")
-	flags.String("tls-max-version", "", "newest version of TLS to accept: TLS1.2 or TLS1.3 (default: the newest)")
+	flags.String("cert-file", "", "path to the TLS certificate for https client URLs")
+	flags.String("key-file", "", "path to the private key for --cert-file")
+	flags.Bool("client-cert-auth", false, "require client certificates (mTLS); they are always required if --trusted-ca-file is set")
+	flags.String("trusted-ca-file", "", "path to the CA certificates that verify client certificates")
+	flags.String("client-crl-file", "", "path to the revocation list (CRL) for client certificates")
+	flags.String("client-cert-allowed-cn", "", "allowed common names of client certificates, comma-separated (default: any)")
+	flags.String("client-cert-allowed-hostname", "", "allowed host names of client certificates, comma-separated; one must match")
+	flags.Bool("auto-tls", false, "generate a self-signed certificate for https client URLs, in DATA-DIR/fixtures/client")
+	flags.String("peer-cert-file", "", "path to the TLS certificate for https peer URLs")
+	flags.String("peer-key-file", "", "path to the private key for --peer-cert-file")
+	flags.String("peer-client-cert-file", "", "path to the certificate for outgoing peer connections, if --peer-cert-file is a server-only certificate")
+	flags.String("peer-client-key-file", "", "path to the private key for --peer-client-cert-file")
+	flags.Bool("peer-skip-client-san-verification", false, "with --peer-client-cert-file, do not verify the host names in peers' client certificates")
+	flags.Bool("peer-client-cert-auth", false, "require peer certificates (mTLS); they are always required with https peer URLs")
+	flags.String("peer-trusted-ca-file", "", "path to the CA certificates that verify peer certificates")
+	flags.String("peer-crl-file", "", "path to the revocation list (CRL) for peer certificates")
+	flags.String("peer-cert-allowed-cn", "", "allowed common names of peer certificates, comma-separated (default: any)")
+	flags.String("peer-cert-allowed-hostname", "", "allowed host names of peer certificates, comma-separated; one must match")
+	flags.Bool("peer-auto-tls", false, "generate certificates for https peer URLs; peers are authenticated only if --initial-cluster-token is secret")
+	flags.Int("self-signed-cert-validity", d.SelfSignedCertValidity, "validity in years of the certificates that --auto-tls and --peer-auto-tls generate")
+	flags.String("cipher-suites", "", "allowed TLS 1.2 cipher suites, comma-separated (default: Go's defaults)")
+	flags.String("tls-min-version", d.TLSMinVersion, "minimum TLS version: TLS1.2 or TLS1.3")
+	flags.String("tls-max-version", "", "maximum TLS version: TLS1.2 or TLS1.3 (default: the newest)")
 }
 
 // set is a TLS flag and whether it is set.
@@ -156,7 +156,7 @@ func (s *Server) checkTLS() error {
 		case used != "" && !https:
 			return fmt.Errorf("%s only applies to https URLs: set %s to one such as %s", used, port.flag, port.such)
 		case https && !f.auto.is && !(f.cert.is && f.key.is):
-			return fmt.Errorf("https URLs in %s need %s and %s, which `conclave cert` makes, or %s", port.flag, f.cert.flag, f.key.flag, f.auto.flag)
+			return fmt.Errorf("https URLs in %s require %s and %s, which `conclave cert` generates, or %s", port.flag, f.cert.flag, f.key.flag, f.auto.flag)
 		case https:
 			if err := f.check(port.kind, s.AsEtcd); err != nil {
 				return err
@@ -184,15 +184,15 @@ func (f *portFlags) check(kind secure.Kind, asEtcd bool) error {
 		return fmt.Errorf("%s and %s cannot both be set", f.cn.flag, f.host.flag)
 	case kind == secure.Peers && f.auto.is:
 		if other := first(f.ca, f.revoked, f.cn, f.host); other != "" {
-			return fmt.Errorf("%s and %s cannot both be set: it makes the certificates of all nodes", f.auto.flag, other)
+			return fmt.Errorf("%s and %s cannot both be set: the former generates the certificates of all nodes", f.auto.flag, other)
 		}
 	case f.clientCert.is != f.clientKey.is:
 		return fmt.Errorf("%s and %s must be set together", f.clientCert.flag, f.clientKey.flag)
 	case asEtcd: // the system's CAs replace a missing file
 	case kind == secure.Peers && !f.ca.is:
-		return fmt.Errorf("%s needs %s, because nodes check each other's certificates", f.cert.flag, f.ca.flag)
+		return fmt.Errorf("%s requires %s, because nodes verify each other's certificates", f.cert.flag, f.ca.flag)
 	case !f.ca.is && needsCA != "":
-		return fmt.Errorf("%s needs %s, the CAs of clients' certificates", needsCA, f.ca.flag)
+		return fmt.Errorf("%s requires %s, the CAs that verify client certificates", needsCA, f.ca.flag)
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func endpointsOf(list string, sockets bool) ([]Endpoint, error) {
 			return nil, fmt.Errorf("%q is not a URL such as http://127.0.0.1:7400", raw)
 		}
 		if u.Scheme != "http" && u.Scheme != "https" {
-			return nil, fmt.Errorf("%q: only http:// and https:// URLs are served", raw)
+			return nil, fmt.Errorf("%q: only http:// and https:// URLs are supported", raw)
 		}
 		host, port, err := net.SplitHostPort(u.Host)
 		if err != nil || port == "" {

@@ -49,7 +49,7 @@ func (s *Server) checkURLs() error {
 	}
 	endpoints, _ := Endpoints(s.ListenPeerURLs)
 	if ports := Ports(endpoints); slices.ContainsFunc(ports, func(p Port) bool { return p.Plain != ports[0].Plain || p.TLS != ports[0].TLS }) {
-		return errors.New("--listen-peer-urls: either all ports take https, or all take http")
+		return errors.New("--listen-peer-urls: cannot mix http and https URLs")
 	}
 	return s.checkEtcd()
 }
@@ -89,14 +89,14 @@ func (s *Server) checkDebugURL() error {
 		return fmt.Errorf("--listen-debug-url: must be exactly one URL, not %d", len(endpoints))
 	}
 	if endpoints[0].TLS {
-		return fmt.Errorf("--listen-debug-url %s: must be an http URL, because nobody else reaches a loopback address", s.ListenDebugURL)
+		return fmt.Errorf("--listen-debug-url %s: must be an http URL, because a loopback address needs no TLS", s.ListenDebugURL)
 	}
 	host, _, err := net.SplitHostPort(endpoints[0].Address)
 	if err != nil {
 		return fmt.Errorf("--listen-debug-url: %w", err)
 	}
 	if ip, err := netip.ParseAddr(host); err != nil || !ip.IsLoopback() {
-		return fmt.Errorf("--listen-debug-url %s: must be a loopback address in numbers, such as http://127.0.0.1:7402, because this port needs no password; from elsewhere, use an SSH tunnel", s.ListenDebugURL)
+		return fmt.Errorf("--listen-debug-url %s: must be a loopback IP address, such as http://127.0.0.1:7402, because this port has no authentication; for remote access, use an SSH tunnel", s.ListenDebugURL)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (s *Server) checkCluster() error {
 		return err
 	}
 	if s.InitialClusterToken == "" {
-		return fmt.Errorf("--initial-cluster-token is empty: set any word that names this cluster")
+		return fmt.Errorf("--initial-cluster-token is empty: set it to any string that identifies this cluster")
 	}
 	self := slices.IndexFunc(members, func(m Member) bool { return m.Name == s.Name })
 	if s.bootstrapped() { // the list then only has addresses to try

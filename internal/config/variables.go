@@ -61,8 +61,8 @@ func (g *given) readVariables(flags *pflag.FlagSet, environ []string) error {
 		}
 	}
 	g.tell("settings are taken from %s", taken)
-	g.tell("a flag or a variable that begins with CONCLAVE_ overrides %s", hidden)
-	g.tell("etcd has no setting for %s, which has no effect", unknown)
+	g.tell("a flag or a CONCLAVE_ environment variable overrides %s", hidden)
+	g.tell("ignoring %s: no such etcd setting", unknown)
 
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
@@ -83,9 +83,9 @@ func (g *given) readVariables(flags *pflag.FlagSet, environ []string) error {
 func refuseImage(environ []string) error {
 	switch {
 	case lookup(environ, "ETCD_ROOT_PASSWORD") != "" || lookup(environ, "ETCD_ROOT_PASSWORD_FILE") != "":
-		return errors.New("ETCD_ROOT_PASSWORD is for an image that sets a password itself: unset it, and once the node runs, use `conclave user add root` and `conclave auth enable`")
+		return errors.New("ETCD_ROOT_PASSWORD is not supported, because it is a feature of an etcd image: unset it, start the node, and run `conclave user add root` and `conclave auth enable`")
 	case lookup(environ, "ETCD_START_FROM_SNAPSHOT") == "yes":
-		return errors.New("ETCD_START_FROM_SNAPSHOT is for an image that restores a snapshot itself: unset it, and use `conclave snapshot restore`")
+		return errors.New("ETCD_START_FROM_SNAPSHOT is not supported, because it is a feature of an etcd image: unset it, and use `conclave snapshot restore`")
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (s State) rights(namespace uint32) (*queryv1.Rights, []string) {
 		converted.Roles = slices.Compact(converted.Roles)
 		rights.Users = append(rights.Users, converted)
 	}
-	text := fmt.Sprintf("users and roles are left out unless their name is UTF-8 of at most %d bytes without control characters", maxNameBytes)
+	text := fmt.Sprintf("users and roles are omitted unless their name is UTF-8 of at most %d bytes without control characters", maxNameBytes)
 	return rights, warn(nil, text, invalid)
 }
 

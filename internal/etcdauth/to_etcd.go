@@ -28,7 +28,7 @@ func FromRights(rights *queryv1.Rights, namespace uint32) (s State, warnings []s
 			narrowed = append(narrowed, role.GetName())
 		}
 	}
-	return s, warn(nil, "the permissions other than read and write for the keys of this namespace, of the roles", narrowed)
+	return s, warn(nil, "permissions other than read and write on this namespace's keys, in the roles", narrowed)
 }
 
 // keyRole returns the part of a role that etcd can express, and whether that is all of it.

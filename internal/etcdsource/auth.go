@@ -45,7 +45,7 @@ func (e *Etcd) Auth(ctx context.Context) (etcdauth.State, error) {
 	defer func() { _ = os.Remove(file.Name()) }()
 	m := e.pick()
 	if err := errors.Join(e.explain(ctx, m, e.download(ctx, m, file)), file.Close()); err != nil {
-		return etcdauth.State{}, fmt.Errorf("cannot download the snapshot that has etcd's users: %w", err)
+		return etcdauth.State{}, fmt.Errorf("cannot download the snapshot that contains etcd's users: %w", err)
 	}
 	auth, err := boltfile.ReadAuth(file.Name())
 	if err == nil && auth.Empty() {

@@ -56,7 +56,7 @@ func (e *Etcd) Changes(ctx context.Context, after int64, emit func(migrate.News)
 			p, noted = delay{}, false
 		} else if p.last >= time.Second/2 && !noted {
 			noted = true
-			e.config.Note(fmt.Sprintf("%v; retrying until it answers", e.explain(ctx, m, err)))
+			e.config.Note(fmt.Sprintf("%v; retrying until it responds", e.explain(ctx, m, err)))
 		}
 		if err := emit(migrate.News{}); err != nil {
 			return err

@@ -78,18 +78,18 @@ func (e *Etcd) explain(ctx context.Context, m *member, err error) error {
 	case same(err, rpctypes.ErrGRPCUserEmpty), same(err, rpctypes.ErrGRPCInvalidAuthToken):
 		return fmt.Errorf("etcd at %s has authentication enabled; set --user NAME:PASSWORD to a user who may read all keys, such as root", m.endpoint)
 	case same(err, rpctypes.ErrGRPCAuthFailed):
-		return fmt.Errorf("etcd at %s does not accept the user %q with this password", m.endpoint, e.config.User)
+		return fmt.Errorf("etcd at %s rejected the user name %q or its password", m.endpoint, e.config.User)
 	case same(err, rpctypes.ErrGRPCPermissionDenied):
-		return fmt.Errorf("the user %q may not read all of the keys and leases at %s; use root, or one whose role may", e.config.User, m.endpoint)
+		return fmt.Errorf("user %q lacks permission to read all keys and leases at %s; use root, or a user with that permission", e.config.User, m.endpoint)
 	}
 	if _, ok := status.FromError(err); !ok {
 		return err // not from etcd
 	}
 	switch code := status.Code(err); {
 	case code == codes.Unavailable && m.dialed.reason() != nil:
-		return fmt.Errorf("cannot reach etcd at %s (%w); check --endpoints, and that it runs there", e.names(), m.dialed.reason())
+		return fmt.Errorf("cannot reach etcd at %s (%w); check --endpoints, and that etcd is running", e.names(), m.dialed.reason())
 	case code == codes.Unavailable, code == codes.DeadlineExceeded, code == codes.Unimplemented, code == codes.Unknown:
-		return fmt.Errorf("etcd at %s does not answer as it should (%s); check --endpoints, http or https, and the certificates", m.endpoint, brief(text))
+		return fmt.Errorf("unexpected response from etcd at %s (%s); check --endpoints, the scheme (http or https) and the certificates", m.endpoint, brief(text))
 	}
 	return fmt.Errorf("etcd at %s: %s", m.endpoint, brief(text))
 }

@@ -80,7 +80,7 @@ const laterPatience = time.Minute
 // sameCluster returns an error for an answer from another cluster.
 func (e *Etcd) sameCluster(m *member, header *pb.ResponseHeader) error {
 	if id := header.GetClusterId(); id != e.cluster {
-		return fmt.Errorf("%s belongs to cluster %x, and another endpoint to %x; set endpoints of one cluster", m.endpoint, id, e.cluster)
+		return fmt.Errorf("%s belongs to cluster %x, but another endpoint belongs to %x; specify endpoints of a single cluster", m.endpoint, id, e.cluster)
 	}
 	return nil
 }

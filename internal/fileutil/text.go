@@ -40,7 +40,7 @@ func Text(in io.Reader) io.Reader {
 	return text
 }
 
-var errUTF16 = errors.New("invalid UTF-16: the text may be cut off")
+var errUTF16 = errors.New("invalid UTF-16: the text may be truncated")
 
 // fromUTF16 returns UTF-16 as UTF-8. It waits for no more than one character.
 type fromUTF16 struct {

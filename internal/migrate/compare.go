@@ -15,7 +15,7 @@ type DifferentError struct {
 }
 
 func (e *DifferentError) Error() string {
-	return fmt.Sprintf("the two sides differ at revision %d: %d keys with digest %016x there, %d with %016x here; delete the namespace and import into a fresh one",
+	return fmt.Sprintf("source and destination differ at revision %d: the source has %d keys with digest %016x, the destination %d with %016x; delete the namespace and import into a new one",
 		e.Revision, e.There, e.Origin, e.Here, e.Ours)
 }
 

@@ -107,7 +107,7 @@ func (c *copying) writePage(ctx context.Context, p page) error {
 			n++
 		}
 		if size > maxRequestBytes {
-			return fmt.Errorf("key %q has %d bytes with its value, and a commit can have %d; delete it, or make it smaller", keys[0].Key, size, maxRequestBytes)
+			return fmt.Errorf("key %q and its value take %d bytes, but a commit is limited to %d; delete the key, or shrink its value", keys[0].Key, size, maxRequestBytes)
 		}
 		last := p.last && n == len(keys)
 		if n > 0 || last {

@@ -59,7 +59,7 @@ func (d *Destination) Begin(ctx context.Context) (conclave.ImportStatus, error) 
 	if status.Source == "" {
 		page, err := d.client.ExportKeys(ctx, "", "", 0, true)
 		if err == nil && len(page.Keys) > 0 {
-			err = &conclave.Error{Reason: "NAMESPACE_NOT_EMPTY", Revision: status.Revision, Message: "the namespace has keys of its own"}
+			err = &conclave.Error{Reason: "NAMESPACE_NOT_EMPTY", Revision: status.Revision, Message: "the namespace already contains keys"}
 		}
 		return status, err
 	}
@@ -72,9 +72,9 @@ func (d *Destination) checkMine(status conclave.ImportStatus) error {
 	conflict := &conclave.Error{Reason: "IMPORT_CONFLICT", Revision: status.Revision}
 	switch {
 	case status.Source != d.source:
-		conflict.Message = fmt.Sprintf("the namespace was imported from %s and not from %s", status.Source, d.source)
+		conflict.Message = fmt.Sprintf("the namespace was imported from %s, not from %s", status.Source, d.source)
 	case status.Revision != status.Imported:
-		conflict.Message = fmt.Sprintf("the namespace was imported up to revision %d and is at %d now: somebody has written to it since, or leases ran out",
+		conflict.Message = fmt.Sprintf("the namespace was imported up to revision %d but is now at %d: it has been written to, or leases have expired",
 			status.Imported, status.Revision)
 	default:
 		return nil

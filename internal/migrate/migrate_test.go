@@ -115,12 +115,12 @@ func TestCompactedWhileCopying(t *testing.T) {
 	if result := must(t, m); result.Revision != 12 || result.Keys != 11 {
 		t.Errorf("%+v", result)
 	}
-	if want := "revision 11 is compacted there; the first one that is left is 12, so the copy starts over"; !slices.Equal(notes, []string{want}) {
+	if want := "revision 11 is compacted at the source; the oldest available revision is 12, so the copy starts over"; !slices.Equal(notes, []string{want}) {
 		t.Errorf("notes: %q", notes)
 	}
 
 	s.reading = func() { s.compact(s.put("later", "v", 0)) }
-	if _, err := s.move(fresh(t, "compacted-always")).Run(within(t)); err == nil || !strings.Contains(err.Error(), "faster than they are copied") {
+	if _, err := s.move(fresh(t, "compacted-always")).Run(within(t)); err == nil || !strings.Contains(err.Error(), "before they were copied") {
 		t.Errorf("%v", err)
 	}
 }
@@ -139,7 +139,7 @@ func TestNotMine(t *testing.T) {
 			t.Errorf("got %v, want %q", err, sentence)
 		}
 	}
-	refused(s.move(to), conclave.ErrNamespaceNotEmpty, "keys of its own")
+	refused(s.move(to), conclave.ErrNamespaceNotEmpty, "already contains keys")
 	if _, err := to.Delete(within(t), "mine"); err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func TestNotMine(t *testing.T) {
 	if _, err := to.Put(within(t), "mine", "v"); err != nil {
 		t.Fatal(err)
 	}
-	refused(s.move(to), conclave.ErrImportConflict, "imported up to revision 4 and is at 5 now")
+	refused(s.move(to), conclave.ErrImportConflict, "imported up to revision 4 but is now at 5")
 }
 
 // Keys that arrive changed are noticed.
@@ -187,7 +187,7 @@ func TestKeyIsTooLarge(t *testing.T) {
 	s := newStore()
 	s.put("large", string(make([]byte, maxRequestBytes)), 0)
 	_, err := s.move(fresh(t, "too-large")).Run(within(t))
-	if err == nil || !strings.Contains(err.Error(), `key "large" has 11534341 bytes with its value`) {
+	if err == nil || !strings.Contains(err.Error(), `key "large" and its value take 11534341 bytes`) {
 		t.Errorf("%v", err)
 	}
 }

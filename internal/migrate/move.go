@@ -108,7 +108,7 @@ func (m Move) begin(ctx context.Context) (head int64, resumed bool, err error) {
 		return 0, false, err
 	}
 	if int64(status.Revision) > head {
-		return 0, false, fmt.Errorf("%s is at revision %d and was imported up to %d: it was restored from an old backup, or is another one; import into a fresh namespace",
+		return 0, false, fmt.Errorf("%s is at revision %d but was imported up to %d: it was restored from an old backup, or is a different cluster; import into a new namespace",
 			m.Origin.Source(), head, status.Revision)
 	}
 	return head, status.Complete, nil
@@ -126,7 +126,7 @@ func (m Move) transfer(ctx context.Context, k *keeper, head int64, result *Resul
 	for copies := 0; ; {
 		if !copied {
 			if copies++; copies > maxCopies {
-				return fmt.Errorf("the origin compacts its revisions faster than they are copied, %d times in a row; let it compact less often until the import is done", maxCopies)
+				return fmt.Errorf("the source compacted its revisions before they were copied, %d times in a row; compact it less often until the import is complete", maxCopies)
 			}
 			var err error
 			if head, err = m.copy(ctx, k); err != nil && !m.again(err) {
@@ -210,7 +210,7 @@ func (m Move) finish(ctx context.Context, head int64, result *Result) error {
 func (m Move) letGo(ctx context.Context) (int64, error) {
 	leases, err := allLeases(ctx, m.Origin.At(m.Destination.Revision()))
 	if err != nil {
-		return 0, fmt.Errorf("the keys are imported, but the origin does not list its leases: %w", err)
+		return 0, fmt.Errorf("the keys are imported, but listing the source's leases failed: %w", err)
 	}
 	alive := int64(len(leases))
 	there := make(map[conclave.LeaseID]bool, len(leases))

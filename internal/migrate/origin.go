@@ -64,5 +64,5 @@ type CompactedError struct {
 }
 
 func (e *CompactedError) Error() string {
-	return fmt.Sprintf("revision %d is compacted there; the first one that is left is %d", e.Asked, e.First)
+	return fmt.Sprintf("revision %d is compacted at the source; the oldest available revision is %d", e.Asked, e.First)
 }

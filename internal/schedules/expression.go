@@ -148,7 +148,7 @@ func checkMistakes(text string) error {
 		}
 		_, step, _ := strings.Cut(field, "/")
 		if n, err := strconv.Atoi(step); err == nil && n > fields[i].size && !strings.Contains(field, ",") {
-			return invalid(text, fmt.Errorf("a step starts again with each cycle, so %q selects only one %s; for an interval, use @every, such as @every 90m or @every 45d",
+			return invalid(text, fmt.Errorf("a step restarts with each cycle, so %q selects only one %s; for an interval, use @every, such as @every 90m or @every 45d",
 				field, fields[i].name))
 		}
 	}

@@ -119,9 +119,9 @@ func TestParseRejects(t *testing.T) {
 		{"@every 1d-1h", "", "between 1s and 10 years"},
 		{"@every 4000d", "", "between 1s and 10 years"},
 		{"@every 999999w", "", "between 1s and 10 years"},
-		{"0 3 * * *", "Mars/Base", "no time zone"},
-		{"0 3 * * *", "Local", "no time zone"},
-		{"0 3 * * *", "local", "no time zone"},
+		{"0 3 * * *", "Mars/Base", "unknown time zone"},
+		{"0 3 * * *", "Local", "unknown time zone"},
+		{"0 3 * * *", "local", "unknown time zone"},
 		{"TZ=UTC 0 3 * * *", "", "not part of the expression"},
 	} {
 		if _, err := ParseNew(test.cron, test.zone); err == nil || !strings.Contains(err.Error(), test.want) {

@@ -30,5 +30,5 @@ func Zone(name string) (*time.Location, error) {
 			return zone, nil
 		}
 	}
-	return nil, fmt.Errorf("there is no time zone %q; use a name such as Europe/Berlin", name)
+	return nil, fmt.Errorf("unknown time zone %q; use a name such as Europe/Berlin", name)
 }

@@ -63,7 +63,7 @@ func TestWrongCertificates(t *testing.T) {
 			"revoked":       {&revokedClient, "revoked"},
 			"wrong use":     {new(client(forServers)), "incompatible key usage"},
 			"wrong name":    {new(s.issue(authority.Client("mallory", year))), `"mallory" is not allowed`},
-			"a node's":      {&goodNode, "not for clients"},
+			"a node's":      {&goodNode, "cannot be used as a client certificate"},
 		}},
 		{"peers", secure.Peers, map[string]fault{
 			"good":          {&goodNode, ""},
@@ -72,9 +72,9 @@ func TestWrongCertificates(t *testing.T) {
 			"expired":       {new(node(expired)), "expired"},
 			"not yet valid": {new(node(early)), "not yet valid"},
 			"revoked":       {&revokedNode, "revoked"},
-			"wrong use":     {new(node(forClients)), "for servers and clients"},
+			"wrong use":     {new(node(forClients)), "for both server and client authentication"},
 			"wrong name":    {new(s.issue(authority.Node("mallory", nil, year))), `"mallory" is not allowed`},
-			"a client's":    {&goodClient, "for servers and clients"},
+			"a client's":    {&goodClient, "for both server and client authentication"},
 		}},
 	} {
 		cfg := s.config(port.kind)
@@ -154,7 +154,7 @@ func TestPeerIsChecked(t *testing.T) {
 		"good":       {authority.Node("n2", nil, year), s.ca, nil, ""},
 		"other CA":   {authority.Node("n2", nil, year), newCA(t, "the CA"), nil, "unknown authority"},
 		"a client's": {authority.Client("n2", year), s.ca, nil, "incompatible key usage"},
-		"a server's": {authority.Server("n2", []string{"127.0.0.1"}, year), s.ca, nil, "for servers and clients"},
+		"a server's": {authority.Server("n2", []string{"127.0.0.1"}, year), s.ca, nil, "for both server and client authentication"},
 		"wrong name": {authority.Node("n2", nil, year), s.ca, wrong, "another node"},
 	} {
 		pair, err := c.ca.Issue(c.cert)

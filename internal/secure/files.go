@@ -76,9 +76,9 @@ func ExposedKey(name, path string) string {
 func unreadable(name, path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%s: there is no file %s: `conclave cert` makes certificates, keys and lists of revoked ones", name, path)
+		return fmt.Errorf("%s: file %s does not exist: `conclave cert` generates certificates, keys and revocation lists", name, path)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%s: no permission to read %s: make it belong to the user that runs this", name, path)
+		return fmt.Errorf("%s: no permission to read %s: change its owner to the user that runs this process", name, path)
 	}
 	return fmt.Errorf("%s: %w", name, err)
 }

@@ -19,7 +19,7 @@ const tlsRecord = 22
 // understand it like the error of a call.
 const refusal = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
 
-const refusalBody = `{"code":"failed_precondition","message":"this port needs TLS; use https://, not http://"}` + "\n"
+const refusalBody = `{"code":"failed_precondition","message":"this port requires TLS; use https://, not http://"}` + "\n"
 
 // Gate is how connections come into a port: with TLS, without it, or either way. The zero
 // value is without.

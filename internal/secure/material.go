@@ -82,12 +82,12 @@ func parsePair(cert, key file, warn func(string)) (tls.Certificate, error) {
 		return pair, nil
 	}
 	if block, _ := pem.Decode(cert.data); block == nil || block.Type != "CERTIFICATE" {
-		return pair, fmt.Errorf("%s: %s has no certificate in PEM format: name another file", cert.name, cert.path)
+		return pair, fmt.Errorf("%s: %s has no certificate in PEM format: specify another file", cert.name, cert.path)
 	}
 	if block, _ := pem.Decode(key.data); block == nil {
-		return pair, fmt.Errorf("%s: %s has no key in PEM format: name another file", key.name, key.path)
+		return pair, fmt.Errorf("%s: %s has no key in PEM format: specify another file", key.name, key.path)
 	}
-	return pair, fmt.Errorf("%s: %s is not the key of %s: name the one that was made with it (%w)", key.name, key.path, cert.path, err)
+	return pair, fmt.Errorf("%s: %s is not the key of %s: specify the matching key (%w)", key.name, key.path, cert.path, err)
 }
 
 // checkOwn returns an error if the other side would reject this node's certificates.
@@ -99,11 +99,11 @@ func (c *Config) checkOwn(t *trust, o own) error {
 		return nil
 	}
 	if o.client == nil && !c.SystemCAs && !serves(o.pair.Leaf, x509.ExtKeyUsageClientAuth) {
-		return fmt.Errorf("%s: %s is for servers only, and nodes are also clients of each other: set --peer-client-cert-file, or make one with `conclave cert node`",
+		return fmt.Errorf("%s: %s is a server-only certificate, but nodes also connect to each other as clients: set --peer-client-cert-file, or generate a certificate with `conclave cert node`",
 			c.Names.Cert, c.Files.Cert)
 	}
 	if err := Vouches(o.pair.Leaf, c.Node, c.NodeHosts...); err != nil {
-		return fmt.Errorf("%s: the other nodes would refuse %s: %w: make one with `conclave cert node %s`", c.Names.Cert, c.Files.Cert, err, c.Node)
+		return fmt.Errorf("%s: the other nodes would reject %s: %w: generate a certificate with `conclave cert node %s`", c.Names.Cert, c.Files.Cert, err, c.Node)
 	}
 	if o.client == nil {
 		return nil
@@ -112,7 +112,7 @@ func (c *Config) checkOwn(t *trust, o own) error {
 		return fmt.Errorf("%s: %s %w", c.Names.ClientCert, c.Files.ClientCert, err)
 	}
 	if err := Vouches(o.client.Leaf, c.Node, c.NodeHosts...); err != nil && !c.admitsUnnamed(o) {
-		return fmt.Errorf("%s: the other nodes would reject %s: %w: add the host to it, or leave out all hosts and set --peer-cert-allowed-cn",
+		return fmt.Errorf("%s: the other nodes would reject %s: %w: add the host to it, or omit all hosts and set --peer-cert-allowed-cn",
 			c.Names.ClientCert, c.Files.ClientCert, err)
 	}
 	return nil
@@ -127,7 +127,7 @@ func (c *Config) checkPair(t *trust, pair *tls.Certificate, use x509.ExtKeyUsage
 	case now.Before(leaf.NotBefore):
 		return fmt.Errorf("is not valid before %s: check the clock of this machine", leaf.NotBefore.UTC().Format(time.DateTime+" MST"))
 	case !serves(leaf, use):
-		return fmt.Errorf("is not for %s: make one with `conclave cert node`", useNames[use])
+		return fmt.Errorf("is not valid for %s: generate a certificate with `conclave cert node`", useNames[use])
 	case c.Kind != Peers:
 		return nil
 	}
@@ -144,7 +144,7 @@ func (c *Config) checkPair(t *trust, pair *tls.Certificate, use x509.ExtKeyUsage
 	case err != nil && c.SystemCAs:
 		return fmt.Errorf("is not signed by one of the system's CAs, so other nodes would reject it: set %s (%w)", c.Names.CA, err)
 	case err != nil:
-		return fmt.Errorf("is not signed by a CA in %s, so the other nodes would refuse it: name the CA that signed it (%w)", c.Files.CA, err)
+		return fmt.Errorf("is not signed by a CA in %s, so the other nodes would reject it: specify the CA that signed it (%w)", c.Files.CA, err)
 	case t.revokes(chains[0]):
 		return fmt.Errorf("is revoked (serial number %x): replace it and its key", leaf.SerialNumber)
 	}

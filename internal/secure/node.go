@@ -30,7 +30,7 @@ func Vouches(cert *x509.Certificate, node string, hosts ...string) error {
 				return nil
 			}
 		}
-		return fmt.Errorf("the certificate of %q is not that of node %q", cert.Subject.CommonName, node)
+		return fmt.Errorf("the certificate of %q does not belong to node %q", cert.Subject.CommonName, node)
 	}
 	if slices.ContainsFunc(hosts, func(host string) bool { return cert.VerifyHostname(host) == nil }) {
 		return nil

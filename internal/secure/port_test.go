@@ -113,7 +113,7 @@ func TestWrongFiles(t *testing.T) {
 		spoil func(s *site, c *secure.Config)
 		want  []string
 	}{
-		"no file":     {secure.Clients, func(s *site, c *secure.Config) { c.Files.Cert = s.path("no.pem") }, []string{"--cert-file: there is no file", "conclave cert"}},
+		"no file":     {secure.Clients, func(s *site, c *secure.Config) { c.Files.Cert = s.path("no.pem") }, []string{"--cert-file: file ", "does not exist", "conclave cert"}},
 		"not PEM":     {secure.Clients, func(s *site, c *secure.Config) { s.put("n1.pem", []byte("x")) }, []string{"--cert-file", "no certificate in PEM"}},
 		"no key":      {secure.Clients, func(s *site, c *secure.Config) { s.put("n1-key.pem", []byte("x")) }, []string{"--key-file", "no key in PEM"}},
 		"another key": {secure.Clients, func(s *site, c *secure.Config) { c.Files.Key = s.path("ca-key.pem") }, []string{"is not the key of"}},
@@ -126,14 +126,14 @@ func TestWrongFiles(t *testing.T) {
 			template.NotBefore = time.Now().Add(time.Hour)
 			s.save("n1", s.issue(template))
 		}, []string{"not valid before", "clock"}},
-		"a client's":     {secure.Clients, func(s *site, c *secure.Config) { s.save("n1", s.issue(authority.Client("n1", year))) }, []string{"not for servers"}},
+		"a client's":     {secure.Clients, func(s *site, c *secure.Config) { s.save("n1", s.issue(authority.Client("n1", year))) }, []string{"not valid for servers"}},
 		"CA without one": {secure.Clients, func(s *site, c *secure.Config) { s.put("ca.pem", nil) }, []string{"--trusted-ca-file", "no certificate"}},
 		"not a list":     {secure.Clients, func(s *site, c *secure.Config) { s.put("revoked.pem", nil) }, []string{"--client-crl-file", "not a revocation list"}},
 		"peer for servers only": {secure.Peers, func(s *site, c *secure.Config) {
 			s.save("n1", s.issue(authority.Server("n1", []string{"127.0.0.1"}, year)))
-		}, []string{"for servers only"}},
+		}, []string{"server-only certificate"}},
 		"peer of other CA": {secure.Peers, func(s *site, c *secure.Config) { s.save("ca", newCA(s.t, "the CA")); c.Files.Revoked = "" }, []string{"not signed by a CA"}},
-		"peer's name":      {secure.Peers, func(s *site, c *secure.Config) { c.Node = "n2" }, []string{"would refuse", "conclave cert node n2"}},
+		"peer's name":      {secure.Peers, func(s *site, c *secure.Config) { c.Node = "n2" }, []string{"would reject", "conclave cert node n2"}},
 		"peer revoked": {secure.Peers, func(s *site, c *secure.Config) {
 			own, err := authority.Load(c.Files.Cert, c.Files.Key)
 			if err != nil {

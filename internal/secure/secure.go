@@ -184,7 +184,7 @@ func (p *Port) warnOfEnd() {
 		return
 	}
 	p.mu.warned = time.Now()
-	p.cfg.Warn(fmt.Sprintf("%s expires on %s: replace the files before; no restart is needed", file, day(end)))
+	p.cfg.Warn(fmt.Sprintf("%s expires on %s: replace the files before then; no restart is needed", file, day(end)))
 }
 
 // Server returns the configuration for accepting connections. protocols are for ALPN.
@@ -268,9 +268,9 @@ func (p *Port) check(m *material, certs []*x509.Certificate, chains [][]*x509.Ce
 	}
 	switch node := IsNode(leaf); {
 	case p.cfg.Kind == Clients && node:
-		return errors.New("a node's certificate is not for clients; make one with `conclave cert client`")
+		return errors.New("a node certificate cannot be used as a client certificate; generate one with `conclave cert client`")
 	case p.cfg.Kind == Peers && m.client == nil && !p.cfg.SystemCAs && !serves(leaf, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth):
-		return errors.New("a node's certificate must be for servers and clients; make one with `conclave cert node`")
+		return errors.New("a node certificate must be valid for both server and client authentication; generate one with `conclave cert node`")
 	case p.cfg.Kind == Peers && m.client != nil && !node && !namesHosts(leaf) && !p.cfg.admitsUnnamed(m.own):
 		return errors.New("a node's client certificate must be valid for the node's host")
 	}

@@ -74,7 +74,7 @@ func parseCAs(name, file string, text []byte) ([]*x509.Certificate, error) {
 		cas = append(cas, ca)
 	}
 	if len(cas) == 0 && file != "" {
-		return nil, fmt.Errorf("%s: %s has no certificate in PEM format: name another file", name, file)
+		return nil, fmt.Errorf("%s: %s has no certificate in PEM format: specify another file", name, file)
 	}
 	return cas, nil
 }
@@ -96,15 +96,15 @@ func (t *trust) loadRevoked(f, ca file, warn func(string)) error {
 	for _, der := range lists {
 		list, err := x509.ParseRevocationList(der)
 		if err != nil {
-			return fmt.Errorf("%s: %s is not a revocation list in PEM or DER format: name another file", f.name, f.path)
+			return fmt.Errorf("%s: %s is not a revocation list in PEM or DER format: specify another file", f.name, f.path)
 		}
 		named, signed := t.issued(list)
 		switch end := list.NextUpdate; {
 		case !signed:
-			warn(fmt.Sprintf("%s: %s has a list that is not signed by a CA in %s, so it revokes no certificate of these CAs: replace it with the list of the current CA, which `conclave cert revoke` makes",
+			warn(fmt.Sprintf("%s: %s has a revocation list that is not signed by a CA in %s, so it has no effect: replace it with the list of the current CA, which `conclave cert revoke` generates",
 				f.name, f.path, ca.path))
 		case !end.IsZero() && time.Now().After(end):
-			warn(fmt.Sprintf("%s: %s should have been replaced by %s: it may miss revoked certificates", f.name, f.path, day(end)))
+			warn(fmt.Sprintf("%s: %s was due for an update on %s: it may be missing revoked certificates", f.name, f.path, day(end)))
 		}
 		// A former CA may have had the name and serial numbers of a current one. The list of an
 		// unknown name applies, because an intermediate CA may have made it.

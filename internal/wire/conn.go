@@ -185,7 +185,7 @@ func (c *Conn) receive(m Message, extend func() error) error {
 			err = io.ErrUnexpectedEOF
 		}
 		if err != nil {
-			return fmt.Errorf("wire: a message is cut off: %w", err)
+			return fmt.Errorf("wire: truncated message: %w", err)
 		}
 	}
 	data := c.data

@@ -146,7 +146,7 @@ func TestBrokenMessages(t *testing.T) {
 	}{
 		"an end between messages": {want: func(err error) bool { return err == io.EOF }},
 		"cut off in the head":     {whole[:3], func(err error) bool { return errors.Is(err, io.ErrUnexpectedEOF) }},
-		"cut off after the head":  {whole[:5], func(err error) bool { return err != io.EOF && strings.Contains(err.Error(), "cut off") }},
+		"cut off after the head":  {whole[:5], func(err error) bool { return err != io.EOF && strings.Contains(err.Error(), "truncated") }},
 		"cut off in the body":     {whole[:500], func(err error) bool { return errors.Is(err, io.ErrUnexpectedEOF) }},
 		"unknown flags":           {[]byte{1, 0, 0, 0, 0}, func(err error) bool { return strings.Contains(err.Error(), "flags 0x1") }},
 		"no message":              {[]byte{0, 0, 0, 0, 2, 0xff, 0xff}, func(err error) bool { return err != nil }},

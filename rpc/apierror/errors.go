@@ -90,16 +90,16 @@ func From(err error) *Error {
 		return explainRefusal(&logv1.Refusal{Reason: logv1.Reason_REASON_NAMESPACE_NOT_FOUND})
 	case errors.Is(err, ErrDraining), errors.Is(err, cluster.ErrStopped), errors.Is(err, feed.ErrClosed):
 		return New(conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN,
-			"this node is stopping; send the request to another node")
+			"this node is shutting down; send the request to another node")
 	case errors.Is(err, ErrLeaderless):
 		return New(conclavev1.ErrorReason_ERROR_REASON_NO_QUORUM,
-			"this node has lost the majority, so it sees no changes; call another node")
+			"this node has lost quorum and cannot see changes; use another node")
 	case errors.Is(err, cluster.ErrOutcomeUnknown):
 		return New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,
 			"the request may have taken effect; resend it with the same request_id, or read the state first")
 	case errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrUnavailable):
 		return New(conclavev1.ErrorReason_ERROR_REASON_NO_QUORUM,
-			"the request had no effect, because no majority of the nodes answers; try again, or another node")
+			"the request had no effect, because there is no quorum; try again, or use another node")
 	case errors.Is(err, cluster.ErrOverloaded):
 		f := New(conclavev1.ErrorReason_ERROR_REASON_OVERLOADED,
 			"the request had no effect, because too many requests are waiting; try again in %v", overloadPause)
@@ -107,18 +107,18 @@ func From(err error) *Error {
 		return f
 	case errors.Is(err, cluster.ErrNoSpace):
 		f := New(conclavev1.ErrorReason_ERROR_REASON_NO_SPACE,
-			"the request had no effect, because a node's disk is too full for it; compact, delete in parts (deleted data takes room until it is compacted), or free disk space: `conclave endpoint status` shows which disk is nearly full")
+			"the request had no effect, because a node is low on disk space; compact, delete in batches (deleted data uses space until it is compacted), or free disk space: `conclave endpoint status` shows which disk is nearly full")
 		f.Info.RetryAfter = durationpb.New(noSpacePause)
 		return f
 	case errors.Is(err, cluster.ErrTooLarge):
 		return New(conclavev1.ErrorReason_ERROR_REASON_TOO_LARGE,
 			"the request is too large to be committed; split it")
 	case errors.Is(err, context.DeadlineExceeded):
-		f := New(conclavev1.ErrorReason_ERROR_REASON_UNSPECIFIED, "the request's deadline passed before there was an answer")
+		f := New(conclavev1.ErrorReason_ERROR_REASON_UNSPECIFIED, "the request's deadline was exceeded before a response was ready")
 		f.Code = connect.CodeDeadlineExceeded
 		return f
 	case errors.Is(err, context.Canceled):
-		f := New(conclavev1.ErrorReason_ERROR_REASON_UNSPECIFIED, "the caller ended the request")
+		f := New(conclavev1.ErrorReason_ERROR_REASON_UNSPECIFIED, "the client canceled the request")
 		f.Code = connect.CodeCanceled
 		return f
 	case errors.As(err, &wire):
@@ -137,7 +137,7 @@ func explainRefusal(r *logv1.Refusal) *Error {
 	if !ok {
 		rule = refusals[logv1.Reason_REASON_UNSPECIFIED]
 	}
-	sentence := r.GetDetail()
+	sentence := Reword(r.GetDetail())
 	if sentence == "" {
 		sentence = rule.sentence
 	}
@@ -155,7 +155,7 @@ func explainRefusal(r *logv1.Refusal) *Error {
 		Value:      r.GetValue(),
 	}}
 	if rule.reason == conclavev1.ErrorReason_ERROR_REASON_INTERNAL {
-		f.Cause = fmt.Errorf("refused with %v: %s", r.GetReason(), r.GetDetail())
+		f.Cause = fmt.Errorf("rejected with %v: %s", r.GetReason(), r.GetDetail())
 		f.Message = rule.sentence
 	}
 	return f

@@ -55,7 +55,7 @@ func TestRefusalsCarryWhatToActOn(t *testing.T) {
 		Holder:       &logv1.Card{Identity: "worker-7", SinceMs: 1000},
 		RetryAfterMs: 2500,
 	}})
-	if err.Code() != connect.CodeAborted || err.Message() != "somebody else holds the mutex; set a wait to stand in line, or try again later" {
+	if err.Code() != connect.CodeAborted || err.Message() != "the mutex is held by another session; set a wait to join the wait queue, or try again later" {
 		t.Errorf("%v %q", err.Code(), err.Message())
 	}
 	want := &conclavev1.ErrorInfo{

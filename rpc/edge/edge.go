@@ -95,7 +95,7 @@ func (e *Edge) Explain(procedure string, err error) *apierror.Error {
 		if f.Cause != nil {
 			cause = f.Cause
 		}
-		e.log.Error().Str("procedure", procedure).Err(cause).Msg("a request failed inside the server")
+		e.log.Error().Str("procedure", procedure).Err(cause).Msg("a request failed with an internal error")
 	} else {
 		e.log.Debug().Str("procedure", procedure).Stringer("code", f.Code).Msg(f.Message)
 	}

@@ -20,22 +20,22 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	m := &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "conclave_rpc_requests_total",
-			Help: "Calls that ended, by procedure and code.",
+			Help: "Completed calls, by procedure and code.",
 		}, []string{"procedure", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "conclave_rpc_duration_seconds",
-			Help: "How long calls other than streams took, waits included.",
+			Help: "Duration of unary calls, including blocking time.",
 			Buckets: []float64{
 				.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 60, 600,
 			},
 		}, []string{"procedure"}),
 		streams: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "conclave_rpc_open_streams",
-			Help: "Streams that are open now, by procedure.",
+			Help: "Open streams, by procedure.",
 		}, []string{"procedure"}),
 		waits: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "conclave_rpc_open_waits",
-			Help: "Calls that wait in a line or for news now.",
+			Help: "Calls currently blocked in a wait queue or waiting for events.",
 		}),
 	}
 	if registry != nil {

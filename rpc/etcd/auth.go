@@ -38,7 +38,7 @@ const maxNameBytes = 256
 // the store, where it would be another one's.
 func checkName(name string) error {
 	if len(name) > maxNameBytes || strings.ContainsFunc(name, unicode.IsControl) {
-		return status.Errorf(codes.InvalidArgument, "conclave: a name has at most %d bytes, and no control characters", maxNameBytes)
+		return status.Errorf(codes.InvalidArgument, "conclave: a name must have at most %d bytes and no control characters", maxNameBytes)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -47,7 +48,7 @@ var refusals = map[logv1.Reason]error{
 	logv1.Reason_REASON_PERMISSION_NOT_GRANTED: rpctypes.ErrGRPCPermissionNotGranted,
 	logv1.Reason_REASON_ROOT_NEEDED:            rpctypes.ErrGRPCInvalidAuthMgmt,
 	logv1.Reason_REASON_ROOT_NOT_FOUND:         errRootNotFound,
-	logv1.Reason_REASON_NAMESPACE_NOT_FOUND:    status.Error(codes.FailedPrecondition, "conclave: the namespace that this server shows to etcd clients does not exist; create it, or start the server with another --etcd-namespace"),
+	logv1.Reason_REASON_NAMESPACE_NOT_FOUND:    status.Error(codes.FailedPrecondition, "conclave: the namespace for etcd clients does not exist; create it, or start the server with another --etcd-namespace"),
 }
 
 // uncoded removes the code of an error, as etcd does for locks and elections: clients
@@ -74,7 +75,7 @@ func refused(refusal *logv1.Refusal) error {
 	case logv1.Reason_REASON_UNKNOWN_COMMAND: // to some node; the sentence says which
 		code = codes.FailedPrecondition
 	}
-	return status.Error(code, "conclave: "+refusal.GetDetail())
+	return status.Error(code, "conclave: "+apierror.Reword(refusal.GetDetail()))
 }
 
 // answered returns the error of a query, including a refusal.
@@ -135,6 +136,6 @@ func (s *Server) explain(ctx context.Context, err error) error {
 	case errors.Is(err, cluster.ErrTooLarge):
 		return rpctypes.ErrGRPCRequestTooLarge
 	}
-	s.config.Log.Error().Err(err).Msg("a call of etcd's API failed in a way that was not expected")
+	s.config.Log.Error().Err(err).Msg("an etcd API call failed with an unexpected error")
 	return status.Error(codes.Internal, "conclave: internal server error; see the server's log")
 }

@@ -14,7 +14,7 @@ import (
 
 // errPlaceLost means that the key of a place is gone: its lease ended, or somebody deleted
 // it.
-var errPlaceLost = errors.New("etcd: the key in the line is gone")
+var errPlaceLost = errors.New("etcd: the waiter's key was deleted")
 
 // renewEvery is how often the lease of a waiting call is renewed.
 const renewEvery = sessionTTL * time.Second / 3

@@ -65,7 +65,7 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 // There is no alarm for a damaged store, which stops its node.
 func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if req.GetAction() == pb.AlarmRequest_ACTIVATE && req.GetAlarm() != pb.AlarmType_NONE {
-		return nil, status.Error(codes.Unimplemented, "conclave: alarms come and go by themselves; /readyz and the metrics tell what is wrong")
+		return nil, status.Error(codes.Unimplemented, "conclave: alarms are raised and cleared automatically; see /readyz and the metrics for the cause")
 	}
 	header, err := m.presentHeader(ctx, false)
 	if err != nil {

@@ -136,7 +136,7 @@ func (c clusterServer) unchanged(ctx context.Context, err, unsafe error) error {
 	if refused, ok := errors.AsType[*cluster.RefusedError](err); ok {
 		switch refused.Refusal.GetReason() {
 		case logv1.Reason_REASON_WRONG_STATE:
-			c.config.Log.Info().Err(err).Msg("a change of the members was refused")
+			c.config.Log.Info().Err(err).Msg("a membership change was rejected")
 			return unsafe
 		case logv1.Reason_REASON_NODE_NOT_FOUND:
 			return rpctypes.ErrGRPCMemberNotFound

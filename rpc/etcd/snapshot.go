@@ -70,7 +70,7 @@ func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStr
 	}
 	m.config.Log.Info().Int64("revision", source.revision).Int64("bytes", bytes).Dur("took", time.Since(began)).Msg("sent a snapshot")
 	if len(omitted) > 0 {
-		m.config.Log.Warn().Strs("omitted", omitted).Msg("the snapshot in etcd's format leaves out data; `conclave snapshot save --all` saves everything")
+		m.config.Log.Warn().Strs("omitted", omitted).Msg("the snapshot in etcd's format omits data; `conclave snapshot save --all` saves everything")
 	}
 	return nil
 }

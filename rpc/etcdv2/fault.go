@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -108,9 +109,9 @@ func (s *Server) explain(ctx context.Context, err error) *fault {
 	case errors.As(err, &told):
 		return told
 	case isUnauthorized(err):
-		return fail(codeUnauthorized, "conclave: "+err.Error(), 0)
+		return fail(codeUnauthorized, "conclave: "+apierror.Reword(err.Error()), 0)
 	case errors.As(err, &refused):
-		return fail(codeRaftInternal, "conclave: "+refused.Error(), 0)
+		return fail(codeRaftInternal, "conclave: "+apierror.Reword(refused.Error()), 0)
 	case errors.Is(err, feed.ErrNamespaceDropped):
 		return fail(codeRaftInternal, "conclave: the namespace was deleted", 0)
 	case errors.Is(err, cluster.ErrStopped), errors.Is(err, feed.ErrClosed), s.draining.Err() != nil && ctx.Err() != nil:
@@ -125,6 +126,6 @@ func (s *Server) explain(ctx context.Context, err error) *fault {
 		errors.Is(err, cluster.ErrUnavailable), ctx.Err() != nil:
 		return fail(codeRaftInternal, "etcdserver: request timed out", 0)
 	}
-	s.config.Log.Error().Err(err).Msg("a call of etcd's v2 API failed in a way that was not expected")
+	s.config.Log.Error().Err(err).Msg("an etcd v2 API call failed with an unexpected error")
 	return fail(codeRaftInternal, "conclave: internal server error; see the server's log", 0)
 }

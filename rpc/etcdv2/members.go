@@ -16,7 +16,7 @@ import (
 const membersPrefix = "/v2/members"
 
 // unchangeable is what those are told who want to change the members.
-const unchangeable = "conclave: the members are changed with etcd's v3 API, or conclave member"
+const unchangeable = "conclave: to change the membership, use the etcd v3 API or conclave member"
 
 type member struct {
 	ID         string   `json:"id"`
@@ -122,7 +122,7 @@ func (s *Server) serveAuth(w http.ResponseWriter, r *http.Request) {
 	s.nameCluster(w)
 	switch {
 	case r.Method != http.MethodGet:
-		say(w, http.StatusConflict, "conclave: users are managed with etcd's v3 API, or conclave user")
+		say(w, http.StatusConflict, "conclave: to manage users, use the etcd v3 API or conclave user")
 	case r.URL.Path == "/v2/auth/enable":
 		answer(w, map[string]bool{"enabled": s.config.Guarded != nil && s.config.Guarded()})
 	case r.URL.Path == "/v2/auth/users":

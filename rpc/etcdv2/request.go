@@ -45,7 +45,7 @@ func parse(r *http.Request) (*request, *fault) {
 	req := &request{method: r.Method, path: path.Join(root, strings.TrimPrefix(r.URL.Path, keysPrefix))}
 
 	if !within(req.path) {
-		return nil, fail(codeInvalidForm, fmt.Sprintf("a path has at most %d bytes and %d names", maxPathBytes, maxPathDepth), 0)
+		return nil, fail(codeInvalidForm, fmt.Sprintf("a path must have at most %d bytes and %d segments", maxPathBytes, maxPathDepth), 0)
 	}
 	req.prevIndex = f.index("prevIndex")
 	req.waitIndex = f.index("waitIndex")

@@ -110,11 +110,11 @@ func members(t *testing.T, sites []*site) {
 	}{
 		{"GET", "/v2/machines", 200, strings.Join(urls, ", ")},
 		{"GET", "/v2/members/none", 404, `{"message":"Not found"}`},
-		{"POST", "/v2/members", 409, `{"message":"conclave: the members are changed with etcd's v3 API, or conclave member"}`},
-		{"DELETE", "/v2/members/1", 409, `{"message":"conclave: the members are changed with etcd's v3 API, or conclave member"}`},
+		{"POST", "/v2/members", 409, `{"message":"conclave: to change the membership, use the etcd v3 API or conclave member"}`},
+		{"DELETE", "/v2/members/1", 409, `{"message":"conclave: to change the membership, use the etcd v3 API or conclave member"}`},
 		{"HEAD", "/v2/members", 405, ""},
 		{"GET", "/v2/auth/enable", 200, `{"enabled":false}` + "\n"},
-		{"PUT", "/v2/auth/enable", 409, `{"message":"conclave: users are managed with etcd's v3 API, or conclave user"}`},
+		{"PUT", "/v2/auth/enable", 409, `{"message":"conclave: to manage users, use the etcd v3 API or conclave user"}`},
 		{"GET", "/v2/elsewhere", 404, "404 page not found\n"},
 	} {
 		got := fetch(t, sites[1].client, c.method, sites[1].url+c.target, "")

@@ -103,7 +103,7 @@ var unknown = &Procedure{
 	Call: func(context.Context, []byte) (proto.Message, error) {
 		return nil, &apierror.Error{
 			Code:    connect.CodeUnimplemented,
-			Message: "this node does not know the procedure; it may be older than the caller",
+			Message: "this node does not support the procedure; it may run an older version than the client",
 			Info:    &conclavev1.ErrorInfo{},
 		}
 	},

@@ -62,7 +62,7 @@ func encodeResponse(response proto.Message) ([]byte, error) {
 	}
 	data, err := proto.Marshal(response)
 	if err != nil {
-		return nil, fmt.Errorf("pipeline: a response does not encode: %w", err)
+		return nil, fmt.Errorf("pipeline: cannot encode a response: %w", err)
 	}
 	return data, nil
 }

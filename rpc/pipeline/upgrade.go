@@ -119,7 +119,7 @@ func forThisHop(header http.Header, name string) bool {
 func (s *Server) upgrade(w http.ResponseWriter, r *http.Request) {
 	if !s.upgrades.enter() { // before the HTTP server forgets the connection
 		w.Header().Set("Connection", "close")
-		http.Error(w, "this node is stopping", http.StatusServiceUnavailable)
+		http.Error(w, "this node is shutting down", http.StatusServiceUnavailable)
 		return
 	}
 	defer s.upgrades.work.Done()
@@ -183,7 +183,7 @@ func (u upgraded) Receive() (*conclavev1.PipelineRequest, error) {
 
 // errGone means that the caller has closed the connection. Unlike on a stream of Connect,
 // a caller that stops sending here has also stopped reading.
-var errGone = fmt.Errorf("pipeline: the caller is gone: %w", context.Canceled)
+var errGone = fmt.Errorf("pipeline: the client disconnected: %w", context.Canceled)
 
 func goneError(err error) error {
 	if errors.Is(err, io.EOF) {

@@ -50,7 +50,7 @@ func (p *pipe) take(calls []*conclavev1.WatchCall) error {
 		w := p.watches[call.GetWatchId()]
 		switch {
 		case call.GetWatch() != nil && w != nil:
-			return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "watch_id %d is that of another watch", call.GetWatchId())
+			return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "watch_id %d is already in use", call.GetWatchId())
 		case call.GetWatch() != nil:
 			p.beginLocked(call, alike)
 		case w == nil: // it has ended

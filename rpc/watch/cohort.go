@@ -11,7 +11,7 @@ import (
 )
 
 // errDeserted is the cause of the end of a cohort without watches.
-var errDeserted = errors.New("watch: nobody watches any more")
+var errDeserted = errors.New("watch: no watchers are left")
 
 // cohort is a group of watches of one stream that get the same messages. Only its own
 // goroutine uses the watcher.

@@ -39,7 +39,7 @@ type encoding struct {
 }
 
 // errNotEncoded is the cached error of a message whose encoding panicked.
-var errNotEncoded = errors.New("watch: news for watches do not encode")
+var errNotEncoded = errors.New("watch: cannot encode events")
 
 // encode returns the message with complete revisions for watches of a kind.
 func (e *encodings) encode(kind kind, page feed.WatchBatch) ([]byte, error) {

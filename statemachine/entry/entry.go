@@ -71,7 +71,7 @@ func appendMessage(dst []byte, m message) []byte {
 	from := len(dst)
 	dst = append(dst, make([]byte, size)...)
 	if _, err := m.MarshalToSizedBufferVT(dst[from:]); err != nil {
-		panic(fmt.Sprintf("entry: a %T does not encode: %v", m, err))
+		panic(fmt.Sprintf("entry: cannot encode a %T: %v", m, err))
 	}
 	return dst
 }
@@ -89,7 +89,7 @@ func Decode(data []byte) (Entry, error) {
 		return Entry{}, fmt.Errorf("%w: it is empty", ErrMalformed)
 	}
 	if data[0] != Version {
-		return Entry{}, fmt.Errorf("%w %d, this program knows %d", ErrVersion, data[0], Version)
+		return Entry{}, fmt.Errorf("%w %d; this version supports format %d", ErrVersion, data[0], Version)
 	}
 	raw, rest, err := next(data[1:])
 	if err != nil {
@@ -102,7 +102,7 @@ func Decode(data []byte) (Entry, error) {
 	switch format := e.Header.GetFormat(); {
 	case format == 0:
 	case format > Format:
-		return Entry{}, fmt.Errorf("%w: it has command format %d, and this program, which knows %d, must be upgraded", ErrVersion, format, Format)
+		return Entry{}, fmt.Errorf("%w: it has command format %d, but this version supports only %d and must be upgraded", ErrVersion, format, Format)
 	case !bytes.HasPrefix(rest, sentinel):
 		return Entry{}, fmt.Errorf("%w: no sentinel follows a header with a format", ErrMalformed)
 	default:

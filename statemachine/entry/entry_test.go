@@ -111,7 +111,7 @@ func TestDecodeRefuses(t *testing.T) {
 
 func TestVersionErrorNamesBothVersions(t *testing.T) {
 	_, err := Decode([]byte{9})
-	if err == nil || !strings.Contains(err.Error(), "format 9, this program knows 1") {
+	if err == nil || !strings.Contains(err.Error(), "format 9; this version supports format 1") {
 		t.Errorf("got %v", err)
 	}
 }

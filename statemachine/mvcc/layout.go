@@ -90,7 +90,7 @@ func (f *fields) advance(n uint64, size int) uint64 {
 // format reads the first byte of a record.
 func (f *fields) format() {
 	if b := f.byte(); f.err == nil && b != formatV1 {
-		f.err = fmt.Errorf("mvcc: record has format %d, this program knows %d", b, formatV1)
+		f.err = fmt.Errorf("mvcc: record has format %d; this version supports format %d", b, formatV1)
 	}
 }
 

@@ -38,7 +38,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, fmt.Errorf("%w: it does not start with the magic bytes", ErrDamaged)
 	}
 	if version := start[len(magic)]; version != Version {
-		return nil, fmt.Errorf("%w %d, this program knows %d", ErrVersion, version, Version)
+		return nil, fmt.Errorf("%w %d; this version supports format %d", ErrVersion, version, Version)
 	}
 	raw, err := r.read()
 	if err != nil {
@@ -106,7 +106,7 @@ func (r *Reader) read() ([]byte, error) {
 		return nil, nil
 	}
 	if length > maxBlockBytes {
-		return nil, fmt.Errorf("%w: a block claims %d bytes", ErrDamaged, length)
+		return nil, fmt.Errorf("%w: invalid block size of %d bytes", ErrDamaged, length)
 	}
 	// The buffer grows with what arrives, not with what the length claims.
 	r.buffer.Reset()
@@ -118,7 +118,7 @@ func (r *Reader) read() ([]byte, error) {
 	}
 	block := r.buffer.Bytes()
 	if crc32.Checksum(block, castagnoli) != binary.BigEndian.Uint32(word[:]) {
-		return nil, fmt.Errorf("%w: the checksum of a block is wrong", ErrDamaged)
+		return nil, fmt.Errorf("%w: block checksum mismatch", ErrDamaged)
 	}
 	return block, nil
 }
@@ -133,10 +133,10 @@ func (r *Reader) checkTrailer() error {
 		return fmt.Errorf("%w: the trailer has %d bytes", ErrDamaged, len(trailer))
 	}
 	if count := binary.BigEndian.Uint64(trailer); count != r.count {
-		return fmt.Errorf("%w: it has %d records and should have %d", ErrDamaged, r.count, count)
+		return fmt.Errorf("%w: found %d records, expected %d", ErrDamaged, r.count, count)
 	}
 	if binary.BigEndian.Uint64(trailer[8:]) != r.hash.Sum64() {
-		return fmt.Errorf("%w: the hash of the records is wrong", ErrDamaged)
+		return fmt.Errorf("%w: record hash mismatch", ErrDamaged)
 	}
 	return io.EOF
 }
@@ -144,7 +144,7 @@ func (r *Reader) checkTrailer() error {
 // cutOff turns an unexpected end of the stream into ErrDamaged.
 func cutOff(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is cut off", ErrDamaged)
+		return fmt.Errorf("%w: it is truncated", ErrDamaged)
 	}
 	return err
 }

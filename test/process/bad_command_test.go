@@ -85,11 +85,11 @@ func TestWrongCommands(t *testing.T) {
 		{args: "election resign missing --reason x", code: failed, want: "lead"},
 		{args: "lock --wait 0 held", code: failed, want: "held by the stage"},
 
-		{args: "get kept --rev 1000000", code: failed, want: "not written yet"},
+		{args: "get kept --rev 1000000", code: failed, want: "in the future"},
 		{args: "get kept --rev 1", code: failed, want: "compacted"},
 		{args: "get kept --rev -1", code: usage, want: "--rev"},
 		{args: "watch kept --rev 1", code: failed, want: "compacted"},
-		{args: "compact 1000000", code: failed, want: "not written yet"},
+		{args: "compact 1000000", code: failed, want: "in the future"},
 		{args: "compact 1", code: failed, want: "compacted"},
 		{args: "txn", stdin: "value(kept = 1\n\nput a b\n", code: usage, want: "line 1"},
 

@@ -11,7 +11,7 @@ func TestCrowdedNode(t *testing.T) {
 	n := limited(t)
 	silent := connect(t, strings.TrimPrefix(n.clientURL, "http://"), fewDescriptors)
 	for want, args := range map[string][]string{
-		`put "k": nothing happened, because this node has too many connections`: {"put", "k", "v"},
+		`put "k": the request had no effect, because this node has too many connections`: {"put", "k", "v"},
 		"too many connections; try again later":                                 {"endpoint", "status"},
 		"are unhealthy":                                                         {"endpoint", "health"},
 	} {

@@ -74,7 +74,7 @@ func discovery(t *testing.T, start starter) {
 	stopped.stop()
 	client.says(`^client: good day from a$`)
 	client.stop() // it ends with an error once a request has failed
-	if client.mentions(`no instance serves`) {
+	if client.mentions(`no instance is serving`) {
 		t.Error("for a while there was no service")
 	}
 
@@ -116,16 +116,16 @@ func filelock(t *testing.T, start starter) {
 	}
 	last := 0
 	for _, p := range processes {
-		count, _ := strconv.Atoi(p.says(`and the file says (\d+)$`)[1])
+		count, _ := strconv.Atoi(p.says(`and the file contains (\d+)$`)[1])
 		last = max(last, count)
 		if code := p.waitExit(); code != 0 {
 			t.Errorf("it ended with %d:\n%s", code, p.Output())
 		}
 	}
 	if last != 30 {
-		t.Errorf("the file says %d after 3 processes × 2 workers × 5 increments", last)
+		t.Errorf("the file contains %d after 3 processes × 2 workers × 5 increments", last)
 	}
-	processes[0].says(`^a-1 wakes up and writes with token \d+: refused by the file`)
+	processes[0].says(`^a-1 wakes up and writes with token \d+: rejected by the file`)
 }
 
 // scheduler loses an instance, and then each of three nodes in turn. Each time has its report, in

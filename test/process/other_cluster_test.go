@@ -39,7 +39,7 @@ func TestSessionEndsWithItsCluster(t *testing.T) {
 		t.Fatal("the hold goes on in the new cluster")
 	}
 	why := context.Cause(session.Context())
-	if !errors.Is(why, conclave.ErrSessionLost) || !strings.Contains(why.Error(), "another cluster") {
+	if !errors.Is(why, conclave.ErrSessionLost) || !strings.Contains(why.Error(), "replaced by another one") {
 		t.Errorf("the session ended with %v", why)
 	}
 	// It did not end because the service had forgotten it.

@@ -90,7 +90,7 @@ func undecidedWithoutMajority(t *testing.T, left *node) {
 	t.Helper()
 	ended := left.on(t, "put", "maybe", "written", "--timeout", "1s")
 	want := "majority"
-	for _, said := range []string{"it may or may not have happened", "no answer from"} {
+	for _, said := range []string{"may or may not have", "no response from"} {
 		if strings.Contains(ended.stderr, said) {
 			want = said
 		}

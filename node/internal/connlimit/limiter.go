@@ -64,7 +64,7 @@ func (l *guardedListener) Accept() (net.Conn, error) {
 		l.limiter.open.Add(-1)
 		l.limiter.rejected.Add(1)
 		l.limiter.log.Warn().Int64("limit", l.limiter.limit).Stringer("from", conn.RemoteAddr()).
-			Msg("connection rejected, because clients have too many")
+			Msg("connection rejected: too many client connections")
 		l.limiter.reject(conn, l.gate)
 	}
 }

@@ -37,7 +37,7 @@ func rejectionResponse() []byte {
 	if err != nil {
 		panic(err) // the message is constant
 	}
-	body := fmt.Sprintf(`{"code":"unavailable","message":"nothing happened, because this node has too many connections; use another node, or try again in %v",`+
+	body := fmt.Sprintf(`{"code":"unavailable","message":"the request had no effect, because this node has too many connections; use another node, or try again in %v",`+
 		`"details":[{"type":"conclave.v1.ErrorInfo","value":%q,"debug":{"reason":"ERROR_REASON_OVERLOADED"}}]}`+"\n",
 		retryAfter, base64.RawStdEncoding.EncodeToString(info))
 	return fmt.Appendf(nil, "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nRetry-After: %.0f\r\n"+

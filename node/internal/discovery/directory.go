@@ -32,9 +32,9 @@ func send(client *http.Client, r *http.Request, answer any) (int, error) {
 	case err != nil:
 		return 0, err
 	case res.StatusCode >= 500 || res.StatusCode == http.StatusTooManyRequests:
-		return res.StatusCode, fmt.Errorf("%s answers %s", r.URL.Host, res.Status)
+		return res.StatusCode, fmt.Errorf("%s returned %s", r.URL.Host, res.Status)
 	case res.StatusCode >= 400:
-		return res.StatusCode, errFinal{fmt.Errorf("%s answers %s: %s", r.URL.Host, res.Status, bytes.TrimSpace(body))}
+		return res.StatusCode, errFinal{fmt.Errorf("%s returned %s: %s", r.URL.Host, res.Status, bytes.TrimSpace(body))}
 	}
 	return res.StatusCode, json.Unmarshal(body, answer)
 }
@@ -73,7 +73,7 @@ func (d directory) do(ctx context.Context, method, path string, form url.Values)
 func (d directory) size(ctx context.Context) (string, error) {
 	status, found, err := d.do(ctx, http.MethodGet, "/_config/size", nil)
 	if status == http.StatusNotFound {
-		return "", errFinal{errors.New("the token is unknown there: write the number of nodes to " + d.url + "/_config/size first")}
+		return "", errFinal{errors.New("unknown discovery token: write the number of nodes to " + d.url + "/_config/size first")}
 	}
 	return found.Node.Value, err
 }

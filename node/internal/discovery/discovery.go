@@ -62,7 +62,7 @@ func register(ctx context.Context, r registry, self Node) (string, error) {
 	}
 	size, err := strconv.Atoi(text)
 	if err != nil || size < 1 {
-		return "", fmt.Errorf("the size of the cluster there is %q, which is no number", text)
+		return "", fmt.Errorf("the cluster size at the discovery service, %q, is not a number", text)
 	}
 	hash := fnv.New64a()
 	_, _ = hash.Write([]byte(self.Name))
@@ -83,7 +83,7 @@ func register(ctx context.Context, r registry, self Node) (string, error) {
 		}
 		switch i := slices.Index(entries, own); {
 		case i < 0 && len(entries) >= size || i >= size:
-			return "", fmt.Errorf("the cluster there has all of its %d nodes already: use another token, or add this node with `conclave member add`", size)
+			return "", fmt.Errorf("the cluster at the discovery service already has all of its %d nodes: use another token, or add this node with `conclave member add`", size)
 		case i < 0 && registered:
 			return "", fmt.Errorf("the registration %s of this node was removed or replaced at the discovery service: check the entries of the token, and start the node again", id)
 		case i < 0:

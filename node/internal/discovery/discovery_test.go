@@ -47,7 +47,7 @@ func TestRegister(t *testing.T) {
 		"another URL":     {&memory{wanted: "3", all: []member{{"a=u9", 1, "k1"}}}, "", "a=u9 is already registered"},
 		"another name":    {&memory{wanted: "3", all: []member{{"z=u1", 1, "k1"}}}, "", "delete the key k1"},
 		"too late":        {&memory{wanted: "2", all: two}, "", "has all of its 2 nodes"},
-		"a size of words": {&memory{wanted: "many"}, "", "no number"},
+		"a size of words": {&memory{wanted: "many"}, "", "not a number"},
 		"nobody else":     {&memory{wanted: "2"}, "", "deadline"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)

@@ -38,7 +38,7 @@ func ByDNS(ctx context.Context, dns Resolver, domain, suffix, peerURL string) (c
 		}
 	}
 	if len(entries) == 0 {
-		return "", "", "", fmt.Errorf("%s has no SRV records for nodes: %w", domain, cmp.Or(failed, errors.New("the answer is empty")))
+		return "", "", "", fmt.Errorf("%s has no SRV records for nodes: %w", domain, cmp.Or(failed, errors.New("the response is empty")))
 	}
 	slices.Sort(entries)
 	cluster = strings.Join(entries, ",")
@@ -50,7 +50,7 @@ func ByDNS(ctx context.Context, dns Resolver, domain, suffix, peerURL string) (c
 		})
 	}
 	if own < 0 {
-		return "", "", "", fmt.Errorf("%s lists %s, and none of them resolves to this node, %s: set --initial-advertise-peer-urls to its URL there", domain, cluster, peerURL)
+		return "", "", "", fmt.Errorf("%s lists %s, and none of them resolves to this node, %s: set --initial-advertise-peer-urls to the URL in its SRV record", domain, cluster, peerURL)
 	}
 	name, listedURL, _ = strings.Cut(entries[own], "=")
 	return cluster, name, listedURL, nil

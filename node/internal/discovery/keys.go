@@ -85,7 +85,7 @@ func (k *keys) size(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if len(found) == 0 {
-		return "", errFinal{fmt.Errorf("the token is unknown there: write the number of nodes to the key %s/_config/size first", k.prefix)}
+		return "", errFinal{fmt.Errorf("unknown discovery token: write the number of nodes to the key %s/_config/size first", k.prefix)}
 	}
 	return found[0].entry, nil
 }

@@ -13,7 +13,7 @@ var (
 	// effect.
 	ErrUnsent = errors.New("the call was not sent")
 	// errAlone means that a call or a watch must be a separate request.
-	errAlone = errors.New("streams are not shared here")
+	errAlone = errors.New("stream multiplexing is not available")
 )
 
 // Failure is the error of a call without an answer.

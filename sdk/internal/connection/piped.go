@@ -89,7 +89,7 @@ func (p *pipeline) call(ctx context.Context, procedure conclavev1.Procedure, rep
 	if err != nil {
 		switch p.forget(c) {
 		case callQueued:
-			return &Failure{Message: "no connection in time", Err: ErrUnsent}
+			return &Failure{Message: "timed out connecting", Err: ErrUnsent}
 		case callSent:
 			return err
 		}

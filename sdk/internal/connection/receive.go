@@ -41,7 +41,7 @@ func (p *pipeline) broken(err error) {
 	if p.owner.cfg.Unreachable(err) {
 		unsent = err
 	}
-	p.fail(&Failure{Message: "no answer", Err: err}, unsent)
+	p.fail(&Failure{Message: "no response", Err: err}, unsent)
 }
 
 // fail ends all calls, with one error for those that were sent and one for the

@@ -106,7 +106,7 @@ func TestKilledClusterInPlace(t *testing.T) {
 	all.serve(rig.Etcd)
 	all.end(syscall.SIGKILL)
 	for _, m := range all {
-		m.refuses("has both Conclave's data and new or changed data of etcd")
+		m.refuses("contains both Conclave data and new or changed etcd data")
 	}
 }
 
@@ -190,7 +190,7 @@ func TestRestoredSnapshots(t *testing.T) {
 	check(os.RemoveAll(filepath.Join(served, "member")))
 	check(os.Rename(filepath.Join(m.dir, "member"), filepath.Join(served, "member")))
 	m.dir = served
-	m.refuses("has both Conclave's data and new or changed data of etcd")
+	m.refuses("contains both Conclave data and new or changed etcd data")
 }
 
 func TestInterruptedConversion(t *testing.T) {
@@ -236,7 +236,7 @@ func TestForceNewCluster(t *testing.T) {
 	all.end(syscall.SIGKILL)
 	m := all[2]
 	m.start(m.command(rig.Conclave))
-	m.logs("waits for the other founders")
+	m.logs("waiting for the other founding members")
 	m.Kill()
 	m.flags = []string{"--force-new-cluster"}
 	all[2:].serve(rig.Conclave)
@@ -252,7 +252,7 @@ func TestStopWhileWaitingForFounders(t *testing.T) {
 	settle(t, all)
 	all.end(syscall.SIGKILL)
 	all[0].start(all[0].command(rig.Conclave))
-	all[0].logs("waits for the other founders")
+	all[0].logs("waiting for the other founding members")
 	check(all[0].Signal(syscall.SIGTERM))
 	if code, err := all[0].Wait(); code != 0 || err != nil {
 		t.Fatalf("exit code %d, %v", code, err)

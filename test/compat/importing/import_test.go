@@ -166,7 +166,7 @@ func TestCopy(t *testing.T) {
 	if revision, err := to.Put(within(t), "a", "three"); err != nil || int64(revision) != head+1 {
 		t.Errorf("the next revision is %d, %v", revision, err)
 	}
-	newTransfer(t, from, to).fails("somebody has written to it since")
+	newTransfer(t, from, to).fails("it has been written to")
 }
 
 // writers change keys all the while, until they are told to stop.

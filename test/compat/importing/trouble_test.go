@@ -184,7 +184,7 @@ func TestSomebodyWritesHere(t *testing.T) {
 	}
 	from.put("a", "y", 0)
 	<-x.done
-	if !errors.Is(x.err, conclave.ErrImportConflict) || !strings.Contains(x.err.Error(), "somebody has written to it since") {
+	if !errors.Is(x.err, conclave.ErrImportConflict) || !strings.Contains(x.err.Error(), "it has been written to") {
 		t.Errorf("%v", x.err)
 	}
 }
@@ -240,8 +240,8 @@ func TestUsers(t *testing.T) {
 	from.withUsers()
 	for want, user := range map[string][2]string{
 		"has authentication enabled; set --user": {},
-		"does not accept the user":               {"root", "wrong"},
-		"may not read all of the keys":           {"reader", "secret"},
+		"rejected the user name":                 {"root", "wrong"},
+		"lacks permission to read all keys":      {"reader", "secret"},
 	} {
 		x := newTransfer(t, from, to)
 		x.config.User, x.config.Password = user[0], user[1]
@@ -268,7 +268,7 @@ func TestTLS(t *testing.T) {
 	last := from.put("a", "x", 0)
 	for want, change := range map[string]func(x *transfer){
 		"certificate signed by unknown authority": func(*transfer) {},
-		"does not answer as it should": func(x *transfer) {
+		"unexpected response from etcd": func(x *transfer) {
 			x.config.Endpoints = []string{strings.Replace(from.url, "https://", "http://", 1)}
 		},
 	} {
@@ -290,7 +290,7 @@ func TestWrongEndpoints(t *testing.T) {
 	other := startEtcdWith(t, func(c *embed.Config) { c.InitialClusterToken = "another cluster" })
 	for endpoint, want := range map[string]string{
 		"http://127.0.0.1:1": "cannot reach etcd at http://127.0.0.1:1 (connect: connection refused); check --endpoints",
-		strings.Replace(from.url, "http://", "https://", 1): "does not answer as it should",
+		strings.Replace(from.url, "http://", "https://", 1): "unexpected response from etcd",
 		"ftp://127.0.0.1": "is not a URL such as http://127.0.0.1:2379",
 	} {
 		x := newTransfer(t, from, to)
