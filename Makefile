@@ -163,17 +163,18 @@ lint: $(BUF) ## Check format, protos, go vet, staticcheck and the rules in inter
 lint-windows: ## Vet the SDK and the CLI for Windows
 	GOOS=windows go vet ./sdk/... ./cmd/conclave/...
 
-check-generated: generate ## Check that the generated code is committed
-	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go); \
+check-generated: generate ## Check that the generated code and pages are committed
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go docs/configuration.md docs/errors.md); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate`:\n%s\n' "$$changed"; exit 1; }
 
 check-breaking: $(BUF) ## Check that the protos are compatible with every release
 	.ci/breaking
 
-generate: $(BUF) ## Generate the Go code that follows from proto/conclave
+generate: $(BUF) ## Generate the Go code from proto/conclave, docs/configuration.md and docs/errors.md
 	$(BUF) generate --template proto/buf.gen.yaml
 	$(BUF) generate --template proto/buf.gen.query.yaml
 	go run ./internal/generate
+	go test -vet=off -count=1 ./internal/config ./sdk -run='^Test(Error)?Reference$$' -update
 
 bench: ## Measure against etcd on this machine; takes long (benchmarks/README.md)
 	go -C benchmarks run . $(ARGS)
