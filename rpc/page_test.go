@@ -1,26 +1,44 @@
 package rpc_test
 
 import (
+	"context"
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/rs/zerolog"
+	"golang.org/x/crypto/bcrypt"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc"
 )
 
-// TestAPIPage does what docs/api.md does, in its order, and gets the answers that
-// it shows; "…" stands for anything.
+// pageCommand matches a call with its response, or the login that sets TOKEN.
+var pageCommand = regexp.MustCompile(`(?m)^\$ (?:call (\w+Service/\w+) '(.*)'\n(.*)|TOKEN=\$\(call AuthService/Login '(.*)' \| jq -r \.token\))$`)
+
+// TestAPIPage makes the calls of docs/api.md in order, and expects the responses that it shows.
+// "…" matches anything.
 func TestAPIPage(t *testing.T) {
-	page, err := os.ReadFile("../docs/api.md")
+	file, err := os.ReadFile("../docs/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	calls := regexp.MustCompile(`(?m)^\$ call (\w+Service/\w+) '(.*)'\n(.*)$`).FindAllStringSubmatch(string(page), -1)
-	if want := strings.Count(string(page), "$ call "); len(calls) != want || want == 0 {
-		t.Fatalf("%d of %d calls have an answer", len(calls), want)
+	page := string(file)
+	calls := pageCommand.FindAllStringSubmatch(page, -1)
+	if want := strings.Count(page, "\n$ "); len(calls) != want || want == 0 {
+		t.Fatalf("recognized %d of %d commands", len(calls), want)
 	}
-	s := newSite(t)
+	s := newSiteWithAuth(t)
 	called := map[string]bool{}
 	for _, call := range calls {
+		if login := call[4]; login != "" {
+			s.token, _ = s.ok("AuthService/Login", login)["token"].(string)
+			continue
+		}
 		service, _, _ := strings.Cut(call[1], "/")
 		called[service] = true
 		want := strings.ReplaceAll(regexp.QuoteMeta(call[3]), "…", ".*")
@@ -28,7 +46,30 @@ func TestAPIPage(t *testing.T) {
 			t.Errorf("%s %s:\n got %d %s\nwant %s", call[1], call[2], code, answer, call[3])
 		}
 	}
-	if len(called) != 14 {
-		t.Errorf("the page calls %d of 14 services: %v", len(called), called)
-	}
+
+	// These need a stream, or a value that differs between runs, so the page only describes them.
+	described := map[string]bool{"PipelineService": true, "RateWaitService": true}
+	protoregistry.GlobalFiles.RangeFilesByPackage("conclave.v1", func(f protoreflect.FileDescriptor) bool {
+		for i := range f.Services().Len() {
+			name := string(f.Services().Get(i).Name())
+			if !called[name] && !(described[name] && strings.Contains(page, name)) {
+				t.Errorf("the page has no example of %s", name)
+			}
+		}
+		return true
+	})
+}
+
+// newSiteWithAuth returns a site on which authentication can be enabled.
+func newSiteWithAuth(t *testing.T) *site {
+	node := newSite(t).node
+	guard := rights.NewGuard(node, rights.Config{TokenTTL: patience, BcryptCost: bcrypt.MinCost, Log: zerolog.Nop()})
+	ctx, cancel := context.WithCancel(context.Background())
+	var following sync.WaitGroup
+	following.Go(func() { guard.Follow(ctx) })
+	t.Cleanup(func() {
+		cancel()
+		following.Wait()
+	})
+	return serveConfig(t, node, rpc.Config{Cluster: guard, Rights: guard})
 }

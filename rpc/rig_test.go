@@ -31,6 +31,8 @@ type site struct {
 	server   *rpc.Server
 	registry *prometheus.Registry
 	client   *http.Client
+	// token, if set, authenticates the requests of post.
+	token string
 }
 
 func newSite(t *testing.T) *site {
@@ -82,8 +84,15 @@ func serve(t *testing.T, n *cluster.Cluster) *site { return serveWithin(t, n, rp
 // serveWithin does so within limits.
 func serveWithin(t *testing.T, n *cluster.Cluster, limits rpc.Limits) *site {
 	t.Helper()
+	return serveConfig(t, n, rpc.Config{Cluster: n, Limits: limits})
+}
+
+// serveConfig does so with a configuration, to which it adds the version and the registry.
+func serveConfig(t *testing.T, n *cluster.Cluster, config rpc.Config) *site {
+	t.Helper()
 	s := &site{t: t, node: n, registry: prometheus.NewRegistry()}
-	s.server = rpc.New(rpc.Config{Cluster: n, Version: "v0-test", Registry: s.registry, Limits: limits})
+	config.Version, config.Registry = "v0-test", s.registry
+	s.server = rpc.New(config)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -113,6 +122,9 @@ func (s *site) post(method, body string) (int, string) {
 		s.t.Fatal(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
+	if s.token != "" {
+		req.Header.Set("Authorization", "Bearer "+s.token)
+	}
 	return s.do(req)
 }
 
