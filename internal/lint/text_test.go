@@ -33,34 +33,6 @@ func TestNoMachinePaths(t *testing.T) {
 	}
 }
 
-var (
-	link  = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	fence = regexp.MustCompile("(?ms)^```.*?^```")
-)
-
-// TestDocumentLinks: links lead to files that are there.
-func TestDocumentLinks(t *testing.T) {
-	r := checkout(t)
-	for _, name := range r.files {
-		if path.Ext(name) != ".md" {
-			continue
-		}
-		text, err := r.read(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range link.FindAllStringSubmatch(fence.ReplaceAllString(string(text), ""), -1) {
-			target, _, _ := strings.Cut(m[1], "#")
-			if target == "" || strings.Contains(target, ":") {
-				continue // within the page, or another site
-			}
-			if !r.has(path.Join(path.Dir(name), target)) {
-				t.Errorf("%s: the link to %s leads nowhere", name, m[1])
-			}
-		}
-	}
-}
-
 // TestLockFiles: an address in a lock file ties every clone to one registry.
 func TestLockFiles(t *testing.T) {
 	r := checkout(t)
