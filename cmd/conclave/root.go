@@ -26,19 +26,26 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/why"
 )
 
-const rootHelp = `Conclave is a coordination service: locks, elections, queues, leases, a service
-registry and versioned keys.
+const rootHelp = `Conclave is a coordination service with locks, elections, queues, leases, a service
+registry and a versioned key-value store.
 
-  conclave server                      runs a node
-  conclave put greeting hello          writes a key
+  conclave server                      run a node
+  conclave put greeting hello          write a key
 
-All commands but server are clients. --endpoints (or CONCLAVE_ENDPOINTS) lists the
-nodes; any of them will do.
+All commands except server and etcd are clients or offline tools. Clients connect to
+any of the nodes in --endpoints (or CONCLAVE_ENDPOINTS).
 
-Exit codes: 0 success · 1 failed or refused · 2 wrong usage · 3 the service cannot
-be reached or has no majority · 4 a lock, leadership or session was lost while a
-command ran under it · 127 that command cannot be started. An error is one line on
-standard error.`
+Exit codes:
+  0    success
+  1    the operation failed or was rejected
+  2    invalid command line
+  3    the cluster is unreachable, has no quorum, is overloaded or is low on disk
+  4    a lock, leadership, registration, job or session was lost
+  5    server: the node was removed from its cluster (0 in etcd mode)
+  127  the child command cannot be started
+
+A command that runs a child command exits with the child's exit code. Errors are
+printed as one line on standard error.`
 
 // run runs the program and returns its exit code.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
@@ -76,7 +83,7 @@ func newRootCommand(a *cli.App) *cobra.Command {
 			return cmd.Help()
 		},
 	}
-	root.Flags().BoolVar(&versionOnly, "version", false, "print the version of this program")
+	root.Flags().BoolVar(&versionOnly, "version", false, "print the version of this binary")
 	root.CompletionOptions.HiddenDefaultCmd = false
 	root.SetFlagErrorFunc(cli.FlagError)
 	a.DefineFlags(root)
@@ -130,7 +137,7 @@ func unknownRootCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if here := equivalent(args); here != "" {
-		return cli.UsageErrorf("unknown command %q; here it is: %s", cmd.CommandPath()+" "+args[0], here)
+		return cli.UsageErrorf("unknown command %q; the equivalent is: %s", cmd.CommandPath()+" "+args[0], here)
 	}
 	return cli.UnknownCommand(cmd, args)
 }

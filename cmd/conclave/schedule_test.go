@@ -52,7 +52,7 @@ func TestSchedulesAfterOutage(t *testing.T) {
 	node.Kill()
 	pause.For(ctx, 3*time.Second) // the outage: at least three times pass
 	node, client = start()
-	await("once", `it missed \d+ times while no job could be added, the last at .* UTC`)
+	await("once", `it missed \d+ runs while no job could be added, the last at .* UTC`)
 	await("all", `it also waits for ([3-9]|1\d) later jobs`)
 
 	session, err := client.NewSession(ctx)

@@ -13,7 +13,7 @@ import (
 func newVersionCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print the version of this program",
+		Short: "Print the version of this binary",
 		Args:  cli.Args(),
 		RunE:  func(*cobra.Command, []string) error { return printVersion(a) },
 	}

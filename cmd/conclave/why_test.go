@@ -43,7 +43,7 @@ func TestWhyTellsWhatHoldersWaitFor(t *testing.T) {
     mutex "b" is held by bob .*
       bob .* waits for mutex "c"
         mutex "c" is held by cai .*
-to take it away: conclave mutex break a --reason WHY
+to force its release: conclave mutex break a --reason TEXT
 $`
 	if !regexp.MustCompile(want).MatchString(out.String()) {
 		t.Errorf("it says\n%s", &out)
@@ -64,7 +64,7 @@ func TestWhyTellsWhoIsMissing(t *testing.T) {
 	go func() { _, _ = s.Barrier("start", 2, conclave.WaitOnLoss).Enter(t.Context()) }() // ends with the test
 	awaitWhy(t, srv, `
   ann .* waits for barrier "start"
-    barrier "start" waits for more: 1 of 2 have entered
+    barrier "start" waits for more parties: 1 of 2 have entered
 `, "a")
 }
 
@@ -90,14 +90,14 @@ func TestWhyTellsWhatWorkersWaitFor(t *testing.T) {
 		t.Fatal(err)
 	}
 	go func() { _, _ = ann.Mutex("site").Lock(t.Context()) }() // ends with the test
-	awaitWhy(t, srv, `^job 1 is at ann .*
+	awaitWhy(t, srv, `^job 1 is claimed by ann .*
   ann .* waits for mutex "site"
     mutex "site" is held by bob `, "crawl", "1")
 	if _, err = ann.Register(t.Context(), conclave.Instance{Service: "fetch", ID: "f1", Address: "10.0.0.7:80"}); err != nil {
 		t.Fatal(err)
 	}
 	awaitWhy(t, srv, `^instance "f1" .*
-  it stays .*
+  it expires .*
   ann .* waits for mutex "site"
     mutex "site" is held by bob `, "fetch", "f1")
 }
@@ -155,7 +155,7 @@ func TestWhyTellsProgress(t *testing.T) {
 	if code := run(t.Context(), []string{"why", "crawl", "1", "--endpoints", srv.Endpoints()[0]}, nil, &out, &complaints); code != cli.ExitOK {
 		t.Fatalf("exit code %d: %s", code, &complaints)
 	}
-	if !regexp.MustCompile(`^job 1 is at .*\n  its worker notes: page 17 of 40\n$`).MatchString(out.String()) {
+	if !regexp.MustCompile(`^job 1 is claimed by .*\n  progress: page 17 of 40\n$`).MatchString(out.String()) {
 		t.Errorf("it says\n%s", &out)
 	}
 }

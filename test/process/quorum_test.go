@@ -89,8 +89,8 @@ func awaitLeaderless(t *testing.T, c *cluster, left *node) {
 func undecidedWithoutMajority(t *testing.T, left *node) {
 	t.Helper()
 	ended := left.on(t, "put", "maybe", "written", "--timeout", "1s")
-	want := "majority"
-	for _, said := range []string{"may or may not have", "no response from"} {
+	want := "quorum"
+	for _, said := range []string{"the outcome is unknown", "no response from"} {
 		if strings.Contains(ended.stderr, said) {
 			want = said
 		}
@@ -106,7 +106,7 @@ func refusedWithoutMajority(t *testing.T, left *node, commands ...string) {
 		typed = append(typed, append([]string{"--endpoints", left.clientURL, "--timeout", "3s"}, strings.Fields(command)...))
 	}
 	for i, ended := range allAtOnce(t, typed...) {
-		ended.refused(t, "majority")
+		ended.refused(t, "quorum")
 		if ended.code != noReach {
 			t.Errorf("%s: exit code %d, want %d", commands[i], ended.code, noReach)
 		}

@@ -17,15 +17,15 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const endpointHelp = `Check the nodes in --endpoints or, with --cluster, all members of the cluster. If
-one does not answer or is unhealthy, the exit code is 3.`
+const endpointHelp = `Check the nodes in --endpoints or, with --cluster, all members of the cluster. The exit
+code is 3 if a node is unreachable or unhealthy.`
 
 const endpointExample = `  conclave endpoint status --cluster -w table
   conclave endpoint health
   conclave endpoint hash`
 
 func newEndpointCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("endpoint", "Check on the nodes", endpointHelp,
+	group := cli.NewGroup("endpoint", "Check the status and health of nodes", endpointHelp,
 		newEndpointStatusCommand(a), newEndpointHealthCommand(a), newEndpointHashCommand(a))
 	group.Example = endpointExample
 	return group
@@ -58,7 +58,7 @@ func listTargets(ctx context.Context, a *cli.App, c *conclave.Client, cluster bo
 		case len(m.ClientURLs) > 0:
 			t.endpoint = m.ClientURLs[0]
 		case m.Status == "started":
-			t.unknown = "it serves only its own machine"
+			t.unknown = "it accepts only local clients"
 		default:
 			t.unknown = "it has not joined yet"
 		}
@@ -127,11 +127,12 @@ func newEndpointStatusCommand(a *cli.App) *cobra.Command {
 	var cluster bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the state of each node, and who leads",
-		Long: `Show the state of each node, and who leads. With --namespace, the leader, the term, the
-applied index and the revision are those of that namespace. Otherwise the revision is that of
-the default namespace, and the others are those of the system shard, which has the nodes and
-the namespaces on record.`,
+		Short: "Show the status of each node",
+		Long: `Show the version, size and Raft status of each node.
+
+With --namespace, the leader, term, applied index and revision are those of that
+namespace. Otherwise the revision is that of the default namespace, and the Raft status
+is that of the system shard, which stores the members and namespaces.`,
 		Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
@@ -172,9 +173,9 @@ the namespaces on record.`,
 					return nodesError(crowded, len(views), "have too many connections; try again later")
 				}
 				if leaderless > 0 && silent == 0 {
-					return nodesError(leaderless, len(views), "have no leader; start the other nodes")
+					return nodesError(leaderless, len(views), "have no leader; start the other nodes to restore the quorum")
 				}
-				return nodesError(silent, len(views), "did not answer; check that the nodes are running and reachable")
+				return nodesError(silent, len(views), "did not respond; check that the nodes are running and reachable")
 			})
 		},
 	}
@@ -223,7 +224,7 @@ func statusRow(v statusJSON) []string {
 // problem sums up the problems for a row.
 func (v statusJSON) problem() string {
 	if v.leaderless() {
-		return "no shard has a leader, because a majority of the nodes is missing"
+		return "no shard has a leader, because there is no quorum"
 	}
 	return strings.Join(v.Problems, "; ")
 }

@@ -30,9 +30,9 @@ func newEndpointHashCommand(a *cli.App) *cobra.Command {
 	var cluster bool
 	cmd := &cobra.Command{
 		Use:   "hash",
-		Short: "Compare the state of all replicas at one index",
-		Long: `Compare hashes of the state of all replicas of each shard at one index. If they
-differ, the exit code is 1; if one is missing, it is 3.`,
+		Short: "Check the replicas for divergence",
+		Long: `Check for divergence by comparing the hashes of each shard's replicas at the same index.
+The exit code is 1 if they differ, and 3 if a replica is unreachable.`,
 		Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
@@ -77,7 +77,7 @@ func printHashes(a *cli.App, shards []conclave.ShardHashes) error {
 	case err != nil:
 		return err
 	case differ > 0:
-		return cli.Exit(cli.ExitFailed, fmt.Sprintf("the replicas of %d of %d shards differ; keep their disks and report it", differ, len(shards)))
+		return cli.Exit(cli.ExitFailed, fmt.Sprintf("the replicas of %d of %d shards differ; keep their data directories and report a bug", differ, len(shards)))
 	case silent > 0:
 		return cli.Exit(cli.ExitUnavailable, fmt.Sprintf("not all replicas of %d of %d shards could be compared; try again when all nodes are running", silent, len(shards)))
 	}

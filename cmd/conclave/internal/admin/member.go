@@ -13,8 +13,8 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const memberHelp = `List the nodes of the cluster, and change them. One changes at a time. A change that
-would leave no majority is refused.`
+const memberHelp = `List, add and remove the members of the cluster. Membership changes are applied one at a
+time. A change that would cause quorum loss is rejected.`
 
 const memberExample = `  conclave member list -w table
   conclave member add n4 --peer-urls http://10.0.0.4:7401
@@ -27,7 +27,7 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func newMemberCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("member", "List the nodes, and change them", memberHelp,
+	group := cli.NewGroup("member", "Manage cluster membership", memberHelp,
 		newMemberListCommand(a), newMemberAddCommand(a), newMemberPromoteCommand(a), newMemberRemoveCommand(a),
 		newMemberUpdateCommand(a), newMemberReplaceCommand(a))
 	group.Example = memberExample
@@ -49,9 +49,10 @@ type memberJSON struct {
 func newMemberListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the nodes of the cluster",
-		Long: `List the nodes of the cluster, with the leader of --namespace or, without that, of the
-system shard. A node that does not answer the others is unreachable.`,
+		Short: "List the members of the cluster",
+		Long: `List the members of the cluster. IS LEADER refers to the shard of --namespace or, without
+that flag, to the system shard. A member that does not respond to its peers is shown as
+unreachable.`,
 		Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
@@ -83,18 +84,18 @@ system shard. A node that does not answer the others is unreachable.`,
 	}
 }
 
-var errNoPeerURL = cli.UsageErrorf("--peer-urls is required: the URL at which the other nodes reach this one, like http://10.0.0.4:7401")
+var errNoPeerURL = cli.UsageErrorf("--peer-urls is required: set the node's peer URL, such as http://10.0.0.4:7401")
 
 func newMemberAddCommand(a *cli.App) *cobra.Command {
 	var url string
 	var learner bool
 	cmd := &cobra.Command{
 		Use:   "add NAME --peer-urls URL",
-		Short: "Make room for a new node, and say how to start it",
-		Long: `Make room for a new node, and say how to start it. The node copies the data, and votes
-when it has caught up; a learner votes when it is promoted.
+		Short: "Add a member and print its startup flags",
+		Long: `Add a member and print its startup flags. The new node copies the data and becomes a
+voter once it has caught up. A learner does not vote until it is promoted.
 
-To call an addition off, remove the node.`,
+To cancel an addition, remove the member.`,
 		Example: "  conclave member add n4 --peer-urls http://10.0.0.4:7401",
 		Args:    cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -114,15 +115,15 @@ To call an addition off, remove the node.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&url, "peer-urls", "", "URL at which the other nodes reach it")
-	cmd.Flags().BoolVar(&learner, "learner", false, "give it no vote until it is promoted")
+	cmd.Flags().StringVar(&url, "peer-urls", "", "URL at which other members reach the node")
+	cmd.Flags().BoolVar(&learner, "learner", false, "add the node as a non-voting learner")
 	return cmd
 }
 
 func newMemberPromoteCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "promote NAME",
-		Short:   "Give a learner its vote",
+		Short:   "Promote a learner to a voting member",
 		Example: "  conclave member promote n4",
 		Args:    cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -134,9 +135,9 @@ func newMemberPromoteCommand(a *cli.App) *cobra.Command {
 func newMemberRemoveCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove NAME",
-		Short: "Take a node out of the cluster for good",
-		Long: `Take a node out of the cluster for good, whether it runs or not. Its data directory is
-of no use afterwards. This is refused if too few of the others run.`,
+		Short: "Permanently remove a member",
+		Long: `Permanently remove a member, whether or not it is running. Its data directory cannot be
+used again. The request is rejected if the remaining members would have no quorum.`,
 		Example: "  conclave member remove n4",
 		Args:    cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -159,9 +160,9 @@ func newMemberUpdateCommand(a *cli.App) *cobra.Command {
 	var url string
 	cmd := &cobra.Command{
 		Use:   "update NAME --peer-urls URL",
-		Short: "Change where the others look for a node",
-		Long: `Change where the others look for a node. When the node starts again, its own
---initial-advertise-peer-urls counts.`,
+		Short: "Change the peer URL of a member",
+		Long: `Change the URL at which other members reach a node. When the node restarts, its own
+--initial-advertise-peer-urls takes precedence.`,
 		Example: "  conclave member update n4 --peer-urls http://10.0.0.5:7401",
 		Args:    cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -173,17 +174,17 @@ func newMemberUpdateCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&url, "peer-urls", "", "URL at which the other nodes reach it")
+	cmd.Flags().StringVar(&url, "peer-urls", "", "URL at which other members reach the node")
 	return cmd
 }
 
 func newMemberReplaceCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "replace NAME",
-		Short: "Let a node that lost its disk rejoin with an empty one",
-		Long: `Let a node that lost its disk rejoin with an empty one. It gets a new identity,
-so do this only if the old disk is gone for good. The other nodes must have a quorum,
-and a node that is running with its data is not replaced.`,
+		Short: "Let a member that lost its disk rejoin with an empty one",
+		Long: `Let a member that lost its disk rejoin with an empty data directory. It gets a new
+identity, so do this only if the old data is permanently lost. The other members must
+have a quorum. A member that is still running with its data is not replaced.`,
 		Example: "  conclave member replace n2",
 		Args:    cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -215,6 +216,6 @@ func newMoveLeaderCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().Uint64Var(&shard, "shard", 0, "only this shard (default: all)")
+	cmd.Flags().Uint64Var(&shard, "shard", 0, "transfer only this shard (default: all)")
 	return cmd
 }

@@ -16,8 +16,8 @@ import (
 
 const namespaceHelp = `Create, list and delete namespaces.
 
-A namespace has its own keys, locks, queues and revisions. --namespace selects the
-one that the other commands work in; "default" always exists.`
+Each namespace has its own keys, locks, queues and revisions. Other commands select one
+with --namespace. The namespace "default" always exists.`
 
 const namespaceExample = `  conclave namespace create billing
   conclave put -n billing currency EUR

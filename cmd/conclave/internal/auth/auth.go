@@ -12,9 +12,10 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const authHelp = `Turn users on or off. Once they are on, everything that no role permits is refused.
+const authHelp = `Enable or disable authentication. While it is enabled, a request is rejected unless
+one of the user's roles permits it (RBAC).
 
-Add the user root first: it may do everything, and only it can manage the others.`
+Add the user root first. It has all permissions and manages the other users.`
 
 const authExample = `  conclave user add root
   conclave auth enable
@@ -27,7 +28,7 @@ func Commands(a *cli.App, resetRoot *cobra.Command) []*cobra.Command {
 }
 
 func newAuthCommand(a *cli.App, resetRoot *cobra.Command) *cobra.Command {
-	group := cli.NewGroup("auth", "Turn users on or off", authHelp,
+	group := cli.NewGroup("auth", "Manage authentication", authHelp,
 		newAuthStatusCommand(a), newAuthEnableCommand(a), newAuthDisableCommand(a), resetRoot)
 	group.Example = authExample
 	return group
@@ -42,7 +43,7 @@ type authJSON struct {
 func newAuthStatusCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show whether users are on, and who you are",
+		Short: "Show the authentication status and the current user",
 		Args:  cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
@@ -50,10 +51,10 @@ func newAuthStatusCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				text := "users are off: everybody may do everything"
+				text := "users are off: authentication is disabled"
 				switch {
 				case status.Enabled && status.User == "":
-					text = "users are on, and you are none of them: set --user, or use the certificate of a user"
+					text = "users are on, and you are not authenticated: set --user, or use a user's client certificate"
 				case status.Enabled:
 					text = fmt.Sprintf("users are on, and you are %s (%s)", status.User, strings.Join(status.Roles, ", "))
 				}
@@ -67,7 +68,7 @@ func newAuthStatusCommand(a *cli.App) *cobra.Command {
 func newAuthEnableCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "enable",
-		Short: "Refuse what no role permits",
+		Short: "Enable authentication",
 		Args:  cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return applyChange(a, cmd, "users are on", func(c *conclave.Client, ctx context.Context) error { return enableAuth(ctx, a, c) })
@@ -104,7 +105,7 @@ func enableAuth(ctx context.Context, a *cli.App, c *conclave.Client) error {
 func newAuthDisableCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "disable",
-		Short: "Permit everything to everybody; users and roles stay",
+		Short: "Disable authentication, keeping users and roles",
 		Args:  cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return applyChange(a, cmd, "users are off", (*conclave.Client).DisableAuth)

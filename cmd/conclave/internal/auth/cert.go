@@ -16,12 +16,11 @@ import (
 	"github.com/conclavehq/conclave/internal/authority"
 )
 
-const certHelp = `Make a certificate authority (CA) and, with it, the certificates of nodes and
-clients. They are PEM files in --dir: ca.pem and ca-key.pem, then NAME.pem and
-NAME-key.pem for each certificate. Nothing is ever overwritten.
+const certHelp = `Create a certificate authority (CA), and issue node and client certificates for TLS and
+mTLS. The PEM files are written to --dir: ca.pem and ca-key.pem for the CA, NAME.pem and
+NAME-key.pem for each certificate. Existing files are never overwritten.
 
-Who has ca-key.pem can make certificates for anybody. No node needs it: keep it
-where nobody else reads it.`
+Keep ca-key.pem secret: it can issue a certificate for any user. Nodes do not need it.`
 
 const certExample = `  conclave cert ca
   conclave cert node n1 10.0.0.1 n1.example.com
@@ -40,14 +39,14 @@ type certFlags struct {
 }
 
 func (f *certFlags) define(cmd *cobra.Command, days int) {
-	cmd.Flags().StringVar(&f.dir, "dir", ".", "directory of the files")
-	cmd.Flags().IntVar(&f.days, "days", days, "days for which it is valid")
+	cmd.Flags().StringVar(&f.dir, "dir", ".", "directory for the CA and certificate files")
+	cmd.Flags().IntVar(&f.days, "days", days, "validity period in days")
 }
 
 func (f *certFlags) validFor() time.Duration { return time.Duration(f.days) * 24 * time.Hour }
 
 func newCertCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("cert", "Make certificates for nodes and clients", certHelp,
+	group := cli.NewGroup("cert", "Create TLS certificates for nodes and clients", certHelp,
 		newCertCACommand(a), newCertNodeCommand(a), newCertClientCommand(a), newCertRevokeCommand(a))
 	group.Example = certExample
 	return group
@@ -57,7 +56,7 @@ func newCertCACommand(a *cli.App) *cobra.Command {
 	var flags certFlags
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Make the CA that signs all other certificates",
+		Short: "Create a certificate authority",
 		Args:  cli.Args(),
 		RunE: func(*cobra.Command, []string) error {
 			return saveCert(a, flags, caName, func() (authority.Pair, error) { return authority.New("conclave ca", flags.validFor()) })
@@ -71,9 +70,9 @@ func newCertNodeCommand(a *cli.App) *cobra.Command {
 	var flags certFlags
 	cmd := &cobra.Command{
 		Use:   "node NAME HOST...",
-		Short: "Make a node's certificate, for clients and other nodes",
-		Long: `Make the certificate of the node with that --name, for its clients and the other
-nodes. The hosts are the names and addresses in its URLs.`,
+		Short: "Issue a node certificate",
+		Long: `Issue the certificate that a node uses for client and peer connections. NAME is the
+node's --name. List every host name and IP address that appears in its URLs.`,
 		Example: "  conclave cert node n1 10.0.0.1 n1.example.com",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
@@ -99,7 +98,7 @@ nodes. The hosts are the names and addresses in its URLs.`,
 func checkHosts(hosts []string) error {
 	for _, host := range hosts {
 		if host == "" || net.ParseIP(host) == nil && strings.ContainsAny(host, ":/[] ") {
-			return cli.UsageErrorf("HOST %q must be a name or an IP address, without scheme and port", host)
+			return cli.UsageErrorf("HOST %q must be a name or an IP address, without a scheme or port", host)
 		}
 	}
 	return nil
@@ -109,7 +108,7 @@ func newCertClientCommand(a *cli.App) *cobra.Command {
 	var flags certFlags
 	cmd := &cobra.Command{
 		Use:   "client NAME",
-		Short: "Make a client's certificate",
+		Short: "Issue a client certificate for mTLS",
 		Args:  cli.Args("NAME"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return issueCert(a, flags, args[0], func() (authority.Pair, error) {
@@ -125,12 +124,12 @@ func newCertClientCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-const revokeHelp = `Add certificates to the list of those that are not valid any more, revoked.pem, for
---client-crl-file and --peer-crl-file. Nodes read a new list without a restart;
-open connections stay.
+const revokeHelp = `Add certificates to the revocation list, revoked.pem, which nodes read through
+--client-crl-file and --peer-crl-file. Nodes reload the list without a restart. Open
+connections are not closed.
 
-Without a file, it makes an empty list if there is none: a node needs one to start with
-these flags.`
+Without FILE, this creates an empty list if there is none. A node needs the file to
+start with those flags.`
 
 func newCertRevokeCommand(a *cli.App) *cobra.Command {
 	var flags certFlags
@@ -155,7 +154,7 @@ func newCertRevokeCommand(a *cli.App) *cobra.Command {
 			return a.PrintOne(map[string]any{"file": list, "revoked": append([]string{}, args...)}, done, []string{"FILE"}, list)
 		},
 	}
-	cmd.Flags().StringVar(&flags.dir, "dir", ".", "directory of the CA and the list")
+	cmd.Flags().StringVar(&flags.dir, "dir", ".", "directory of the CA and the revocation list")
 	return cmd
 }
 
@@ -164,7 +163,7 @@ func (f *certFlags) ca() (authority.Pair, error) {
 	cert, key := f.files(caName)
 	ca, err := authority.Load(cert, key)
 	if errors.Is(err, fs.ErrNotExist) {
-		return ca, fmt.Errorf("there is no CA in %s: make one with conclave cert ca, or name its directory with --dir", f.dir)
+		return ca, fmt.Errorf("there is no CA in %s: create one with conclave cert ca, or set --dir to its directory", f.dir)
 	}
 	return ca, err
 }
@@ -176,7 +175,7 @@ func (f *certFlags) files(name string) (cert, key string) {
 // issueCert is saveCert for the name of a node or client.
 func issueCert(a *cli.App, flags certFlags, name string, issue func() (authority.Pair, error)) error {
 	if name == "" || name == caName || name == "revoked" || name != filepath.Base(name) || strings.HasPrefix(name, ".") {
-		return cli.UsageErrorf("%q cannot name a certificate: it is also the name of its files", name)
+		return cli.UsageErrorf("invalid certificate name %q: it must be a plain file name other than ca and revoked", name)
 	}
 	return saveCert(a, flags, name, issue)
 }
@@ -195,7 +194,7 @@ func saveCert(a *cli.App, flags certFlags, name string, issue func() (authority.
 	cert, key := flags.files(name)
 	err = pair.Save(cert, key)
 	if exists := (*fs.PathError)(nil); errors.As(err, &exists) && errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists already: move or delete it first, or choose another --dir", exists.Path)
+		return fmt.Errorf("%s already exists: move or delete it first, or choose another --dir", exists.Path)
 	}
 	if err != nil {
 		return err

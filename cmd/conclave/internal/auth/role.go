@@ -12,12 +12,14 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const roleHelp = "Say what the users of a role may do.\n\n" + rightsHelp
+const roleHelp = "Manage roles and their permissions (RBAC).\n\n" + rightsHelp
 
-const rightsHelp = `RIGHTS are read, write and admin, with commas between them. Admin includes the others, and
-acting on what other users hold. THING is key, mutex, election, queue, service, rate, counter,
-barrier, partition, lease, cluster, or all. Without --name, --prefix or --from, it is for all
-names. It counts in the namespace of --namespace, and without that flag in all of them.`
+const rightsHelp = `RIGHTS is a comma-separated list of read, write and admin. admin includes the other two and
+allows acting on the holds of other users.
+
+RESOURCE is key, mutex, election, queue, service, rate, counter, barrier, partition, lease,
+cluster or all. A permission covers all names unless --name, --prefix, --from or --to is
+set, and all namespaces unless --namespace is set.`
 
 const roleExample = `  conclave role grant billing read,write key --prefix billing/
   conclave role grant billing write mutex --name invoice
@@ -25,7 +27,7 @@ const roleExample = `  conclave role grant billing read,write key --prefix billi
   conclave role revoke billing mutex --name invoice`
 
 func newRoleCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("role", "Say what the users of a role may do", roleHelp,
+	group := cli.NewGroup("role", "Manage roles and permissions", roleHelp,
 		newRoleGrantCommand(a), newRoleRevokeCommand(a), newRoleListCommand(a), newRoleAddCommand(a), newRoleDeleteCommand(a))
 	group.Example = roleExample
 	return group
@@ -35,10 +37,10 @@ func newRoleCommand(a *cli.App) *cobra.Command {
 type scopeFlags struct{ name, prefix, from, to string }
 
 func (n *scopeFlags) flags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&n.name, "name", "", "for this name")
-	cmd.Flags().StringVar(&n.prefix, "prefix", "", "for all names that begin with this")
-	cmd.Flags().StringVar(&n.from, "from", "", "for the names from this one on")
-	cmd.Flags().StringVar(&n.to, "to", "", "for the names before this one; with --from, for those between")
+	cmd.Flags().StringVar(&n.name, "name", "", "apply to this name only")
+	cmd.Flags().StringVar(&n.prefix, "prefix", "", "apply to names with this prefix")
+	cmd.Flags().StringVar(&n.from, "from", "", "apply to names greater than or equal to this one")
+	cmd.Flags().StringVar(&n.to, "to", "", "apply to names less than this one; can be combined with --from")
 }
 
 // permission returns the permission for a thing and the names in the flags.
@@ -68,15 +70,15 @@ func (n *scopeFlags) permission(a *cli.App, cmd *cobra.Command, thing string) (c
 func newRoleGrantCommand(a *cli.App) *cobra.Command {
 	var n scopeFlags
 	cmd := &cobra.Command{
-		Use:   "grant ROLE RIGHTS THING",
-		Short: "Permit something to a role, which is added if there is none",
-		Long: `Permit something to a role, which is added if there is none. The rights replace those
+		Use:   "grant ROLE RIGHTS RESOURCE",
+		Short: "Grant a permission to a role, creating the role if necessary",
+		Long: `Grant a permission to a role, creating the role if necessary. RIGHTS replaces any rights
 that the role has for exactly the same names.
 
 ` + rightsHelp,
 		Example: `  conclave role grant billing read,write key --prefix billing/
   conclave role grant readers read all`,
-		Args: cli.Args("ROLE", "RIGHTS", "THING"),
+		Args: cli.Args("ROLE", "RIGHTS", "RESOURCE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := n.permission(a, cmd, args[2])
 			if err != nil {
@@ -94,9 +96,9 @@ that the role has for exactly the same names.
 func newRoleRevokeCommand(a *cli.App) *cobra.Command {
 	var n scopeFlags
 	cmd := &cobra.Command{
-		Use:   "revoke ROLE THING",
-		Short: "Take a permission from a role",
-		Args:  cli.Args("ROLE", "THING"),
+		Use:   "revoke ROLE RESOURCE",
+		Short: "Revoke a permission from a role",
+		Args:  cli.Args("ROLE", "RESOURCE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := n.permission(a, cmd, args[1])
 			if err != nil {
@@ -128,7 +130,7 @@ type permissionJSON struct {
 func newRoleListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List all roles with what they permit",
+		Short: "List all roles with their permissions",
 		Args:  cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
@@ -199,7 +201,7 @@ func newRoleAddCommand(a *cli.App) *cobra.Command {
 func newRoleDeleteCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a role, and take it from all users",
+		Short: "Delete a role and revoke it from all users",
 		Args:  cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return applyChange(a, cmd, fmt.Sprintf("role %s deleted", args[0]), func(c *conclave.Client, ctx context.Context) error {

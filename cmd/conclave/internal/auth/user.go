@@ -12,16 +12,16 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const userHelp = `Add, list and delete users, and give them roles. They count once users are on: see
-conclave auth.`
+const userHelp = `Manage users and their roles. They take effect once authentication is enabled; see
+"conclave auth --help".`
 
 const userExample = `  conclave user add worker --role billing
   conclave user add worker:secret                   # the password is on the command line
-  conclave user add n1.example.org --no-password    # comes by client certificate
+  conclave user add n1.example.org --no-password    # authenticates with a client certificate
   conclave user grant-role worker reports`
 
 func newUserCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("user", "Add, list and delete users", userHelp,
+	group := cli.NewGroup("user", "Manage users", userHelp,
 		newUserAddCommand(a), newUserListCommand(a), newUserPasswdCommand(a), newUserLogoutCommand(a),
 		newUserGrantCommand(a), newUserRevokeCommand(a), newUserDeleteCommand(a))
 	group.Example = userExample
@@ -34,13 +34,13 @@ func newUserAddCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME[:PASSWORD]",
 		Short: "Add a user",
-		Long: `Add a user. Without a password in the argument, it is asked for on the terminal, or
-read from the first line of standard input.`,
+		Long: `Add a user. If the argument has no password, it is read from the terminal or from the
+first line of standard input.`,
 		Args: cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, password, given := strings.Cut(args[0], ":")
 			if none && given {
-				return cli.UsageErrorf("--no-password: the argument has one")
+				return cli.UsageErrorf("--no-password cannot be combined with NAME:PASSWORD")
 			}
 			if !none && !given {
 				var err error
@@ -53,8 +53,8 @@ read from the first line of standard input.`,
 			})
 		},
 	}
-	cmd.Flags().StringSliceVar(&roles, "role", nil, "give the user this role; can be repeated")
-	cmd.Flags().BoolVar(&none, "no-password", false, "the user comes by client certificate only")
+	cmd.Flags().StringSliceVar(&roles, "role", nil, "role to grant to the user; can be repeated")
+	cmd.Flags().BoolVar(&none, "no-password", false, "allow only client certificate authentication")
 	return cmd
 }
 
@@ -89,7 +89,7 @@ func newUserListCommand(a *cli.App) *cobra.Command {
 func newUserPasswdCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "passwd NAME",
-		Short: "Change a user's password, and end the user's logins",
+		Short: "Change a user's password and revoke the user's login tokens",
 		Args:  cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			password, err := newPassword(cmd.Context(), a, args[0])
@@ -106,7 +106,7 @@ func newUserPasswdCommand(a *cli.App) *cobra.Command {
 func newUserLogoutCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "logout NAME",
-		Short: "End a user's logins everywhere",
+		Short: "Revoke all login tokens of a user",
 		Args:  cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return applyChange(a, cmd, fmt.Sprintf("%s is logged out", args[0]), func(c *conclave.Client, ctx context.Context) error {
@@ -119,7 +119,7 @@ func newUserLogoutCommand(a *cli.App) *cobra.Command {
 func newUserGrantCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "grant-role NAME ROLE",
-		Short: "Give a role to a user",
+		Short: "Grant a role to a user",
 		Args:  cli.Args("NAME", "ROLE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return applyChange(a, cmd, fmt.Sprintf("%s has the role %s", args[0], args[1]), func(c *conclave.Client, ctx context.Context) error {
@@ -132,7 +132,7 @@ func newUserGrantCommand(a *cli.App) *cobra.Command {
 func newUserRevokeCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke-role NAME ROLE",
-		Short: "Take a role from a user",
+		Short: "Revoke a role from a user",
 		Args:  cli.Args("NAME", "ROLE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return applyChange(a, cmd, fmt.Sprintf("%s no longer has the role %s", args[0], args[1]), func(c *conclave.Client, ctx context.Context) error {

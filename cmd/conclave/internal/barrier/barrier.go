@@ -17,11 +17,11 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const barrierHelp = `Begin something together on several hosts, and end it together; or stop everybody at a gate
-until it is opened.`
+const barrierHelp = `Synchronize processes on several hosts. A barrier lets a fixed number of parties start
+and finish a step together. A gate blocks all processes until it is opened.`
 
-const barrierExample = `  conclave barrier enter start --parties 3                  # three leave together
-  conclave barrier enter load --parties 3 -- ./load-part    # and have ended together
+const barrierExample = `  conclave barrier enter start --parties 3                  # wait for two more parties
+  conclave barrier enter load --parties 3 -- ./load-part    # start and finish together
   conclave barrier wait release && ./begin                  # until: conclave barrier open release`
 
 // Commands returns the barrier command.
@@ -30,12 +30,12 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func newBarrierCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("barrier", "Begin and end something together", barrierHelp, newBarrierEnterCommand(a),
-		a.ActionCommand("open", "Open a gate: whoever waits goes on", counter.Names, openGate),
-		a.ActionCommand("close", "Close a gate: whoever comes waits", counter.Names, closeGate),
+	group := cli.NewGroup("barrier", "Synchronize processes at a barrier", barrierHelp, newBarrierEnterCommand(a),
+		a.ActionCommand("open", "Open a gate and release its waiters", counter.Names, openGate),
+		a.ActionCommand("close", "Close a gate, so that new arrivals wait", counter.Names, closeGate),
 		newBarrierWaitCommand(a),
-		barriers.ShowCommand(a, "show NAME", "Show who is at a barrier", getBarrier),
-		barriers.ListCommand(a, "List the barriers that somebody is at"),
+		barriers.ShowCommand(a, "show NAME", "Show the rounds and parties of a barrier", getBarrier),
+		barriers.ListCommand(a, "List barriers that have parties"),
 		newBarrierBreakCommand(a))
 	group.Example = barrierExample
 	return group
@@ -56,14 +56,18 @@ func newBarrierEnterCommand(a *cli.App) *cobra.Command {
 	var flags barrierFlags
 	cmd := &cobra.Command{
 		Use:   "enter NAME --parties N [-- COMMAND...]",
-		Short: "Wait until N have entered, and print the number of the round",
-		Long: `Wait until N have entered. Who comes later belongs to the next round. With a command, all
-run it at the same time, and wait until it has ended everywhere; the exit code is the
-command's. The command gets CONCLAVE_BARRIER and CONCLAVE_ROUND.
+		Short: "Wait for N parties and print the round number",
+		Long: `Wait until N parties have entered the barrier. Later arrivals join the next round.
 
-A party is lost if it dies, gives up, or its command fails. --on-loss says what the others do:
-wait for it, break the round for all, or go on without it (shrink). Where they wait, somebody
-with the same --identity takes its place and runs the command again.`,
+With a command, all parties run it at the same time and then wait until it has exited
+everywhere. The exit code is the command's. The command receives CONCLAVE_BARRIER and
+CONCLAVE_ROUND.
+
+A party is lost if it crashes or times out, or if its command fails. --on-loss selects
+what the other parties do:
+  wait     wait until a process with the same --identity replaces it and reruns the command
+  break    abort the round for all parties
+  shrink   continue without it`,
 		Args:              cli.ArgsWithCommand("NAME"),
 		ValidArgsFunction: a.Complete(barriers.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -71,7 +75,7 @@ with the same --identity takes its place and runs the command again.`,
 			policy, known := lossPolicies[flags.onLoss]
 			switch {
 			case !cmd.Flags().Changed("parties"):
-				return cli.UsageErrorf("--parties is missing: how many have to enter")
+				return cli.UsageErrorf("--parties is missing: set the number of parties to wait for")
 			case flags.parties < 1 || flags.parties > maxParties:
 				return cli.UsageErrorf("--parties %d: must be 1 to %d", flags.parties, maxParties)
 			case !known:
@@ -86,9 +90,9 @@ with the same --identity takes its place and runs the command again.`,
 		},
 	}
 	flags.session.Define(cmd)
-	cmd.Flags().IntVar(&flags.parties, "parties", 0, "how many have to enter (required)")
-	cmd.Flags().StringVar(&flags.onLoss, "on-loss", "wait", "what the others do if one is lost: wait, break or shrink")
-	cmd.Flags().DurationVar(&flags.wait, "wait", 0, "the longest wait for the others (default: no limit)")
+	cmd.Flags().IntVar(&flags.parties, "parties", 0, "number of parties to wait for (required)")
+	cmd.Flags().StringVar(&flags.onLoss, "on-loss", "wait", "action when a party is lost: wait, break or shrink")
+	cmd.Flags().DurationVar(&flags.wait, "wait", 0, "maximum time to wait for the other parties (default: no limit)")
 	flags.busy.Define(cmd)
 	cli.CompleteFlag(cmd, "on-loss", "wait", "break", "shrink")
 	return cmd
@@ -110,7 +114,7 @@ func enter(ctx context.Context, a *cli.App, name string, command []string, polic
 	defer runner.CloseSession(ctx, a, s)
 
 	var round *conclave.Round
-	err = waitForParties(ctx, a, name, "came to", flags, func(ctx context.Context) error {
+	err = waitForParties(ctx, a, name, "entered", flags, func(ctx context.Context) error {
 		round, err = s.Barrier(name, flags.parties, policy).Enter(ctx)
 		return err
 	})
@@ -151,7 +155,7 @@ func waitForParties(ctx context.Context, a *cli.App, name, done string, flags ba
 	err := wait(limited)
 	switch {
 	case err != nil && ctx.Err() == nil && limited.Err() != nil:
-		return cli.Exit(int(flags.busy), fmt.Sprintf("not all %s barrier %q within %s; see conclave barrier show, or set a longer --wait", done, name, output.FormatDuration(flags.wait)))
+		return cli.Exit(int(flags.busy), fmt.Sprintf("not all parties %s barrier %q within %s; see conclave barrier show, or set a longer --wait", done, name, output.FormatDuration(flags.wait)))
 	case errors.Is(err, conclave.ErrWaitCanceled), errors.Is(err, conclave.ErrLost):
 		return cli.Exit(cli.ExitLost, output.OneLine(cli.Message(err)))
 	}
@@ -160,7 +164,7 @@ func waitForParties(ctx context.Context, a *cli.App, name, done string, flags ba
 
 func newBarrierWaitCommand(a *cli.App) *cobra.Command {
 	cmd := counter.WaitCommand(a, func(name string, _ int64, bound time.Duration) string {
-		return fmt.Sprintf("gate %q is still closed after %s; to open it: conclave barrier open", name, output.FormatDuration(bound))
+		return fmt.Sprintf("gate %q is still closed after %s; open it with conclave barrier open", name, output.FormatDuration(bound))
 	})
 	atGate := cmd.RunE
 	cmd.Use, cmd.Short, cmd.Args = "wait NAME [--wait TIME]", "Wait until a gate is open", cli.Args("NAME")
@@ -171,11 +175,11 @@ func newBarrierWaitCommand(a *cli.App) *cobra.Command {
 func newBarrierBreakCommand(a *cli.App) *cobra.Command {
 	var reason, actor string
 	cmd := &cobra.Command{
-		Use: "break NAME --reason WHY", Short: "End a barrier for everybody who is at it",
+		Use: "break NAME --reason TEXT", Short: "Abort a barrier for all its parties",
 		Args: cli.Args("NAME"), ValidArgsFunction: a.Complete(barriers.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
-				return cli.UsageErrorf("--reason is missing: it tells the others why")
+				return cli.UsageErrorf("--reason is missing: set a reason to show to the parties")
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 				told, err := c.Barrier(args[0]).Break(ctx, reason, cli.Actor(actor))
@@ -187,8 +191,8 @@ func newBarrierBreakCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why (required)")
-	cmd.Flags().StringVar(&actor, "actor", "", "who does this (default: USER@HOST)")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason for this action (required)")
+	cmd.Flags().StringVar(&actor, "actor", "", "name to record for this action (default: USER@HOST)")
 	return cmd
 }
 
@@ -209,7 +213,7 @@ func barrierRow(b *conclave.BarrierInfo) []string {
 func Print(w io.Writer, b *conclave.BarrierInfo) {
 	fmt.Fprintf(w, "barrier: %s\n", b.Name)
 	if len(b.Rounds) == 0 {
-		fmt.Fprintf(w, "nobody is at it; who waits at a gate is shown by: conclave counter show %s\n", output.ShellQuote(b.Name))
+		fmt.Fprintf(w, "no parties; to list the waiters at a gate: conclave counter show %s\n", output.ShellQuote(b.Name))
 	}
 	for _, r := range b.Rounds {
 		if r.Begun {

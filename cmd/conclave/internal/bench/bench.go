@@ -15,19 +15,20 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const benchHelp = `Put load on the cluster and measure it. Without WORKLOAD, all of them run, one
-after the other:
+const benchHelp = `Measure the throughput and latency of a cluster. Without WORKLOAD, all workloads run in
+this order:
 
   put     write random keys
-  get     read random keys, linearizably
+  get     read random keys (linearizable)
   mixed   80% reads, 20% writes
-  lock    lock and unlock a mutex per client (--contended: one mutex for all)
-  queue   enqueue a job, claim one, ack it
+  lock    lock and unlock one mutex per client (--contended: one shared mutex)
+  queue   enqueue, claim and ack a job
 
-Each client runs one operation at a time. All keys begin with conclave-bench/ and
-are deleted at the end; the queue conclave-bench stays, empty unless the run was
-interrupted. The load is real and affects other clients. If an operation fails, the
-exit code is 1.`
+Each client runs one operation at a time. The load is real and affects other clients.
+All keys have the prefix conclave-bench/ and are deleted afterwards. The queue
+conclave-bench remains; it is empty unless the run was interrupted.
+
+The exit code is 1 if any operation fails.`
 
 const benchExample = `  conclave bench
   conclave bench put get --clients 256 --duration 30s
@@ -63,7 +64,7 @@ func newBenchCommand(a *cli.App) *cobra.Command {
 	var plan benchPlan
 	cmd := &cobra.Command{
 		Use:       "bench [WORKLOAD]...",
-		Short:     "Measure how fast the cluster is",
+		Short:     "Measure throughput and latency",
 		Long:      benchHelp,
 		Example:   benchExample,
 		ValidArgs: benchNames(),
@@ -76,7 +77,7 @@ func newBenchCommand(a *cli.App) *cobra.Command {
 	}
 	set := cmd.Flags()
 	set.IntVar(&plan.clients, "clients", 64, "number of concurrent clients")
-	set.DurationVar(&plan.duration, "duration", 10*time.Second, "how long to measure each workload")
+	set.DurationVar(&plan.duration, "duration", 10*time.Second, "measurement time per workload")
 	set.IntVar(&plan.valueSize, "value-size", 256, "size of a value or job in bytes")
 	set.IntVar(&plan.keys, "keys", 10_000, "number of keys to write and read")
 	set.BoolVar(&plan.contended, "contended", false, "lock: use one mutex for all clients")
@@ -161,14 +162,14 @@ func runBench(ctx context.Context, a *cli.App, plan benchPlan, chosen []string) 
 		}
 		results = append(results, r)
 		if r.Errors > 0 && failed == nil {
-			failed = fmt.Errorf("bench %s: %d operations failed, the first with: %s", name, r.Errors, r.Error)
+			failed = fmt.Errorf("bench %s: %d operations failed; first error: %s", name, r.Errors, r.Error)
 		}
 		if ctx.Err() != nil {
 			break
 		}
 	}
 	if err := cleanBench(ctx, a, client, plan.name); err != nil && failed == nil {
-		failed = fmt.Errorf("bench: keys beginning with %s were not deleted: %w", plan.name, err)
+		failed = fmt.Errorf("bench: cannot delete the keys with the prefix %s: %w", plan.name, err)
 	}
 	rows := make([][]string, len(results))
 	for i, r := range results {

@@ -80,13 +80,13 @@ func usageText(usage usageError) string {
 func (a *App) explainService(e *conclave.Error) (string, int) {
 	switch {
 	case errors.Is(e, conclave.ErrOutcomeUnknown) && errors.Is(e, conclave.ErrNoQuorum):
-		return withOp(e, "it may or may not have happened, because a majority of the nodes was lost before the answer; read the state when it is back"), ExitUnavailable
+		return withOp(e, "the outcome is unknown, because the quorum was lost before the response; check the state when the quorum is restored"), ExitUnavailable
 	case errors.Is(e, conclave.ErrOutcomeUnknown):
-		return withOp(e, "it may or may not have happened, because no answer came; read the state before you try again"), ExitUnavailable
+		return withOp(e, "the outcome is unknown, because there was no response; check the state before retrying"), ExitUnavailable
 	case errors.Is(e, conclave.ErrUnavailable):
 		return withOp(e, a.unreachable(e)), ExitUnavailable
 	case errors.Is(e, conclave.ErrNoQuorum):
-		return withOp(e, "no majority of the nodes answers, so nothing happened; see which are missing with conclave endpoint status"), ExitUnavailable
+		return withOp(e, "the cluster has no quorum, so the request had no effect; find the missing nodes with conclave endpoint status"), ExitUnavailable
 	case errors.Is(e, conclave.ErrOverloaded):
 		return withOp(e, e.Message), ExitUnavailable
 	case errors.Is(e, conclave.ErrNoSpace):
@@ -98,11 +98,11 @@ func (a *App) explainService(e *conclave.Error) (string, int) {
 	case errors.Is(e, conclave.ErrStaleToken), errors.Is(e, conclave.ErrGuardFailed):
 		return withNumber(Message(e), "the current token is", int64(e.Token)), ExitFailed
 	case errors.Is(e, conclave.ErrCompacted):
-		return withNumber(Message(e), "the first readable one is", int64(e.Revision)), ExitFailed
+		return withNumber(Message(e), "the oldest available revision is", int64(e.Revision)), ExitFailed
 	case errors.Is(e, conclave.ErrNamespaceNotFound) && !strings.HasPrefix(e.Op, "delete namespace"):
 		return Message(e) + "; see conclave namespace list, or create it with conclave namespace create", ExitFailed
 	case errors.Is(e, conclave.ErrSessionExpired):
-		return withOp(e, "the service did not answer within the session's TTL, so its holds may be free; see conclave endpoint health"), ExitUnavailable
+		return withOp(e, "the cluster did not respond within the session's TTL, so its holds may have been released; see conclave endpoint health"), ExitUnavailable
 	}
 	return Message(e), ExitFailed
 }
@@ -111,16 +111,16 @@ func (a *App) explainService(e *conclave.Error) (string, int) {
 func (a *App) unreachable(e *conclave.Error) string {
 	why := NetworkReason(e)
 	if len(a.endpoints) == 1 && strings.Contains(why, "not a Conclave client port") {
-		return why + "; name one with " + a.endpointsFlag() + ", such as " + defaultEndpoint
+		return why + "; set a client URL with " + a.endpointsFlag() + ", such as " + defaultEndpoint
 	}
 	if strings.Contains(why, "certificate") {
-		return fmt.Sprintf("no TLS connection to %s (%s); check --cacert, --cert and --key", a.endpointList(), why)
+		return fmt.Sprintf("cannot establish a TLS connection to %s (%s); check --cacert, --cert and --key", a.endpointList(), why)
 	}
 	if len(a.endpoints) == 1 {
-		return fmt.Sprintf("cannot reach %s (%s); check that a node runs there, or name another one with %s", a.endpointList(), why, a.endpointsFlag())
+		return fmt.Sprintf("cannot reach %s (%s); check that a node is running there, or select another one with %s", a.endpointList(), why, a.endpointsFlag())
 	}
 	// One of them may have answered that it has no majority, and the others not at all.
-	return fmt.Sprintf("no result from %s (last: %s); see conclave endpoint health, or name other nodes with %s", a.endpointList(), why, a.endpointsFlag())
+	return fmt.Sprintf("the request failed on %s (last error: %s); see conclave endpoint health, or select other nodes with %s", a.endpointList(), why, a.endpointsFlag())
 }
 
 // endpointList lists the endpoints, and the port of one that was given without.
@@ -156,7 +156,7 @@ func NetworkReason(err error) string {
 }
 
 func (a *App) timeoutMessage() string {
-	return fmt.Sprintf("no answer from %s within %s; see conclave endpoint health, or set a longer --timeout", a.endpointList(), a.timeout)
+	return fmt.Sprintf("no response from %s within %s; see conclave endpoint health, or set a longer --timeout", a.endpointList(), a.timeout)
 }
 
 // Message returns an error's message in the terms of the command line, without the chain of causes.

@@ -24,10 +24,10 @@ func (a *App) DefineFlags(root *cobra.Command) {
 	set.StringSliceVar(&a.endpoints, "endpoints", endpoints, "nodes to connect to (CONCLAVE_ENDPOINTS)")
 	a.tls.define(set)
 	a.login.define(set)
-	set.StringVarP(&a.namespace, "namespace", "n", os.Getenv("CONCLAVE_NAMESPACE"), "namespace (CONCLAVE_NAMESPACE; empty: default)")
+	set.StringVarP(&a.namespace, "namespace", "n", os.Getenv("CONCLAVE_NAMESPACE"), "namespace to use instead of default (CONCLAVE_NAMESPACE)")
 	set.StringVarP(&a.format, "write-out", "w", output.Simple, "output format: simple, json or table")
-	set.DurationVar(&a.timeout, "timeout", 5*time.Second, "how long to try; 0 for no limit; waits are exempt")
-	set.DurationVar(&a.dialTimeout, "dial-timeout", 2*time.Second, "how long to try to connect to a node")
+	set.DurationVar(&a.timeout, "timeout", 5*time.Second, "request timeout, including retries but not waits; 0 for no limit")
+	set.DurationVar(&a.dialTimeout, "dial-timeout", 2*time.Second, "timeout for connecting to a node")
 	CompleteFlag(root, "write-out", output.Simple, output.JSON, output.Table)
 	root.PersistentPreRunE = a.check
 }
@@ -52,10 +52,10 @@ func (a *App) check(cmd *cobra.Command, _ []string) error {
 func (a *App) DefineTargetFlags(cmd *cobra.Command) (use func()) {
 	set := cmd.Flags()
 	to := set.StringSlice("to", []string{defaultEndpoint}, "Conclave nodes to copy to (CONCLAVE_ENDPOINTS)")
-	set.StringVar(&a.tls.files.CA, "to-cacert", a.tls.files.CA, "CAs of the certificates of the nodes in --to (CONCLAVE_CACERT)")
+	set.StringVar(&a.tls.files.CA, "to-cacert", a.tls.files.CA, "CA file for verifying the nodes in --to (CONCLAVE_CACERT)")
 	set.StringVar(&a.tls.files.Cert, "to-cert", a.tls.files.Cert, "client certificate for the nodes in --to (CONCLAVE_CERT)")
-	set.StringVar(&a.tls.files.Key, "to-key", a.tls.files.Key, "key of --to-cert (CONCLAVE_KEY)")
-	set.StringVar(&a.login.user, "to-user", a.login.user, "user of the nodes in --to: NAME or NAME:PASSWORD (CONCLAVE_USER)")
+	set.StringVar(&a.tls.files.Key, "to-key", a.tls.files.Key, "private key for --to-cert (CONCLAVE_KEY)")
+	set.StringVar(&a.login.user, "to-user", a.login.user, "user for the nodes in --to: NAME or NAME:PASSWORD (CONCLAVE_USER)")
 	return func() {
 		if a.toFlag = true; set.Changed("to") {
 			a.endpoints = *to

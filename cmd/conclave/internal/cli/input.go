@@ -66,16 +66,16 @@ func UntilDone[T any](ctx context.Context, do func() (T, error)) (T, error) {
 // ReadNewPassword reads a user's new password: twice from a terminal, otherwise from the first line
 // of standard input.
 func (a *App) ReadNewPassword(ctx context.Context, name string) (string, error) {
-	first, err := a.password(ctx, fmt.Sprintf("New password of %s: ", name))
+	first, err := a.password(ctx, fmt.Sprintf("New password for %s: ", name))
 	if err == nil && first == "" {
-		return "", UsageErrorf("a password must not be empty; --no-password adds a user who comes by client certificate")
+		return "", UsageErrorf("a password must not be empty; --no-password adds a user that authenticates with a client certificate")
 	}
 	if err != nil || !output.IsTerminal(a.in) {
 		return first, err
 	}
-	again, err := a.password(ctx, "Again: ")
+	again, err := a.password(ctx, "Repeat the password: ")
 	if err == nil && again != first {
-		err = UsageErrorf("the passwords differ")
+		err = UsageErrorf("the passwords do not match")
 	}
 	return first, err
 }

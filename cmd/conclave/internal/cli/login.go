@@ -23,10 +23,10 @@ type login struct {
 }
 
 func (l *login) define(set *pflag.FlagSet) {
-	set.StringVar(&l.user, "user", os.Getenv(userVariable), "who you are: NAME or NAME:PASSWORD; a password that is not given is asked for (CONCLAVE_USER)")
+	set.StringVar(&l.user, "user", os.Getenv(userVariable), "NAME or NAME:PASSWORD to authenticate as; prompts for a missing password (CONCLAVE_USER)")
 	user := set.Lookup("user")
 	user.DefValue, _, _ = strings.Cut(user.DefValue, ":") // the help shows it
-	set.StringVar(&l.password, "password", "", "password of --user (CONCLAVE_PASSWORD)")
+	set.StringVar(&l.password, "password", "", "password for --user (CONCLAVE_PASSWORD)")
 }
 
 // name returns the name of the user, "" if there is none.
@@ -52,10 +52,10 @@ func (l *login) option(ctx context.Context) (conclave.Option, error) {
 	}
 	if l.password == "" {
 		var err error
-		if l.password, err = askPassword(ctx, "Password of "+l.user+": "); ctx.Err() != nil {
+		if l.password, err = askPassword(ctx, "Password for "+l.user+": "); ctx.Err() != nil {
 			return nil, ctx.Err()
 		} else if err != nil {
-			return nil, UsageErrorf("--user %s: there is no terminal to ask for the password; set %s", l.user, passwordVariable)
+			return nil, UsageErrorf("--user %s: cannot prompt for the password without a terminal; set %s", l.user, passwordVariable)
 		}
 	}
 	return conclave.WithUser(l.user, l.password), nil

@@ -28,12 +28,12 @@ const (
 )
 
 func (f *tlsFlags) define(set *pflag.FlagSet) {
-	set.StringVar(&f.files.CA, "cacert", os.Getenv(caVariable), "CAs of the nodes' certificates (CONCLAVE_CACERT; empty: the system's)")
-	set.StringVar(&f.files.Cert, "cert", os.Getenv(certVariable), "client certificate (CONCLAVE_CERT)")
-	set.StringVar(&f.files.Key, "key", os.Getenv(keyVariable), "key of --cert (CONCLAVE_KEY)")
+	set.StringVar(&f.files.CA, "cacert", os.Getenv(caVariable), "CA file for verifying the nodes, instead of the system's CAs (CONCLAVE_CACERT)")
+	set.StringVar(&f.files.Cert, "cert", os.Getenv(certVariable), "client certificate for mTLS (CONCLAVE_CERT)")
+	set.StringVar(&f.files.Key, "key", os.Getenv(keyVariable), "private key for --cert (CONCLAVE_KEY)")
 	f.skipVerify.text, f.plain.text = os.Getenv(verifyVariable), os.Getenv(plainVariable)
-	set.Var(&f.skipVerify, "insecure-skip-tls-verify", "accept any certificate of the nodes; for tests only (CONCLAVE_INSECURE_SKIP_TLS_VERIFY)")
-	set.Var(&f.plain, "insecure-transport", "=false: endpoints without a scheme are https, as with --cacert or --cert (CONCLAVE_INSECURE_TRANSPORT)")
+	set.Var(&f.skipVerify, "insecure-skip-tls-verify", "do not verify the nodes' certificates; for tests only (CONCLAVE_INSECURE_SKIP_TLS_VERIFY)")
+	set.Var(&f.plain, "insecure-transport", "set to false to use https for endpoints without a scheme (CONCLAVE_INSECURE_TRANSPORT)")
 	set.Lookup("insecure-skip-tls-verify").NoOptDefVal = "true"
 	set.Lookup("insecure-transport").NoOptDefVal = "true"
 }
@@ -95,7 +95,7 @@ func (f *tlsFlags) secure(endpoints []string) (conclave.Option, []string, error)
 			endpoints[i] = "https://" + endpoint
 		}
 		if strings.HasPrefix(strings.ToLower(endpoint), "http://") {
-			return nil, nil, UsageErrorf("%s is for https:// endpoints, and %s is not one", flag, endpoint)
+			return nil, nil, UsageErrorf("%s requires https:// endpoints, not %s", flag, endpoint)
 		}
 	}
 	cfg, err := secure.ForClient(f.files, secure.Files{CA: "--cacert", Cert: "--cert", Key: "--key"})

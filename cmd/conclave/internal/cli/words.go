@@ -18,7 +18,7 @@ var fieldWords = map[string]string{
 	"wait": "--wait", "lock_delay": "--lock-delay", "claim_for": "--claim-for", "priority": "--priority", "delay": "--delay",
 	"group": "--group", "dedup_id": "--dedup", "max_attempts": "--max-attempts", "backoff.initial": "--backoff", "backoff.max": "--max-backoff",
 	"retain": "--retain", "headers": "--header", "result": "--result", "guards": "--guard", "max": "--count", "shard_id": "--shard",
-	"permission.rights": "RIGHTS", "permission.thing": "THING", "limit": "--limit", "revision": "--rev", "namespace": "the name of the namespace",
+	"permission.rights": "RIGHTS", "permission.thing": "RESOURCE", "limit": "--limit", "revision": "--rev", "namespace": "the namespace name",
 }
 
 // innerWords replaces field names and advice for programs inside messages.
@@ -32,7 +32,7 @@ var innerWords = strings.NewReplacer(
 	"with its request_id", "unchanged",
 	"request_id", "request ID",
 	"set a wait", "set --wait",
-	"log in, or use a client certificate", "set --user, or use the certificate of a user",
+	"log in, or use a client certificate", "set --user, or use a user's client certificate",
 	" or cluster, or empty for everything", ", cluster or all",
 )
 

@@ -104,7 +104,7 @@ func convert(ctx context.Context, log zerolog.Logger, draft *cluster.Draft, path
 	if err == nil {
 		log.Info().Int64("revision", data.File.Revision).Int64("keys", written.keys).Int("leases", written.leases).
 			Int("users", len(data.File.Auth.Users)).Bool("auth", source.EnableAuth).Int("wal_entries", data.Pending).
-			Msg("converting etcd's data: all is written")
+			Msg("converting etcd's data: finished writing")
 	}
 	return source, err
 }

@@ -54,7 +54,7 @@ func members(cfg *cluster.Config, all []boltfile.Member) ([]founders.Member, err
 		case m.Learner && m.Name == cfg.Name:
 			return nil, fmt.Errorf("member %q is a learner: convert the voting members, then add this one with `conclave member add --learner` and an empty directory", m.Name)
 		case m.Learner || m.Name == "" || len(m.PeerURLs) == 0:
-			cfg.Log.Warn().Msgf("etcd's member %x (%s) is a learner or has never started, so it is left out: add it again with `conclave member add`",
+			cfg.Log.Warn().Msgf("etcd's member %x (%s) is a learner or has never started, so it is skipped: add it again with `conclave member add`",
 				m.ID, strings.Join(m.PeerURLs, ","))
 		case slices.Contains(names, m.Name):
 			return nil, fmt.Errorf("two members of the etcd cluster have the name %q: restart them as etcd with distinct --name values first", m.Name)
@@ -67,7 +67,7 @@ func members(cfg *cluster.Config, all []boltfile.Member) ([]founders.Member, err
 		return self, nil
 	case !slices.Contains(names, cfg.Name):
 		slices.Sort(names)
-		return nil, fmt.Errorf("the members of the etcd cluster are %s, and this node is %q: start it with its --name", strings.Join(names, ", "), cfg.Name)
+		return nil, fmt.Errorf("the members of the etcd cluster are %s, and this node is %q: set --name to its name in etcd", strings.Join(names, ", "), cfg.Name)
 	}
 	return voters, nil
 }

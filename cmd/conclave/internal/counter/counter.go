@@ -16,13 +16,13 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const counterHelp = `Count, give out IDs, or wait until something has been counted. Every name is a counter that
-is 0.`
+const counterHelp = `Update atomic counters, allocate unique IDs, or wait for a counter to reach a value.
+Counters start at 0 and do not need to be created.`
 
-const counterExample = `  conclave counter add orders 1                  # prints the new value
-  conclave counter add seats --min 0 -- -1       # exit code 1 if there is none left
-  conclave counter take invoice 100              # prints the first and the last of 100 IDs
-  conclave counter wait done 5 --wait 10m        # until five have said: counter add done 1`
+const counterExample = `  conclave counter add orders 1                  # print the new value
+  conclave counter add seats --min 0 -- -1       # exit code 1 if no seat is left
+  conclave counter take invoice 100              # print the first and last of 100 IDs
+  conclave counter wait done 5 --wait 10m        # wait until the counter reaches 5`
 
 // Commands returns the counter command.
 func Commands(a *cli.App) []*cobra.Command {
@@ -30,10 +30,10 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func newCounterCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("counter", "Count, and give out IDs", counterHelp, newCounterAddCommand(a), newCounterSetCommand(a),
+	group := cli.NewGroup("counter", "Update counters and allocate IDs", counterHelp, newCounterAddCommand(a), newCounterSetCommand(a),
 		newCounterTakeCommand(a), WaitCommand(a, stillBelow),
-		counters.ShowCommand(a, "show NAME", "Show a counter and who waits for it", getCounter),
-		counters.ListCommand(a, "List the counters that are not 0 or have given IDs"))
+		counters.ShowCommand(a, "show NAME", "Show a counter and its waiters", getCounter),
+		counters.ListCommand(a, "List counters that are not 0 or have allocated IDs"))
 	group.Example = counterExample
 	return group
 }
@@ -72,7 +72,7 @@ func counterCommand(a *cli.App, use, short, what string, run func(cmd *cobra.Com
 func newCounterAddCommand(a *cli.App) *cobra.Command {
 	var least, most int64
 	var clamp bool
-	cmd := counterCommand(a, "add NAME N [--min N] [--max N] [--clamp]", "Add to a counter, and print its new value", "N",
+	cmd := counterCommand(a, "add NAME N [--min N] [--max N] [--clamp]", "Add to a counter and print its new value", "N",
 		func(cmd *cobra.Command, c *conclave.Counter, name string, n int64) error {
 			var options []conclave.AddOption
 			if cmd.Flags().Changed("min") {
@@ -90,9 +90,9 @@ func newCounterAddCommand(a *cli.App) *cobra.Command {
 			}
 			return printValueOf(a, name, value)
 		})
-	cmd.Flags().Int64Var(&least, "min", 0, "fail if the counter would sink below (default: no bound)")
-	cmd.Flags().Int64Var(&most, "max", 0, "fail if the counter would rise above (default: no bound)")
-	cmd.Flags().BoolVar(&clamp, "clamp", false, "go as far as the bounds allow, instead of failing")
+	cmd.Flags().Int64Var(&least, "min", 0, "fail if the result would be below this value (default: no limit)")
+	cmd.Flags().Int64Var(&most, "max", 0, "fail if the result would be above this value (default: no limit)")
+	cmd.Flags().BoolVar(&clamp, "clamp", false, "stop at --min or --max instead of failing")
 	return cmd
 }
 
@@ -114,13 +114,13 @@ func newCounterSetCommand(a *cli.App) *cobra.Command {
 			}
 			return printValueOf(a, name, value)
 		})
-	cmd.Flags().Int64Var(&expected, "if", 0, "only if this is its value (default: in any case)")
-	cmd.Flags().BoolVar(&given, "given", false, "IDs up to N were given out by something else; the next ones are 1000000 above")
+	cmd.Flags().Int64Var(&expected, "if", 0, "set the counter only if it has this value (default: always)")
+	cmd.Flags().BoolVar(&given, "given", false, "mark IDs up to N as allocated by another system; new IDs continue 1000000 higher")
 	return cmd
 }
 
 func newCounterTakeCommand(a *cli.App) *cobra.Command {
-	return counterCommand(a, "take NAME N", "Take the next N IDs, and print the first and the last", "N",
+	return counterCommand(a, "take NAME N", "Allocate N IDs and print the first and last", "N",
 		func(cmd *cobra.Command, c *conclave.Counter, name string, n int64) error {
 			if n < 1 {
 				return cli.UsageErrorf("N %d: must be 1 or more", n)
@@ -144,7 +144,7 @@ func WaitCommand(a *cli.App, late func(name string, n int64, bound time.Duration
 	session := runner.SessionFlags{}
 	var wait time.Duration
 	cmd := &cobra.Command{
-		Use: "wait NAME N [--wait TIME]", Short: "Wait until a counter is at N or above, and print its value",
+		Use: "wait NAME N [--wait TIME]", Short: "Wait until a counter reaches N and print its value",
 		Args: cli.Args("NAME", "N"), ValidArgsFunction: a.Complete(counters.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := parseWhole("N", args[1])
@@ -179,7 +179,7 @@ func WaitCommand(a *cli.App, late func(name string, n int64, bound time.Duration
 		},
 	}
 	session.Define(cmd)
-	cmd.Flags().DurationVar(&wait, "wait", 0, "the longest wait (default: no limit)")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "maximum time to wait (default: no limit)")
 	return cmd
 }
 

@@ -14,26 +14,25 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const electHelp = `Stand for election and wait to lead. Observers see VALUE, such as an address.
+const electHelp = `Campaign in an election and wait to become the leader. VALUE, such as an address, is
+published to observers.
 
-With a command, it leads while the command runs; the exit code is the command's.
-The command gets
-
+With a command, the leadership is held while the command runs, and the exit code is the
+command's. The command receives
   CONCLAVE_ELECTION   the name of the election
-  CONCLAVE_TERM       the number of the term, greater than all before it
+  CONCLAVE_TERM       the term, a fencing token that increases with every leader
+as well as the connection settings, so it can fence its writes with
+"conclave put --guard election:$CONCLAVE_ELECTION:$CONCLAVE_TERM".
 
-and CONCLAVE_ENDPOINTS and CONCLAVE_NAMESPACE as set for this command, so it can
-write with "conclave put --guard election:$CONCLAVE_ELECTION:$CONCLAVE_TERM".
+If the leadership is lost, the command is terminated before another candidate can lead.
+After a forced handover, it receives SIGTERM, and SIGKILL 5 s later. In both cases the
+exit code is 4. See "conclave lock --help" for signals and termination.
 
-If the leadership is lost, the command is ended before somebody else can lead; if it
-is handed over, the command gets SIGTERM, 5 s later SIGKILL. The exit code is 4. That,
-signals, the terminal and a killed conclave are as with "conclave lock".
-
-Without a command, it prints the term and leads until interrupted.`
+Without a command, this prints the term and leads until interrupted.`
 
 const electExample = `  conclave elect scheduler 10.0.0.7:80 -- ./scheduler
   conclave elect scheduler 10.0.0.8:80 --priority 10 -- ./scheduler
-  conclave elect maintenance "$(hostname)"       # lead by hand`
+  conclave elect maintenance "$(hostname)"       # lead until interrupted`
 
 func newElectCommand(a *cli.App) *cobra.Command {
 	var (
@@ -43,7 +42,7 @@ func newElectCommand(a *cli.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:               "elect NAME VALUE [-- COMMAND...]",
-		Short:             "Lead an election, with or without a command",
+		Short:             "Become the leader of an election, optionally running a command",
 		Long:              electHelp,
 		Example:           electExample,
 		Args:              cli.ArgsWithCommand("NAME", "VALUE"),
@@ -58,7 +57,7 @@ func newElectCommand(a *cli.App) *cobra.Command {
 	}
 	session.Define(cmd)
 	wait.Define(cmd)
-	cmd.Flags().IntVar(&priority, "priority", 0, "the highest leads first; -1000 to 1000")
+	cmd.Flags().IntVar(&priority, "priority", 0, "higher priorities are elected first; -1000 to 1000")
 	return cmd
 }
 

@@ -12,9 +12,9 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const electionHelp = `Show who leads and who stands in elections, or end a term.
+const electionHelp = `Inspect leaders and candidates, or force a handover.
 
-To stand for election, use "conclave elect".`
+To campaign in an election, use "conclave elect".`
 
 const electionExample = `  conclave election list
   conclave election show scheduler
@@ -27,8 +27,8 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func newElectionCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("election", "Show elections, or end a term", electionHelp,
-		elections.ListCommand(a, "List the elections that have a leader or candidates"),
+	group := cli.NewGroup("election", "Inspect elections or force a handover", electionHelp,
+		elections.ListCommand(a, "List elections that have a leader or candidates"),
 		elections.ShowCommand(a, "show NAME", "Show the leader and the candidates", getElection),
 		newElectionObserveCommand(a), newElectionResignCommand(a))
 	group.Example = electionExample
@@ -39,14 +39,14 @@ func newElectionObserveCommand(a *cli.App) *cobra.Command {
 	var count int
 	cmd := &cobra.Command{
 		Use:   "observe NAME",
-		Short: "Print the leader, now and at each change",
-		Long: `Print the current leader, then each change of leader or value, until interrupted.
+		Short: "Watch the leader of an election",
+		Long: `Print the current leader and then every change of leader or value, until interrupted.
 Each line has the term and the value, or "nobody" if there is no leader.`,
 		Args:              cli.Args("NAME"),
 		ValidArgsFunction: a.Complete(elections.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if a.Format() == output.Table {
-				return cli.UsageErrorf("--write-out table: only simple and json are supported here")
+				return cli.UsageErrorf("--write-out table: this command supports only simple and json")
 			}
 			return observe(cmd.Context(), a, args[0], count)
 		},
@@ -96,23 +96,23 @@ func observe(ctx context.Context, a *cli.App, name string, count int) error {
 func newElectionResignCommand(a *cli.App) *cobra.Command {
 	var to, reason, actor string
 	cmd := &cobra.Command{
-		Use:   "resign NAME --reason WHY [--to IDENTITY]",
-		Short: "End the current term, so that another candidate leads",
-		Long: `End the current term, whoever leads. The first candidate in line leads next, or the
-one with the identity in --to. The old leader's command is ended, and the reason
-stays on record.`,
+		Use:   "resign NAME --reason TEXT [--to IDENTITY]",
+		Short: "Force the leader to resign",
+		Long: `Force the current leader to resign. The next leader is the first candidate in the wait
+queue, or the candidate with the identity in --to. The old leader's command is
+terminated, and the reason is recorded.`,
 		Args:              cli.Args("NAME"),
 		ValidArgsFunction: a.Complete(elections.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
-				return cli.UsageErrorf("--reason is missing: it tells the leader why, and stays on record")
+				return cli.UsageErrorf("--reason is missing: set a reason to record and show to the leader")
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 				next, err := c.Election(args[0]).HandOver(ctx, to, reason, cli.Actor(actor))
 				if err != nil {
 					return err
 				}
-				text := "the term has ended; nobody else stands"
+				text := "the term has ended; there are no other candidates"
 				if next != 0 {
 					text = fmt.Sprintf("the term has ended; term %d begins", next)
 				}
@@ -121,9 +121,9 @@ stays on record.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "", "identity of the next leader (default: the first in line)")
-	cmd.Flags().StringVar(&reason, "reason", "", "why (required)")
-	cmd.Flags().StringVar(&actor, "actor", "", "who does this (default: USER@HOST)")
+	cmd.Flags().StringVar(&to, "to", "", "identity of the next leader (default: the first candidate)")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason for this action (required)")
+	cmd.Flags().StringVar(&actor, "actor", "", "name to record for this action (default: USER@HOST)")
 	return cmd
 }
 

@@ -120,7 +120,7 @@ func hold(ctx context.Context, dir string, o Options, use func(*directory) error
 		if _, err := os.Stat(database); errors.Is(err, os.ErrPermission) {
 			return err
 		}
-		return fmt.Errorf("%s has no data of an etcd: there is no %s", dir, database)
+		return fmt.Errorf("%s is not an etcd data directory: %s is missing", dir, database)
 	}
 	return boltfile.Hold(database, func(meta boltfile.Meta) error {
 		if o.IgnoreWAL {

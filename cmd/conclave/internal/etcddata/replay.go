@@ -59,7 +59,7 @@ func applyAll(ctx context.Context, applier apply.UberApplier, version string, re
 			return err
 		}
 		if len(r.v3.ProtoReflect().GetUnknown()) > 0 {
-			return fmt.Errorf("entry %d has a request that etcd 3.7 does not know", r.index)
+			return fmt.Errorf("entry %d has a request that etcd 3.7 does not support", r.index)
 		}
 		result := applier.Apply(&apply.InternalRaftRequestWrapper{InternalRaftRequest: r.v3, SkipRangeExecution: true}, membership.ApplyBoth)
 		if errors.Is(result.Err, auth.ErrPermissionDenied) && !strings.HasPrefix(version, "3.7.") && checksDiffer(r.v3) {

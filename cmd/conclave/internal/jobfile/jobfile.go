@@ -20,7 +20,7 @@ const (
 	maxSource = 4 * maxBody
 )
 
-var errTooLong = fmt.Errorf("too long: a job has at most %d bytes", maxBody)
+var errTooLong = fmt.Errorf("too long: a job is limited to %d bytes", maxBody)
 
 // Job is the body of a job, and the line in which it starts.
 type Job struct {

@@ -102,7 +102,7 @@ func TestTablesAsPeopleSaveThem(t *testing.T) {
 func TestInvalidTables(t *testing.T) {
 	checkFiles(t, map[string]example{
 		"cut off":              {"a.csv", "a,b,c\n1,2,3\n4,5", "error: line 3: has only 2 of the 3 columns in line 1"},
-		"cut off in quotes":    {"a.csv", "sep=,\na,b\n1,x\n2,\"y\nz", "error: line 4: a quoted value does not end"},
+		"cut off in quotes":    {"a.csv", "sep=,\na,b\n1,x\n2,\"y\nz", "error: line 4: a quoted value is not terminated"},
 		"short row":            {"a.tsv", "a\tb\tc\n1\n2\ty\tz\n", "error: line 2: has only 1 of the 3 columns"},
 		"long row":             {"a.csv", "\na,b\n1,x\n2,y,z\n", "error: line 4: column 3 has a value, but no name in line 2"},
 		"late long row":        {"a.csv", "a, EUR;b\n1;x\n2;y;z\n", "error: line 3: column 3 has a value"},
@@ -189,10 +189,10 @@ func TestLinesAndJSON(t *testing.T) {
 		"list":         {"a.json", "\ufeff[\r\n {\"n\": 1},\r\n {\"n\": 2}\r\n]\r\n", `{"n":1} {"n":2}`},
 		"values":       {"a.json", "{\n  \"n\": 1\n}\n{\"n\":2}\n", `{"n":1} {"n":2}`},
 		"empty":        {"a.json", " \n", ""},
-		"cut off list": {"a.json", "\n[{\"n\":1},\n{\"n\"", "error: line 3: a value or the list does not end"},
-		"open list":    {"a.json", "[{\"n\":1}", "error: line 1: a value or the list does not end"},
-		"two lists":    {"a.json", "[{\"n\":1}]\n[{\"n\":2}]", "error: line 2: there is more after the list"},
-		"cut off tail": {"a.json", "[1]\n\"x", "error: line 2: a value or the list does not end"},
+		"cut off list": {"a.json", "\n[{\"n\":1},\n{\"n\"", "error: line 3: unterminated JSON value or array"},
+		"open list":    {"a.json", "[{\"n\":1}", "error: line 1: unterminated JSON value or array"},
+		"two lists":    {"a.json", "[{\"n\":1}]\n[{\"n\":2}]", "error: line 2: unexpected data after the JSON array"},
+		"cut off tail": {"a.json", "[1]\n\"x", "error: line 2: unterminated JSON value or array"},
 		"Latin-1":      {"a.json", "[\r1,\r\"K\xf6ln\"]", "error: line 3: not UTF-8"},
 		"invalid":      {"a.json", "[{\"n\":1},\n{n:2}]", "error: line 2: invalid JSON"},
 	})

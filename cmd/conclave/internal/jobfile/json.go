@@ -78,7 +78,7 @@ func (f *jsonFile) end() error {
 	case err != nil:
 		return f.failure(err)
 	}
-	return atLine(f.lines.at(f.values.InputOffset()), "there is more after the list")
+	return atLine(f.lines.at(f.values.InputOffset()), "unexpected data after the JSON array: remove it")
 }
 
 // failure names the line in which the invalid value starts.
@@ -86,7 +86,7 @@ func (f *jsonFile) failure(err error) error {
 	rest, _ := io.ReadAll(f.values.Buffered()) // from memory
 	line := f.lines.at(f.values.InputOffset() + int64(len(rest)-len(bytes.TrimLeft(rest, " \t\n"))))
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return atLine(line, "a value or the list does not end; the file may be cut off")
+		return atLine(line, "unterminated JSON value or array; the file may be truncated")
 	}
 	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return atLine(line, "invalid JSON: %w", err)

@@ -174,7 +174,7 @@ func (r *records) nextCSV() (record, error) {
 		return record{}, io.EOF
 	}
 	if invalid, ok := errors.AsType[*csv.ParseError](err); ok && (r.source.err == nil || errors.Is(r.source.err, io.EOF)) {
-		problem := "a quoted value does not end properly, or the file is cut off"
+		problem := "a quoted value is not terminated correctly, or the file is truncated"
 		if errors.Is(err, csv.ErrBareQuote) {
 			problem = "a value that is not quoted contains a quote"
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-var errShortRow = errors.New("it may be cut off: complete or remove it")
+var errShortRow = errors.New("it may be truncated: complete or remove it")
 
 func (t *table) shortRow(row record) error {
 	return t.columnError(row, "has only %d of the %d columns in line %d, so %w", len(t.names)-row.omitted, len(t.names), t.layout.HeaderLine, errShortRow)

@@ -10,8 +10,8 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const compactHelp = `Delete the history of keys before a revision. Current values stay; reads and
-watches at older revisions fail from then on.`
+const compactHelp = `Delete the key history before a revision. Current values are kept. Reads and watches at
+older revisions fail afterwards.`
 
 func newCompactCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{

@@ -15,9 +15,9 @@ import (
 
 const getHelp = `Read a key, all keys with a prefix, or the range [KEY, RANGE-END).
 
-Each key and each value is printed on its own line. With --print-value-only, the
-value of a single KEY is written to files and pipes as it is, without a newline at
-its end. For a missing key, nothing is printed, and the exit code is 0.`
+Each key and each value is printed on its own line. With --print-value-only, the value
+of a single KEY is written to a file or pipe without a trailing newline. If the key does
+not exist, nothing is printed and the exit code is 0.`
 
 const getExample = `  conclave get greeting
   conclave get --prefix config/ --keys-only
@@ -41,12 +41,12 @@ type getFlags struct {
 func (f *getFlags) define(cmd *cobra.Command) {
 	f.span.define(cmd)
 	set := cmd.Flags()
-	set.Int64Var(&f.limit, "limit", 0, "at most this many keys; 0 for all")
+	set.Int64Var(&f.limit, "limit", 0, "maximum number of keys; 0 for no limit")
 	set.Int64Var(&f.revision, "rev", 0, "read at this revision; 0 for the current one")
 	set.Int64Var(&f.minModified, "min-mod-rev", 0, "only keys modified at this revision or later")
-	set.StringVar(&f.sortBy, "sort-by", "", "key, version, create, modify or value")
-	set.StringVar(&f.order, "order", "", "ascend or descend")
-	set.StringVar(&f.consistency, "consistency", "l", "l: linearizable; s: serializable, maybe stale, even without a majority")
+	set.StringVar(&f.sortBy, "sort-by", "", "sort by key, version, create, modify or value")
+	set.StringVar(&f.order, "order", "", "sort order: ascend or descend")
+	set.StringVar(&f.consistency, "consistency", "l", "l: linearizable; s: serializable (may be stale, works without a quorum)")
 	set.BoolVar(&f.keysOnly, "keys-only", false, "print keys without values")
 	set.BoolVar(&f.countOnly, "count-only", false, "print the number of keys")
 	set.BoolVar(&f.valueOnly, "print-value-only", false, "print values without keys")
@@ -163,7 +163,7 @@ func readRange(ctx context.Context, c *conclave.Client, key string, options []co
 // printRange prints keys; single means that only one was requested.
 func printRange(a *cli.App, res *conclave.RangeResult, flags getFlags, single bool) error {
 	if res.More && flags.limit == 0 {
-		a.Notef("the result was cut off; read it in key order, or with --limit")
+		a.Notef("the result was truncated; read it in key order, or set --limit")
 	}
 	data := map[string]any{"revision": res.Revision, "count": res.Count, "more": res.More, "kvs": kvViews(res.KVs)}
 	x := output.Result{Data: data, Header: kvHead, Rows: kvRows(res.KVs)}

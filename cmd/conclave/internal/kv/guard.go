@@ -17,7 +17,7 @@ const guardRule = "must be mutex:NAME:TOKEN (or TOKEN/SLOT), election:NAME:TERM,
 // before the rename.
 func defineGuards(cmd *cobra.Command, given *[]string) {
 	flags := cmd.Flags()
-	flags.StringArrayVar(given, "guard", nil, "fail unless current: mutex:NAME:TOKEN, election:NAME:TERM, claim:QUEUE:JOB:RECEIPT or partition:GROUP:NUMBER:TOKEN")
+	flags.StringArrayVar(given, "guard", nil, "fencing check: mutex:NAME:TOKEN, election:NAME:TERM, claim:QUEUE:JOB:RECEIPT or partition:GROUP:NUMBER:TOKEN")
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "hold" {
 			name = "guard"
@@ -81,7 +81,7 @@ func parseGuard(text string) (conclave.Guard, error) {
 func partitionGuard(group, partition string, token conclave.Token) (conclave.Guard, error) {
 	number, err := strconv.ParseUint(partition, 10, 32)
 	if err != nil {
-		return conclave.Guard{}, cli.UsageErrorf("partition %q: must be a whole number from 0", partition)
+		return conclave.Guard{}, cli.UsageErrorf("partition %q: must be a whole number, 0 or more", partition)
 	}
 	return conclave.PartitionGuard(group, int(number), token), nil
 }

@@ -21,9 +21,9 @@ type spanFlags struct {
 
 func (f *spanFlags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
-	set.BoolVar(&f.prefix, "prefix", false, "all keys with the prefix KEY; all keys if KEY is empty")
-	set.BoolVar(&f.fromKey, "from-key", false, "all keys from KEY on")
-	set.StringVar(&f.rangeEnd, "range-end", "", "all keys from KEY to this one, exclusive")
+	set.BoolVar(&f.prefix, "prefix", false, "select keys with the prefix KEY, or all keys if KEY is empty")
+	set.BoolVar(&f.fromKey, "from-key", false, "select keys greater than or equal to KEY")
+	set.StringVar(&f.rangeEnd, "range-end", "", "select keys from KEY up to, but excluding, this key")
 }
 
 // options reads the flags and the arguments KEY [RANGE-END].

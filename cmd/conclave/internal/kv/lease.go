@@ -15,10 +15,10 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const leaseHelp = `Grant, renew, show and revoke leases.
+const leaseHelp = `Grant, renew, inspect and revoke leases.
 
-A lease ends when it has not been renewed for its TTL. What it owns ends with it:
-keys that were put with --lease, locks, claims and registered instances.`
+A lease expires unless it is renewed within its TTL. Its keys (put --lease), locks,
+claims and registered instances are then released.`
 
 const leaseExample = `  id=$(conclave lease grant 30s)
   conclave put --lease $id worker/7 alive
@@ -27,7 +27,7 @@ const leaseExample = `  id=$(conclave lease grant 30s)
   conclave lease revoke $id --reason "maintenance"`
 
 func newLeaseCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("lease", "Grant, renew, show and revoke leases", leaseHelp,
+	group := cli.NewGroup("lease", "Manage leases", leaseHelp,
 		newLeaseGrantCommand(a), newLeaseKeepAliveCommand(a), newLeaseRevokeCommand(a),
 		newLeaseGetCommand(a), newLeaseListCommand(a))
 	group.Example = leaseExample
@@ -70,7 +70,7 @@ func newLeaseGrantCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().Int64Var(&id, "id", 0, "ID of the lease (default: chosen by the service)")
+	cmd.Flags().Int64Var(&id, "id", 0, "ID of the lease (default: assigned by the server)")
 	card.DefineCard(cmd)
 	return cmd
 }
@@ -81,8 +81,8 @@ func newLeaseKeepAliveCommand(a *cli.App) *cobra.Command {
 		Use:     "keep-alive LEASE",
 		Aliases: []string{"keepalive"},
 		Short:   "Renew a lease until interrupted",
-		Long: `Renew a lease until interrupted; it then stays for its TTL. If the lease has ended
-or never existed, the exit code is 4.`,
+		Long: `Renew a lease until interrupted. It then expires after its TTL. The exit code is 4 if
+the lease has expired or does not exist.`,
 		Args: cli.Args("LEASE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := cli.ParseNumber("LEASE", args[0])
@@ -103,7 +103,7 @@ func keepAlive(ctx context.Context, a *cli.App, id conclave.LeaseID, once bool) 
 		return err
 	})
 	if errors.Is(err, conclave.ErrLeaseNotFound) {
-		return cli.Lost(fmt.Sprintf("lease %d cannot be kept", id), err)
+		return cli.Lost(fmt.Sprintf("cannot renew lease %d", id), err)
 	}
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func keepAlive(ctx context.Context, a *cli.App, id conclave.LeaseID, once bool) 
 	case <-ctx.Done():
 		return nil
 	case <-s.Context().Done():
-		return cli.Lost(fmt.Sprintf("lease %d has ended", id), context.Cause(s.Context()))
+		return cli.Lost(fmt.Sprintf("lease %d was lost", id), context.Cause(s.Context()))
 	}
 }
 
@@ -127,7 +127,7 @@ func newLeaseRevokeCommand(a *cli.App) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "revoke LEASE",
-		Short: "End a lease and everything it owns",
+		Short: "Revoke a lease and release everything it owns",
 		Args:  cli.Args("LEASE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := cli.ParseNumber("LEASE", args[0])
@@ -145,7 +145,7 @@ func newLeaseRevokeCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, shown to its owner")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to show to the lease's owner")
 	return cmd
 }
 
@@ -153,7 +153,7 @@ func newLeaseGetCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "get LEASE",
 		Aliases: []string{"timetolive"},
-		Short:   "Show a lease, its keys and what it owns",
+		Short:   "Show a lease with its keys and holds",
 		Args:    cli.Args("LEASE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := cli.ParseNumber("LEASE", args[0])

@@ -14,11 +14,11 @@ import (
 
 const putHelp = `Write a key. Without VALUE, the value is read from standard input.
 
---guard makes the write fail unless this is true when it is committed:
-
-  mutex:NAME:TOKEN          the mutex is held with this token
-  election:NAME:TERM        the election is led in this term
-  claim:QUEUE:JOB:RECEIPT   the job is claimed with this receipt`
+--guard adds a fencing check. The write is rejected unless, at commit time:
+  mutex:NAME:TOKEN               the mutex is held with this token
+  election:NAME:TERM             this term of the election is current
+  claim:QUEUE:JOB:RECEIPT        the job is claimed with this receipt
+  partition:GROUP:NUMBER:TOKEN   the partition is assigned with this token`
 
 const putExample = `  conclave put greeting hello
   conclave put config/app < app.yaml
@@ -75,10 +75,10 @@ func newPutCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	set := cmd.Flags()
-	set.Int64Var(&lease, "lease", 0, "delete the key when this lease ends")
+	set.Int64Var(&lease, "lease", 0, "attach the key to this lease")
 	set.BoolVar(&previous, "prev-kv", false, "also print the previous key and value")
-	set.BoolVar(&ignoreValue, "ignore-value", false, "keep the value, e.g. to change the lease")
-	set.BoolVar(&ignoreLease, "ignore-lease", false, "keep the lease")
+	set.BoolVar(&ignoreValue, "ignore-value", false, "keep the current value, for example to change the lease")
+	set.BoolVar(&ignoreLease, "ignore-lease", false, "keep the current lease")
 	defineGuards(cmd, &given)
 	return cmd
 }

@@ -12,26 +12,25 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const txnHelp = `Compare and then write, in one commit. The transaction is read from standard
-input: conditions, a blank line, operations to run if all of them hold, a blank line,
-operations to run otherwise.
+const txnHelp = `Run an atomic transaction. Standard input has three sections, separated by blank lines:
+the conditions, the operations to run if all conditions hold, and the operations to run
+otherwise.
 
-Conditions compare a key, or all keys in [KEY, END), with =, !=, < or >:
-
+A condition compares a key, or all keys in [KEY, END), with =, !=, < or >:
   value("key") = "text"      mod("key") > "0"     (revision of the last write)
   version("key") = "1"       create("key") = "0"  (the key does not exist)
   lease("key") != "7"        value("a", "b") = "text"
 
-A guard does not choose which operations run: if it is not current, the transaction
-is refused, with exit code 1.
+A guard is a fencing check and does not select a branch. If its token is stale, the whole
+transaction is rejected with exit code 1:
+  holds("mutex") = "17"      holds("group", "40") = "23"
+  leads("election") = "21"   claims("queue", "3") = "25"
 
-  holds("mutex") = "17"      leads("election") = "21"      claims("queue", "3") = "25"
+The operations are put, get and del with their flags, and enqueue QUEUE BODY. Quote
+arguments that contain spaces. "Double quotes" allow Go's escape sequences and 'single
+quotes' do not. A quoted argument can span several lines.
 
-Operations are put, get and del with their flags, and enqueue QUEUE BODY. Quote words
-with spaces: "double quotes" allow Go's escapes, 'single quotes' do not. A quoted
-text may have several lines.
-
-It prints SUCCESS if the conditions hold, otherwise FAILURE; both are exit code 0.`
+The output is SUCCESS if the conditions hold, and FAILURE otherwise. Both exit with 0.`
 
 const txnExample = `  conclave txn <<'END'
   version("config") = "0"
@@ -51,7 +50,7 @@ func newTxnCommand(a *cli.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:     "txn",
-		Short:   "Compare and then write, in one commit",
+		Short:   "Run an atomic transaction",
 		Long:    txnHelp,
 		Example: txnExample,
 		Args:    cli.Args(),
@@ -83,7 +82,7 @@ func newTxnCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "print which part to enter next")
+	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "prompt for each section")
 	defineGuards(cmd, &given)
 	return cmd
 }

@@ -203,7 +203,7 @@ func doubleQuoted(text string) (word, rest string, err error) {
 		char, multibyte, after, err := strconv.UnquoteChar(rest, '"')
 		switch {
 		case err != nil:
-			return "", "", errors.New("an escape in double quotes is unknown")
+			return "", "", errors.New("invalid escape sequence in double quotes")
 		case rest[0] != '\\':
 			out = append(out, rest[:len(rest)-len(after)]...)
 		case multibyte:

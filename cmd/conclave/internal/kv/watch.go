@@ -18,20 +18,17 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const watchHelp = `Print the changes of keys as they are committed: in order, each once, without
-gaps, until interrupted. If the connection breaks, it resumes by itself.
+const watchHelp = `Print key changes as they are committed, until interrupted. Events are ordered, with no
+duplicates or gaps. The watch resumes automatically after a connection failure.
 
-With --rev, it starts with the changes of that revision, otherwise with the next
-change. With a command, that runs for each change, one at a time, with
-
+The watch starts at --rev, or with the next change. A command runs once for each event,
+one at a time. It receives the value on standard input, and
   CONCLAVE_WATCH_EVENT      PUT or DELETE
-  CONCLAVE_WATCH_KEY        the key; if it has a zero byte, which no variable can
-                            hold, CONCLAVE_WATCH_KEY_BASE64 is set instead
-  CONCLAVE_WATCH_VALUE      the value, unless it is over 64 KiB or has a zero byte
+  CONCLAVE_WATCH_KEY        the key; CONCLAVE_WATCH_KEY_BASE64 is set instead if the
+                            key contains a NUL byte
+  CONCLAVE_WATCH_VALUE      the value, unless it exceeds 64 KiB or contains a NUL byte
   CONCLAVE_WATCH_REVISION   the revision of the change
-
-and the value on standard input. If the command fails, the watch ends with its
-exit code.`
+If the command fails, the watch exits with the command's exit code.`
 
 const watchExample = `  conclave watch --prefix config/
   conclave watch --rev 17 --prev-kv greeting
@@ -70,7 +67,7 @@ func newWatchCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if a.Format() == output.Table {
-				return cli.UsageErrorf("--write-out table: only simple and json are supported here")
+				return cli.UsageErrorf("--write-out table: this command supports only simple and json")
 			}
 			return watch(cmd.Context(), a, key, options, flags, command)
 		},
@@ -204,7 +201,7 @@ func runForEvent(ctx context.Context, a *cli.App, name string, event conclave.Ev
 	case command.Interrupted(ctx):
 		return cli.Exit(code, "")
 	case code != 0:
-		return cli.Exit(code, fmt.Sprintf("the command failed with exit code %d for key %q at revision %d, so the watch ends", code, event.KV.Key, event.Revision))
+		return cli.Exit(code, fmt.Sprintf("the command failed with exit code %d for key %q at revision %d; stopping the watch", code, event.KV.Key, event.Revision))
 	}
 	return nil
 }

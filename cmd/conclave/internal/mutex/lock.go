@@ -14,55 +14,50 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const lockHelp = `Lock a mutex, waiting in line if it is held.
+const lockHelp = `Acquire a mutex. If it is held, wait in a FIFO queue.
 
-With a command, the mutex is held while the command runs; the exit code is the
-command's. The command gets
+With a command, the mutex is held while the command runs, and the exit code is the
+command's. The command receives
+  CONCLAVE_LOCK    the name of the mutex; one per line if there are several
+  CONCLAVE_TOKEN   the fencing token, which increases with every grant
+  CONCLAVE_SLOT    with --shared or --slots, a number unique among the holders
+  CONCLAVE_HOLDS   every hold in the syntax of --guard, one per line
+as well as the connection settings, so it can fence its writes with
+"conclave put --guard mutex:$CONCLAVE_LOCK:$CONCLAVE_TOKEN".
 
-  CONCLAVE_LOCK    the name of the mutex
-  CONCLAVE_TOKEN   the fencing token, greater than all before it
-  CONCLAVE_SLOT    with --shared or --slots: a number that no other holder has
-  CONCLAVE_HOLDS   what is held, for "conclave put --guard", one a line
+Without a command, this prints the token and holds the mutex until interrupted (Ctrl-C
+or SIGTERM).
 
-and CONCLAVE_ENDPOINTS and CONCLAVE_NAMESPACE as set for this command, so it can
-write with "conclave put --guard mutex:$CONCLAVE_LOCK:$CONCLAVE_TOKEN".
+Sharing: --shared takes a read lock, which excludes only holders without that flag.
+--slots N makes the mutex a semaphore with N slots. Several names before -- are acquired
+atomically, in any order. A nested lock that would deadlock with the outer one fails
+immediately, with the same exit code as a --wait timeout.
 
-With --shared, readers hold the mutex together, and whoever locks it without is alone.
-With --slots N, up to N hold it together. Several names before -- are locked together
-or not at all, in any order; CONCLAVE_LOCK has one a line.
+Signals: the command can use the terminal and job control as usual. Signals are
+forwarded to it, and the mutex is held until it exits.
 
-A lock in the command of another one fails at once if it could never be had, because
-its holder waits for the outer one. The exit code is 1, as after --wait.
+Lock loss: the lock is lost if the cluster does not respond for three quarters of the
+TTL. The command's process tree then receives SIGTERM, followed by SIGKILL, and has
+exited before another client can acquire the mutex. The grace period is a fifth of the
+TTL, at most 5 s; --lock-delay 5s extends it to the full 5 s. If an administrator breaks
+the lock, the grace period is 5 s, and only --lock-delay keeps other clients out. In both
+cases the exit code is 4.
 
-The command uses the terminal, pauses and ends as it would by itself: signals to
-conclave are passed on, and the mutex is held until the command has ended.
+If conclave is killed with SIGKILL, Linux also kills the command, but not its child
+processes or programs that change user: write "sudo conclave lock", not "lock NAME --
+sudo". Other systems kill nothing. Guarded writes are rejected once the TTL has passed.
 
-If the lock is lost, because the service did not answer for three quarters of the TTL,
-the command and the processes it started get SIGTERM, then SIGKILL, and have ended
-before somebody else can hold it. They have a fifth of the TTL for that, at most 5 s;
---lock-delay 5s keeps others out longer and gives them all of it. If an administrator
-broke the lock, they have 5 s, and only --lock-delay keeps others out. The exit code
-is 4.
-
-If conclave itself is killed (SIGKILL), Linux kills the command too, but not the
-processes it started, nor sudo, which changes its user: write "sudo conclave lock",
-not "lock NAME -- sudo". Other systems kill none of them. Their guarded writes are
-refused once the TTL has passed.
-
-Without a command, it prints the token and holds the mutex until interrupted
-(Ctrl-C or SIGTERM).
-
-A mutex keeps runs apart, but cannot know that tonight's run is over: if two hosts
-start a short job with --wait 0 and their clocks differ, it runs twice. To run it once
-a day, keep the day of the last run in a key, as in the last example.`
+A mutex prevents concurrent runs, not repeated runs: two hosts with different clocks can
+both run a short job with --wait 0. To run a job once a day, store the date of the last
+run in a key, as in the last example.`
 
 const lockExample = `  conclave lock invoice/42 -- ./send-invoice 42
   conclave lock nightly --wait 0 -- ./report    # one at a time; exit code 1 if it is running
-  conclave lock report --shared -- ./read       # with other readers; "lock report" writes
+  conclave lock report --shared -- ./read       # read lock; omit --shared for a write lock
   conclave lock gpu --slots 3 -- ./train        # at most three; CONCLAVE_SLOT is 0, 1 or 2
   conclave lock accounts/1 accounts/2 -- ./transfer
   conclave lock cleanup --ttl 30s --purpose "old uploads" -- ./cleanup
-  conclave lock maintenance                     # hold it by hand
+  conclave lock maintenance                     # hold it until interrupted
   DAY=$(date +%F) conclave lock nightly -- sh -c 'last=$(conclave get --print-value-only ran/nightly) || exit; [ "$last" = $DAY ] || { ./report && conclave put ran/nightly $DAY; }'`
 
 // lockFlags are those of the lock command.
@@ -77,7 +72,7 @@ func newLockCommand(a *cli.App) *cobra.Command {
 	var flags lockFlags
 	cmd := &cobra.Command{
 		Use:               "lock NAME... [-- COMMAND...]",
-		Short:             "Hold a mutex, with or without a command",
+		Short:             "Acquire a mutex, optionally running a command",
 		Long:              lockHelp,
 		Example:           lockExample,
 		Args:              takesLocks,
@@ -95,7 +90,7 @@ func newLockCommand(a *cli.App) *cobra.Command {
 	}
 	flags.session.Define(cmd)
 	flags.wait.Define(cmd)
-	cmd.Flags().DurationVar(&flags.delay, "lock-delay", 0, "if lost, keep others out this long; at most 1m")
+	cmd.Flags().DurationVar(&flags.delay, "lock-delay", 0, "block other clients for this long if the lock is lost; at most 1m")
 	flags.share.define(cmd)
 	return cmd
 }

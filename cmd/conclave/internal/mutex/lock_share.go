@@ -32,7 +32,7 @@ func takesLocks(cmd *cobra.Command, args []string) error {
 	seen := map[string]bool{}
 	for _, name := range names {
 		if seen[name] {
-			return cli.UsageErrorf("%s: %s is there twice", cli.CommandName(cmd), name)
+			return cli.UsageErrorf("%s: %s is listed twice", cli.CommandName(cmd), name)
 		}
 		seen[name] = true
 		if err := cli.Args("NAME")(cmd, []string{name}); err != nil {
@@ -49,9 +49,9 @@ type shareFlags struct {
 }
 
 func (f *shareFlags) define(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.shared, "shared", false, "hold it together with others who share it")
-	cmd.Flags().IntVar(&f.slots, "slots", 0, "hold it together with others, at most this many at a time")
-	cmd.Flags().IntVar(&f.take, "take", 1, "how many of the slots to take")
+	cmd.Flags().BoolVar(&f.shared, "shared", false, "take a shared (read) lock")
+	cmd.Flags().IntVar(&f.slots, "slots", 0, "use the mutex as a semaphore with this many slots")
+	cmd.Flags().IntVar(&f.take, "take", 1, "number of slots to acquire")
 }
 
 func (f *shareFlags) given() bool { return f.shared || f.slots > 0 }
@@ -59,11 +59,11 @@ func (f *shareFlags) given() bool { return f.shared || f.slots > 0 }
 func (f *shareFlags) check(cmd *cobra.Command) error {
 	switch {
 	case f.shared && f.slots != 0:
-		return cli.UsageErrorf("--shared and --slots exclude each other: --slots shares it, too")
+		return cli.UsageErrorf("--shared and --slots cannot both be set: --slots implies sharing")
 	case cmd.Flags().Changed("slots") && f.slots < 1:
 		return cli.UsageErrorf("--slots %d: must be 1 or more", f.slots)
 	case cmd.Flags().Changed("take") && f.slots == 0:
-		return cli.UsageErrorf("--take is for --slots")
+		return cli.UsageErrorf("--take needs --slots")
 	case f.slots > 0 && (f.take < 1 || f.take > f.slots):
 		return cli.UsageErrorf("--take %d: must be 1 to %d, the number of slots", f.take, f.slots)
 	}

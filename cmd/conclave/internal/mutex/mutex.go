@@ -14,14 +14,14 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const mutexHelp = `Show who holds mutexes, who waits and since when, or break one.
+const mutexHelp = `Inspect the holders and waiters of mutexes, break a hold, or limit a semaphore.
 
-To hold a mutex, use "conclave lock".`
+To acquire a mutex, use "conclave lock".`
 
 const mutexExample = `  conclave mutex list
   conclave mutex show invoice/42
   conclave mutex break invoice/42 --reason "worker-7 hangs, see ticket 1234"
-  conclave mutex limit gpu 2          # at most 2 slots, whatever "lock --slots" asks for`
+  conclave mutex limit gpu 2          # at most 2 slots, regardless of "lock --slots"`
 
 // Commands returns the lock and mutex commands.
 func Commands(a *cli.App) []*cobra.Command {
@@ -29,9 +29,9 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func newMutexCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("mutex", "Show mutexes, or break one", mutexHelp,
-		mutexes.ListCommand(a, "List the mutexes that are held or waited for"),
-		mutexes.ShowCommand(a, "show NAME", "Show who holds a mutex and who waits for it", (*conclave.Client).GetMutex),
+	group := cli.NewGroup("mutex", "Inspect, break and limit mutexes", mutexHelp,
+		mutexes.ListCommand(a, "List mutexes that have holders or waiters"),
+		mutexes.ShowCommand(a, "show NAME", "Show the holders and waiters of a mutex", (*conclave.Client).GetMutex),
 		newMutexBreakCommand(a), newMutexLimitCommand(a))
 	group.Example = mutexExample
 	return group
@@ -44,17 +44,18 @@ func newMutexBreakCommand(a *cli.App) *cobra.Command {
 		slot          int
 	)
 	cmd := &cobra.Command{
-		Use:   "break NAME --reason WHY [--token TOKEN] [--slot SLOT]",
-		Short: "Take a mutex away from its holder",
-		Long: `Take a mutex away from its holder, whoever that is. The holder's command is ended,
-the next in line gets the mutex, and the reason stays on record. With --token, only
-that hold is broken, in case the mutex has changed hands. All who share the mutex lose
-it, or with --slot only one of them.`,
+		Use:   "break NAME --reason TEXT [--token TOKEN] [--slot SLOT]",
+		Short: "Force the release of a mutex",
+		Long: `Force the release of a mutex. The holder's command is terminated, the next waiter
+acquires the mutex, and the reason is recorded.
+
+--token breaks only that hold, in case the holder has changed. A shared mutex is taken
+from all its holders unless --slot selects one.`,
 		Args:              cli.Args("NAME"),
 		ValidArgsFunction: a.Complete(mutexes.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
-				return cli.UsageErrorf("--reason is missing: it tells the holder why, and stays on record")
+				return cli.UsageErrorf("--reason is missing: set a reason to record and show to the holder")
 			}
 			var options []conclave.BreakOption
 			if cmd.Flags().Changed("token") {
@@ -81,20 +82,21 @@ it, or with --slot only one of them.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why (required)")
-	cmd.Flags().StringVar(&actor, "actor", "", "who does this (default: USER@HOST)")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason for this action (required)")
+	cmd.Flags().StringVar(&actor, "actor", "", "name to record for this action (default: USER@HOST)")
 	cmd.Flags().Int64Var(&token, "token", 0, "break only the hold with this token (default: any)")
-	cmd.Flags().IntVar(&slot, "slot", 0, "of those who share the mutex, break only the hold with this slot (default: all)")
+	cmd.Flags().IntVar(&slot, "slot", 0, "break only the shared hold with this slot (default: all)")
 	return cmd
 }
 
 func newMutexLimitCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "limit NAME COUNT|none",
-		Short: "Limit how many may share a mutex",
-		Long: `Limit how many slots of a mutex may be in use, whatever the programs ask for that share
-it. A lower limit takes nothing away: the next ones wait until there is room below it.
-With 0, nobody gets the mutex, not even alone. "none" removes the limit.`,
+		Short: "Limit the number of slots in use",
+		Long: `Limit the number of slots of a mutex that can be in use, regardless of what clients
+request. Lowering the limit does not affect current holders; new ones wait until usage
+falls below it. A limit of 0 blocks all clients, including exclusive ones. "none" removes
+the limit.`,
 		Args:              cli.Args("NAME", "COUNT"),
 		ValidArgsFunction: a.Complete(mutexes.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -102,7 +104,7 @@ With 0, nobody gets the mutex, not even alone. "none" removes the limit.`,
 			if args[1] != "none" {
 				count, err := strconv.Atoi(args[1])
 				if err != nil || count < 0 {
-					return cli.UsageErrorf("COUNT %q: must be a number from 0, or none", args[1])
+					return cli.UsageErrorf("COUNT %q: must be 0 or more, or none", args[1])
 				}
 				limit = count
 			}

@@ -16,34 +16,32 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const partitionsHelp = `Divide numbered partitions, such as those of a topic or a key space, among the programs that
-are there.`
+const partitionsHelp = `Distribute numbered partitions, such as those of a topic or a key space, among the
+members of a group, and rebalance them when members join or leave.`
 
 const partitionsExample = `  conclave partitions join crawl --of 64 -- ./crawl   # with CONCLAVE_PARTITIONS=0-15,40
-  conclave partitions show crawl                      # who has which
+  conclave partitions show crawl                      # show the assignment
   conclave partitions break crawl 4711 --reason "hangs, see ticket 1234"`
 
-const partitionsJoinHelp = `Join a group and run the command with a share of its partitions, which are numbered from 0. All
-members must give the same --of. A program that joins gets its share about a second later.
+const partitionsJoinHelp = `Join a group and run a command with a share of its partitions, which are numbered from 0.
+All members must use the same --of. A new member gets its share after about a second.
 
-The command gets
-
+The command receives
   CONCLAVE_GROUP              the name of the group
   CONCLAVE_PARTITIONS         its partitions, such as 0-15,40
-  CONCLAVE_PARTITION_TOKENS   the same with their fencing tokens, such as 0-15:17,40:23
-
-and CONCLAVE_ENDPOINTS and CONCLAVE_NAMESPACE as set for this command, so it can write with
+  CONCLAVE_PARTITION_TOKENS   its partitions with their fencing tokens, such as 0-15:17,40:23
+as well as the connection settings, so it can fence its writes with
 "conclave put --guard partition:$CONCLAVE_GROUP:40:23".
 
-When the partitions change, the command gets SIGTERM and is started again with the new ones.
-Others get what it had only after it and the processes that it started have ended, for which they
-have a fifth of the TTL, at most 5 s. While there are no partitions for it, it does not run.
+On a rebalance, the command receives SIGTERM and is restarted with its new partitions.
+The old ones are reassigned only after its process tree has exited; the grace period is a
+fifth of the TTL, at most 5 s. The command does not run while it has no partitions.
 
-If the command ends by itself, its partitions go to the others, and the exit code is the command's.
-If the membership is lost, the exit code is 4. That, signals, the terminal and a killed conclave are
-as with "conclave lock".
+If the command exits by itself, its partitions are reassigned and the exit code is the
+command's. If the membership is lost, the exit code is 4. See "conclave lock --help" for
+signals and termination.
 
-Without a command, it prints the partitions at each change, until interrupted.`
+Without a command, this prints the partitions after every change, until interrupted.`
 
 // Commands returns the partitions command.
 func Commands(a *cli.App) []*cobra.Command {
@@ -51,10 +49,10 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func newPartitionsCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("partitions", "Divide partitions among programs", partitionsHelp,
+	group := cli.NewGroup("partitions", "Distribute partitions among processes", partitionsHelp,
 		newPartitionsJoinCommand(a),
 		groups.ShowCommand(a, "show NAME", "Show the members of a group and their partitions", getGroup),
-		groups.ListCommand(a, "List the groups that have members"),
+		groups.ListCommand(a, "List groups that have members"),
 		newPartitionsBreakCommand(a))
 	group.Example = partitionsExample
 	return group
@@ -71,7 +69,7 @@ func newPartitionsJoinCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			own, command := cli.SplitCommand(cmd, args)
 			if of < 1 || of > 4096 {
-				return cli.UsageErrorf("--of %d: must be how many partitions there are, 1 to 4096", of)
+				return cli.UsageErrorf("--of %d: must be the number of partitions, 1 to 4096", of)
 			}
 			if weight < 1 || weight > 1000 {
 				return cli.UsageErrorf("--weight %d: must be 1 to 1000", weight)
@@ -80,8 +78,8 @@ func newPartitionsJoinCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	session.Define(cmd)
-	cmd.Flags().IntVar(&of, "of", 0, "how many partitions there are (required)")
-	cmd.Flags().IntVar(&weight, "weight", 1, "get so many times as much as a member of weight 1")
+	cmd.Flags().IntVar(&of, "of", 0, "total number of partitions (required)")
+	cmd.Flags().IntVar(&weight, "weight", 1, "relative share of the partitions")
 	return cmd
 }
 
@@ -150,13 +148,13 @@ func tokensOf(all conclave.Partitions) string {
 func newPartitionsBreakCommand(a *cli.App) *cobra.Command {
 	var reason, actor string
 	cmd := &cobra.Command{
-		Use: "break NAME SESSION --reason WHY", Short: "Take a member out of a group",
-		Long: `Take a member out of a group, by the session that "conclave partitions show" prints. Its command
-is ended with exit code 4, and others get its partitions at once.`,
+		Use: "break NAME SESSION --reason TEXT", Short: "Evict a member from a group",
+		Long: `Evict a member from a group. "conclave partitions show" prints its SESSION. The member's
+command is terminated with exit code 4, and its partitions are reassigned immediately.`,
 		Args: cli.Args("NAME", "SESSION"), ValidArgsFunction: a.Complete(groups.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
-				return cli.UsageErrorf("--reason is missing: it tells the member why")
+				return cli.UsageErrorf("--reason is missing: set a reason to show to the member")
 			}
 			session, err := cli.ParseNumber("SESSION", args[1])
 			if err != nil {
@@ -170,8 +168,8 @@ is ended with exit code 4, and others get its partitions at once.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why (required)")
-	cmd.Flags().StringVar(&actor, "actor", "", "who does this (default: USER@HOST)")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason for this action (required)")
+	cmd.Flags().StringVar(&actor, "actor", "", "name to record for this action (default: USER@HOST)")
 	return cmd
 }
 

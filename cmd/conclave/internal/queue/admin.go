@@ -18,10 +18,10 @@ func newQueuePeekCommand(a *cli.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "peek QUEUE [JOB]",
-		Short: "Show jobs without taking them",
-		Long: `Show the jobs in one state, ready ones in the order they will be taken, or one job
-with its history. The table of --state all also has their groups, what their workers note,
-and which job a blocked one waits for.`,
+		Short: "Show jobs without claiming them",
+		Long: `List the jobs in one state, or show one job with its history. Ready jobs are listed in the
+order in which they will be claimed. --state all also shows each job's group, its worker's
+progress note, and the job that blocks it.`,
 		Example: `  conclave queue peek emails
   conclave queue peek emails --state dead --limit 5
   conclave queue peek emails --state all
@@ -45,14 +45,14 @@ and which job a blocked one waits for.`,
 			}
 			more, err := peek(cmd.Context(), a, args[0], states, limit)
 			if more && !cmd.Flags().Changed("limit") {
-				a.Notef("there are more than these %d jobs; see more with --limit", limit)
+				a.Notef("showing only the first %d jobs; raise --limit to see more", limit)
 			}
 			return err
 		},
 	}
 	cmd.Flags().StringVar(&stateName, "state", "ready", "ready, delayed, claimed, dead, done, blocked or all")
 	cli.CompleteFlag(cmd, "state", "ready", "delayed", "claimed", "dead", "done", "blocked", "all")
-	cmd.Flags().IntVar(&limit, "limit", 20, "at most this many jobs")
+	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of jobs")
 	return cmd
 }
 
@@ -106,8 +106,8 @@ func newQueueBuryCommand(a *cli.App) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:               "bury QUEUE JOB",
-		Short:             "Mark a job as dead",
-		Long:              "Mark a job as dead, for a person to look at. If a worker has it, its command is ended.",
+		Short:             "Dead-letter a job",
+		Long:              "Dead-letter a job for manual inspection. A worker that is processing it has its command\nterminated.",
 		Example:           `  conclave queue bury emails 17 --reason "bad address"`,
 		Args:              cli.Args("QUEUE", "JOB"),
 		ValidArgsFunction: a.Complete(queues.Names),
@@ -124,6 +124,6 @@ func newQueueBuryCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for its worker and its history")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to show to the worker and record in the job's history")
 	return cmd
 }

@@ -11,11 +11,11 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const queueKickHelp = `Make dead or delayed jobs ready. A dead job gets all its attempts again.
+const queueKickHelp = `Make dead-lettered or delayed jobs ready. A dead-lettered job gets all its attempts back.
 
-Without JOB, all dead jobs are kicked. Delayed jobs, which include those that wait for their
-next attempt, are kicked only by ID or with --state delayed. If some of the listed jobs cannot
-be kicked, the others are, and the exit code is 1.`
+Without JOB, all dead-lettered jobs are kicked. Delayed jobs, including those waiting for
+a retry, are kicked only by ID or with --state delayed. If some listed jobs cannot be
+kicked, the others still are, and the exit code is 1.`
 
 func newQueueKickCommand(a *cli.App) *cobra.Command {
 	var (
@@ -24,7 +24,7 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "kick QUEUE [JOB...]",
-		Short: "Make dead or delayed jobs ready",
+		Short: "Make dead-lettered or delayed jobs ready",
 		Long:  queueKickHelp,
 		Example: `  conclave queue kick emails
   conclave queue kick emails 17 18 23
@@ -56,7 +56,7 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", 0, "at most this many jobs (default: all)")
+	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of jobs (default: all)")
 	cmd.Flags().StringSliceVar(&names, "state", nil, "dead, delayed or both (default: dead)")
 	cli.CompleteFlag(cmd, "state", "dead", "delayed")
 	return cmd
@@ -103,9 +103,9 @@ func newQueueCancelCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel QUEUE [JOB...]",
 		Short: "Remove jobs by ID or by state",
-		Long: `Remove the listed jobs, in any state, or all jobs in --state. If a worker has one of them, its
-command is ended. If some of the listed jobs do not exist, the others are removed, and the exit
-code is 1.`,
+		Long: `Remove the listed jobs, in any state, or all jobs in --state. A worker that is processing
+one of them has its command terminated. If some listed jobs do not exist, the others are
+still removed, and the exit code is 1.`,
 		Example: `  conclave queue cancel emails 17 18 --reason "bad address"
   conclave queue cancel emails --state delayed`,
 		Args:              takesJobs,
@@ -141,11 +141,11 @@ func newQueuePurgeCommand(a *cli.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "purge QUEUE",
-		Short: "Remove all jobs that are not claimed, or those in a state",
-		Long: `Remove all jobs that are not claimed, or those in --state. Workers finish the jobs that they
-have, unless --state is claimed or all. Jobs that are added meanwhile stay.
+		Short: "Remove all unclaimed jobs, or all jobs in a state",
+		Long: `Remove all unclaimed jobs, or all jobs in --state. Workers finish their current jobs
+unless --state is claimed or all. Jobs that are enqueued during the purge are kept.
 
-Jobs are removed in steps of 1000, and --timeout applies to each step.`,
+Jobs are removed in batches of 1000, and --timeout applies to each batch.`,
 		Example: `  conclave queue purge emails
   conclave queue purge emails --state dead,done`,
 		Args:              cli.Args("QUEUE"),
@@ -176,7 +176,7 @@ var removalOrder = []conclave.JobState{
 func defineRemoval(cmd *cobra.Command, states *[]string, reason *string) {
 	cmd.Flags().StringSliceVar(states, "state", nil, "ready, delayed, claimed, dead, done, blocked, a list of them, or all")
 	cli.CompleteFlag(cmd, "state", "ready", "delayed", "claimed", "dead", "done", "blocked", "all")
-	cmd.Flags().StringVar(reason, "reason", "", "why, for the workers and the audit log")
+	cmd.Flags().StringVar(reason, "reason", "", "reason to show to workers and write to the audit log")
 }
 
 func (b *bulk) remove(ctx context.Context, states []conclave.JobState, reason string) error {
@@ -194,10 +194,12 @@ func newQueueDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete QUEUE",
 		Short: "Delete a queue and all its jobs",
-		Long: `Delete a queue and all its jobs. If a worker has one of them, its command is ended.
+		Long: `Delete a queue and all its jobs. A worker that is processing one of them has its command
+terminated.
 
-A producer, a schedule or a waiting worker creates the queue again, so stop those first. Job IDs
-are never reused. Jobs are removed in steps of 1000, and --timeout applies to each step.`,
+Stop producers, schedules and waiting workers first, because they recreate the queue. Job
+IDs are never reused. Jobs are removed in batches of 1000, and --timeout applies to each
+batch.`,
 		Example:           "  conclave queue delete emails",
 		Args:              cli.Args("QUEUE"),
 		ValidArgsFunction: a.Complete(queues.Names),
@@ -208,7 +210,7 @@ are never reused. Jobs are removed in steps of 1000, and --timeout applies to ea
 					return b.finish(err)
 				}
 				if result.NewJobs > 0 || result.WaitingWorkers > 0 {
-					a.Notef("the queue exists again, with %s and %s; stop its producers and workers, and delete it again",
+					a.Notef("the queue was recreated, with %s and %s; stop its producers and workers, and delete it again",
 						output.Count(result.NewJobs, "new job"), output.Count(result.WaitingWorkers, "waiting worker"))
 				}
 				data := map[string]any{"queue": args[0], "removed": b.done, "new_jobs": result.NewJobs, "waiting_workers": result.WaitingWorkers}
@@ -217,6 +219,6 @@ are never reused. Jobs are removed in steps of 1000, and --timeout applies to ea
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for the workers and the audit log")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to show to workers and write to the audit log")
 	return cmd
 }

@@ -129,10 +129,10 @@ func (l *fileLoad) check(ctx context.Context, content *io.SectionReader) error {
 		return cli.UsageErrorf("%s: %w", l.file.path, err)
 	}
 	if report.Index {
-		l.app.Notef("%s: leaving out the first column, which has no name and only row numbers", l.file.path)
+		l.app.Notef("%s: ignoring the first column, which has no name and contains only row numbers", l.file.path)
 	}
 	if report.ShortLine != 0 {
-		l.app.Notef("%s: line %d is the first row with fewer columns than the header; such jobs omit those names", l.file.path, report.ShortLine)
+		l.app.Notef("%s: line %d is the first row with fewer columns than the header; the missing fields are omitted", l.file.path, report.ShortLine)
 	}
 	l.file.layout = report.Layout
 	return nil

@@ -20,9 +20,9 @@ type fileFlags struct {
 
 func (f *fileFlags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
-	set.StringVar(&f.path, "file", "", "add the jobs of this file; - for the lines of standard input")
-	set.IntVar(&f.skip, "skip", 0, "leave out the first jobs of the file, which have been added")
-	set.StringVar(&f.separator, "separator", "", `read --file as a table with this character, or "tab", between the columns (default: detected)`)
+	set.StringVar(&f.path, "file", "", "enqueue the jobs in this file; - reads lines from standard input")
+	set.IntVar(&f.skip, "skip", 0, "skip this many jobs at the start of --file, to resume a load")
+	set.StringVar(&f.separator, "separator", "", `read --file as a table with this column separator, or "tab" (default: detected)`)
 	set.IntVar(&f.layout.HeaderLine, "header-line", 0, "read --file as a table whose column names are in this line (default: the first with text)")
 	set.StringVar(&f.quotes, "quotes", "", `read --file as a table whose quotes enclose values ("csv") or are part of them ("text") (default: detected)`)
 	cli.CompleteFlag(cmd, "quotes", string(jobfile.QuotesCSV), string(jobfile.QuotesText))
@@ -33,7 +33,7 @@ func (f *fileFlags) read(cmd *cobra.Command, single bool) error {
 	set := cmd.Flags()
 	if f.path == "" {
 		if set.Changed("file") {
-			return cli.UsageErrorf("--file is empty: name a file, or - for standard input")
+			return cli.UsageErrorf("--file is empty: set it to a path, or to - for standard input")
 		}
 		for _, name := range []string{"skip", "separator", "header-line", "quotes"} {
 			if flag := set.Lookup(name); flag.Value.String() != flag.DefValue {
@@ -43,7 +43,7 @@ func (f *fileFlags) read(cmd *cobra.Command, single bool) error {
 		return nil
 	}
 	if single || f.skip < 0 {
-		return cli.UsageErrorf("--file goes neither with BODY nor with --dedup, and --skip must be 0 or more")
+		return cli.UsageErrorf("--file cannot be combined with BODY or --dedup, and --skip must be 0 or more")
 	}
 	if set.Changed("header-line") && f.layout.HeaderLine < 1 {
 		return cli.UsageErrorf("--header-line %d: must be 1 or more", f.layout.HeaderLine)
@@ -59,7 +59,7 @@ func (f *fileFlags) read(cmd *cobra.Command, single bool) error {
 	case utf8.RuneCountInString(f.separator) == 1 && !strings.ContainsAny(f.separator, "\"\r\n\ufffd"):
 		f.layout.Separator, _ = utf8.DecodeRuneInString(f.separator)
 	case set.Changed("separator"):
-		return cli.UsageErrorf(`--separator %q: must be "tab" or one character other than a quote or a line end`, f.separator)
+		return cli.UsageErrorf(`--separator %q: must be "tab" or one character other than a quote or a newline`, f.separator)
 	}
 	return nil
 }

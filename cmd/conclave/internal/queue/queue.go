@@ -15,10 +15,11 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const queueHelp = `Add, take and manage jobs in queues.
+const queueHelp = `Enqueue, process and manage jobs.
 
-A queue is created with its first job. Each job has one worker at a time; if the
-worker's session ends, the job is ready for the next one.`
+A queue is created with its first job. A job is claimed by one worker at a time. If that
+worker's session expires, the job becomes ready again. A job that has used all its
+attempts is dead-lettered (state "dead").`
 
 const queueExample = `  conclave queue put emails '{"to":"ada@example.com"}'
   conclave queue put emails --delay 1h --dedup report-17 < report.json
@@ -26,7 +27,7 @@ const queueExample = `  conclave queue put emails '{"to":"ada@example.com"}'
   conclave queue take emails -- ./send-email        # run for each job, body on standard input
   conclave queue stats emails
   conclave queue peek emails --state dead
-  conclave queue kick emails 17                     # try a dead job again
+  conclave queue kick emails 17                     # retry a dead-lettered job
   conclave queue purge emails --state dead`
 
 // Commands returns the queue and schedule commands.
@@ -35,7 +36,7 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func newQueueCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("queue", "Add, take and manage jobs in queues", queueHelp,
+	group := cli.NewGroup("queue", "Enqueue, process and manage jobs", queueHelp,
 		newQueuePutCommand(a), newQueueTakeCommand(a), newQueueAckCommand(a), newQueueNackCommand(a),
 		queues.ListCommand(a, "List queues and count their jobs"),
 		queues.ShowCommand(a, "stats QUEUE", "Count the jobs of a queue", getStats), newQueuePeekCommand(a),
@@ -60,17 +61,17 @@ func newQueuePutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "put QUEUE [BODY]",
 		Aliases: []string{"enqueue"},
-		Short:   "Add a job and print its ID, or all jobs of a file",
-		Long: `Add a job and print its ID. Without BODY, the body is read from standard input.
+		Short:   "Enqueue a job, or the jobs in a file",
+		Long: `Enqueue a job and print its ID. Without BODY, the body is read from standard input.
 
-Jobs of the same --group run one at a time, in the order in which they were added. Priorities
-have no effect among them, and a job that is delayed or tried again blocks those after it. With
---any-order, the highest priority goes first, then the oldest, and such a job blocks none. If
-only some jobs of a group have --any-order, the others keep their order among themselves.
+Jobs with the same --group run one at a time, in FIFO order. Priorities do not apply
+within a group, and a delayed or retried job blocks the jobs behind it. With --any-order,
+jobs run by priority and then by age, and a delayed job blocks no other. If only some
+jobs of a group have --any-order, the others keep their relative order.
 
-With --file, each line of a file is a job, or each value of a .json file. Of a table (.csv,
-.tsv), each row is one, as a JSON object with the names in the first row. A regular file is
-checked completely before any job is added; the jobs of a pipe are added as they arrive.`,
+--file enqueues one job per line, or per value of a .json file. Each row of a table (.csv,
+.tsv) becomes a JSON object whose keys are the column names. A regular file is validated
+completely before any job is enqueued. Jobs from a pipe are enqueued as they arrive.`,
 		Args:              cli.Args("QUEUE", "[BODY]"),
 		ValidArgsFunction: a.Complete(queues.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -102,8 +103,8 @@ checked completely before any job is added; the jobs of a pipe are added as they
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&flags.delay, "delay", 0, "make it ready after this long")
-	cmd.Flags().StringVar(&flags.dedup, "dedup", "", "if a job with this deduplication ID is unfinished or dead, print its ID and add none")
+	cmd.Flags().DurationVar(&flags.delay, "delay", 0, "delay before the job becomes ready")
+	cmd.Flags().StringVar(&flags.dedup, "dedup", "", "deduplication ID; if an unfinished or dead job has it, print that job's ID instead")
 	file.define(cmd)
 	flags.define(cmd)
 	return cmd
@@ -112,14 +113,14 @@ checked completely before any job is added; the jobs of a pipe are added as they
 // define adds the flags that a job of a schedule has, too.
 func (f *enqueueFlags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
-	set.IntVar(&f.priority, "priority", 0, "the highest is taken first; -1000 to 1000")
-	set.StringVar(&f.group, "group", "", "run the jobs of this group one at a time, in order")
-	set.BoolVar(&f.anyOrder, "any-order", false, "keep no order in --group: the highest priority first, and a delayed job blocks none")
-	set.IntVar(&f.attempts, "max-attempts", 0, "mark it dead after this many failures (default 10)")
-	set.DurationVar(&f.backoff, "backoff", time.Second, "delay after the first failure; doubles with each further one")
+	set.IntVar(&f.priority, "priority", 0, "higher priorities are claimed first; -1000 to 1000")
+	set.StringVar(&f.group, "group", "", "group whose jobs run one at a time, in FIFO order")
+	set.BoolVar(&f.anyOrder, "any-order", false, "run the jobs of --group by priority, and do not let a delayed job block others")
+	set.IntVar(&f.attempts, "max-attempts", 0, "dead-letter the job after this many failures (default 10)")
+	set.DurationVar(&f.backoff, "backoff", time.Second, "delay after the first failure; doubles with each failure")
 	set.DurationVar(&f.maxBackoff, "max-backoff", time.Minute, "maximum delay after a failure")
 	set.DurationVar(&f.retain, "retain", 0, "how long to keep the finished job")
-	set.StringArrayVar(&f.headers, "header", nil, "NAME=VALUE to store with the body")
+	set.StringArrayVar(&f.headers, "header", nil, "job header as NAME=VALUE; can be repeated")
 }
 
 // enqueue adds a job. If another one has its deduplication ID, data gets the state
@@ -138,7 +139,7 @@ func enqueue(ctx context.Context, a *cli.App, q *conclave.Queue, body, dedup str
 	}
 	data["duplicate"], data["state"] = true, existing.State.String()
 	if existing.State == conclave.JobDead {
-		a.Notef("nothing was added, because job %d has this deduplication ID and is dead; try it again with %s queue kick %s %[1]d, or delete it with %[2]s queue cancel %[3]s %[1]d", id, a.CommandPrefix(), output.ShellQuote(q.Name()))
+		a.Notef("nothing was added, because job %d has this deduplication ID and is dead; retry it with %s queue kick %s %[1]d, or delete it with %[2]s queue cancel %[3]s %[1]d", id, a.CommandPrefix(), output.ShellQuote(q.Name()))
 	}
 	return id, nil
 }
@@ -190,7 +191,7 @@ func newQueueAckCommand(a *cli.App) *cobra.Command {
 	var result string
 	cmd := &cobra.Command{
 		Use:               "ack QUEUE JOB RECEIPT",
-		Short:             "Finish a taken job",
+		Short:             "Acknowledge a claimed job",
 		Args:              cli.Args("QUEUE", "JOB", "RECEIPT"),
 		ValidArgsFunction: a.Complete(queues.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -222,7 +223,7 @@ func newQueueNackCommand(a *cli.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:               "nack QUEUE JOB RECEIPT",
-		Short:             "Return a taken job as failed",
+		Short:             "Return a claimed job for a retry",
 		Args:              cli.Args("QUEUE", "JOB", "RECEIPT"),
 		ValidArgsFunction: a.Complete(queues.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -249,8 +250,8 @@ func newQueueNackCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&delay, "delay", 0, "how long until it is ready again (default: its back-off)")
-	cmd.Flags().Var(&reason, "reason", "why, for its history; cut to 1024 bytes")
+	cmd.Flags().DurationVar(&delay, "delay", 0, "delay before the retry (default: the job's backoff)")
+	cmd.Flags().Var(&reason, "reason", "reason to record in the job's history; truncated to 1024 bytes")
 	cmd.Flags().BoolVar(&notFailed, "not-failed", false, "do not count the attempt")
 	return cmd
 }
@@ -270,13 +271,13 @@ func (t *anyText) Set(text string) error {
 // explainFinished replaces the refusal of an ack or nack if the job is done already.
 func explainFinished(ctx context.Context, q *conclave.Queue, id conclave.JobID, refused error) error {
 	if errors.Is(refused, conclave.ErrJobNotFound) {
-		return cli.Exit(cli.ExitFailed, fmt.Sprintf("job %d is done already, or was never in queue %q", id, q.Name()))
+		return cli.Exit(cli.ExitFailed, fmt.Sprintf("job %d is already done, or was never in queue %q", id, q.Name()))
 	}
 	if !errors.Is(refused, conclave.ErrStaleReceipt) {
 		return refused
 	}
 	if job, err := q.Get(ctx, id); err == nil && job.State == conclave.JobDone {
-		return cli.Exit(cli.ExitFailed, fmt.Sprintf("job %d of queue %q is done already", id, q.Name()))
+		return cli.Exit(cli.ExitFailed, fmt.Sprintf("job %d of queue %q is already done", id, q.Name()))
 	}
 	return refused
 }

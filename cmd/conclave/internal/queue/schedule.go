@@ -15,8 +15,9 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const scheduleHelp = `Add jobs to a queue at certain times. Each time makes one job, whichever node leads, and no
-program has to run for it: workers take the jobs with "conclave queue take".`
+const scheduleHelp = `Enqueue jobs on a cron schedule. The cluster enqueues one job for each scheduled time, also
+across leader changes, so no scheduler process is needed. Workers process the jobs with
+"conclave queue take".`
 
 const scheduleExample = `  conclave schedule create nightly --cron '0 3 * * *' --tz Europe/Berlin --queue reports all
   conclave schedule create poll --cron '@every 30s' --queue polls --no-overlap ''
@@ -24,13 +25,13 @@ const scheduleExample = `  conclave schedule create nightly --cron '0 3 * * *' -
   conclave schedule run nightly`
 
 func newScheduleCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("schedule", "Add jobs to a queue at certain times", scheduleHelp,
+	group := cli.NewGroup("schedule", "Enqueue jobs on a cron schedule", scheduleHelp,
 		newScheduleCreateCommand(a), scheduled.ListCommand(a, "List schedules"),
-		scheduled.ShowCommand(a, "show NAME", "Show a schedule with its next times", getSchedule),
+		scheduled.ShowCommand(a, "show NAME", "Show a schedule and its next run times", getSchedule),
 		newScheduleRunCommand(a),
-		a.ActionCommand("pause", "Stop a schedule until it is resumed", scheduled.Names, pauseSchedule),
-		a.ActionCommand("resume", "Let a schedule go on with its next time", scheduled.Names, resumeSchedule),
-		a.ActionCommand("delete", "Delete a schedule; its jobs stay", scheduled.Names, deleteSchedule))
+		a.ActionCommand("pause", "Pause a schedule", scheduled.Names, pauseSchedule),
+		a.ActionCommand("resume", "Resume a schedule at its next run time", scheduled.Names, resumeSchedule),
+		a.ActionCommand("delete", "Delete a schedule, keeping its jobs", scheduled.Names, deleteSchedule))
 	group.Example = scheduleExample
 	return group
 }
@@ -46,11 +47,12 @@ func newScheduleCreateCommand(a *cli.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "create NAME --cron EXPRESSION --queue QUEUE [BODY]",
-		Short: "Create a schedule and print its next times",
-		Long: `Create a schedule and print its next times. The expression is minute, hour, day of month,
-month and day of week, as in crontab(5), or @hourly, @daily, @weekly, @every 90s and the like.
-Times are printed in the schedule's time zone. Without BODY, the body of the jobs is read from
-standard input.`,
+		Short: "Create a schedule and print its next run times",
+		Long: `Create a schedule and print its next run times, in the schedule's time zone.
+
+EXPRESSION has the five fields of crontab(5) (minute, hour, day of month, month, day of
+week), or is a shorthand such as @hourly, @daily, @weekly or @every 90s. Without BODY, the
+job body is read from standard input.`,
 		Args: cli.Args("NAME", "[BODY]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var known bool
@@ -58,7 +60,7 @@ standard input.`,
 				return cli.UsageErrorf("--missed %q: must be once, all or none", missed)
 			}
 			if schedule.Cron == "" || schedule.Queue == "" {
-				return cli.UsageErrorf("--cron and --queue are needed: when, and where the jobs go")
+				return cli.UsageErrorf("--cron and --queue are required")
 			}
 			options, err := job.options(cmd)
 			if err != nil {
@@ -83,7 +85,7 @@ standard input.`,
 				return a.Print(output.Result{Data: map[string]any{"name": args[0], "next": next}, Header: []string{"NAME", "NEXT"},
 					Rows: [][]string{{args[0], clocks(next, schedule.TimeZone, ", ")}}, Plain: func(w io.Writer) {
 						if len(next) == 0 {
-							fmt.Fprintf(w, "it stays paused; to let it go on: %s schedule resume %s\n", a.CommandPrefix(), output.ShellQuote(args[0]))
+							fmt.Fprintf(w, "the schedule is still paused; to resume it: %s schedule resume %s\n", a.CommandPrefix(), output.ShellQuote(args[0]))
 							return
 						}
 						fmt.Fprintln(w, clocks(next, schedule.TimeZone, "\n"))
@@ -92,11 +94,11 @@ standard input.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&schedule.Cron, "cron", "", "when, e.g. '0 3 * * *'")
-	flags.StringVar(&schedule.TimeZone, "tz", "", "time zone, e.g. Europe/Berlin (default: UTC)")
-	flags.StringVar(&schedule.Queue, "queue", "", "the queue of the jobs")
-	flags.StringVar(&missed, "missed", "once", "what to do about times at which the cluster was down: once, all or none")
-	flags.BoolVar(&schedule.NoOverlap, "no-overlap", false, "skip a time while an earlier job is unfinished")
+	flags.StringVar(&schedule.Cron, "cron", "", "cron expression, such as '0 3 * * *' (required)")
+	flags.StringVar(&schedule.TimeZone, "tz", "", "time zone, such as Europe/Berlin (default: UTC)")
+	flags.StringVar(&schedule.Queue, "queue", "", "queue that receives the jobs (required)")
+	flags.StringVar(&missed, "missed", "once", "runs to catch up after an outage: once, all or none")
+	flags.BoolVar(&schedule.NoOverlap, "no-overlap", false, "skip a run while an earlier job is unfinished")
 	flags.BoolVar(&replace, "replace", false, "replace the schedule if it exists")
 	job.define(cmd)
 	return cmd
@@ -105,8 +107,8 @@ standard input.`,
 func newScheduleRunCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "run NAME",
-		Short: "Make a job of a schedule now, and print its ID",
-		Long: `Make a job of a schedule now, and print its ID. A schedule with --no-overlap rejects this
+		Short: "Enqueue a schedule's job now and print its ID",
+		Long: `Enqueue a schedule's job now and print its ID. A schedule with --no-overlap rejects this
 while an earlier job is unfinished.`,
 		Args:              cli.Args("NAME"),
 		ValidArgsFunction: a.Complete(scheduled.Names),

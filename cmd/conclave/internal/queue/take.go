@@ -20,40 +20,40 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const queueTakeHelp = `Take jobs, waiting if there are none.
+const queueTakeHelp = `Claim jobs, waiting if none is ready.
 
-With a command, it runs for each job, one at a time, until interrupted. It gets the
-body on standard input, and
-
+With a command, this runs it for one job at a time, until interrupted. The command
+receives the body on standard input, and
   CONCLAVE_QUEUE     the name of the queue
   CONCLAVE_JOB_ID    the ID of the job
   CONCLAVE_RECEIPT   the fencing token of the claim
-  CONCLAVE_ATTEMPT   the number of this attempt, from 1
+  CONCLAVE_ATTEMPT   the number of this attempt, starting at 1
   CONCLAVE_HEADERS   all headers, as a JSON object
-  CONCLAVE_HEADER_*  each header, in upper case with _ for other characters than
-                     letters and digits: due-ms is CONCLAVE_HEADER_DUE_MS
+  CONCLAVE_HEADER_*  each header, in upper case and with _ for characters other than
+                     letters and digits: due-ms becomes CONCLAVE_HEADER_DUE_MS
 
-Exit code 0 acks the job; any other nacks it, and the job is retried after its
-back-off. If conclave is told to stop, the command is, too; unless it exits with 0,
-the job is ready again at once, and the attempt does not count. The claim is extended
-while the command runs. If it is lost, the command is ended as by "conclave lock".
-With --once, the exit code is the command's.
+Exit code 0 acks the job. Any other code nacks it, and it is retried after its backoff.
+The claim is extended while the command runs. If the claim is lost, the command is
+terminated as by "conclave lock". With --once, the exit code is the command's.
 
-If the command cannot be started, or fails while the output is closed or full, the job
-keeps its attempt and conclave exits: with 127 or 1. A rejected ack or nack is reported
-at once, and makes the exit code 1 when the worker ends by --count or --wait, unless
-the command or an administrator has finished the job.
+Stop signals are forwarded to the command. Unless it then exits with 0, the job becomes
+ready immediately and the attempt is not counted. The attempt is also not counted if the
+command cannot be started (exit code 127) or fails while the output is closed or full
+(exit code 1); the worker then exits.
 
-Without a command, it prints the job's ID and receipt on a line, then the body, and
-exits. Files and pipes get the body as it is, without a newline at its end, unless
---count is above 1. The job stays claimed for --claim-for, which is not extended: finish it in
-time with "conclave queue ack QUEUE JOB RECEIPT", or return it with "conclave queue
-nack QUEUE JOB RECEIPT", with --not-failed if it was not tried. If there is no job, the exit code is 1.`
+A rejected ack or nack is reported immediately. Unless the command or an administrator
+has finished that job, a worker that stops because of --count or --wait exits with 1.
+
+Without a command, this prints the job's ID and receipt on one line, then the body, and
+exits. A file or pipe gets the body without a trailing newline, unless --count is above 1.
+The job stays claimed for --claim-for (the visibility timeout), which is not extended.
+Before it expires, run "conclave queue ack QUEUE JOB RECEIPT" or "conclave queue nack
+QUEUE JOB RECEIPT". The exit code is 1 if no job is ready within --wait.`
 
 const queueTakeExample = `  conclave queue take emails -- ./send-email
   conclave queue take emails --wait 0 -- ./send-email     # until the queue is empty
   conclave queue take emails --once --wait 10s -- ./send-email
-  conclave queue take emails --claim-for 5m               # by hand`
+  conclave queue take emails --claim-for 5m               # claim one job, and ack it later`
 
 type takeFlags struct {
 	session  runner.SessionFlags
@@ -67,7 +67,7 @@ func newQueueTakeCommand(a *cli.App) *cobra.Command {
 	var flags takeFlags
 	cmd := &cobra.Command{
 		Use:               "take QUEUE [-- COMMAND...]",
-		Short:             "Take jobs, with or without a command",
+		Short:             "Claim jobs, optionally running a command for each",
 		Long:              queueTakeHelp,
 		Example:           queueTakeExample,
 		Args:              cli.ArgsWithCommand("QUEUE"),
@@ -97,8 +97,8 @@ func newQueueTakeCommand(a *cli.App) *cobra.Command {
 	flags.session.Define(cmd)
 	flags.wait.Define(cmd)
 	busy := cmd.Flags().Lookup("busy-exit-code")
-	busy.Usage, busy.DefValue = "exit code if no job came within --wait (default: 0 with a command, else 1)", "0"
-	cmd.Flags().DurationVar(&flags.claimFor, "claim-for", 30*time.Second, "how long a job stays claimed unless extended")
+	busy.Usage, busy.DefValue = "exit code if no job is ready within --wait (default: 0 with a command, otherwise 1)", "0"
+	cmd.Flags().DurationVar(&flags.claimFor, "claim-for", 30*time.Second, "visibility timeout: how long a job stays claimed unless extended")
 	cmd.Flags().IntVar(&flags.count, "count", 0, "exit after this many jobs (default: no limit; 1 without a command)")
 	cmd.Flags().BoolVar(&flags.once, "once", false, "exit after one job")
 	return cmd
@@ -159,7 +159,7 @@ func takeManually(ctx context.Context, a *cli.App, queue string, flags takeFlags
 		return err
 	})
 	if err != nil {
-		a.Logf("%s; the claim may end before --claim-for", output.OneLine(cli.Message(err)))
+		a.Logf("%s; the claim may expire before --claim-for", output.OneLine(cli.Message(err)))
 	}
 	return nil
 }

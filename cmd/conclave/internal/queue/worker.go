@@ -50,7 +50,7 @@ func runWorker(ctx context.Context, a *cli.App, queue string, flags takeFlags, c
 	if !flags.wait.IsSet() {
 		_ = a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
 			if _, err := c.Queue(queue).Stats(ctx); errors.Is(err, conclave.ErrQueueNotFound) {
-				a.Notef("there is no queue %q yet; waiting for its first job", queue)
+				a.Notef("queue %q does not exist yet; waiting for its first job", queue)
 			}
 			return nil // the claim says what else is wrong
 		})
@@ -159,14 +159,14 @@ func (w *worker) work(ctx context.Context, job *conclave.Job) (code int, err err
 	if code == cli.ExitOK {
 		return code, job.Ack(ctx)
 	}
-	next := "is tried again later"
+	next := "will be retried"
 	if job.Attempt >= job.MaxAttempts {
-		next = "is dead after its last attempt"
+		next = "was dead-lettered after its last attempt"
 	}
 	if err := job.Nack(ctx, conclave.WithReason(fmt.Sprintf("exit code %d", code))); err != nil {
 		return code, err
 	}
-	w.app.Notef("job %d failed with exit code %d, and %s", job.ID, code, next)
+	w.app.Notef("job %d failed with exit code %d and %s", job.ID, code, next)
 	return code, nil
 }
 

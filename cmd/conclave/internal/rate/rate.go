@@ -18,12 +18,12 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const limitHelp = `Limit how often something is done, by all hosts together. Each name is a bucket of tokens
-that fills at a steady rate, up to a burst; who takes a token may go on.`
+const limitHelp = `Apply a rate limit across all hosts. Each name is a token bucket that refills at a steady
+rate, up to a burst size.`
 
 const limitExample = `  conclave limit take api --rate 10/s --burst 20 && ./call-api
   conclave limit take mails --rate 100/h --wait 5m && ./send-mail
-  conclave limit set api --rate 2/s                 # counts for everybody from now on`
+  conclave limit set api --rate 2/s                 # override the rate for all clients`
 
 const rateRule = "must be tokens per time, such as 10/s, 100/h or 5/10m"
 
@@ -33,10 +33,10 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func newLimitCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("limit", "Limit how often something is done", limitHelp,
+	group := cli.NewGroup("limit", "Apply rate limits", limitHelp,
 		newLimitTakeCommand(a), newLimitSetCommand(a), newLimitUnsetCommand(a),
-		rates.ShowCommand(a, "show NAME", "Show the rate of a limit, and how many tokens are left", getRate),
-		rates.ListCommand(a, "List the limits that have a rate set, or tokens missing"))
+		rates.ShowCommand(a, "show NAME", "Show the rate and the remaining tokens of a limit", getRate),
+		rates.ListCommand(a, "List limits that have a configured rate or are not full"))
 	group.Example = limitExample
 	return group
 }
@@ -49,7 +49,7 @@ type rateFlags struct {
 
 func (f *rateFlags) add(cmd *cobra.Command, rate string) {
 	cmd.Flags().StringVar(&f.rate, "rate", "", rate)
-	cmd.Flags().IntVar(&f.burst, "burst", 0, "how many can be taken at once (default: those of one period)")
+	cmd.Flags().IntVar(&f.burst, "burst", 0, "bucket size (default: the tokens of one period)")
 }
 
 // options returns the options for the flags that are set.
@@ -103,10 +103,12 @@ func newLimitTakeCommand(a *cli.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "take NAME --rate N/TIME [--burst N] [--wait TIME]",
-		Short: "Take a token, or fail and say when there is one",
-		Long: `Take a token. If there is none, the exit code is 1, and the message says when to come
-back. With --wait, wait for it instead, unless that would take longer: then fail at once.
---rate can be left out if "conclave limit set" has set one, which counts in any case.`,
+		Short: "Take a token, or fail with the time to retry",
+		Long: `Take a token. If none is available, the exit code is 1 and the message says when to retry.
+With --wait, the command waits for the token, but fails immediately if that would take
+longer than --wait.
+
+A rate set with "conclave limit set" takes precedence, and makes --rate optional.`,
 		Args: cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			options, err := rate.options(cmd)
@@ -128,9 +130,9 @@ back. With --wait, wait for it instead, unless that would take longer: then fail
 				[]string{"NAME", "TOKENS", "LEFT"}, args[0], fmt.Sprint(tokens), fmt.Sprint(taken.Left))
 		},
 	}
-	rate.add(cmd, "how many tokens come in which time: 10/s, 100/h, 5/10m")
-	cmd.Flags().IntVar(&tokens, "tokens", 1, "how many tokens to take")
-	cmd.Flags().DurationVar(&wait, "wait", 0, "the longest wait")
+	rate.add(cmd, "refill rate, such as 10/s, 100/h or 5/10m")
+	cmd.Flags().IntVar(&tokens, "tokens", 1, "number of tokens to take")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "maximum time to wait for the tokens")
 	return cmd
 }
 
@@ -154,7 +156,7 @@ func newLimitSetCommand(a *cli.App) *cobra.Command {
 	var rate rateFlags
 	cmd := &cobra.Command{
 		Use:               "set NAME --rate N/TIME [--burst N]",
-		Short:             "Set the rate of a limit, whatever its callers ask for",
+		Short:             "Set a rate that overrides the clients' rates",
 		Args:              cli.Args("NAME"),
 		ValidArgsFunction: a.Complete(rates.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -168,14 +170,14 @@ func newLimitSetCommand(a *cli.App) *cobra.Command {
 			return setRate(cmd.Context(), a, args[0], options)
 		},
 	}
-	rate.add(cmd, "how many tokens come in which time (required)")
+	rate.add(cmd, "refill rate, such as 10/s, 100/h or 5/10m (required)")
 	return cmd
 }
 
 func newLimitUnsetCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:               "unset NAME",
-		Short:             "Leave the rate of a limit to its callers again",
+		Short:             "Remove the rate override",
 		Args:              cli.Args("NAME"),
 		ValidArgsFunction: a.Complete(rates.Names),
 		RunE:              func(cmd *cobra.Command, args []string) error { return setRate(cmd.Context(), a, args[0], nil) },

@@ -30,7 +30,7 @@ func (f *trafficFlags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.check, "check", "", `health check: "tcp" to connect to ADDRESS, or an http or https URL`)
 	set.DurationVar(&f.every, "check-every", time.Second, "interval and timeout of the health check")
-	set.DurationVar(&f.drain, "drain", time.Second, "how long the instance drains before the command gets a signal to stop")
+	set.DurationVar(&f.drain, "drain", time.Second, "time to drain the instance before forwarding a stop signal")
 }
 
 // read validates the flags and returns the health check, if there is one.
@@ -64,11 +64,11 @@ func logFailures(a *cli.App, check conclave.Check) conclave.Check {
 		err := check(ctx)
 		if err == nil {
 			if failures > 1 {
-				a.Notef("the health check succeeds")
+				a.Notef("the health check is passing")
 			}
 			failures = 0
 		} else if failures++; failures == 2 {
-			a.Notef("the health check fails: %s", output.OneLine(err.Error()))
+			a.Notef("the health check is failing: %s", output.OneLine(err.Error()))
 		}
 		return err
 	}

@@ -14,10 +14,10 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const serviceHelp = `Register and watch the instances of services.
+const serviceHelp = `Register, discover and drain service instances.
 
-An instance exists as long as the command that registered it. If that is killed, the
-instance is removed within --ttl.`
+An instance stays registered while the process that registered it runs. If that process
+is killed, the instance is removed within --ttl.`
 
 const serviceExample = `  conclave service register web 10.0.0.7:80 -- ./web --port 80
   conclave service list
@@ -32,7 +32,7 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func newServiceCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("service", "Register and watch the instances of services", serviceHelp,
+	group := cli.NewGroup("service", "Register and discover service instances", serviceHelp,
 		newServiceRegisterCommand(a), newServiceListCommand(a), newServiceWatchCommand(a),
 		newServiceUpdateCommand(a), newServiceDrainCommand(a), newServiceDeregisterCommand(a))
 	group.Example = serviceExample
@@ -59,20 +59,22 @@ func newServiceRegisterCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "register SERVICE ADDRESS [-- COMMAND...]",
 		Short: "Register an instance while a command runs, or until interrupted",
-		Long: `Register an instance of a service while a command runs or, without one, until
-interrupted. The command gets CONCLAVE_SERVICE and CONCLAVE_INSTANCE; the exit code
-is the command's. If the registration is lost (somebody deregistered the instance, or
-Conclave did not answer within the TTL), the command gets SIGTERM, 5 s later SIGKILL,
-and the exit code is 4.
+		Long: `Register a service instance while a command runs or, without a command, until interrupted.
+The command receives CONCLAVE_SERVICE and CONCLAVE_INSTANCE, and the exit code is the
+command's.
 
-With --check, the instance is starting until the check succeeds, and down after two
-failures in a row. Without it, the instance is serving from the start.
+If the instance is deregistered, or the cluster does not respond within the TTL, the
+command receives SIGTERM, and SIGKILL 5 s later. The exit code is then 4.
 
-On SIGTERM, SIGINT or SIGQUIT, the instance drains for --drain before the command gets
-the signal; a second signal ends that wait. Ctrl-C in a terminal reaches the command at once.
+With --check, the instance has the status starting until the health check passes, and down
+after two consecutive failures. Without --check, it is serving from the start.
 
-If another session has the instance's ID, such as that of a process that crashed less
-than its TTL ago, the command waits until that session ends, for at most --wait.`,
+On SIGTERM, SIGINT or SIGQUIT, the instance drains for --drain before the signal is
+forwarded. A second signal skips that delay. Ctrl-C in a terminal reaches the command
+immediately.
+
+If another session holds the instance ID, for example that of a process that just crashed,
+this waits up to --wait for that session to expire.`,
 		Example: `  conclave service register web 10.0.0.7:80 --zone eu-1 --meta version=1.2 -- ./web
   conclave service register web 10.0.0.7:80 --check http://10.0.0.7/healthz -- ./web
   conclave service register db 10.0.0.9:5432 --id db-1 --weight 2 --check tcp`,
@@ -102,11 +104,11 @@ than its TTL ago, the command waits until that session ends, for at most --wait.
 	wait.Define(cmd)
 	set := cmd.Flags()
 	set.StringVar(&flags.id, "id", "", "ID of the instance within the service (default: the address)")
-	set.StringVar(&flags.zone, "zone", "", "where it runs")
+	set.StringVar(&flags.zone, "zone", "", "zone in which the instance runs")
 	set.StringVar(&flags.status, "status", "serving", statusNames)
 	cli.CompleteFlag(cmd, "status", strings.Split(statusNames, ", ")...)
-	set.IntVar(&flags.weight, "weight", 1, "its share of the load")
-	set.StringArrayVar(&flags.metadata, "meta", nil, "NAME=VALUE for clients")
+	set.IntVar(&flags.weight, "weight", 1, "relative share of the traffic")
+	set.StringArrayVar(&flags.metadata, "meta", nil, "metadata as NAME=VALUE; can be repeated")
 	return cmd
 }
 
@@ -167,8 +169,8 @@ func newServiceListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list [SERVICE]",
 		Short: "List services, or the instances of one",
-		Long: `List the services that have instances, or the instances of one service. If there are
-none, the list is empty and the exit code is 0.`,
+		Long: `List the services that have instances, or the instances of one service. An empty list is
+not an error.`,
 		Args:              cli.Args("[SERVICE]"),
 		ValidArgsFunction: a.Complete(serviceNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -209,9 +211,10 @@ func listInstances(ctx context.Context, a *cli.App, c *conclave.Client, service 
 func newServiceDrainCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drain SERVICE INSTANCE",
-		Short: "Mark an instance as draining, so that it gets no new work",
-		Long: `Mark an instance as draining, so that it gets no new work. The instance's own status
-reports do not end the drain; "conclave service update --status serving" does.`,
+		Short: "Stop new traffic to an instance",
+		Long: `Mark an instance as draining, so that it receives no new traffic. The instance's own status
+reports do not override this. To end the drain, run "conclave service update --status
+serving".`,
 		Args:              cli.Args("SERVICE", "INSTANCE"),
 		ValidArgsFunction: a.Complete(serviceNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -229,7 +232,7 @@ reports do not end the drain; "conclave service update --status serving" does.`,
 func newServiceDeregisterCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:               "deregister SERVICE INSTANCE",
-		Short:             "Remove an instance, whoever registered it",
+		Short:             "Remove an instance, regardless of its owner",
 		Args:              cli.Args("SERVICE", "INSTANCE"),
 		ValidArgsFunction: a.Complete(serviceNames),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -25,8 +25,8 @@ func newServiceUpdateCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update SERVICE INSTANCE",
 		Short: "Change the status, weight or metadata of an instance",
-		Long: `Change the status, weight or metadata of an instance, whoever registered it. Anything
-without a flag stays as it is.`,
+		Long: `Change the status, weight or metadata of any instance. Fields without a flag are not
+changed.`,
 		Example:           serviceUpdateExample,
 		Args:              cli.Args("SERVICE", "INSTANCE"),
 		ValidArgsFunction: a.Complete(serviceNames),
@@ -47,7 +47,7 @@ without a flag stays as it is.`,
 	}
 	set := cmd.Flags()
 	set.StringVar(&flags.status, "status", "", statusNames)
-	set.IntVar(&flags.weight, "weight", 1, "its share of the load; 0 gives it none")
+	set.IntVar(&flags.weight, "weight", 1, "relative share of the traffic; 0 for none")
 	set.StringArrayVar(&flags.metadata, "meta", nil, "NAME=VALUE to set, NAME= to remove")
 	cli.CompleteFlag(cmd, "status", strings.Split(statusNames, ", ")...)
 	return cmd

@@ -42,7 +42,7 @@ func registerWhenFree(ctx context.Context, a *cli.App, s *conclave.Session, inst
 			if taken.Holder != nil {
 				holder = taken.Holder.String()
 			}
-			a.Notef("instance %q of %q is registered by %s; waiting until that session ends", instance.ID, instance.Service, holder)
+			a.Notef("instance %q of %q is registered by %s; waiting for that session to end", instance.ID, instance.Service, holder)
 		}
 		if !mayWatch {
 			pause.For(waiting, registerEvery)

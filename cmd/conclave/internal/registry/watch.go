@@ -16,15 +16,15 @@ func newServiceWatchCommand(a *cli.App) *cobra.Command {
 	var count int
 	cmd := &cobra.Command{
 		Use:   "watch [SERVICE]",
-		Short: "Print the instances, now and at each change",
-		Long: `Print all instances of the service (without SERVICE, of all services), then each one
-that is added or changed (UP) or removed (DOWN, with the cause), until interrupted.
-With -w json, each line has the change and all instances.`,
+		Short: "Watch the instances of a service",
+		Long: `Print the instances of a service, or of all services, and then every change until
+interrupted. UP marks an instance that was added or changed. DOWN marks one that was
+removed, with the cause. With -w json, each line has the changes and all instances.`,
 		Args:              cli.Args("[SERVICE]"),
 		ValidArgsFunction: a.Complete(serviceNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if a.Format() == output.Table {
-				return cli.UsageErrorf("--write-out table: only simple and json are supported here")
+				return cli.UsageErrorf("--write-out table: this command supports only simple and json")
 			}
 			return watchService(cmd.Context(), a, cli.OptionalArg(args), count)
 		},

@@ -50,7 +50,7 @@ func (t Hold) Keep(ctx context.Context, a *cli.App) error {
 	defer cancel()
 	// The end of its session, which follows, frees it even if the user has lost the right to.
 	if err := t.Release(ctx); err != nil && !errors.Is(err, conclave.ErrPermissionDenied) {
-		a.Notef("%s; it is freed at most %s after the service is back", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
+		a.Notef("%s; it will be released at most %s after the cluster recovers", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
 		t.Session.Detach() // closing it would fail as well
 	}
 	if code != cli.ExitOK {

@@ -26,14 +26,14 @@ type SessionFlags struct {
 // Define adds --ttl, --identity and --purpose.
 func (f *SessionFlags) Define(cmd *cobra.Command) {
 	set := cmd.Flags()
-	set.DurationVar(&f.ttl, "ttl", 10*time.Second, "free what this process holds this long after it dies")
+	set.DurationVar(&f.ttl, "ttl", 10*time.Second, "session TTL: holds are released this long after the process dies")
 	f.DefineCard(cmd)
 }
 
 // DefineCard adds only --identity and --purpose.
 func (f *SessionFlags) DefineCard(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.identity, "identity", "", "name shown to others (default: the user)")
-	cmd.Flags().StringVar(&f.purpose, "purpose", "", "purpose shown to others")
+	cmd.Flags().StringVar(&f.identity, "identity", "", "owner name shown to other clients (default: the user name)")
+	cmd.Flags().StringVar(&f.purpose, "purpose", "", "purpose shown to other clients")
 }
 
 // Options returns the SDK's session options. login is the default identity; it may be empty.
@@ -87,7 +87,7 @@ func CloseSession(ctx context.Context, a *cli.App, s *conclave.Session) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReleaseTimeout)
 	defer cancel()
 	if err := s.Close(ctx); err != nil {
-		a.Notef("%s; what it held is freed in %s", output.OneLine(cli.Message(err)), output.FormatDuration(s.TTL()))
+		a.Notef("%s; its holds will be released within %s", output.OneLine(cli.Message(err)), output.FormatDuration(s.TTL()))
 	}
 }
 

@@ -21,7 +21,7 @@ type WaitFlags struct {
 
 // Define adds the flags to cmd.
 func (w *WaitFlags) Define(cmd *cobra.Command) {
-	cmd.Flags().DurationVar(&w.bound, "wait", 0, "how long to wait; 0 for not at all (default: no limit)")
+	cmd.Flags().DurationVar(&w.bound, "wait", 0, "maximum time to wait; 0 does not wait (default: no limit)")
 	w.busy.Define(cmd)
 }
 
@@ -39,7 +39,7 @@ type BusyFlag int
 
 // Define adds the flag to cmd.
 func (b *BusyFlag) Define(cmd *cobra.Command) {
-	cmd.Flags().IntVar((*int)(b), "busy-exit-code", cli.ExitFailed, "exit code if the wait ends in vain, to tell it from a failing command")
+	cmd.Flags().IntVar((*int)(b), "busy-exit-code", cli.ExitFailed, "exit code when --wait times out")
 }
 
 // Check returns a usage error if the value is not a valid exit code.
@@ -67,7 +67,7 @@ func (w *WaitFlags) TimeoutError(what string, holder *conclave.Card) error {
 	if holder != nil {
 		text += ": held by " + holder.String()
 	}
-	return cli.Exit(int(w.busy), text+"; set a longer --wait to wait in line")
+	return cli.Exit(int(w.busy), text+"; set a longer --wait")
 }
 
 // IsSet reports whether --wait was given.

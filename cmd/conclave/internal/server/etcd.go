@@ -14,26 +14,27 @@ import (
 	"github.com/conclavehq/conclave/rpc/etcd"
 )
 
-const etcdHelp = `Run a node in place of an etcd: with etcd's ports, 2379 and 2380, and its data
-directory, NAME.etcd. A link called etcd to this program does the same, so that units,
-pods and images of etcd need no other command line.
+const etcdHelp = `Run a node as a drop-in replacement for etcd, with etcd's default ports (2379 and 2380)
+and data directory (NAME.etcd). A link named etcd to this binary does the same, so existing
+systemd units, pods and images keep their command lines.
 
-It takes etcd's flags, variables and configuration file. See conclave server --help.`
+etcd's flags, environment variables and configuration file are accepted. See also
+conclave server --help.`
 
 // newEtcdCommand makes the command that a link called etcd runs.
 func newEtcdCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "etcd",
-		Short: "Run a node with etcd's ports",
+		Short: "Run a node as a drop-in replacement for etcd",
 		Long:  etcdHelp,
 		Args: func(_ *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:
 				return nil
 			case isEtcdProxy(args[0]):
-				return cli.UsageErrorf("this program has no %s: run etcd's own, which works in front of Conclave", args[0])
+				return cli.UsageErrorf("%s is not supported: run etcd's own, which works in front of Conclave", args[0])
 			}
-			return cli.UsageErrorf("unknown argument %q: a value goes after = or a flag, such as --name n1", args[0])
+			return cli.UsageErrorf("unknown argument %q: a value must follow a flag, as in --name n1", args[0])
 		},
 	}
 }

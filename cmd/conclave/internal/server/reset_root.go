@@ -13,13 +13,13 @@ import (
 	"github.com/conclavehq/conclave/internal/rootreset"
 )
 
-const resetRootHelp = `Set a new password for the user root when the old one is lost.
+const resetRootHelp = `Reset a lost root password.
 
-Run it on the machine of any running node, with write access to that node's data
-directory. It needs no endpoint, certificate or password. The cluster must have a
-quorum. Authentication stays enabled, and root's logins end.
+Run this on the host of any running node, with write access to the node's data
+directory. No endpoint, certificate or password is needed, but the cluster must have
+a quorum. Authentication stays enabled, and root's login tokens are revoked.
 
-The password is asked for on the terminal, or read from the first line of standard input.`
+The new password is read from the terminal or from the first line of standard input.`
 
 // resetRootTimeout is how long the node may take, including an election.
 const resetRootTimeout = 20 * time.Second
@@ -36,7 +36,7 @@ func ResetRootCommand(a *cli.App) *cobra.Command {
 		Args:    cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if dir == "" {
-				return cli.UsageErrorf("--data-dir is required: the data directory of a running node")
+				return cli.UsageErrorf("--data-dir is required: set it to the data directory of a running node")
 			}
 			name, err := cluster.NodeName(dir)
 			if err != nil {

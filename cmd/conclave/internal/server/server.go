@@ -23,11 +23,12 @@ import (
 
 const serverHelp = `Run a node.
 
-Without flags, it is a complete single node that keeps its data in
+Without flags, this starts a single-node cluster that stores its data in
 ./default.conclave and serves clients on http://127.0.0.1:7400.
 
-Every flag can also be set by a variable (--data-dir is CONCLAVE_DATA_DIR) or in a
-YAML file (--config-file). With a file, flags and variables are ignored with a warning.`
+Every flag can also be set with an environment variable (CONCLAVE_DATA_DIR for
+--data-dir) or in a YAML file (--config-file). If a file is used, flags and environment
+variables are ignored with a warning.`
 
 const serverExample = `  # A single node
   conclave server
@@ -59,7 +60,7 @@ func addRun(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 	cmd.SetUsageTemplate(withoutGlobalFlags(cmd.UsageTemplate()))
 	cmd.PersistentPreRunE = rejectClientFlags
 	config.Flags(cmd.Flags(), defaults)
-	cmd.Flags().Bool("version", false, "print the version and end")
+	cmd.Flags().Bool("version", false, "print the version and exit")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if wanted, _ := cmd.Flags().GetBool("version"); wanted {
 			printEtcdVersion(cmd)
@@ -95,7 +96,7 @@ func addRun(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 			Log:      logger,
 		})
 		if stop := cmd.Context(); stop.Err() != nil && (errors.Is(err, stop.Err()) || errors.Is(err, context.Cause(stop))) {
-			logger.Info().Msg("stopped before the start was complete; the next start continues it")
+			logger.Info().Msg("stopped during startup; the next start resumes it")
 			return nil
 		}
 		if err != nil {
@@ -122,7 +123,7 @@ func withExitCode(settings *config.Server, err error) error {
 // startAdvice returns what to do about an error that does not say so itself.
 func startAdvice(err error) string {
 	if errors.Is(err, syscall.ENOSPC) {
-		return "; nothing is lost: free some disk space and start the node again"
+		return "; no data is lost: free some disk space and start the node again"
 	}
 	return ""
 }

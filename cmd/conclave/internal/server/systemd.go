@@ -17,7 +17,7 @@ import (
 func notifySystemd(ctx context.Context, running *node.Node, log zerolog.Logger) {
 	tell := func(state string) {
 		if _, err := daemon.SdNotify(false, state); err != nil {
-			log.Warn().Err(err).Str("state", state).Msg("cannot tell systemd about this node")
+			log.Warn().Err(err).Str("state", state).Msg("cannot notify systemd")
 		}
 	}
 	select {
@@ -46,7 +46,7 @@ func resetWatchdog(ctx context.Context, running *node.Node, waits time.Duration,
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			log.Error().Err(err).Msg("this node does not work; systemd restarts it unless it recovers")
+			log.Error().Err(err).Msg("this node is unresponsive; systemd will restart it unless it recovers")
 		default:
 			tell(daemon.SdNotifyWatchdog)
 		}

@@ -103,7 +103,7 @@ func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *sav
 		}
 		_ = check.CloseWithError(err) // nil is the end
 		if err = errors.Join(err, <-result); err != nil && isOlder(ctx, client) {
-			return errors.New("the nodes are too old to save everything; upgrade them, or save the keys alone with --format keys")
+			return errors.New("the nodes' version does not support full backups; upgrade them, or save only the keys with --format keys")
 		}
 		return err
 	})
@@ -179,12 +179,12 @@ func restoreNamespace(ctx context.Context, a *cli.App, path string, bump int64, 
 	case ctx.Err() != nil:
 		return cli.Exit(cli.ExitFailed, "interrupted; nothing was restored")
 	case errors.Is(err, conclave.ErrNamespaceNotEmpty):
-		return fmt.Errorf("namespace %s is in use; name a new one with --namespace, which is created", client.Namespace())
+		return fmt.Errorf("namespace %s is in use; set --namespace to a new name, which will be created", client.Namespace())
 	case err != nil:
 		return err
 	}
 	return a.PrintOne(map[string]any{"namespace": client.Namespace(), "revision": revision},
-		fmt.Sprintf("restored namespace %s, which is at revision %d now; nobody holds what they held when the snapshot was made", client.Namespace(), revision),
+		fmt.Sprintf("restored namespace %s, which is at revision %d now; all holds were released", client.Namespace(), revision),
 		[]string{"NAMESPACE", "REVISION"}, client.Namespace(), fmt.Sprint(revision))
 }
 
@@ -193,7 +193,7 @@ func restoreNamespace(ctx context.Context, a *cli.App, path string, bump int64, 
 func BackupHeader(path string) (*backup.Header, error) {
 	in, err := os.Open(path)
 	if path == "-" && errors.Is(err, os.ErrNotExist) {
-		return nil, cli.UsageErrorf("a snapshot cannot come from standard input: it is read more than once, so save it to a file first")
+		return nil, cli.UsageErrorf("cannot read a snapshot from standard input: it is read more than once, so save it to a file first")
 	}
 	if err != nil {
 		return nil, err

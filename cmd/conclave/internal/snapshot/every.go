@@ -23,9 +23,9 @@ import (
 func saveEvery(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		if s.every == 0 {
-			return cli.UsageErrorf("%s is not a directory: with --keep, name one for the files", dir)
+			return cli.UsageErrorf("%s is not a directory: with --keep, the argument must be an existing directory", dir)
 		}
-		return fmt.Errorf("%s is not a directory: with --every, name one for the files", dir)
+		return fmt.Errorf("%s is not a directory: with --every, the argument must be an existing directory", dir)
 	}
 	if s.every == 0 {
 		return saveNext(ctx, a, client, s, dir)
@@ -34,7 +34,7 @@ func saveEvery(ctx context.Context, a *cli.App, client *conclave.Client, s *savi
 	defer tick.Stop()
 	for {
 		if err := saveNext(ctx, a, client, s, dir); err != nil && ctx.Err() == nil {
-			fmt.Fprintf(a.Stderr(), "conclave: %v; the next one is in %s\n", err, output.FormatDuration(s.every))
+			fmt.Fprintf(a.Stderr(), "conclave: %v; the next attempt is in %s\n", err, output.FormatDuration(s.every))
 		}
 		select {
 		case <-tick.C:

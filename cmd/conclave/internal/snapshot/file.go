@@ -58,7 +58,7 @@ func restoreFile(ctx context.Context, a *cli.App, client *conclave.Client, f *sn
 	defer show.End()
 	if f.bare {
 		show.End()
-		a.Warnf("%s is a database without a snapshot's checksum, and may lack etcd's last writes; `conclave import etcd-data DIR` also reads the WAL", f.path)
+		a.Warnf("%s is a database file without a snapshot checksum, and may lack etcd's last writes; `conclave import etcd-data DIR` also reads the WAL", f.path)
 	}
 	return migrate.Restore{
 		Client: client, Open: f.open, Bump: bump, Hold: hold, Report: func(r migrate.Report) { reportProgress(show, r) },

@@ -16,16 +16,16 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const importAuthHelp = `etcd's users and roles are added first, with their passwords and with permissions for the
-keys of the namespace. Existing ones stay as they are. If etcd had authentication enabled,
-it is enabled here before any key is written.`
+const importAuthHelp = `etcd's users and roles are imported first, with their passwords and their permissions on
+the namespace's keys. Existing users and roles are not changed. If etcd has
+authentication enabled, it is enabled here before any key is written.`
 
 // importUserTimeout is how long the removal of the temporary user may take.
 const importUserTimeout = 10 * time.Second
 
 // skipAuthFlag defines the flag by which a user accepts that imported keys lose their protection.
 func skipAuthFlag(cmd *cobra.Command, skip *bool) {
-	cmd.Flags().BoolVar(skip, "skip-auth", false, "leave out users and roles, and write the keys even if that opens them to everybody")
+	cmd.Flags().BoolVar(skip, "skip-auth", false, "skip users and roles, and write the keys even if they are then unprotected")
 }
 
 // authImport brings the users and roles of a source into the cluster, before its keys.
@@ -53,7 +53,7 @@ func (i *authImport) run(ctx context.Context, source etcdauth.State) (*conclave.
 		return i.client, nil
 	}
 	if source.IsWithheld() {
-		return i.client, i.without(ctx, source, "they are only in an etcd-format snapshot by root or another cluster administrator")
+		return i.client, i.without(ctx, source, "only an etcd-format snapshot saved by a cluster administrator contains them")
 	}
 	encoded, err := source.Encode()
 	if err != nil {
@@ -65,7 +65,7 @@ func (i *authImport) run(ctx context.Context, source etcdauth.State) (*conclave.
 	cancel()
 	switch {
 	case errors.Is(err, conclave.ErrNotUpgraded):
-		return i.client, i.without(ctx, source, "the nodes must be upgraded for that")
+		return i.client, i.without(ctx, source, "the nodes must be upgraded first")
 	case errors.Is(err, conclave.ErrPermissionDenied):
 		return i.client, i.without(ctx, source, "that requires the permission admin cluster")
 	case hasReason(err, "AUTH_DISABLED"), hasReason(err, "ROOT_NOT_FOUND"):
@@ -73,7 +73,7 @@ func (i *authImport) run(ctx context.Context, source etcdauth.State) (*conclave.
 	case err != nil:
 		return nil, err
 	case plan.RootNeedsCertificate && !i.app.HasClientCert():
-		return nil, unprotectedError("root has no password, and this command has no client certificate: enabling authentication could lock everybody out")
+		return nil, unprotectedError("root has no password, and this command has no client certificate: enabling authentication could lock out all users")
 	}
 	if plan.Enables {
 		if err := i.becomeAdministrator(ctx); err != nil {
@@ -90,7 +90,7 @@ func (i *authImport) run(ctx context.Context, source etcdauth.State) (*conclave.
 		i.show.Note(fmt.Sprintf("added %d users and %d roles", plan.Users, plan.Roles))
 	}
 	if plan.Enables {
-		i.app.Warnf("authentication is enabled now, as in the source: further commands need a user, such as root")
+		i.app.Warnf("authentication is now enabled, as in the source: further commands need a user, such as root")
 	}
 	return i.client, nil
 }
@@ -121,7 +121,7 @@ func requireAuth(ctx context.Context, a *cli.App, client *conclave.Client, why s
 }
 
 func unprotectedError(why string) error {
-	return fmt.Errorf("the source has authentication enabled and this cluster does not, and %s; enable it here (conclave user add root, conclave auth enable) and run the command again as root, or open the keys to everybody with --skip-auth", why)
+	return fmt.Errorf("the source has authentication enabled and this cluster does not, and %s; enable it here (conclave user add root, conclave auth enable) and run the command again as root, or leave the keys unprotected with --skip-auth", why)
 }
 
 func hasReason(err error, reason conclave.Reason) bool {
@@ -151,7 +151,7 @@ func (i *authImport) close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), importUserTimeout)
 	defer cancel()
 	if err := i.client.DeleteUser(ctx, i.user); err != nil && !hasReason(err, "USER_NOT_FOUND") {
-		i.app.Warnf("the temporary user of the import may remain (%v): conclave user delete %s", err, i.user)
+		i.app.Warnf("the temporary user of the import may remain (%v); remove it with conclave user delete %s", err, i.user)
 	}
 	_ = i.client.Close()
 }

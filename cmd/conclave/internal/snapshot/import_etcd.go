@@ -20,23 +20,24 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const importEtcdHelp = `Copy a live etcd (v3) into a namespace: all keys at one revision, with their
-revisions, versions and leases. The namespace must not have keys of its own, and
-nobody else may write to it meanwhile; afterwards it is at etcd's revision.
+const importEtcdHelp = `Copy a running etcd (v3) into a namespace: all keys at one revision, with their
+revisions, versions and leases. The namespace must be empty and must have no other
+writers. Afterwards it is at etcd's revision.
 
-With --follow, it also copies later changes, in order and revision by revision,
-until interrupted (Ctrl-C or SIGTERM). Then it catches up with etcd and ends. To cut
-over, let it follow, stop the writers, press Ctrl-C, and start the writers here.
+With --follow, later changes are also copied, in revision order, until the command is
+interrupted (Ctrl-C or SIGTERM). It then catches up with etcd and exits. To cut over,
+stop the writers, press Ctrl-C, and point the writers at Conclave.
 
-At the end, it compares both sides at one revision, and fails if they differ. Leases
-are kept alive until then, and start over with their full TTL.
+Finally, both sides are compared at one revision, and the command fails if they differ.
+Leases are kept alive until then and restart with their full TTL.
 
-` + importAuthHelp + ` Reading them requires etcd's root.
+` + importAuthHelp + ` Reading them requires
+etcd's root role.
 
-The flags for etcd and their ETCDCTL_* variables are those of etcdctl; --to
-(CONCLAVE_ENDPOINTS) and --namespace set where the keys go.
+--endpoints, --user, the TLS flags and their ETCDCTL_* environment variables refer to
+etcd, as in etcdctl. --to (CONCLAVE_ENDPOINTS) and --namespace select the destination.
 
-If anything interrupts it, run it again: it continues where it was, or starts over.`
+If the import is interrupted, run it again. It resumes or starts over.`
 
 const importEtcdExample = `  conclave import etcd --endpoints http://10.0.0.1:2379,http://10.0.0.2:2379
   conclave import etcd --endpoints https://etcd:2379 --cacert ca.pem --user root:secret --follow
@@ -60,7 +61,7 @@ func newImportEtcdCommand(a *cli.App) *cobra.Command {
 	var useTarget func()
 	cmd := &cobra.Command{
 		Use:     "etcd",
-		Short:   "Copy a live etcd, and follow it until the cut-over",
+		Short:   "Copy a running etcd, optionally following it until the cutover",
 		Long:    importEtcdHelp,
 		Example: importEtcdExample,
 		Args:    cli.Args(),
@@ -76,10 +77,10 @@ func newImportEtcdCommand(a *cli.App) *cobra.Command {
 	flags.etcd.define(cmd)
 	skipAuthFlag(cmd, &flags.skipAuth)
 	useTarget = a.DefineTargetFlags(cmd)
-	set.StringVar(&flags.prefix, "prefix", "", "only keys with this prefix")
+	set.StringVar(&flags.prefix, "prefix", "", "copy only keys with this prefix")
 	set.BoolVar(&flags.follow, "follow", false, "keep copying changes until interrupted")
-	set.Int64Var(&flags.until, "until-revision", 0, "follow until etcd is at this revision")
-	set.DurationVar(&flags.hold, "lease-hold", migrate.DefaultHold, "how long leases stay alive if this is interrupted")
+	set.Int64Var(&flags.until, "until-revision", 0, "follow etcd up to this revision")
+	set.DurationVar(&flags.hold, "lease-hold", migrate.DefaultHold, "how long leases stay alive if the import is interrupted")
 	return cmd
 }
 
@@ -90,7 +91,7 @@ func (f *importEtcdFlags) check() error {
 	case f.hold < minHold || f.hold > cli.MaxTTL:
 		return cli.UsageErrorf("--lease-hold %s: must be %s to %s", output.FormatDuration(f.hold), output.FormatDuration(minHold), output.FormatDuration(cli.MaxTTL))
 	case len(f.etcd.endpoints) == 0:
-		return cli.UsageErrorf("--endpoints is empty: name a member of etcd, such as http://127.0.0.1:2379")
+		return cli.UsageErrorf("--endpoints is empty: set it to an etcd member, such as http://127.0.0.1:2379")
 	}
 	return nil
 }
@@ -187,7 +188,7 @@ func checkDifferentCluster(ctx context.Context, a *cli.App, client *conclave.Cli
 		return err
 	}
 	if id == etcd {
-		return cli.UsageErrorf("--endpoints and --to have the same cluster ID: name etcd's members with --endpoints or, if these are two clusters set up alike, give one its own --initial-cluster-token")
+		return cli.UsageErrorf("--endpoints and --to have the same cluster ID: set --endpoints to etcd's members or, if two clusters share this ID, give one its own --initial-cluster-token")
 	}
 	return nil
 }
@@ -199,10 +200,10 @@ func importFailed(ctx context.Context, a *cli.App, err error) error {
 		return cli.Exit(cli.ExitFailed, "interrupted; run the same command again to continue")
 	case errors.Is(err, conclave.ErrOutcomeUnknown), errors.Is(err, conclave.ErrUnavailable), errors.Is(err, conclave.ErrNoQuorum):
 		// It does not matter whether the last part was written: a new run finds or replaces it.
-		return cli.Exit(cli.ExitUnavailable, fmt.Sprintf("%s has stopped answering; see the logs of its nodes, and run the same command again to continue",
+		return cli.Exit(cli.ExitUnavailable, fmt.Sprintf("%s has stopped responding; check the node logs, and run the same command again to continue",
 			strings.Join(a.Endpoints(), ", ")))
 	case errors.Is(err, conclave.ErrImportConflict), errors.Is(err, conclave.ErrNamespaceNotEmpty):
-		return fmt.Errorf("%s; make a fresh one with conclave namespace create, and name it with --namespace", cli.Message(err))
+		return fmt.Errorf("%s; create a new one with conclave namespace create, and select it with --namespace", cli.Message(err))
 	}
 	return err
 }

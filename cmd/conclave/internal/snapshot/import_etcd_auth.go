@@ -39,7 +39,7 @@ func (l *liveAuthImport) catchUp(ctx context.Context) error {
 	if last.Revision == l.first.Revision && last.Enabled == l.first.Enabled {
 		return nil
 	}
-	l.app.Warnf("etcd's users or roles changed during the import. New ones are added; repeat other changes and deletions with conclave user and conclave role")
+	l.app.Warnf("etcd's users or roles changed during the import: new ones are added; repeat other changes and deletions with conclave user and conclave role")
 	_, err = l.run(ctx, last)
 	return err
 }

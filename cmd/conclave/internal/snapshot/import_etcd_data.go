@@ -14,17 +14,17 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 )
 
-const importEtcdDataHelp = `Copy the data directory of an etcd (v3) that does not run, or a snapshot of one, into a
-namespace without keys: all keys as they are at the last revision, with their revisions,
-versions and leases. Afterwards the namespace is at etcd's revision. Writes that are only
-in the write-ahead log (WAL) of a killed etcd are included. The source is not changed.
+const importEtcdDataHelp = `Copy the data directory of a stopped etcd (v3), or an etcd snapshot, into an empty
+namespace: all keys at the last revision, with their revisions, versions and leases.
+Afterwards the namespace is at etcd's revision. Writes that are only in the write-ahead
+log (WAL) of a killed etcd are included. The source is not modified.
 
 ` + importAuthHelp + `
 
-After a snapshot, etcd may have used later revisions: --bump-revision goes on above them,
-so that watches and fencing tokens from there are not mistaken for new ones.
+etcd may have used later revisions after a snapshot was taken. --bump-revision skips past
+them, so that old watches and fencing tokens are not mistaken for new ones.
 
-If anything interrupts it, run it again.`
+If the import is interrupted, run it again.`
 
 const importEtcdDataExample = `  conclave import etcd-data /var/lib/etcd
   conclave import etcd-data backup.db --bump-revision 1000000000 -n kube`
@@ -37,7 +37,7 @@ func newImportEtcdDataCommand(a *cli.App) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:     "etcd-data DIR|FILE",
-		Short:   "Copy the data directory or a snapshot of an etcd that does not run",
+		Short:   "Copy the data directory or a snapshot of a stopped etcd",
 		Long:    importEtcdDataHelp,
 		Example: importEtcdDataExample,
 		Args:    cli.Args("DIR|FILE"),
@@ -48,9 +48,9 @@ func newImportEtcdDataCommand(a *cli.App) *cobra.Command {
 			return importEtcdData(cmd.Context(), a, args[0], bump, skipAuth, options)
 		},
 	}
-	cmd.Flags().Int64Var(&bump, "bump-revision", 0, "how far to set the namespace's revision above etcd's")
+	cmd.Flags().Int64Var(&bump, "bump-revision", 0, "amount to add to etcd's revision")
 	cmd.Flags().StringVar(&options.WALDir, "wal-dir", "", "etcd's --wal-dir, if it had one")
-	cmd.Flags().BoolVar(&options.IgnoreWAL, "ignore-log", false, "leave out the writes that are only in etcd's WAL, because it is lost or damaged")
+	cmd.Flags().BoolVar(&options.IgnoreWAL, "ignore-log", false, "skip the writes that are only in etcd's WAL, if it is lost or corrupt")
 	cmd.MarkFlagsMutuallyExclusive("wal-dir", "ignore-log")
 	skipAuthFlag(cmd, &skipAuth)
 	return cmd
@@ -62,7 +62,7 @@ func importEtcdData(ctx context.Context, a *cli.App, path string, bump int64, sk
 		return err
 	}
 	if options.WALDir != "" && !info.IsDir() {
-		return cli.UsageErrorf("--wal-dir is for a data directory, and %s is a file", path)
+		return cli.UsageErrorf("--wal-dir applies only to a data directory, and %s is a file", path)
 	}
 	client, err := connect(ctx, a, "import etcd-data")
 	if err != nil {
@@ -82,7 +82,7 @@ func importEtcdData(ctx context.Context, a *cli.App, path string, bump int64, sk
 	}
 	defer source.close()
 	if source.etcd == nil {
-		return fmt.Errorf("%s is not a database file of etcd: restore it with conclave snapshot restore", path)
+		return fmt.Errorf("%s is not an etcd database file: restore it with conclave snapshot restore", path)
 	}
 	contents, result, err := restoreFile(ctx, a, client, source, bump, time.Hour, skipAuth, show)
 	if err != nil {
@@ -98,9 +98,9 @@ func openEtcdDirectory(ctx context.Context, a *cli.App, dir string, options etcd
 	show.End()
 	switch {
 	case errors.Is(err, etcddata.ErrNoWAL):
-		return nil, fmt.Errorf("%w; name etcd's --wal-dir with --wal-dir, or accept the loss with --ignore-log", err)
+		return nil, fmt.Errorf("%w; set --wal-dir to etcd's WAL directory, or accept the loss with --ignore-log", err)
 	case errors.Is(err, etcddata.ErrReplay):
-		return nil, fmt.Errorf("%w; import another member's directory, or start that etcd, stop it with SIGTERM and run the command again, or leave out the last writes with --ignore-log", err)
+		return nil, fmt.Errorf("%w; import another member's directory, or start that etcd, stop it with SIGTERM and run the command again, or skip the last writes with --ignore-log", err)
 	case err != nil:
 		return nil, err
 	}

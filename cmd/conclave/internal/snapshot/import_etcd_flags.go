@@ -27,13 +27,13 @@ func (f *etcdFlags) define(cmd *cobra.Command) {
 	if given := os.Getenv("ETCDCTL_ENDPOINTS"); given != "" {
 		endpoints = strings.Split(given, ",")
 	}
-	set.StringSliceVar(&f.endpoints, "endpoints", endpoints, "members of etcd to copy from (ETCDCTL_ENDPOINTS)")
+	set.StringSliceVar(&f.endpoints, "endpoints", endpoints, "etcd members to copy from (ETCDCTL_ENDPOINTS)")
 	set.StringVar(&f.user, "user", "", "NAME or NAME:PASSWORD, if etcd requires authentication (ETCDCTL_USER)")
-	set.StringVar(&f.password, "password", "", "password of --user (ETCDCTL_PASSWORD)")
+	set.StringVar(&f.password, "password", "", "password for --user (ETCDCTL_PASSWORD)")
 	set.StringVar(&f.cacert, "cacert", "", "CA certificate file (ETCDCTL_CACERT)")
 	set.StringVar(&f.cert, "cert", "", "client certificate file (ETCDCTL_CERT)")
 	set.StringVar(&f.key, "key", "", "client key file (ETCDCTL_KEY)")
-	set.BoolVar(&f.insecureSkipVerify, "insecure-skip-tls-verify", false, "accept any certificate of etcd; for tests only")
+	set.BoolVar(&f.insecureSkipVerify, "insecure-skip-tls-verify", false, "do not verify etcd's certificate; for tests only")
 }
 
 // fill reads unset flags from etcdctl's variables.

@@ -12,26 +12,26 @@ import (
 	"github.com/conclavehq/conclave/internal/migrate"
 )
 
-const snapshotRestoreHelp = `Restore a snapshot into a namespace that is not in use, in a running cluster; it is created
-if there is none. The file may come from "conclave snapshot save", or from "etcdctl
-snapshot save" with any endpoint. All of it is checked before anything is written, and
-others see the namespace when it is complete.
+const snapshotRestoreHelp = `Restore a snapshot into an unused namespace of a running cluster, creating the namespace
+if necessary. FILE comes from "conclave snapshot save" or "etcdctl snapshot save". It is
+verified before anything is written, and the namespace becomes visible only when it is
+complete.
 
-Keys keep their revisions and versions, and leases start over with their full TTL. Nobody
-holds a lock, leads, has a job or is registered any more. The namespace's revision continues at
-the current time in microseconds, and at least --bump-revision above the snapshot's: no
-token is reused, and watches from a revision in between are told to start over. A bump
-below the default is taken exactly; then a second restore of the file reuses tokens.
+Keys keep their revisions and versions, and leases restart with their full TTL. All locks,
+leaderships, claims and registrations are released. The revision continues at the current
+time in microseconds, and at least --bump-revision above the snapshot's, so no fencing
+token is reused and watches from a skipped revision must restart. A bump below the default
+is applied exactly, so restoring the file twice then reuses tokens.
 
-A file of "save --format keys" or etcdctl needs a namespace that exists and has no keys.
-` + importAuthHelp + ` A file without users, of a cluster with
-authentication, is restored only into a cluster with authentication.
+A file from "save --format keys" or etcdctl requires an existing namespace without keys.
+` + importAuthHelp + `
+If the source had authentication enabled and the file has no users, the destination must
+have authentication enabled.
 
-A backup of a whole cluster ("snapshot save --all") or a snapshot of etcdctl becomes a new
-cluster with --data-dir, which makes the data directory of one node. Run it for each node
-with the same file, --initial-cluster and --initial-cluster-token, and start the
-nodes. Keys, jobs, users and roles are there again; nobody holds a lock, leads, has a job
-or is registered any more, and all tokens are above the old ones.`
+With --data-dir, a cluster backup ("snapshot save --all") or an etcd snapshot is restored
+as a new cluster. Run the command for each node with the same file, --initial-cluster and
+--initial-cluster-token, then start the nodes. Keys, jobs, users and roles are restored.
+All holds are released, and new fencing tokens are greater than the old ones.`
 
 const snapshotRestoreExample = `  conclave snapshot restore backup.db -n restored
 
@@ -49,7 +49,7 @@ func newSnapshotRestoreCommand(a *cli.App) *cobra.Command {
 	var skipAuth bool
 	cmd := &cobra.Command{
 		Use:     "restore FILE",
-		Short:   "Restore a snapshot into a fresh namespace, or a backup into a new cluster",
+		Short:   "Restore a snapshot into a new namespace, or a backup into a new cluster",
 		Long:    snapshotRestoreHelp,
 		Example: snapshotRestoreExample,
 		Args:    cli.Args("FILE"),
@@ -60,7 +60,7 @@ func newSnapshotRestoreCommand(a *cli.App) *cobra.Command {
 			case err != nil:
 				return err
 			case whole && node.dir == "":
-				return cli.UsageErrorf("%s is a backup of a whole cluster, which becomes a new one: name the data directory of a new node with --data-dir", args[0])
+				return cli.UsageErrorf("%s is a backup of a whole cluster, which is restored as a new cluster: set --data-dir to the data directory of a new node", args[0])
 			case whole:
 				return restoreAll(cmd.Context(), a, args[0], node)
 			case node.dir != "" && isEtcdSnapshot(args[0]):
@@ -69,7 +69,7 @@ func newSnapshotRestoreCommand(a *cli.App) *cobra.Command {
 				}
 				return restoreEtcd(cmd.Context(), a, args[0], node)
 			case node.dir != "":
-				return cli.UsageErrorf("%s is not a backup of a whole cluster: start one, and restore the file into a namespace without --data-dir", args[0])
+				return cli.UsageErrorf("%s is not a backup of a whole cluster: start a cluster, and restore the file into a namespace without --data-dir", args[0])
 			case bump < 1 || bump > maxBump:
 				return cli.UsageErrorf("--bump-revision %d: must be 1 to %d", bump, int64(maxBump))
 			case hold < minHold || hold > cli.MaxTTL:
@@ -81,8 +81,8 @@ func newSnapshotRestoreCommand(a *cli.App) *cobra.Command {
 			return restoreSnapshot(cmd.Context(), a, args[0], bump, hold, skipAuth)
 		},
 	}
-	cmd.Flags().Int64Var(&bump, "bump-revision", migrate.DefaultBump, "least distance of the namespace's revision from the snapshot's")
-	cmd.Flags().DurationVar(&hold, "lease-hold", migrate.DefaultHold, "for keys alone: how long leases stay alive if this is interrupted")
+	cmd.Flags().Int64Var(&bump, "bump-revision", migrate.DefaultBump, "minimum amount to add to the snapshot's revision")
+	cmd.Flags().DurationVar(&hold, "lease-hold", migrate.DefaultHold, "for a keys-only file, how long leases stay alive if the restore is interrupted")
 	skipAuthFlag(cmd, &skipAuth)
 	node.flags(cmd.Flags())
 	return cmd

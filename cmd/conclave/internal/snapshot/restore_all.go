@@ -30,11 +30,11 @@ type newNode struct {
 
 func (n *newNode) flags(flags *pflag.FlagSet) {
 	d := config.Default()
-	flags.StringVar(&n.dir, "data-dir", "", "make this data directory of a node from a backup of a whole cluster or an etcd snapshot")
+	flags.StringVar(&n.dir, "data-dir", "", "create this data directory from a cluster backup or an etcd snapshot")
 	flags.StringVar(&n.name, "name", d.Name, "with --data-dir: the node's name")
-	flags.StringVar(&n.cluster, "initial-cluster", "", "with --data-dir: all nodes of the new cluster, as NAME=URL,…; by default this one alone")
-	flags.StringVar(&n.token, "initial-cluster-token", d.InitialClusterToken, "with --data-dir: word that distinguishes the cluster from others")
-	flags.StringVar(&n.peerURL, "initial-advertise-peer-urls", "", "with --data-dir: the node's URL for the others; by default that in --initial-cluster")
+	flags.StringVar(&n.cluster, "initial-cluster", "", "with --data-dir: all nodes of the new cluster, as NAME=URL,… (default: only this node)")
+	flags.StringVar(&n.token, "initial-cluster-token", d.InitialClusterToken, "with --data-dir: token that identifies the new cluster")
+	flags.StringVar(&n.peerURL, "initial-advertise-peer-urls", "", "with --data-dir: the node's peer URL (default: its URL in --initial-cluster)")
 }
 
 // settings returns the flags as those of a server.
@@ -118,7 +118,7 @@ func fatalLogger(a *cli.App) zerolog.Logger {
 		Out: a.Stderr(), NoColor: true, PartsOrder: []string{zerolog.MessageFieldName},
 		FormatMessage: func(text any) string {
 			why := strings.TrimSuffix(fmt.Sprint(text), "; the process ends")
-			return "conclave: nothing was restored: " + why + "; run it again once that is mended"
+			return "conclave: nothing was restored: " + why + "; fix the cause and run the command again"
 		},
 		FieldsExclude: []string{"shard", "dir", "engine"},
 	}).Level(zerolog.FatalLevel)

@@ -25,18 +25,19 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const snapshotSaveHelp = `Save everything that a namespace has: keys with their history, leases, locks, elections,
-jobs and services. With --all, save all namespaces, and users and roles.
+const snapshotSaveHelp = `Save all state of a namespace: keys with their history, leases, locks, elections, jobs and
+services. --all saves every namespace, as well as users and roles.
 
---from-revision leaves out the history of keys before a revision. --format keys saves
-only the keys at the current revision, with their leases, for which the right to read
-them is enough. --format etcd saves keys and leases for etcdutl, and for a cluster
-administrator also users and roles. A warning names what a file leaves out.
+--from-revision omits the key history before a revision. --format keys saves only the
+current keys and their leases, and requires only read permission. --format etcd saves keys
+and leases for etcdutl, plus users and roles if you are a cluster administrator. A warning
+lists what the file omits.
 
-FILE is replaced once the snapshot is complete; - writes to standard output. With --every,
-DIR gets a new file each time, until this is interrupted, and --keep is how many stay.
---keep alone adds one file, for a scheduler such as cron. Files of another cluster,
-namespace, format or period are never touched.`
+FILE is replaced only when the snapshot is complete. Use - for standard output.
+
+With --every or --keep, the argument is a directory. --every adds a file periodically until
+interrupted. --keep deletes all but the newest files; without --every it adds one file, for
+use with cron. Files of another cluster, namespace, format or interval are never deleted.`
 
 const snapshotSaveExample = `  conclave snapshot save --all backup.conclave
   conclave snapshot save --all - | gpg --encrypt -r ops > backup.gpg
@@ -64,7 +65,7 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 	var s saving
 	cmd := &cobra.Command{
 		Use:     "save FILE",
-		Short:   "Save a namespace, or the whole cluster",
+		Short:   "Save a namespace or the whole cluster to a file",
 		Long:    snapshotSaveHelp,
 		Example: snapshotSaveExample,
 		Args:    cli.Args("FILE"),
@@ -87,11 +88,11 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	set := cmd.Flags()
-	set.BoolVar(&s.all, "all", false, "save everything that the cluster has")
-	set.Int64Var(&s.from, "from-revision", 0, "save the history of keys from this revision on (default: all there is)")
-	set.StringVar(&s.format, "format", formatAll, "conclave, keys for the keys alone, or etcd for a file that etcdutl restores")
-	set.DurationVar(&s.every, "every", 0, "save again and again, into new files in DIR")
-	set.IntVar(&s.keep, "keep", 0, "save into a new file in DIR, and keep so many files (default with --every: all)")
+	set.BoolVar(&s.all, "all", false, "save all namespaces, users and roles")
+	set.Int64Var(&s.from, "from-revision", 0, "save the key history starting at this revision (default: all history)")
+	set.StringVar(&s.format, "format", formatAll, "file format: conclave (all state), keys (keys and leases) or etcd (for etcdutl)")
+	set.DurationVar(&s.every, "every", 0, "save a new file in the directory at this interval")
+	set.IntVar(&s.keep, "keep", 0, "save a new file in the directory and keep this many (default with --every: all)")
 	cli.CompleteFlag(cmd, "format", formatAll, formatKeys, formatEtcd)
 	return cmd
 }
@@ -101,9 +102,9 @@ func (s *saving) check(cmd *cobra.Command) error {
 	case s.format != formatAll && s.format != formatKeys && s.format != formatEtcd:
 		return cli.UsageErrorf("--format %q: must be conclave, keys or etcd", s.format)
 	case s.all && s.format != formatAll:
-		return cli.UsageErrorf("--all and --format %s cannot both be set: such a file has the keys of one namespace", s.format)
+		return cli.UsageErrorf("--all and --format %s cannot both be set: that format holds the keys of one namespace", s.format)
 	case cmd.Flags().Changed("from-revision") && (s.from < 1 || s.all || s.format != formatAll):
-		return cli.UsageErrorf("--from-revision %d: must be at least 1, and is for a namespace with everything, without --all and --format", s.from)
+		return cli.UsageErrorf("--from-revision %d: must be at least 1, and cannot be combined with --all or --format", s.from)
 	case cmd.Flags().Changed("every") && s.every < time.Second:
 		return cli.UsageErrorf("--every %s: must be at least 1s", s.every)
 	case cmd.Flags().Changed("keep") && s.keep < 1:
@@ -146,7 +147,7 @@ func save(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, p
 		return err
 	})
 	if errors.Is(err, conclave.ErrCompacted) {
-		return output.Result{}, errors.New("the revision was compacted while it was saved; run the command again")
+		return output.Result{}, errors.New("the revision was compacted during the snapshot; run the command again")
 	}
 	if err == nil {
 		warnOmitted(a, s, scope.omitted)
@@ -191,7 +192,7 @@ func writeAtomically(a *cli.App, path string, write func(out io.Writer, part str
 		return write(a.Stdout(), filepath.Join(dir, "part"))
 	}
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return cli.UsageErrorf("the snapshot needs a file, and %s is a directory", path)
+		return cli.UsageErrorf("%s is a directory: name a file, or set --every or --keep", path)
 	}
 	part, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-")
 	if errors.Is(err, fs.ErrNotExist) {

@@ -49,7 +49,7 @@ func scopeOf(ctx context.Context, a *cli.App, client *conclave.Client, format st
 func warnOmitted(a *cli.App, s *saving, omitted []string) {
 	text := strings.Join(omitted, "; ")
 	if text != "" && text != s.warned {
-		a.Warnf("the snapshot leaves out %s. `conclave snapshot save --all` saves everything", text)
+		a.Warnf("the snapshot omits %s. `conclave snapshot save --all` saves everything", text)
 	}
 	s.warned = text
 }

@@ -12,22 +12,21 @@ import (
 	"github.com/conclavehq/conclave/internal/migrate"
 )
 
-const snapshotHelp = `Save a namespace or the whole cluster to a file, check such a file, and restore it: a
-namespace into this or another cluster, a whole cluster into a new one.
+const snapshotHelp = `Back up and restore a namespace or the whole cluster. A namespace can be restored into any
+running cluster. A cluster backup is restored as a new cluster.
 
-A snapshot has everything: keys with their history, leases, locks, elections, jobs and
-services, as they were at one moment.
+A snapshot is a point-in-time copy of all state: keys with their history, leases, locks,
+elections, jobs and services.
 
-"status" and "restore" also read the snapshots of etcdctl, of any etcd 3. "save
---format etcd" writes one, as etcdctl does with a Conclave endpoint; etcdutl restores
-it into an etcd.`
+"status" and "restore" also read snapshots of any etcd 3. "save --format etcd" writes a
+snapshot that etcdutl can restore into etcd, as does etcdctl against a Conclave endpoint.`
 
 const snapshotExample = `  conclave snapshot save backup.db
   conclave snapshot status backup.db -w table
   conclave snapshot restore backup.db -n restored`
 
 func newSnapshotCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("snapshot", "Save, check and restore a namespace or the cluster", snapshotHelp,
+	group := cli.NewGroup("snapshot", "Back up and restore a namespace or the cluster", snapshotHelp,
 		newSnapshotSaveCommand(a), newSnapshotStatusCommand(a), newSnapshotRestoreCommand(a))
 	group.Example = snapshotExample
 	return group
@@ -63,7 +62,7 @@ func (s snapshotJSON) row() []string {
 func newSnapshotStatusCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status FILE",
-		Short: "Check a snapshot, and show what is in it",
+		Short: "Verify a snapshot and summarize its contents",
 		Args:  cli.Args("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch header, err := BackupHeader(args[0]); {

@@ -12,8 +12,8 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 const importHelp = `Import the keys of another store into a namespace, with their revisions, versions
-and leases, so that clients can continue from the revisions they know.`
+and leases, so that clients can resume from their last revision.`
 
 func newImportCommand(a *cli.App) *cobra.Command {
-	return cli.NewGroup("import", "Import the keys of another store into a namespace", importHelp, newImportEtcdCommand(a), newImportEtcdDataCommand(a))
+	return cli.NewGroup("import", "Import keys from etcd into a namespace", importHelp, newImportEtcdCommand(a), newImportEtcdDataCommand(a))
 }

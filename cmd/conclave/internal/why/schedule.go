@@ -23,10 +23,10 @@ func (w *explainer) schedule() error {
 		w.printf(1, "last error: %s", output.OneLine(s.Problem))
 	}
 	if s.Skipped > 0 {
-		w.printf(1, "it skipped %s because an earlier job was unfinished", output.Count(s.Skipped, "time"))
+		w.printf(1, "it skipped %s because an earlier job was unfinished", output.Count(s.Skipped, "run"))
 	}
 	if s.MissedTimes > 0 {
-		w.printf(1, "it missed %s while no job could be added, the last at %s", output.Count(s.MissedTimes, "time"), queue.FormatScheduleTime(s.LastMissed, s.TimeZone))
+		w.printf(1, "it missed %s while no job could be added, the last at %s", output.Count(s.MissedTimes, "run"), queue.FormatScheduleTime(s.LastMissed, s.TimeZone))
 	}
 	if err := w.scheduledJobs(s); err != nil {
 		return err
@@ -47,7 +47,7 @@ func (w *explainer) nextTime(s *conclave.ScheduleInfo) {
 	case s.Paused:
 		w.printf(0, "schedule %q is paused", s.Name)
 	case len(s.Next) == 0:
-		w.printf(0, "schedule %q has no next time: the node cannot evaluate %q in %s", s.Name, s.Cron, queue.ScheduleZone(s))
+		w.printf(0, "schedule %q has no next run: the node cannot evaluate %q in %s", s.Name, s.Cron, queue.ScheduleZone(s))
 	case time.Until(s.Next[0]) < 0:
 		w.printf(0, "schedule %q (%s, %s) has been due since %s", s.Name, s.Cron, queue.ScheduleZone(s), queue.FormatScheduleTime(s.Next[0], s.TimeZone))
 	default:

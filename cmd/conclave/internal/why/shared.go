@@ -18,7 +18,7 @@ func (w *explainer) counter() error {
 		w.printf(1, "%s waits for it to reach %d since %s", waiter.Card, waiter.AtLeast, output.FormatTime(waiter.Card.Since))
 	}
 	if len(c.Waiters) > 0 {
-		w.printf(0, "to let the first one go on: %s counter add %s %d", w.command, output.ShellQuote(w.name), c.Waiters[0].AtLeast-c.Value)
+		w.printf(0, "to release the first waiter: %s counter add %s %d", w.command, output.ShellQuote(w.name), c.Waiters[0].AtLeast-c.Value)
 		if c.Value == 0 && c.Waiters[0].AtLeast == 1 {
 			w.printf(0, "if it is a gate: %s barrier open %s", w.command, output.ShellQuote(w.name))
 		}
@@ -28,7 +28,7 @@ func (w *explainer) counter() error {
 
 func (w *explainer) count(depth int, c *conclave.CounterInfo) {
 	if len(c.Waiters) == 0 {
-		w.printf(depth, "counter %q is at %d, and nobody waits for it", c.Name, c.Value)
+		w.printf(depth, "counter %q is at %d and has no waiters", c.Name, c.Value)
 		return
 	}
 	w.printf(depth, "counter %q is at %d", c.Name, c.Value)
@@ -39,23 +39,23 @@ func (w *explainer) rate() error {
 	if err != nil || r.Tokens == 0 {
 		return err
 	}
-	by := "its callers"
+	by := "its clients"
 	if r.Set {
 		by = "an administrator"
 	}
-	w.printf(0, "rate limit %q lets %s pass, %d at once; %s set that", w.name, rate.Format(r), r.Burst, by)
+	w.printf(0, "rate limit %q allows %s with a burst of %d, as set by %s", w.name, rate.Format(r), r.Burst, by)
 	switch next := nextToken(r); {
 	case next > 0:
-		w.printf(1, "no token is left; the next one comes in %s, all are there in %s", output.FormatDuration(next), output.FormatDuration(r.FullIn))
+		w.printf(1, "no tokens are left; the next is available in %s, and the bucket is full in %s", output.FormatDuration(next), output.FormatDuration(r.FullIn))
 	case r.FullIn > 0:
-		w.printf(1, "tokens left: %d; all are there in %s", r.Left, output.FormatDuration(r.FullIn))
+		w.printf(1, "tokens left: %d; the bucket is full in %s", r.Left, output.FormatDuration(r.FullIn))
 	default:
-		w.printf(1, "no token is missing")
+		w.printf(1, "the bucket is full")
 	}
 	if r.FullIn > 0 {
-		w.printf(1, "who took the others is not on record")
+		w.printf(1, "the clients that took tokens are not recorded")
 	}
-	w.printf(0, "to let more pass: %s limit set %s --rate N/TIME", w.command, output.ShellQuote(w.name))
+	w.printf(0, "to raise the limit: %s limit set %s --rate N/TIME", w.command, output.ShellQuote(w.name))
 	return nil
 }
 
@@ -78,18 +78,18 @@ func (w *explainer) group() error {
 		missing := m.Quota - len(m.Partitions)
 		switch {
 		case m.Quota == 0 && len(m.Surplus) == 0 && time.Since(m.Card.Since) < 5*time.Second:
-			w.printf(1, "%s came at %s, and gets its share about a second later", m.Card, output.FormatTime(m.Card.Since))
+			w.printf(1, "%s joined at %s, and gets its share about a second later", m.Card, output.FormatTime(m.Card.Since))
 		case len(m.Partitions) == 0:
-			w.printf(1, "%s has none", m.Card)
+			w.printf(1, "%s has no partitions", m.Card)
 		default:
 			w.printf(1, "%s has %s", m.Card, m.Partitions)
 		}
 		if missing > 0 {
-			w.printf(2, "it waits for %d more, until others let go of them", missing)
+			w.printf(2, "it waits for %d more, until other members release them", missing)
 		}
 		if len(m.Surplus) > 0 {
-			w.printf(2, "it was asked at %s to let go of %s, and still has them", output.FormatTime(m.Asked), m.Surplus)
-			w.printf(2, "to take it out: %s partitions break %s %d --reason WHY", w.command, output.ShellQuote(w.name), m.Lease)
+			w.printf(2, "it was asked at %s to release %s, and still holds them", output.FormatTime(m.Asked), m.Surplus)
+			w.printf(2, "to remove it: %s partitions break %s %d --reason TEXT", w.command, output.ShellQuote(w.name), m.Lease)
 			w.waits(2, m.Lease, m.Card, nil)
 		}
 	}

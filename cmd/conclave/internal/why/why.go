@@ -20,9 +20,11 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const whyHelp = `Say what a lock, an election, a barrier, a queue, a schedule, a service, a counter, a rate limit or
-a group with partitions waits for: who has it, since when and until when, what they wait for in turn,
-and how an administrator can end it. With JOB, say it of a job, and with INSTANCE of an instance.`
+const whyHelp = `Explain what a mutex, election, barrier, queue, schedule, service, counter, rate limit or
+partition group is waiting for. The output names the holders, when their holds began and
+expire, what they are waiting for in turn, and the command that ends the wait.
+
+With JOB or INSTANCE, this explains one job or service instance.`
 
 const whyExample = `  conclave why invoice/42
   conclave why emails 17
@@ -35,7 +37,7 @@ func Commands(a *cli.App) []*cobra.Command {
 
 func newWhyCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "why NAME [JOB|INSTANCE]", Short: "Say what something waits for, and who has it", Long: whyHelp, Example: whyExample,
+		Use: "why NAME [JOB|INSTANCE]", Short: "Explain what a resource is waiting for", Long: whyHelp, Example: whyExample,
 		Args: cli.Args("NAME", "[JOB]"), ValidArgsFunction: a.Complete(mutex.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
@@ -48,13 +50,13 @@ func newWhyCommand(a *cli.App) *cobra.Command {
 				for _, reason := range reasons {
 					switch err := reason(); {
 					case errors.Is(err, conclave.ErrPermissionDenied):
-						denied = ", as far as this user may read"
+						denied = " among the resources that this user can read"
 					case err != nil && !errors.Is(err, conclave.ErrNotUpgraded):
 						return err
 					}
 				}
 				if w.out.Len() == 0 {
-					return cli.Exit(cli.ExitFailed, fmt.Sprintf("nobody has or waits for anything called %q%s", args[0], denied))
+					return cli.Exit(cli.ExitFailed, fmt.Sprintf("no holders or waiters found for %q%s", args[0], denied))
 				}
 				text := strings.TrimSuffix(w.out.String(), "\n")
 				lines := strings.Split(text, "\n")
@@ -90,10 +92,10 @@ func (w *explainer) mutex() error {
 	}
 	w.holders(0, m)
 	for _, waiter := range m.Waiters {
-		w.printf(1, "%s waits for it since %s, %d. in line", waiter.Card, output.FormatTime(waiter.Card.Since), waiter.Position)
+		w.printf(1, "%s has been waiting since %s, at position %d", waiter.Card, output.FormatTime(waiter.Card.Since), waiter.Position)
 	}
 	if m.Hold != nil {
-		w.printf(0, "to take it away: %s mutex break %s --reason WHY", w.command, output.ShellQuote(w.name))
+		w.printf(0, "to force its release: %s mutex break %s --reason TEXT", w.command, output.ShellQuote(w.name))
 	}
 	return nil
 }
@@ -105,12 +107,12 @@ func (w *explainer) holders(depth int, m *conclave.MutexInfo) {
 		holds = append(holds, *m.Hold)
 	}
 	for _, hold := range holds {
-		w.printf(depth, "mutex %q is held by %s since %s, for %s more unless renewed", m.Name, hold.Card, output.FormatTime(hold.Card.Since), output.FormatDuration(hold.ExpiresIn))
+		w.printf(depth, "mutex %q is held by %s since %s, and expires in %s unless renewed", m.Name, hold.Card, output.FormatTime(hold.Card.Since), output.FormatDuration(hold.ExpiresIn))
 		w.waits(depth+1, hold.Lease, hold.Card, hold.WaitsFor)
 	}
 	switch {
 	case m.DelayedFor > 0:
-		w.printf(depth, "mutex %q is kept free for another %s, because its last holder was lost", m.Name, output.FormatDuration(m.DelayedFor))
+		w.printf(depth, "mutex %q is blocked by its lock delay for another %s, because its last holder was lost", m.Name, output.FormatDuration(m.DelayedFor))
 	case len(holds) == 0:
 		w.printf(depth, "mutex %q is free", m.Name)
 	}
@@ -123,10 +125,10 @@ func (w *explainer) election() error {
 	}
 	w.leader(0, e)
 	for _, c := range e.Candidates {
-		w.printf(1, "%s stands since %s, priority %d", c.Card, output.FormatTime(c.Card.Since), c.Priority)
+		w.printf(1, "%s has been a candidate since %s, priority %d", c.Card, output.FormatTime(c.Card.Since), c.Priority)
 	}
 	if e.Leader != nil {
-		w.printf(0, "to end the term: %s election resign %s --reason WHY", w.command, output.ShellQuote(w.name))
+		w.printf(0, "to end the term: %s election resign %s --reason TEXT", w.command, output.ShellQuote(w.name))
 	}
 	return nil
 }
@@ -136,7 +138,7 @@ func (w *explainer) leader(depth int, e *conclave.ElectionInfo) {
 		w.printf(depth, "election %q has no leader", e.Name)
 		return
 	}
-	w.printf(depth, "election %q is led by %s since %s, for %s more unless renewed",
+	w.printf(depth, "election %q is led by %s since %s, and expires in %s unless renewed",
 		e.Name, e.Leader.Card, output.FormatTime(e.Leader.Card.Since), output.FormatDuration(e.Leader.ExpiresIn))
 	w.waits(depth+1, e.Leader.Lease, e.Leader.Card, nil)
 }
@@ -145,7 +147,7 @@ func (w *explainer) leader(depth int, e *conclave.ElectionInfo) {
 // of its own; mutexes are those for which it does.
 func (w *explainer) waits(depth int, session conclave.LeaseID, card conclave.Card, mutexes []string) {
 	if w.seen[session] {
-		w.printf(depth, "%s is named above: they wait for each other", card)
+		w.printf(depth, "%s is listed above: this is a wait-for cycle", card)
 		return
 	}
 	w.seen[session] = true
@@ -191,7 +193,7 @@ func (w *explainer) waits(depth int, session conclave.LeaseID, card conclave.Car
 func (w *explainer) entered(depth int, b *conclave.BarrierInfo) {
 	for _, r := range b.Rounds {
 		if !r.Begun {
-			w.printf(depth, "barrier %q waits for more: %d of %d have entered", b.Name, r.Inside, r.Parties)
+			w.printf(depth, "barrier %q waits for more parties: %d of %d have entered", b.Name, r.Inside, r.Parties)
 		}
 	}
 }
@@ -202,7 +204,7 @@ func (w *explainer) barrier() error {
 		return err
 	}
 	barrier.Print(&w.out, b)
-	w.printf(0, "to end it for all: %s barrier break %s --reason WHY", w.command, output.ShellQuote(w.name))
+	w.printf(0, "to abort it: %s barrier break %s --reason TEXT", w.command, output.ShellQuote(w.name))
 	return nil
 }
 
@@ -216,13 +218,13 @@ func (w *explainer) queue() error {
 	}
 	switch {
 	case s.Ready > 0 && s.Claimed > 0:
-		w.printf(0, "queue %q has %s ready, and %d at workers", w.name, output.Count(s.Ready, "job"), s.Claimed)
+		w.printf(0, "queue %q has %s ready and %d claimed", w.name, output.Count(s.Ready, "job"), s.Claimed)
 	case s.Ready > 0:
-		w.printf(0, "queue %q has %s ready, and no worker takes one", w.name, output.Count(s.Ready, "job"))
+		w.printf(0, "queue %q has %s ready, but no worker is claiming jobs", w.name, output.Count(s.Ready, "job"))
 	case s.Delayed+s.Claimed+s.Blocked+s.Dead == 0:
-		w.printf(0, "queue %q is empty, and %d workers wait", w.name, s.WaitingWorkers)
+		w.printf(0, "queue %q is empty; waiting workers: %d", w.name, s.WaitingWorkers)
 	default:
-		w.printf(0, "queue %q has %d jobs at workers, %d delayed, %d behind others of their group and %d dead", w.name, s.Claimed, s.Delayed, s.Blocked, s.Dead)
+		w.printf(0, "queue %q has no ready jobs: %d claimed, %d delayed, %d blocked by their group and %d dead", w.name, s.Claimed, s.Delayed, s.Blocked, s.Dead)
 	}
 	w.printf(0, "to see why a job waits: %s why %s JOB", w.command, output.ShellQuote(w.name))
 	return nil
@@ -251,16 +253,16 @@ func (w *explainer) part(id string) error {
 		if instance.ID == id {
 			w.instance(&instance)
 			if lease, err := w.client.GetLease(w.ctx, instance.Lease); err == nil {
-				w.printf(1, "it stays for %s more unless renewed", output.FormatDuration(lease.Remaining))
+				w.printf(1, "it expires in %s unless renewed", output.FormatDuration(lease.Remaining))
 			}
 			w.waits(1, instance.Lease, instance.Card, nil)
-			w.printf(0, "to take it out: %s service deregister %s %s", w.command, output.ShellQuote(w.name), output.ShellQuote(id))
+			w.printf(0, "to remove it: %s service deregister %s %s", w.command, output.ShellQuote(w.name), output.ShellQuote(id))
 			return nil
 		}
 	}
 	number, err := strconv.ParseUint(id, 10, 64)
 	if err != nil {
-		return cli.UsageErrorf("%q has no instance %q, and a job has a number", w.name, id)
+		return cli.UsageErrorf("%q has no instance %q, and a job ID must be a number", w.name, id)
 	}
 	job, err := w.client.Queue(w.name).Get(w.ctx, conclave.JobID(number))
 	if err != nil {
@@ -279,13 +281,13 @@ func (w *explainer) part(id string) error {
 func (w *explainer) job(depth int, queueName string, j *conclave.JobInfo) {
 	switch j.State {
 	case conclave.JobReady:
-		w.printf(depth, "job %d is ready, and waits for a worker; it was added at %s", j.ID, output.FormatTime(j.Enqueued))
+		w.printf(depth, "job %d is ready and waits for a worker; it was enqueued at %s", j.ID, output.FormatTime(j.Enqueued))
 	case conclave.JobDelayed:
-		goesOn := "is tried again"
+		goesOn := "will be retried"
 		if j.Attempt == 0 {
-			goesOn = "is ready"
+			goesOn = "will be ready"
 		}
-		w.printf(depth, "job %d %s in %s; at once: %s queue kick %s %[1]d", j.ID, goesOn, output.FormatDuration(j.DueIn), w.command, output.ShellQuote(queueName))
+		w.printf(depth, "job %d %s in %s; to run it now: %s queue kick %s %[1]d", j.ID, goesOn, output.FormatDuration(j.DueIn), w.command, output.ShellQuote(queueName))
 	case conclave.JobBlocked:
 		if j.AnyOrder {
 			w.printf(depth, "job %d waits for its turn in group %q, after job %d", j.ID, j.Group, j.Behind)
@@ -293,15 +295,15 @@ func (w *explainer) job(depth int, queueName string, j *conclave.JobInfo) {
 		}
 		w.printf(depth, "job %d waits until job %d of its group %q is finished", j.ID, j.Behind, j.Group)
 	case conclave.JobClaimed:
-		w.printf(depth, "job %d is at %s since %s; it is free in %s unless the claim is extended", j.ID, j.Worker, output.FormatTime(j.Worker.Since), output.FormatDuration(j.DueIn))
+		w.printf(depth, "job %d is claimed by %s since %s; the claim expires in %s unless extended", j.ID, j.Worker, output.FormatTime(j.Worker.Since), output.FormatDuration(j.DueIn))
 		if j.Note != "" {
-			w.printf(depth+1, "its worker notes: %s", output.OneLine(j.Note))
+			w.printf(depth+1, "progress: %s", output.OneLine(j.Note))
 		}
 		if j.Worker != nil {
 			w.waits(depth+1, j.Lease, *j.Worker, nil)
 		}
 	case conclave.JobDead:
-		w.printf(depth, "job %d is dead after %d attempts; again: %s queue kick %s %[1]d", j.ID, j.Attempt, w.command, output.ShellQuote(queueName))
+		w.printf(depth, "job %d is dead after %d attempts; to retry it: %s queue kick %s %[1]d", j.ID, j.Attempt, w.command, output.ShellQuote(queueName))
 	default:
 		w.printf(depth, "job %d is %s", j.ID, j.State)
 	}
