@@ -10,7 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 )
 
-// Who types a value, or waits for a pipe, can stop with Ctrl-C.
+// Ctrl-C interrupts a command that is reading standard input.
 func TestInterruptedInput(t *testing.T) {
 	for _, command := range []string{"put k", "queue put q", "queue put q --file -", "txn", "user add ann", "schedule create s --cron @daily --queue q"} {
 		ctx, interrupt := context.WithCancel(t.Context())

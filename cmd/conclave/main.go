@@ -22,8 +22,8 @@ func main() {
 	os.Exit(code)
 }
 
-// arguments returns the arguments of a program that was started as args: a link called
-// etcd runs the command of that name.
+// arguments returns the arguments without the program name. If that name is etcd, they select the
+// etcd command.
 func arguments(args []string) []string {
 	if name := strings.TrimSuffix(filepath.Base(args[0]), ".exe"); name == "etcd" {
 		return append([]string{"etcd"}, args[1:]...)

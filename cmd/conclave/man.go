@@ -8,7 +8,7 @@ import (
 	"github.com/conclavehq/conclave/internal/version"
 )
 
-// newManCommand makes the command with which packages get their manual pages.
+// newManCommand returns the hidden command that generates man pages for packaging.
 func newManCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "man DIR",

@@ -8,8 +8,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 )
 
-// Each command that is named for the word of another tool exists, and deletes nothing unless
-// that word says so.
+// Every suggested equivalent exists, and is destructive only if the original command is.
 func TestWordsOfOtherTools(t *testing.T) {
 	root := newRootCommand(cli.New(nil, io.Discard, io.Discard, nil))
 	for word, here := range equivalents {

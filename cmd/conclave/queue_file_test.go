@@ -11,7 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 )
 
-// If no answer comes, the jobs that were on their way may be there.
+// Without a response, the jobs in flight may have been enqueued.
 func TestFileWithoutAnAnswer(t *testing.T) {
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -26,7 +26,7 @@ func TestFileWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// Who writes into a pipe may pause: the jobs that have come do not wait for more.
+// If a pipe's writer pauses, the jobs that have already arrived are enqueued.
 func TestJobsOfAPipe(t *testing.T) {
 	asked := make(chan bool, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

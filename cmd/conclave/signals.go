@@ -8,7 +8,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/server"
 )
 
-// stopSignals returns the signals that ask the program with these arguments to stop.
+// stopSignals returns the signals that stop the command in args.
 func stopSignals(args []string) []os.Signal {
 	stops := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
@@ -20,8 +20,7 @@ func stopSignals(args []string) []os.Signal {
 	return stops
 }
 
-// listen returns all stop signals from now on. None is lost while the program waits
-// for a hold.
+// listen starts buffering stop signals, so that none is lost while the program waits for a hold.
 func listen(args []string) <-chan os.Signal {
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals, stopSignals(args)...)

@@ -35,11 +35,11 @@ func defineCluster(cmd *cobra.Command, cluster *bool) {
 	cmd.Flags().BoolVar(cluster, "cluster", false, "check all members of the cluster instead of --endpoints")
 }
 
-// target is a node to ask.
+// target is a node to query.
 type target struct {
 	name     string // set if the cluster listed it
 	endpoint string // empty if it is not known
-	unknown  string // then why
+	unknown  string // why the endpoint is not known
 }
 
 // listTargets returns the endpoints, or the members' first client URLs.
@@ -72,7 +72,7 @@ func listTargets(ctx context.Context, a *cli.App, c *conclave.Client, cluster bo
 	return targets, err
 }
 
-// eachTarget calls ask for all targets at once, and returns the answers in order.
+// eachTarget calls ask for all targets at once, and returns the responses in order.
 func eachTarget[T any](targets []target, ask func(target) T) []T {
 	answers := make([]T, len(targets))
 	var asking sync.WaitGroup
@@ -91,7 +91,7 @@ func nodesError(count, of int, what string) error {
 	return cli.Exit(cli.ExitUnavailable, fmt.Sprintf("%d of %d endpoints %s", count, of, what))
 }
 
-// statusJSON is a node's own view. If it did not answer, Problems has the reason.
+// statusJSON is a node's own view. If it did not respond, Problems has the reason.
 type statusJSON struct {
 	Endpoint     string            `json:"endpoint"`
 	Name         string            `json:"name"`
@@ -110,7 +110,7 @@ type statusJSON struct {
 	HistorySize  int64             `json:"history_size_bytes"`
 
 	unreachable bool
-	overloaded  bool // it has no room for one more connection
+	overloaded  bool // it has reached its connection limit
 	rejection   error
 }
 
@@ -141,7 +141,7 @@ is that of the system shard, which stores the members and namespaces.`,
 					return err
 				}
 				ask := c.Status
-				if cmd.Flags().Changed("namespace") { // a variable is for other commands
+				if cmd.Flags().Changed("namespace") { // CONCLAVE_NAMESPACE does not apply here
 					ask = c.NamespaceStatus
 				}
 				views := eachTarget(targets, func(t target) statusJSON { return status(ctx, t, ask) })
@@ -229,7 +229,7 @@ func (v statusJSON) problem() string {
 	return strings.Join(v.Problems, "; ")
 }
 
-// leaderless reports whether a node that answered knows no leader.
+// leaderless reports whether a reachable node has no leader for any shard.
 func (v statusJSON) leaderless() bool {
 	return !v.unreachable && !slices.ContainsFunc(v.Shards, func(s shardJSON) bool { return s.Leader != "" })
 }

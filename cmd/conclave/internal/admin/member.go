@@ -57,7 +57,7 @@ unreachable.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 				list := c.Members
-				if cmd.Flags().Changed("namespace") { // a variable is for other commands
+				if cmd.Flags().Changed("namespace") { // CONCLAVE_NAMESPACE does not apply here
 					list = c.NamespaceMembers
 				}
 				cluster, members, err := list(ctx)
@@ -146,7 +146,7 @@ used again. The request is rejected if the remaining members would have no quoru
 	}
 }
 
-// changeMember runs a command that changes a member and has no answer.
+// changeMember applies a membership change that returns no data, and prints its outcome.
 func changeMember(a *cli.App, cmd *cobra.Command, name, outcome string, change func(*conclave.Client, context.Context, string) error) error {
 	return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 		if err := change(c, ctx, name); err != nil {

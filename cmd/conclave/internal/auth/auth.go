@@ -113,7 +113,7 @@ func newAuthDisableCommand(a *cli.App) *cobra.Command {
 	}
 }
 
-// applyChange carries out a change of users or roles, and says what is so afterwards.
+// applyChange changes users or roles and prints the confirmation done.
 func applyChange(a *cli.App, cmd *cobra.Command, done string, do func(*conclave.Client, context.Context) error) error {
 	return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 		if err := do(c, ctx); err != nil {

@@ -94,7 +94,7 @@ node's --name. List every host name and IP address that appears in its URLs.`,
 	return cmd
 }
 
-// checkHosts rejects URLs and ports, which no client would find in the certificate.
+// checkHosts rejects URLs and ports, which would never match a client's server name.
 func checkHosts(hosts []string) error {
 	for _, host := range hosts {
 		if host == "" || net.ParseIP(host) == nil && strings.ContainsAny(host, ":/[] ") {

@@ -33,7 +33,7 @@ func newRoleCommand(a *cli.App) *cobra.Command {
 	return group
 }
 
-// scopeFlags has the flags for the names of a permission.
+// scopeFlags select the names that a permission covers.
 type scopeFlags struct{ name, prefix, from, to string }
 
 func (n *scopeFlags) flags(cmd *cobra.Command) {
@@ -43,7 +43,7 @@ func (n *scopeFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&n.to, "to", "", "apply to names less than this one; can be combined with --from")
 }
 
-// permission returns the permission for a thing and the names in the flags.
+// permission returns the permission for a resource type and the names in the flags.
 func (n *scopeFlags) permission(a *cli.App, cmd *cobra.Command, thing string) (conclave.Permission, error) {
 	if thing == "all" {
 		thing = ""
@@ -161,7 +161,7 @@ func newRoleListCommand(a *cli.App) *cobra.Command {
 	}
 }
 
-// describePermission says what a permission is for.
+// describePermission returns the scope of a permission as text.
 func describePermission(p conclave.Permission) string {
 	out := "everything"
 	if p.Thing != "" {

@@ -155,8 +155,7 @@ func newUserDeleteCommand(a *cli.App) *cobra.Command {
 	}
 }
 
-// newPassword asks for a user's new password: twice on a terminal, else it is the first line
-// of the input. It comes after the password of --user, which may be asked for as well.
+// newPassword reads a user's new password, after any prompt for the password of --user.
 func newPassword(ctx context.Context, a *cli.App, name string) (string, error) {
 	if _, err := a.Dial(ctx); err != nil {
 		return "", err

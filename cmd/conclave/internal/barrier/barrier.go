@@ -43,7 +43,7 @@ func newBarrierCommand(a *cli.App) *cobra.Command {
 
 var lossPolicies = map[string]conclave.OnLoss{"wait": conclave.WaitOnLoss, "break": conclave.BreakOnLoss, "shrink": conclave.ShrinkOnLoss}
 
-// barrierFlags are those of barrier enter.
+// barrierFlags are the flags of barrier enter.
 type barrierFlags struct {
 	session runner.SessionFlags
 	parties int
@@ -98,7 +98,7 @@ what the other parties do:
 	return cmd
 }
 
-// maxParties is the limit of the service.
+// maxParties is the server's limit.
 const maxParties = 1000
 
 // enter enters a barrier, runs the command and leaves with the others.
@@ -138,13 +138,13 @@ func enter(ctx context.Context, a *cli.App, name string, command []string, polic
 		Grace:       toEnd,
 	}.Keep(ctx, a)
 	if err != nil {
-		return err // the end of the session says that this party is lost
+		return err // closing the session marks this party as lost
 	}
 	flags.busy = cli.ExitFailed // the command has run
 	return waitForParties(ctx, a, name, "left", flags, round.Leave)
 }
 
-// waitForParties waits until the others have done the same.
+// waitForParties calls wait within --wait. done names the step, entered or left, in an error.
 func waitForParties(ctx context.Context, a *cli.App, name, done string, flags barrierFlags, wait func(context.Context) error) error {
 	limited := ctx
 	if flags.wait > 0 {

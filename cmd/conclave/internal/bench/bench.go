@@ -40,7 +40,7 @@ const (
 	maxBenchClients = 10_000
 	maxBenchValue   = 1 << 20
 	benchWarmup     = time.Second
-	// benchPatience bounds the preparations.
+	// setupTimeout limits the preparation of a workload.
 	setupTimeout = time.Minute
 )
 
@@ -134,7 +134,7 @@ func (r benchJSON) row() []string {
 
 // runBench runs the workloads and prints their results, even if it is interrupted.
 func runBench(ctx context.Context, a *cli.App, plan benchPlan, chosen []string) error {
-	// The load retries for long; this call fails soon if no node answers.
+	// The workloads retry for a long time; this call fails fast if no node responds.
 	err := a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
 		_, err := c.Range(ctx, "conclave-bench/", conclave.WithLimit(1))
 		return err

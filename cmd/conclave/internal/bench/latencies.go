@@ -33,8 +33,7 @@ func (l *latencies) add(other latencies) {
 	}
 }
 
-// quantile returns the duration, in milliseconds, that a share of all does not
-// exceed. It is 0 if there are none.
+// quantile returns a quantile in milliseconds, or 0 if there are no samples.
 func (l *latencies) quantile(share float64) float64 {
 	rank := int64(share * float64(l.count))
 	for i, n := range l.buckets {

@@ -80,7 +80,7 @@ func (p benchPlan) prepare(ctx context.Context, c *conclave.Client, name string)
 		defer cancel()
 		var ending sync.WaitGroup
 		for _, end := range ends {
-			// A session that is not closed here ends with its TTL.
+			// A session that cannot be closed expires after its TTL.
 			ending.Go(func() { _ = end(ctx) })
 		}
 		ending.Wait()
@@ -105,7 +105,7 @@ func (p benchPlan) prepare(ctx context.Context, c *conclave.Client, name string)
 	return steps, done, nil
 }
 
-// repeat runs one client. It pauses after a failure, to spare a cluster in trouble.
+// repeat runs one client. It pauses after a failure, to avoid overloading a struggling cluster.
 func repeat(ctx context.Context, step benchStep, begin, end time.Time) (own latencies, failures int64, first error) {
 	for {
 		started := time.Now()
@@ -201,7 +201,7 @@ func benchLock(ctx context.Context, c *conclave.Client, p benchPlan, number int)
 	}, s.Close, nil
 }
 
-// benchQueueName is the same for all runs, because a queue cannot be deleted.
+// benchQueueName is the same for all runs, so that they leave only one queue behind.
 const benchQueueName = "conclave-bench"
 
 // benchQueue enqueues a job before it claims one, so no client waits for long.

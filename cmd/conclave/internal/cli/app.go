@@ -19,11 +19,11 @@ type App struct {
 	in     io.Reader
 	out    io.Writer
 	stderr io.Writer
-	// signals has the signals to stop that no command under a hold has had yet.
+	// signals buffers the stop signals that have not been forwarded to a child process.
 	signals <-chan os.Signal
 
 	endpoints []string
-	// toFlag reports whether they are set with --to, because --endpoints names etcd.
+	// toFlag reports whether endpoints comes from --to, because --endpoints refers to etcd.
 	toFlag      bool
 	tls         tlsFlags
 	namespace   string

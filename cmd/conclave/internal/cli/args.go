@@ -119,7 +119,7 @@ func CheckNotNegative(cmd *cobra.Command, flags ...string) error {
 	return nil
 }
 
-// Limits that the service sets.
+// Limits that the server enforces.
 const (
 	minTTL       = 100 * time.Millisecond
 	MaxTTL       = 24 * time.Hour

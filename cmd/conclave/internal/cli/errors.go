@@ -16,10 +16,10 @@ import (
 // Exit codes of every command.
 const (
 	ExitOK          = 0
-	ExitFailed      = 1 // the operation failed, or the service refused it
-	ExitUsage       = 2 // the command line makes no sense
-	ExitUnavailable = 3 // no node answered, or there is no majority
-	ExitLost        = 4 // what a command ran under was lost
+	ExitFailed      = 1 // the operation failed or was rejected
+	ExitUsage       = 2 // the command line is invalid
+	ExitUnavailable = 3 // the cluster is unreachable, has no quorum, is overloaded or is low on disk
+	ExitLost        = 4 // a hold or session was lost
 	ExitRemoved     = 5 // this node was removed from its cluster
 
 	ExitCannotStart = 127 // the command to run cannot be started, as in a shell
@@ -68,7 +68,7 @@ func (a *App) Explain(ctx context.Context, err error) (string, int) {
 	return output.OneLine(err.Error()), ExitFailed
 }
 
-// usageText leaves out the operation that the SDK puts before its messages.
+// usageText removes the operation prefix from an SDK error within a usage error.
 func usageText(usage usageError) string {
 	var service *conclave.Error
 	if text := usage.Error(); !errors.As(usage.err, &service) {
@@ -107,7 +107,7 @@ func (a *App) explainService(e *conclave.Error) (string, int) {
 	return Message(e), ExitFailed
 }
 
-// unreachable returns which endpoints did not answer, and what to do.
+// unreachable returns a message that names the unreachable endpoints and suggests a fix.
 func (a *App) unreachable(e *conclave.Error) string {
 	why := NetworkReason(e)
 	if len(a.endpoints) == 1 && strings.Contains(why, "not a Conclave client port") {
@@ -119,11 +119,11 @@ func (a *App) unreachable(e *conclave.Error) string {
 	if len(a.endpoints) == 1 {
 		return fmt.Sprintf("cannot reach %s (%s); check that a node is running there, or select another one with %s", a.endpointList(), why, a.endpointsFlag())
 	}
-	// One of them may have answered that it has no majority, and the others not at all.
+	// One of them may have reported quorum loss while the others did not respond.
 	return fmt.Sprintf("the request failed on %s (last error: %s); see conclave endpoint health, or select other nodes with %s", a.endpointList(), why, a.endpointsFlag())
 }
 
-// endpointList lists the endpoints, and the port of one that was given without.
+// endpointList formats the endpoints, adding the implied port where none was given.
 func (a *App) endpointList() string {
 	var asked []string
 	for _, endpoint := range a.endpoints {
@@ -175,7 +175,7 @@ func Message(err error) string {
 	return withOp(e, text)
 }
 
-// withOp puts the operation before a text, cut off in case a name in it is long.
+// withOp prefixes a message with the operation, which is truncated if it contains a long name.
 func withOp(e *conclave.Error, text string) string {
 	const most = 120
 	op := []rune(e.Op)

@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// Any duration, number or message of the service is read or refused without a panic.
+// Any duration, number or message of the service is parsed or rejected without a panic.
 func FuzzArguments(f *testing.F) {
 	for _, given := range []string{"10s", "-1h", "9223372036854775807ns", "1e9s", "", "17", "-1", "0x10", "99999999999999999999",
 		"success[0].put.key is missing", `compares[999999999999999999999].span.key "span.key" is too long`, "key \xff"} {

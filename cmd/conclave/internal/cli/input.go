@@ -35,7 +35,7 @@ func Interruptible(ctx context.Context, r io.Reader) io.Reader { return interrup
 
 func (r interruptible) Read(p []byte) (int, error) {
 	if err := r.ctx.Err(); err != nil {
-		return 0, err // the read that was given up may still go on
+		return 0, err // an abandoned read may still be running
 	}
 	data := make([]byte, len(p)) // not p, for the same reason
 	n, err := UntilDone(r.ctx, func() (int, error) { return r.Reader.Read(data) })
@@ -80,7 +80,7 @@ func (a *App) ReadNewPassword(ctx context.Context, name string) (string, error) 
 	return first, err
 }
 
-// password asks on the terminal, or reads the first line of the input if that is none.
+// password prompts if standard input is a terminal, and otherwise reads its first line.
 func (a *App) password(ctx context.Context, prompt string) (string, error) {
 	if output.IsTerminal(a.in) {
 		return askPassword(ctx, prompt)
@@ -92,7 +92,7 @@ func (a *App) password(ctx context.Context, prompt string) (string, error) {
 	return strings.TrimRight(line, "\r\n"), nil
 }
 
-// askPassword asks on the terminal itself: the standard input may be a value.
+// askPassword prompts on the controlling terminal, because standard input may carry data.
 func askPassword(ctx context.Context, prompt string) (string, error) {
 	terminal, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {
@@ -107,7 +107,7 @@ func askPassword(ctx context.Context, prompt string) (string, error) {
 	fmt.Fprint(terminal, prompt)
 	password, err := UntilDone(ctx, func() ([]byte, error) { return term.ReadPassword(fd) })
 	if ctx.Err() != nil {
-		_ = term.Restore(fd, before) // else it stays without an echo
+		_ = term.Restore(fd, before) // turn the echo back on
 	}
 	fmt.Fprintln(terminal)
 	return string(password), err

@@ -16,7 +16,7 @@ const (
 	passwordVariable = "CONCLAVE_PASSWORD"
 )
 
-// login has the flags for the user that the commands come from.
+// login holds --user and --password.
 type login struct {
 	user     string // NAME or NAME:PASSWORD
 	password string
@@ -61,7 +61,7 @@ func (l *login) option(ctx context.Context) (conclave.Option, error) {
 	return conclave.WithUser(l.user, l.password), nil
 }
 
-// variables returns the variables by which a command that runs under this one is the same user.
+// variables returns the environment variables that pass the credentials to a child process.
 func (l *login) variables() []string {
 	if l.user == "" {
 		return nil

@@ -20,7 +20,8 @@ type Resource[T, V any] struct {
 	View   func(T) V
 	Header []string
 	Row    func(T) []string
-	// Rows is for one with its parts, plain for one in the simple format; both may be nil.
+	// Rows and Plain override the table and the simple format when one resource is shown. Both may
+	// be nil.
 	Rows  func(T) [][]string
 	Plain func(io.Writer, T)
 }

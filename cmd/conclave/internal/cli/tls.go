@@ -38,7 +38,7 @@ func (f *tlsFlags) define(set *pflag.FlagSet) {
 	set.Lookup("insecure-transport").NoOptDefVal = "true"
 }
 
-// optionalBool is a switch of which it matters whether it is set.
+// optionalBool is a boolean flag that distinguishes unset from false.
 type optionalBool struct{ text string }
 
 func (b *optionalBool) String() string { return b.text }
@@ -109,7 +109,7 @@ func (f *tlsFlags) secure(endpoints []string) (conclave.Option, []string, error)
 	return conclave.WithTLS(cfg), endpoints, nil
 }
 
-// environment returns the variables that give the flags to another command.
+// environment returns the environment variables that pass the TLS flags to a child process.
 func (f *tlsFlags) environment() []string {
 	var env []string
 	for _, variable := range []struct{ name, value string }{

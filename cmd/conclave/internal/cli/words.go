@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// fieldWords maps the fields that the service's messages begin with to arguments and
-// flags.
+// fieldWords maps the request fields at the start of server messages to arguments and flags.
 var fieldWords = map[string]string{
 	"name": "NAME", "queue": "QUEUE", "service": "SERVICE", "id": "INSTANCE", "key": "KEY", "value": "VALUE", "body": "BODY",
 	"span.key": "KEY", "span.end": "RANGE-END", "job_id": "JOB", "receipt": "RECEIPT", "lease_id": "LEASE", "ttl": "--ttl",
@@ -21,7 +20,8 @@ var fieldWords = map[string]string{
 	"permission.rights": "RIGHTS", "permission.thing": "RESOURCE", "limit": "--limit", "revision": "--rev", "namespace": "the namespace name",
 }
 
-// innerWords replaces field names and advice for programs inside messages.
+// innerWords replaces field names and API advice within server messages. Released servers send
+// these phrases, so none may be removed.
 var innerWords = strings.NewReplacer(
 	"wait_forever waits as long as the session lives", "omit it to wait without limit",
 	"ignore_value", "--ignore-value",
@@ -41,8 +41,7 @@ var (
 	comparePlace = regexp.MustCompile(`^compares\[(\d+)\]\.`)
 )
 
-// translate translates a message of the service into the terms of the command line.
-// Quoted text stays as it is.
+// translate rewrites a server message in the terms of the command line. Quoted text is not changed.
 func translate(sentence string) string {
 	place := ""
 	if m := branchPlace.FindStringSubmatch(sentence); m != nil {

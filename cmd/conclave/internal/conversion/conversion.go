@@ -1,9 +1,9 @@
-// Package conversion prepares the data directory of a founder from etcd's data: the directory of
-// a stopped member, the output of etcdutl snapshot restore, or a snapshot file. It never changes
-// etcd's files. Package etcddata reads them, and package cluster stores the result.
+// Package conversion prepares the data directory of an initial cluster member from etcd's data: the
+// directory of a stopped member, the output of etcdutl snapshot restore, or a snapshot file. It
+// never changes etcd's files. Package etcddata reads them, and package cluster stores the result.
 //
-// It links etcd's storage packages, which register global metrics. So only the command imports
-// it, and programs that embed a node do not.
+// It links etcd's storage packages, which register global metrics. It is therefore private to the
+// binary, and applications that embed a node do not link it.
 package conversion
 
 import (

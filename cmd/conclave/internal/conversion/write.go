@@ -37,7 +37,7 @@ func writeAuth(draft *cluster.Draft, auth etcdauth.State, log zerolog.Logger) (e
 	return enable, nil
 }
 
-// counts says what was written.
+// counts summarizes the written data.
 type counts struct {
 	keys   int64
 	leases int

@@ -47,12 +47,12 @@ func parseWhole(what, given string) (int64, error) {
 	return n, nil
 }
 
-// printValueOf prints where a counter is.
+// printValueOf prints a counter's value.
 func printValueOf(a *cli.App, name string, value int64) error {
 	return a.PrintOne(map[string]any{"name": name, "value": value}, fmt.Sprint(value), []string{"NAME", "VALUE"}, name, fmt.Sprint(value))
 }
 
-// counterCommand is a command about one counter and a number.
+// counterCommand returns a command that takes a counter's name and a number.
 func counterCommand(a *cli.App, use, short, what string, run func(cmd *cobra.Command, c *conclave.Counter, name string, n int64) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: cli.Args("NAME", what), ValidArgsFunction: a.Complete(counters.Names),

@@ -74,7 +74,7 @@ func elect(ctx context.Context, a *cli.App, name, value string, command []string
 
 	options := []conclave.CampaignOption{conclave.WithPriority(priority)}
 	if wait.IsSet() {
-		// A campaign always waits, so the shortest wait stands for none.
+		// A campaign always waits, so --wait 0 becomes the shortest possible wait.
 		options = append(options, conclave.WithWait(max(wait.Timeout(), time.Millisecond)))
 	}
 	term, err := s.Election(name).Campaign(ctx, value, options...)

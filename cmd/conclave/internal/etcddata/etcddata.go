@@ -19,7 +19,7 @@ import (
 	"github.com/conclavehq/conclave/internal/boltfile"
 )
 
-// Options say how to read a directory.
+// Options configure how a directory is read.
 type Options struct {
 	// WALDir is etcd's --wal-dir. The default is member/wal in the data directory.
 	WALDir string
@@ -33,7 +33,7 @@ type Options struct {
 	WALProgress func(bytes int64)
 }
 
-// Info describes a directory. Of a snapshot file, only Members, Term, Index and Version are known.
+// Info describes a directory. For a snapshot file, only Members, Term, Index and Version are known.
 type Info struct {
 	ClusterID, MemberID uint64
 	// Members are sorted by ID.
@@ -145,7 +145,7 @@ func hold(ctx context.Context, dir string, o Options, use func(*directory) error
 	})
 }
 
-// combine finds out what a WAL adds to a database.
+// combine determines which WAL entries are missing from a database.
 func combine(database string, meta boltfile.Meta, log *raftLog) (*directory, error) {
 	snapDir := filepath.Dir(database)
 	if start := log.snapshot.GetIndex(); start > meta.Index {

@@ -1,6 +1,6 @@
 // Package jobfile reads the jobs of a file for "conclave queue put --file": lines, JSON values, or
 // the rows of a table. Input that has more than one plausible reading is an error, which names the
-// line and the flag that settles it.
+// line and the flag that resolves it. The package may call only internal/fileutil.
 package jobfile
 
 import (
@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxBody is the service's limit for a job.
+	// maxBody is the server's limit for a job.
 	maxBody = 1 << 20
 	// maxSource limits the text of one job, which may be larger than its body.
 	maxSource = 4 * maxBody

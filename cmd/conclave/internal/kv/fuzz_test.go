@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// A transaction is refused with a message that names the line, or parsed into conditions
-// and operations with valid line numbers, which are refused or can be sent.
+// A transaction is rejected with a message that names the line, or parsed into conditions and
+// operations with valid line numbers, which are rejected or can be sent.
 func FuzzTxn(f *testing.F) {
 	for _, text := range []string{
 		"mod(\"key\") > \"0\"\n\nput key value\nget key\n\ndel key --prefix\n\n", "value(\"k\") = \"v\"\nholds(\"lock\") = \"17\"\n\nput 'a b' \"c\\n\"\n\n\n",

@@ -142,8 +142,8 @@ func newGetCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// readRange reads all results. A response is cut off at 4 MiB; in key order, the rest
-// is read page by page at the same revision.
+// readRange reads all results. A response is truncated at 4 MiB; in key order, the rest is read
+// page by page at the same revision.
 func readRange(ctx context.Context, c *conclave.Client, key string, options []conclave.RangeOption, pages bool, limit int64) (*conclave.RangeResult, error) {
 	res, err := c.Range(ctx, key, options...)
 	if err != nil || !res.More || !pages || limit > 0 && int64(len(res.KVs)) >= limit {

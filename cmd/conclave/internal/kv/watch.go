@@ -147,8 +147,8 @@ func watch(ctx context.Context, a *cli.App, key string, options []conclave.Watch
 	return nil
 }
 
-// currentRevision returns the current revision. It counts key for that, because the user may read nothing
-// but what is watched; with an empty key, which stands for all, the first possible one.
+// currentRevision returns the current revision. It reads the watched key, because the user may have
+// no other permission. An empty key, which selects all keys, is replaced by the first possible key.
 func currentRevision(ctx context.Context, a *cli.App, what, key string) (revision conclave.Revision, err error) {
 	return revision, a.Probe(ctx, what, func(ctx context.Context, c *conclave.Client) error {
 		res, err := c.Range(ctx, cmp.Or(key, "\x00"), conclave.CountOnly())
@@ -206,8 +206,8 @@ func runForEvent(ctx context.Context, a *cli.App, name string, event conclave.Ev
 	return nil
 }
 
-// eventEnvironment describes a change to a command. It leaves out what a variable
-// cannot hold: the command would not start.
+// eventEnvironment describes a change to a command. It omits data that an environment variable
+// cannot hold, because the command would fail to start.
 func eventEnvironment(name string, event conclave.Event) []string {
 	env := []string{"CONCLAVE_WATCH_EVENT=" + name, "CONCLAVE_WATCH_REVISION=" + event.Revision.String()}
 	if key := event.KV.Key; strings.Contains(key, "\x00") {

@@ -60,7 +60,7 @@ const lockExample = `  conclave lock invoice/42 -- ./send-invoice 42
   conclave lock maintenance                     # hold it until interrupted
   DAY=$(date +%F) conclave lock nightly -- sh -c 'last=$(conclave get --print-value-only ran/nightly) || exit; [ "$last" = $DAY ] || { ./report && conclave put ran/nightly $DAY; }'`
 
-// lockFlags are those of the lock command.
+// lockFlags are the flags of the lock command.
 type lockFlags struct {
 	session runner.SessionFlags
 	wait    runner.WaitFlags
@@ -151,7 +151,7 @@ func acquire(ctx context.Context, a *cli.App, s *conclave.Session, names []strin
 	return holds, err
 }
 
-// lockAll locks one mutex as any node knows how to, or several together.
+// lockAll acquires the mutexes atomically. A single one uses the call that older servers support.
 func lockAll(ctx context.Context, s *conclave.Session, mutexes []*conclave.Mutex, try bool) (conclave.Holds, error) {
 	if len(mutexes) > 1 {
 		if all := s.All(mutexes...); try {

@@ -13,11 +13,11 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// maxLocks is how many mutexes the service locks together.
+// maxLocks is the server's limit on mutexes that are acquired atomically.
 const maxLocks = 16
 
-// takesLocks checks the arguments of lock. Several names need a command after --, so that
-// whoever forgets the -- does not lock the name of the command.
+// takesLocks checks the arguments of lock. Several names need a command after --, so that a
+// forgotten -- does not lock the name of the command.
 func takesLocks(cmd *cobra.Command, args []string) error {
 	names, command := cli.SplitCommand(cmd, args)
 	if len(names) < 2 || command == nil {
@@ -42,7 +42,7 @@ func takesLocks(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// shareFlags say how a mutex is shared.
+// shareFlags select a read lock or a semaphore.
 type shareFlags struct {
 	shared      bool
 	slots, take int
@@ -89,7 +89,7 @@ func describeMutexes(names []string, between string) string {
 	return "mutex " + strings.Join(quoted, " "+between+" ")
 }
 
-// holdsVariable has what the command is under, as for --guard and one a line.
+// holdsVariable lists the enclosing holds in the syntax of --guard, one per line.
 const holdsVariable = "CONCLAVE_HOLDS"
 
 func lockEnvironment(a *cli.App, names []string, holds conclave.Holds, shared bool) []string {
@@ -124,8 +124,8 @@ func isNested(a *cli.App) bool {
 	return os.Getenv(holdsVariable) != "" && a.Namespace() == os.Getenv("CONCLAVE_NAMESPACE")
 }
 
-// withOuterHolds returns a copy of ctx with the mutexes under which this program runs: they are
-// released after it.
+// withOuterHolds returns a copy of ctx that declares the holds of enclosing lock commands, which
+// are released only after this one exits.
 func withOuterHolds(ctx context.Context, a *cli.App, s *conclave.Session) context.Context {
 	if !isNested(a) {
 		return ctx

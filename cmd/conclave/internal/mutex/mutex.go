@@ -139,7 +139,7 @@ func mutexRow(m *conclave.MutexInfo) []string {
 	return row
 }
 
-// mutexRows returns a mutex and its waiters, who have a place instead of a token.
+// mutexRows returns the rows of a mutex and its waiters, which show a position instead of a token.
 func mutexRows(m *conclave.MutexInfo) [][]string {
 	rows := [][]string{mutexRow(m)}
 	for i, hold := range m.Sharers {
@@ -203,7 +203,7 @@ func printSharers(w io.Writer, m *conclave.MutexInfo) {
 	}
 }
 
-// wanted says what a waiter asks for, if not this mutex alone.
+// wanted describes a waiter's request, unless it is for exclusive use of only this mutex.
 func wanted(name string, wants []conclave.Want) (text string) {
 	for _, want := range wants {
 		if want.Name != name {

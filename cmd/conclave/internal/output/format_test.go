@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Names stay names in the commands that an administrator is told.
+// Names in suggested commands are safe to paste into a shell.
 func TestShellWord(t *testing.T) {
 	for name, want := range map[string]string{
 		"invoice/42": "invoice/42", "a b": "'a b'", "a; rm x": "'a; rm x'", "it's": `'it'\''s'`, "-x": "'-x'", "": "''", "a\nb": "NAME", "ü": "'ü'",

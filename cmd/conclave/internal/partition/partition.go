@@ -87,7 +87,7 @@ func joinGroup(ctx context.Context, a *cli.App, name string, command []string, f
 	var toEnd time.Duration
 	if command != nil {
 		toEnd = flags.ReserveGrace(flags.TTL(), 0)
-		if err := runner.CheckCommand(command); err != nil { // before the others have to make room for it
+		if err := runner.CheckCommand(command); err != nil { // fail before causing a rebalance
 			return err
 		}
 	}
@@ -181,7 +181,7 @@ var groups = cli.Resource[*conclave.GroupInfo, groupJSON]{
 	Plain: printGroup,
 }
 
-// groupRows returns a group and what each member has.
+// groupRows returns the rows of a group and of each member's partitions.
 func groupRows(g *conclave.GroupInfo) [][]string {
 	rows := [][]string{{g.Name, fmt.Sprint(g.Of), fmt.Sprint(g.Size)}}
 	for _, m := range g.Members {

@@ -1,6 +1,6 @@
-// Package profiles serves the Go runtime's profiles of the process. Only programs import
-// it: net/http/pprof also registers itself with http.DefaultServeMux, and a program that
-// embeds a node may serve that to anybody.
+// Package profiles serves the Go runtime's profiles, and calls only the standard library. It is
+// private to the binary, because net/http/pprof also registers itself with http.DefaultServeMux,
+// which an application that embeds a node might expose.
 package profiles
 
 import (

@@ -56,7 +56,7 @@ progress note, and the job that blocks it.`,
 	return cmd
 }
 
-// allStates are those of jobs, what runs first.
+// allStates lists the job states in the order in which jobs run.
 var allStates = []conclave.JobState{
 	conclave.JobClaimed, conclave.JobReady, conclave.JobDelayed, conclave.JobBlocked, conclave.JobDead, conclave.JobDone,
 }

@@ -62,7 +62,7 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// kickDead kicks dead jobs. As far as possible it uses the call that older nodes know.
+// kickDead kicks dead jobs. Where possible, it uses the call that older servers support.
 func (b *bulk) kickDead(ctx context.Context, limit int) error {
 	const oneCall = 1000
 	brief, cancel := b.app.WithTimeout(ctx)

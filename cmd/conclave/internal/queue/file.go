@@ -15,11 +15,11 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// Jobs of a file are added so many at a time, each batch in one commit.
+// Limits of a batch of jobs from a file. Each batch is one commit.
 const (
 	batchJobs  = 100
 	batchBytes = 2 << 20
-	pipeBytes  = 64 << 10 // what a pipe holds
+	pipeBytes  = 64 << 10 // the capacity of a pipe
 )
 
 // putFile adds the jobs of a file. It checks a regular file completely before it adds any.
@@ -87,7 +87,7 @@ func regularContent(in io.Reader) (*io.SectionReader, error) {
 	return io.NewSectionReader(file, start, end-start), err
 }
 
-// fileLoad adds the jobs of a file in batches, and knows how far it has come.
+// fileLoad adds the jobs of a file in batches, and tracks its progress.
 type fileLoad struct {
 	app     *cli.App
 	queue   string
@@ -117,7 +117,7 @@ func (r lineRange) String() string {
 	return fmt.Sprintf("lines %d to %d", r.first, r.last)
 }
 
-// check reads a whole file, and settles its layout.
+// check validates a whole file and determines its layout.
 func (l *fileLoad) check(ctx context.Context, content *io.SectionReader) error {
 	report, err := jobfile.Check(l.file.path, l.file.layout, func() io.Reader {
 		return bufio.NewReaderSize(cli.Interruptible(ctx, io.NewSectionReader(content, 0, content.Size())), pipeBytes)
@@ -206,10 +206,10 @@ func (l *fileLoad) failure(ctx context.Context, err error) error {
 	return cli.Exit(code, text+"; "+added)
 }
 
-// outcomeUnknown reports whether a batch that failed like that may have been added.
+// outcomeUnknown reports whether a batch that failed with err may have been committed.
 func outcomeUnknown(err error) bool {
 	said, ok := errors.AsType[*conclave.Error](err)
-	silence := errors.Is(err, context.DeadlineExceeded) && (!ok || said.Reason == "") // else it says what went wrong
+	silence := errors.Is(err, context.DeadlineExceeded) && (!ok || said.Reason == "") // a reason means that the outcome is known
 	return silence || errors.Is(err, conclave.ErrOutcomeUnknown)
 }
 

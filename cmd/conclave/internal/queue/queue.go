@@ -110,7 +110,7 @@ completely before any job is enqueued. Jobs from a pipe are enqueued as they arr
 	return cmd
 }
 
-// define adds the flags that a job of a schedule has, too.
+// define adds the job flags that queue put and schedule create share.
 func (f *enqueueFlags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.IntVar(&f.priority, "priority", 0, "higher priorities are claimed first; -1000 to 1000")
@@ -123,8 +123,8 @@ func (f *enqueueFlags) define(cmd *cobra.Command) {
 	set.StringArrayVar(&f.headers, "header", nil, "job header as NAME=VALUE; can be repeated")
 }
 
-// enqueue adds a job. If another one has its deduplication ID, data gets the state
-// of that job, and a dead one is reported: it would keep all later jobs out.
+// enqueue adds a job. If another one has its deduplication ID, data gets the state of that job, and
+// a dead one is reported: it would block all later jobs with that ID.
 func enqueue(ctx context.Context, a *cli.App, q *conclave.Queue, body, dedup string, options []conclave.EnqueueOption, data map[string]any) (conclave.JobID, error) {
 	if dedup == "" {
 		return q.Enqueue(ctx, []byte(body), options...)
@@ -268,7 +268,8 @@ func (t *anyText) Set(text string) error {
 	return nil
 }
 
-// explainFinished replaces the refusal of an ack or nack if the job is done already.
+// explainFinished gives a clearer error for an ack or nack that was rejected because the job is
+// done.
 func explainFinished(ctx context.Context, q *conclave.Queue, id conclave.JobID, refused error) error {
 	if errors.Is(refused, conclave.ErrJobNotFound) {
 		return cli.Exit(cli.ExitFailed, fmt.Sprintf("job %d is already done, or was never in queue %q", id, q.Name()))

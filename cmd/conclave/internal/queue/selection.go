@@ -52,7 +52,7 @@ type bulk struct {
 	app     *cli.App
 	queue   *conclave.Queue
 	timeout conclave.BulkOption
-	// field names the number of changed jobs in JSON, and outcome is what became of them.
+	// field names the number of changed jobs in JSON, and outcome describes the change.
 	field, outcome string
 	done           int64
 }

@@ -78,9 +78,10 @@ func newQueueTakeCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if command != nil && !cmd.Flags().Changed("busy-exit-code") {
-				flags.wait.SetBusyExitCode(cli.ExitOK) // it was to run until the queue is empty
+				flags.wait.SetBusyExitCode(cli.ExitOK) // an empty queue is a worker's normal exit
 			}
-			// A closed pipe must be an error, not the end of a process that has jobs.
+			// A closed pipe must be an error, not a fatal signal for a process that has claimed
+			// jobs.
 			broken := make(chan os.Signal, 1)
 			signal.Notify(broken, syscall.SIGPIPE)
 			defer signal.Stop(broken)

@@ -67,7 +67,7 @@ func jobView(queue string, j *conclave.JobInfo) jobJSON {
 }
 
 // jobTable returns a list of jobs. A wide one also has their groups and notes, and the jobs that
-// others wait for; what reads the columns of the narrow one still can.
+// block them. The narrow table keeps its columns for existing scripts.
 func jobTable(jobs []*conclave.JobInfo, wide bool) (head []string, rows [][]string) {
 	head = []string{"JOB", "STATE", "PRIORITY", "ATTEMPT", "DUE", "WORKER"}
 	if wide {
@@ -89,7 +89,7 @@ func jobTable(jobs []*conclave.JobInfo, wide bool) (head []string, rows [][]stri
 	return append(head, "BODY"), rows
 }
 
-// due says when a job goes on: after a time or, in a wide table, after another job.
+// due returns when a job proceeds: after a time or, in a wide table, after another job.
 func due(j *conclave.JobInfo, wide bool) string {
 	switch {
 	case j.DueIn > 0:

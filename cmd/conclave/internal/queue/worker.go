@@ -34,7 +34,7 @@ type worker struct {
 }
 
 // workerError is a failure that is not the job's. The job is returned with its attempt, and the
-// worker exits, because the next job would fail alike.
+// worker exits, because the next job would fail in the same way.
 type workerError struct{ error }
 
 func (e workerError) Unwrap() error { return e.error }
@@ -52,7 +52,7 @@ func runWorker(ctx context.Context, a *cli.App, queue string, flags takeFlags, c
 			if _, err := c.Queue(queue).Stats(ctx); errors.Is(err, conclave.ErrQueueNotFound) {
 				a.Notef("queue %q does not exist yet; waiting for its first job", queue)
 			}
-			return nil // the claim says what else is wrong
+			return nil // the claim reports any other error
 		})
 	}
 	w := &worker{app: a, queue: s.Worker(queue, conclave.WithClaimFor(flags.claimFor)), flags: flags, command: command, toEnd: toEnd}

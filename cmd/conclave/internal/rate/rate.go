@@ -184,7 +184,7 @@ func newLimitUnsetCommand(a *cli.App) *cobra.Command {
 	}
 }
 
-// setRate sets a rate, and prints what counts now.
+// setRate sets or removes the override, and prints the effective rate.
 func setRate(ctx context.Context, a *cli.App, name string, options []conclave.RateOption) error {
 	return a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
 		if err := c.Rate(name).Set(ctx, options...); err != nil {

@@ -119,7 +119,7 @@ func drainBeforeStop(a *cli.App, r *conclave.Registration, delay time.Duration) 
 	}
 }
 
-// drain marks an instance as draining, and gives its clients time to learn of it.
+// drain marks an instance as draining, and gives its clients time to notice.
 func drain(ctx context.Context, a *cli.App, r *conclave.Registration, delay time.Duration) {
 	limited, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()

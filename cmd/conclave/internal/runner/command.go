@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// grace is how long processes may take at most to end after SIGTERM, before they
-	// get SIGKILL, when what they ran under is lost or their command has ended.
+	// grace is the longest time between SIGTERM and SIGKILL, after a hold is lost or the command
+	// itself has exited.
 	grace = 5 * time.Second
-	// echo is how much later than a command this program may get the same signal.
+	// signalLag is how much later than its child this program may receive the same signal.
 	signalLag = 100 * time.Millisecond
 )
 
@@ -32,19 +32,19 @@ type Command struct {
 	// UnsetPrefix, if not empty, is the prefix of variables that are not inherited.
 	UnsetPrefix string
 	Stdin       io.Reader
-	// Grace is how long the processes may take to end if what they run under is lost,
-	// but not by an administrator; 0 means the constant.
+	// Grace is the time between SIGTERM and SIGKILL if the hold is lost. Zero means 5 s, which also
+	// applies if an administrator breaks the hold.
 	Grace time.Duration
 	// stopped reports, after run, whether this program got a signal to stop.
 	stopped bool
 }
 
-// Run runs the command until it ends, and ends it if ctx is done. The exit code is that
-// of a shell: 128 + n if signal n ended the command.
+// Run runs the command until it exits, and terminates it if ctx is done. As in a shell, the exit
+// code is 128 + n if signal n killed the command.
 //
-// The command ends as it would without this program: signals to stop are passed on, and
-// it decides what to do. If it is ended, so are the processes that it started, before
-// run returns. What it leaves in the background when it ends by itself keeps running.
+// Stop signals are forwarded, and the command decides how to handle them. If it is terminated, its
+// whole process tree is terminated before Run returns. If it exits by itself, its background
+// processes keep running.
 func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 	cmd := exec.Command(c.Args[0], c.Args[1:]...)
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return c.UnsetPrefix != "" && strings.HasPrefix(v, c.UnsetPrefix) })
@@ -75,8 +75,8 @@ func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 	return exitCode(cmd, err)
 }
 
-// supervise passes signals on until the command has ended. It reports whether the command
-// was told to end, and when what is left of its processes must be killed.
+// supervise forwards signals until the command exits. It reports whether the command was asked to
+// stop, and the deadline for killing its remaining processes.
 func (c *Command) supervise(ctx context.Context, a *cli.App, all *processTree, ended <-chan error) (told bool, kill time.Time, err error) {
 	var late <-chan time.Time
 	lost := ctx.Done()
@@ -112,15 +112,15 @@ func (c *Command) supervise(ctx context.Context, a *cli.App, all *processTree, e
 	}
 }
 
-// gracePeriod returns how long the processes may take to end now that ctx is done.
+// gracePeriod returns the time between SIGTERM and SIGKILL, once ctx is done.
 func (c *Command) gracePeriod(ctx context.Context) time.Duration {
 	if c.Grace == 0 || errors.Is(context.Cause(ctx), conclave.ErrBroken) {
-		return grace // nothing would keep the next holder out
+		return grace // a shorter period would not protect the next holder
 	}
 	return c.Grace
 }
 
-// follows reports whether a signal arrives that has already ended the command.
+// follows reports whether this program also receives the signal that just killed the command.
 func follows(signals <-chan os.Signal) bool {
 	select {
 	case <-signals:

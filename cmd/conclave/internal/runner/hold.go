@@ -48,7 +48,7 @@ func (t Hold) Keep(ctx context.Context, a *cli.App) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReleaseTimeout)
 	defer cancel()
-	// The end of its session, which follows, frees it even if the user has lost the right to.
+	// Closing the session afterwards releases the hold even if the user's permission was revoked.
 	if err := t.Release(ctx); err != nil && !errors.Is(err, conclave.ErrPermissionDenied) {
 		a.Notef("%s; it will be released at most %s after the cluster recovers", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
 		t.Session.Detach() // closing it would fail as well

@@ -18,8 +18,8 @@ type SessionFlags struct {
 	ttl      time.Duration
 	identity string
 	purpose  string
-	// grace is how long before the TTL the session ends, so that a command under it has
-	// ended when somebody else can hold; 0 without a command.
+	// grace is how long before its TTL the session counts as lost, so that a child process has
+	// exited before another client can acquire its hold. It is 0 without a child process.
 	grace time.Duration
 }
 

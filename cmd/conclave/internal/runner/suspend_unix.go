@@ -102,7 +102,7 @@ func (t *processTree) running() bool {
 	return slices.ContainsFunc(t.descendants(), func(p process) bool { return !p.stopped })
 }
 
-// freeze sends SIGSTOP until no new process appears, and reports whether all have got it.
+// freeze sends SIGSTOP until no new process appears, and reports whether all processes received it.
 func (t *processTree) freeze() bool {
 	seen := map[int]bool{}
 	for known := -1; known < len(seen); {

@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tie has the kernel kill the command if this program is killed, and make this program
-// the parent of processes whose own parent has ended. The caller must call done when the
-// command has ended.
+// tie makes the kernel kill the command if this program is killed, and reparent orphaned processes
+// to this program. The caller must call done after the command has exited.
 func tie(cmd *exec.Cmd) (done func()) {
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) // since Linux 3.4
 	// The kernel does not do so for programs that change their user, such as sudo.
@@ -31,7 +30,7 @@ func processes() []process {
 	for _, file := range files {
 		line, err := os.ReadFile(file)
 		if err != nil {
-			continue // it has ended
+			continue // it has exited
 		}
 		// ID (NAME) STATE PARENT ...: the name may contain anything.
 		id, _, _ := strings.Cut(string(line), " ")

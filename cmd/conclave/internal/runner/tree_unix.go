@@ -14,10 +14,10 @@ import (
 
 // processTree is a command and the processes that it started.
 //
-// With a terminal, the command is in this program's process group. So the terminal
-// treats both as one job: Ctrl-C and Ctrl-Z reach both, and the command may ask the
-// user something, whatever its standard input is. Without one, the command has its own
-// group, so that a signal to the group of this program reaches it once.
+// With a terminal, the command shares this program's process group, so both form one job: Ctrl-C
+// and Ctrl-Z reach both, and the command can prompt on the terminal regardless of its standard
+// input. Without one, the command has its own group, so that a signal to this program's group
+// reaches it only once.
 type processTree struct {
 	cmd      *exec.Cmd
 	terminal *os.File // nil if there is none
@@ -27,7 +27,7 @@ type processTree struct {
 	orphans chan os.Signal
 	// suspends receives the job-control signals that would stop this program.
 	suspends chan os.Signal
-	// terminated reports whether all have got SIGTERM.
+	// terminated reports whether every process has been sent SIGTERM.
 	terminated bool
 }
 
@@ -67,8 +67,7 @@ func (t *processTree) sentByTerminal(s os.Signal) bool {
 	return err == nil && front == syscall.Getpgrp()
 }
 
-// pass passes a signal to this program on to the command's own group or, if it has none,
-// to the command.
+// pass forwards a signal to the command's own process group or, if it has none, to the command.
 func (t *processTree) pass(s syscall.Signal) {
 	id := t.cmd.Process.Pid
 	if t.terminal == nil {
@@ -97,8 +96,8 @@ func signalTo(id int, s syscall.Signal) {
 	_ = syscall.Kill(id, syscall.SIGCONT)
 }
 
-// end ends what is left after the command, from the given time on with SIGKILL. It gives up
-// on processes that this user may not kill.
+// end terminates the processes that outlive the command, with SIGKILL after the given time. It
+// gives up on processes that this user may not kill.
 func (t *processTree) end(kill time.Time) {
 	if len(t.descendants()) == 0 {
 		return
@@ -153,6 +152,6 @@ func (t *processTree) descendants() []process {
 	return found
 }
 
-// inBackground reports whether a script started this program with &: its shell then
-// ignores SIGINT for it. It is read before anything else asks for signals.
+// inBackground reports whether a script started this program with &: its shell then ignores SIGINT
+// for it. It is read before any call of signal.Notify.
 var inBackground = signal.Ignored(syscall.SIGINT)

@@ -21,7 +21,7 @@ systemd units, pods and images keep their command lines.
 etcd's flags, environment variables and configuration file are accepted. See also
 conclave server --help.`
 
-// newEtcdCommand makes the command that a link called etcd runs.
+// newEtcdCommand returns the command that runs when the binary is invoked as etcd.
 func newEtcdCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "etcd",
@@ -47,8 +47,7 @@ func IsCommand(args []string) bool {
 	return len(args) > 0 && (args[0] == "server" || args[0] == "etcd")
 }
 
-// twoDashes adds the second dash to the long flags of a node's command line that have one,
-// as etcd's may.
+// twoDashes rewrites long flags with a single dash, which etcd accepts, to use two.
 func twoDashes(args []string, flags *pflag.FlagSet) []string {
 	args = slices.Clone(args)
 	for i := 1; i < len(args); i++ {

@@ -7,10 +7,9 @@ import (
 	"runtime/metrics"
 )
 
-// gcHeadroom is the least that a server allocates between two garbage collections.
-// Most of what a node allocates lives as long as a request, and little lives
-// longer: with Go's default, which lets the heap double, a small node under load
-// collects its 10 MiB ten times a second and spends a fifth of its time on that.
+// gcHeadroom is the minimum that a server allocates between two garbage collections. Most
+// allocations last for one request, so the live heap is small. With Go's default, a small node
+// under load collects its 10 MiB ten times a second, which takes a fifth of its CPU time.
 const gcHeadroom = 64 << 20
 
 // keepGCHeadroom delays garbage collections until gcRoom is used, unless GOGC is set. It

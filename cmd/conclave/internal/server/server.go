@@ -53,7 +53,7 @@ func newServerCommand() *cobra.Command {
 	}
 }
 
-// addRun makes a command run a node with the defaults.
+// addRun adds the server's flags to cmd, with the given defaults, and makes it run a node.
 func addRun(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 	// The global flags apply only to client commands.
 	cmd.SetHelpTemplate(withoutGlobalFlags(cmd.HelpTemplate()))
@@ -120,7 +120,7 @@ func withExitCode(settings *config.Server, err error) error {
 	return err
 }
 
-// startAdvice returns what to do about an error that does not say so itself.
+// startAdvice returns a remedy for a startup error whose message has none.
 func startAdvice(err error) string {
 	if errors.Is(err, syscall.ENOSPC) {
 		return "; no data is lost: free some disk space and start the node again"

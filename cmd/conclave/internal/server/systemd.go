@@ -11,9 +11,8 @@ import (
 	"github.com/conclavehq/conclave/node"
 )
 
-// notifySystemd tells systemd when a node is ready and when it stops, which is once ctx is
-// done. In between, it resets the watchdog for as long as the node works. Without systemd,
-// it does nothing.
+// notifySystemd notifies systemd when a node is ready, and that it is stopping once ctx is done. In
+// between, it resets the watchdog for as long as the node works. Without systemd, it does nothing.
 func notifySystemd(ctx context.Context, running *node.Node, log zerolog.Logger) {
 	tell := func(state string) {
 		if _, err := daemon.SdNotify(false, state); err != nil {

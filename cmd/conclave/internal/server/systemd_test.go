@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/test/launch"
 )
 
-// Systemd hears when a node is ready, that it works, and when it stops.
+// systemd is notified of readiness, liveness and shutdown.
 func TestSystemd(t *testing.T) {
 	testtier.Slow(t)
 	if runtime.GOOS != "linux" {

@@ -69,7 +69,7 @@ func (s savedBackup) describe() (data any, head, row []string) {
 	return all, backupHead, []string{all.Cluster, fmt.Sprint(all.Shards), output.FormatSize(all.Size), output.FormatTime(all.Made), all.Program}
 }
 
-// text says what was saved.
+// text summarizes the backup.
 func (s savedBackup) text(path string) string {
 	if ns := s.header.Namespace; ns != nil {
 		return fmt.Sprintf("saved namespace %s at revision %d, with %d keys, %d leases and %d jobs, to %s (%s)",
@@ -78,8 +78,8 @@ func (s savedBackup) text(path string) string {
 	return fmt.Sprintf("saved the whole cluster, %d shards, to %s (%s)", len(s.header.Shards), path, output.FormatSize(s.size))
 }
 
-// saveBackup saves a namespace or the whole cluster. It reads what it writes, so that no damaged
-// backup is kept.
+// saveBackup saves a namespace or the whole cluster. It verifies the stream as it writes, so that
+// no corrupt backup is kept.
 func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, path string) (output.Result, error) {
 	var saved savedBackup
 	err := writeAtomically(a, path, func(out io.Writer, _ string) error {
@@ -119,8 +119,8 @@ func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *sav
 	return output.Single(data, saved.text(path), head, row...), err
 }
 
-// isOlder reports whether the cluster is of a version without backups. It asks for something that
-// came with those of namespaces: the answer to a stream does not say so.
+// isOlder reports whether the cluster's version predates backups. A failed stream does not reveal
+// that, so it probes a call that was added together with namespace backups.
 func isOlder(ctx context.Context, client *conclave.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -128,7 +128,7 @@ func isOlder(ctx context.Context, client *conclave.Client) bool {
 	return errors.Is(err, conclave.ErrNotUpgraded)
 }
 
-// countingReader counts what is read, and tells it to each unless that is nil.
+// countingReader counts the bytes read and reports the total to each, if that is set.
 type countingReader struct {
 	in    io.Reader
 	bytes int64
@@ -206,7 +206,7 @@ func BackupHeader(path string) (*backup.Header, error) {
 	}
 	r, err := backup.NewReader(in)
 	if errors.Is(err, backup.ErrForeign) {
-		// A file of keys alone has another beginning. What has neither is no snapshot.
+		// A keys-only file has a different header. A file with neither header is not a snapshot.
 		if _, err := in.Seek(0, io.SeekStart); err != nil {
 			return nil, err
 		}

@@ -80,11 +80,11 @@ func seriesOf(ctx context.Context, a *cli.App, client *conclave.Client, s *savin
 		label = namespace + "-" + s.format
 	}
 	identity := []any{cluster, s.all, namespace, s.format, s.from, s.every}
-	// Clusters that were set up alike have one ID, but not the same creation times.
+	// Identically configured clusters share an ID, but their creation times differ.
 	if i := slices.IndexFunc(namespaces, func(ns conclave.NamespaceInfo) bool { return ns.Name == namespace }); i >= 0 {
 		identity = append(identity, namespaces[i].ID, namespaces[i].Created.UnixMilli())
 	}
-	if s.format != formatAll { // what these files have depends on the user's permissions
+	if s.format != formatAll { // the content of these formats depends on the user's permissions
 		who, err := client.Auth(ctx)
 		if err != nil && !errors.Is(err, conclave.ErrNotUpgraded) {
 			return "", err

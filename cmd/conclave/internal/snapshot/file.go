@@ -17,8 +17,8 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// snapshotFile is what to restore from: an archive, or etcd's data, which is read once and then
-// given as an archive.
+// snapshotFile is the source of a restore: an archive, or etcd's data, which is read once and then
+// presented as an archive.
 type snapshotFile struct {
 	path string
 	etcd *boltfile.File // nil for an archive
@@ -27,8 +27,8 @@ type snapshotFile struct {
 	bare bool
 }
 
-// openSnapshot finds out what a file is. progress gets the number of records that were read
-// from a database file.
+// openSnapshot detects a file's format and opens it. progress gets the number of records that were
+// read from a database file.
 func openSnapshot(ctx context.Context, path string, progress func(int64)) (*snapshotFile, error) {
 	in, err := os.Open(path)
 	if err != nil {
@@ -87,7 +87,7 @@ func (f *snapshotFile) close() {
 	}
 }
 
-// snapshotFailed adds to an error which file it is about, and what to do.
+// snapshotFailed adds the file's name and a remedy to an error.
 func snapshotFailed(path string, err error) error {
 	switch {
 	case errors.Is(err, archive.ErrForeign):

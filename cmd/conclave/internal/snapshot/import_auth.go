@@ -23,12 +23,12 @@ authentication enabled, it is enabled here before any key is written.`
 // importUserTimeout is how long the removal of the temporary user may take.
 const importUserTimeout = 10 * time.Second
 
-// skipAuthFlag defines the flag by which a user accepts that imported keys lose their protection.
+// skipAuthFlag defines --skip-auth, which allows imported keys to lose their protection.
 func skipAuthFlag(cmd *cobra.Command, skip *bool) {
 	cmd.Flags().BoolVar(skip, "skip-auth", false, "skip users and roles, and write the keys even if they are then unprotected")
 }
 
-// authImport brings the users and roles of a source into the cluster, before its keys.
+// authImport imports the users and roles of a source before its keys.
 type authImport struct {
 	app *cli.App
 	// skipAuth is the value of --skip-auth.
@@ -106,7 +106,8 @@ func (i *authImport) without(ctx context.Context, source etcdauth.State, why str
 	return nil
 }
 
-// requireAuth fails if the cluster has authentication disabled. why says why it cannot be enabled.
+// requireAuth fails if the cluster has authentication disabled. why explains why it cannot be
+// enabled.
 func requireAuth(ctx context.Context, a *cli.App, client *conclave.Client, why string) error {
 	ctx, cancel := a.WithTimeout(ctx)
 	defer cancel()

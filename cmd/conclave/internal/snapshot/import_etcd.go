@@ -178,8 +178,8 @@ func secondSignal(ctx context.Context, once func()) (context.Context, context.Ca
 	}
 }
 
-// checkDifferentCluster refuses to copy a cluster into itself, an easy mistake: its etcd port is
-// etcd's default one.
+// checkDifferentCluster rejects copying a cluster into itself. That is an easy mistake, because
+// Conclave also listens on etcd's default port.
 func checkDifferentCluster(ctx context.Context, a *cli.App, client *conclave.Client, etcd uint64) error {
 	ctx, cancel := a.WithTimeout(ctx)
 	defer cancel()
@@ -193,7 +193,7 @@ func checkDifferentCluster(ctx context.Context, a *cli.App, client *conclave.Cli
 	return nil
 }
 
-// importFailed adds to an error what to do next.
+// importFailed adds the next step to an error.
 func importFailed(ctx context.Context, a *cli.App, err error) error {
 	switch {
 	case ctx.Err() != nil:

@@ -27,7 +27,8 @@ func (l *liveAuthImport) begin(ctx context.Context) (client *conclave.Client, er
 	return l.run(ctx, l.first)
 }
 
-// catchUp imports those that were added while etcd was followed, and warns of other changes.
+// catchUp imports the users and roles that were added during --follow, and warns about other
+// changes.
 func (l *liveAuthImport) catchUp(ctx context.Context) error {
 	if l.skipAuth {
 		return nil

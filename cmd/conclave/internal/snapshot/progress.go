@@ -30,8 +30,7 @@ func following(r migrate.Report) string {
 	return fmt.Sprintf("following: at revision %d, up to date; Ctrl-C to cut over", r.Revision)
 }
 
-// connect returns the client once the service has answered within --timeout, so that a
-// long operation does not start in vain.
+// connect returns the client after checking, within --timeout, that the cluster responds.
 func connect(ctx context.Context, a *cli.App, what string) (*conclave.Client, error) {
 	err := a.Probe(ctx, what, func(ctx context.Context, c *conclave.Client) error {
 		for _, err := range c.Mutexes(ctx, "conclave-probe") { // a list requires no permission

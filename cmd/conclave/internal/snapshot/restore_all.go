@@ -22,8 +22,8 @@ import (
 	"github.com/conclavehq/conclave/node"
 )
 
-// newNode has the flags about a node whose data directory is made from a backup. They are those
-// of the server, and of etcdutl.
+// newNode holds the flags that describe a node restored from a backup. They have the same names as
+// in the server and in etcdutl.
 type newNode struct {
 	dir, name, cluster, token, peerURL string
 }
@@ -112,7 +112,8 @@ func printRestored(a *cli.App, n newNode) error {
 		[]string{"NAME", "DATA DIR"}, n.name, n.dir)
 }
 
-// fatalLogger is a log for what ends the process, such as a full disk: it becomes one sentence.
+// fatalLogger returns a logger that prints only fatal errors, such as a full disk, each as one
+// line.
 func fatalLogger(a *cli.App) zerolog.Logger {
 	return zerolog.New(zerolog.ConsoleWriter{
 		Out: a.Stderr(), NoColor: true, PartsOrder: []string{zerolog.MessageFieldName},

@@ -43,14 +43,14 @@ const snapshotSaveExample = `  conclave snapshot save --all backup.conclave
   conclave snapshot save --all - | gpg --encrypt -r ops > backup.gpg
   conclave snapshot save --all --every 1h --keep 24 /backups`
 
-// What a file can have.
+// The values of --format.
 const (
 	formatAll  = "conclave"
 	formatKeys = "keys"
 	formatEtcd = "etcd"
 )
 
-// saving is what the flags of snapshot save ask for.
+// saving holds the flags and the state of snapshot save.
 type saving struct {
 	format string
 	all    bool
@@ -113,7 +113,7 @@ func (s *saving) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// save writes one snapshot, and returns what to say about it.
+// save writes one snapshot, and returns its summary.
 func save(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, path string) (output.Result, error) {
 	if s.format == formatAll {
 		return saveBackup(ctx, a, client, s, path)
@@ -180,7 +180,7 @@ func saveForEtcd(ctx context.Context, moment *migrate.Moment, auth etcdauth.Stat
 	return s, err
 }
 
-// writeAtomically has write write to a temporary file, whose name it gets, and renames that once it is
+// writeAtomically passes a temporary file and its name to write, and renames the file once it is
 // complete and synced. If path is -, it writes to standard output.
 func writeAtomically(a *cli.App, path string, write func(out io.Writer, part string) error) (err error) {
 	if path == "-" {

@@ -10,7 +10,8 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// snapshotScope is what a snapshot of one namespace has of users and roles, and what it leaves out.
+// snapshotScope describes the users and roles that a namespace snapshot contains, and the data that
+// it omits.
 type snapshotScope struct {
 	// auth has users and roles only for the format etcd.
 	auth    etcdauth.State

@@ -75,10 +75,10 @@ func newWhyCommand(a *cli.App) *cobra.Command {
 type explainer struct {
 	ctx     context.Context
 	client  *conclave.Client
-	command string // how commands begin that can end a wait
+	command string // the prefix of suggested commands
 	name    string
 	out     bytes.Buffer
-	seen    map[conclave.LeaseID]bool // sessions whose waits were told
+	seen    map[conclave.LeaseID]bool // the sessions on the current path, to detect cycles
 }
 
 func (w *explainer) printf(depth int, format string, args ...any) {
@@ -100,7 +100,7 @@ func (w *explainer) mutex() error {
 	return nil
 }
 
-// holders says who has a mutex, and what they wait for.
+// holders describes the holders of a mutex and their waits.
 func (w *explainer) holders(depth int, m *conclave.MutexInfo) {
 	holds := m.Sharers
 	if len(holds) == 0 && m.Hold != nil {
@@ -143,8 +143,8 @@ func (w *explainer) leader(depth int, e *conclave.ElectionInfo) {
 	w.waits(depth+1, e.Leader.Lease, e.Leader.Card, nil)
 }
 
-// waits says what a session waits for, and who has that. A command under a hold waits with a session
-// of its own; mutexes are those for which it does.
+// waits describes the resources that a session waits for, and their holders. A nested command waits
+// with its own session; mutexes lists those waits.
 func (w *explainer) waits(depth int, session conclave.LeaseID, card conclave.Card, mutexes []string) {
 	if w.seen[session] {
 		w.printf(depth, "%s is listed above: this is a wait-for cycle", card)
@@ -158,7 +158,7 @@ func (w *explainer) waits(depth int, session conclave.LeaseID, card conclave.Car
 			things = append(things, thing)
 		}
 	}
-	if lease, err := w.client.GetLease(w.ctx, session); err == nil { // else it has ended, or is not for this user to see
+	if lease, err := w.client.GetLease(w.ctx, session); err == nil { // otherwise it has expired, or the user cannot read it
 		for _, owned := range lease.Owns {
 			if thing, waits := strings.CutPrefix(owned, "waits for "); waits && !slices.Contains(things, thing) {
 				things = append(things, thing)
@@ -189,7 +189,7 @@ func (w *explainer) waits(depth int, session conclave.LeaseID, card conclave.Car
 	}
 }
 
-// entered says how many are still missing for a round of a barrier to begin.
+// entered describes the rounds of a barrier that still lack parties.
 func (w *explainer) entered(depth int, b *conclave.BarrierInfo) {
 	for _, r := range b.Rounds {
 		if !r.Begun {
@@ -244,7 +244,7 @@ func (w *explainer) instance(i *conclave.Instance) {
 	w.printf(0, "instance %q of service %q at %s is %s, registered by %s since %s", i.ID, i.Service, i.Address, i.Status, i.Card, output.FormatTime(i.Card.Since))
 }
 
-// part says it of a job or of an instance.
+// part explains one job or instance.
 func (w *explainer) part(id string) error {
 	for instance, err := range w.client.Instances(w.ctx, w.name) {
 		if err != nil {
