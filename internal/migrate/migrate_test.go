@@ -148,7 +148,7 @@ func TestNotMine(t *testing.T) {
 	must(t, s.move(to))
 	other := s.move(to)
 	other.Destination = NewDestination(to, "another store", time.Hour)
-	refused(other, conclave.ErrImportConflict, "imported from a test and not from another store")
+	refused(other, conclave.ErrImportConflict, "imported from a test, not from another store")
 	if _, err := to.Put(within(t), "mine", "v"); err != nil {
 		t.Fatal(err)
 	}

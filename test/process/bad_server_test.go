@@ -89,7 +89,7 @@ func TestWrongStarts(t *testing.T) {
 		}},
 		{"https without a certificate", func(_ *testing.T, n *node) string {
 			n.set("listen-client-urls", "https://127.0.0.1:7400")
-			return "need --cert-file and --key-file"
+			return "require --cert-file and --key-file"
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
