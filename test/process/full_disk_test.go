@@ -138,7 +138,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		} else {
 			n.waitExit()
 			refused++
-			t.Logf("with %d bytes left: %s", left, n.saidWhy(t, "nothing is lost: free some disk space"))
+			t.Logf("with %d bytes left: %s", left, n.saidWhy(t, "no data is lost: free some disk space"))
 		}
 		if err := os.Remove(ballast); err != nil {
 			t.Fatal(err)
