@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -16,7 +17,7 @@ type Clock struct {
 	ahead atomic.Int64 // nanoseconds
 
 	mu    sync.Mutex // protects nodes
-	nodes []*Cluster
+	nodes []*replica.Host
 }
 
 // Now returns the wall clock, by which schedules make jobs.
@@ -27,7 +28,7 @@ func (c *Clock) Now() time.Time {
 	return time.Now().Add(time.Duration(c.ahead.Load()))
 }
 
-func (c *Clock) join(node *Cluster) {
+func (c *Clock) join(node *replica.Host) {
 	if c != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -35,15 +36,15 @@ func (c *Clock) join(node *Cluster) {
 	}
 }
 
-func (c *Clock) leave(node *Cluster) {
+func (c *Clock) leave(node *replica.Host) {
 	if c != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.nodes = slices.DeleteFunc(c.nodes, func(n *Cluster) bool { return n == node })
+		c.nodes = slices.DeleteFunc(c.nodes, func(n *replica.Host) bool { return n == node })
 	}
 }
 
-func (c *Clock) running() []*Cluster {
+func (c *Clock) running() []*replica.Host {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.nodes)
@@ -55,7 +56,7 @@ func (c *Clock) running() []*Cluster {
 func (c *Clock) Elapse(ctx context.Context, d time.Duration) error {
 	for step := time.Duration(0); ; step = c.untilWake(d) { // first comes what is due already
 		c.ahead.Add(int64(step))
-		for _, shard := range c.shards() {
+		for _, shard := range c.shardIDs() {
 			if err := c.elapse(ctx, shard, step); err != nil {
 				return err
 			}
@@ -69,8 +70,8 @@ func (c *Clock) Elapse(ctx context.Context, d time.Duration) error {
 // untilWake returns the time until the first schedule wants to be looked at, at most d.
 func (c *Clock) untilWake(d time.Duration) time.Duration {
 	for _, node := range c.running() {
-		for _, s := range node.shards {
-			next, ok := s.machine.NextWake()
+		for _, s := range node.All() {
+			next, ok := s.State().NextWake()
 			if until := time.UnixMilli(next).Sub(c.Now()); ok && until > 0 { // else this replica is behind
 				d = min(d, until)
 			}
@@ -79,22 +80,27 @@ func (c *Clock) untilWake(d time.Duration) time.Duration {
 	return d
 }
 
-// shards returns the shards of the cluster.
-func (c *Clock) shards() []uint64 {
+// shardIDs returns the shards of the cluster.
+func (c *Clock) shardIDs() []uint64 {
 	for _, node := range c.running() {
-		return node.id.shards()
+		var shards []uint64
+		for _, r := range node.All() {
+			shards = append(shards, r.Shard())
+		}
+		return shards
 	}
-	return []uint64{systemShard} // which has no leader
+	return []uint64{SystemShard} // which has no leader
 }
 
 // elapse moves the log clock of a shard, once, even if its leader changes meanwhile.
 func (c *Clock) elapse(ctx context.Context, shard uint64, d time.Duration) error {
 	for target := int64(0); ; {
 		for _, node := range c.running() {
-			leader := node.shards[shard].asLeader
-			if !leader.Serves() {
+			r, ok := node.Replica(shard)
+			if !ok || !r.Leader().Serves() {
 				continue
 			}
+			leader := r.Leader()
 			if target == 0 {
 				target = leader.Clock() + (d + time.Millisecond - 1).Milliseconds()
 			}
@@ -110,3 +116,11 @@ func (c *Clock) elapse(ctx context.Context, shard uint64, d time.Duration) error
 
 // retryElapse is how long elapse waits for a leader before it looks again.
 const retryElapse = 5 * time.Millisecond
+
+// AdvanceClock moves the log clock of the shards that this node leads forward, for
+// tests that would have to wait otherwise.
+func (c *Cluster) AdvanceClock(d time.Duration) {
+	for _, s := range c.replicas.All() {
+		s.Leader().AdvanceClock(d)
+	}
+}

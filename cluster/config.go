@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,16 +10,11 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/internal/secure"
 )
-
-// Peer is a member in the operator's configuration.
-type Peer struct {
-	// Name is the node's name, unique in the cluster.
-	Name string
-	// URL is the URL of its peer port, e.g. "http://host:7401".
-	URL string
-}
 
 // Config is the configuration of a node.
 type Config struct {
@@ -163,25 +159,22 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
 		return c, errors.New("a data directory is required")
 	}
-	c.ClusterToken = or(c.ClusterToken, "conclave")
-	c.DataShards = or(c.DataShards, 2)
-	c.Tick = or(c.Tick, 20*time.Millisecond)
-	c.HeartbeatTicks = or(c.HeartbeatTicks, 5)
-	c.ElectionTicks = or(c.ElectionTicks, 10*c.HeartbeatTicks)
-	c.SnapshotEntries = or(c.SnapshotEntries, 20_000)
-	c.CompactionOverhead = or(c.CompactionOverhead, 5_000)
-	c.SnapshotBytes = or(c.SnapshotBytes, 256<<20)
-	c.SnapshotBytesPerSecond = or(c.SnapshotBytesPerSecond, 64<<20)
-	c.MaxQueuedOps = or(c.MaxQueuedOps, 50_000)
-	c.MaxQueuedBytes = or(c.MaxQueuedBytes, 64<<20)
+	c.ClusterToken = cmp.Or(c.ClusterToken, "conclave")
+	c.DataShards = cmp.Or(c.DataShards, 2)
+	c.Tick = cmp.Or(c.Tick, 20*time.Millisecond)
+	c.HeartbeatTicks = cmp.Or(c.HeartbeatTicks, 5)
+	c.ElectionTicks = cmp.Or(c.ElectionTicks, 10*c.HeartbeatTicks)
+	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, 20_000)
+	c.CompactionOverhead = cmp.Or(c.CompactionOverhead, 5_000)
+	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 256<<20)
+	c.SnapshotBytesPerSecond = cmp.Or(c.SnapshotBytesPerSecond, 64<<20)
+	c.MaxQueuedOps = cmp.Or(c.MaxQueuedOps, 50_000)
+	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 64<<20)
 	if c.DiskRoom == nil {
-		c.DiskRoom = diskRoom
+		c.DiskRoom = diskspace.Stat
 	}
-	if c.Dial == nil {
-		c.Dial = dialPeer
-	}
-	if c.DataShards < 1 || c.DataShards > maxDataShards {
-		return c, fmt.Errorf("the number of data shards must be 1 to %d, not %d", maxDataShards, c.DataShards)
+	if c.DataShards < 1 || c.DataShards > datadir.MaxDataShards {
+		return c, fmt.Errorf("the number of data shards must be 1 to %d, not %d", datadir.MaxDataShards, c.DataShards)
 	}
 	if len(c.InitialCluster) == 0 {
 		c.InitialCluster = []Peer{{Name: c.Name, URL: c.AdvertisePeerURL}}
@@ -203,14 +196,14 @@ func (c *Config) checkMembers() error {
 		}
 		seen[p.Name] = true
 		if p.Name == c.Name {
-			c.AdvertisePeerURL = or(c.AdvertisePeerURL, p.URL)
+			c.AdvertisePeerURL = cmp.Or(c.AdvertisePeerURL, p.URL)
 		}
 	}
 	if !seen[c.Name] {
 		return fmt.Errorf("this node's name %q is not in the initial cluster", c.Name)
 	}
 	if len(c.InitialCluster) > 1 || c.AdvertisePeerURL != "" {
-		if _, err := parsePeerURL(c.AdvertisePeerURL); err != nil {
+		if _, err := api.PeerAddress(c.AdvertisePeerURL); err != nil {
 			return err
 		}
 	}
@@ -218,18 +211,15 @@ func (c *Config) checkMembers() error {
 		if p.Name == c.Name {
 			continue
 		}
-		if _, err := parsePeerURL(p.URL); err != nil {
+		if _, err := api.PeerAddress(p.URL); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// or returns v, or standard if v is zero.
-func or[T comparable](v, standard T) T {
-	var zero T
-	if v == zero {
-		return standard
+func (c *Config) closeListeners() {
+	for _, ln := range c.PeerListeners {
+		_ = ln.Close()
 	}
-	return v
 }

@@ -1,8 +1,29 @@
-// Package cluster runs a node: its Raft replicas, its way to the leader of each
-// shard, and its membership. It orders and carries commands and does not know
-// what they mean.
+// Package cluster runs a node: its Raft replicas, the route to the leader of each shard, and its
+// membership. It orders and carries commands. It interprets them only where the cluster's own state
+// requires it: to batch them, to reject growth on a full disk, and to rewrite new fields for nodes
+// of an older version.
 //
-// # The way of a command
+// This package is a facade. It starts and stops the components and delegates to them. Each lives in
+// a package under internal/, owns its state and goroutines, and may import only those listed
+// before it:
+//
+//	api           errors and value types
+//	datadir       the data directory and the node's identity
+//	replica       Dragonboat, and this node's replicas
+//	catalog       the cached node and namespace tables
+//	peers         clients for the other nodes
+//	diskspace     free space, quota, write admission
+//	router        commands to their leader, queries to a replica
+//	leadership    leadership transfers
+//	membership    adding, removing and replacing members
+//	registration  this node's registration, probes and conflicts
+//	system        namespaces and permissions
+//	recovery      restore, conversion, --force-new-cluster
+//	backups       backups, and the restore of a namespace
+//	bootstrap     founding or joining with an empty data directory
+//	peerport      the server for the other nodes
+//
+// # The path of a command
 //
 //	Propose ─┬─ this node leads ──▶ leader ──▶ one log entry ─▶ Raft
 //	         │                         ▲                         │
@@ -10,53 +31,10 @@
 //	                                           peer port      Machine.Update
 //	caller ◀── its place in the entry ◀── Results, by batch ID ──┘
 //
-// Package leader does the leader's work: it batches commands into log entries, claims
-// epochs, keeps the log clock and expires timers.
+// Package leader batches commands into log entries, claims epochs, keeps the log clock and expires
+// timers.
 //
-// An outcome stays unknown only if a node stops, skips log entries by a snapshot, or
-// cannot reach the leader that it sent a command to, or if the caller's context is
-// done. Commands with a request ID are retried until then.
-//
-// # Reads
-//
-// Reads that arrive while a ReadIndex is in flight share the next one (reads.go), and
-// are then answered by this node's replica.
-//
-// # Membership
-//
-// A node has a name and, for each data directory, an incarnation (identity.go). The
-// system shard records which incarnation a name belongs to. A node with another
-// directory is refused: by its peers at its start (bootstrap.go), at every Raft
-// connection (admit.go), and when it registers (join.go).
-//
-//	           registers                      replaced
-//	(unknown) ──────────▶ member, generation g ──────▶ awaited, generation g+1
-//	                             ▲                          │
-//	                             └── new directory joins ───┘
-//
-// The members change by orders (member_orders.go), which go into the node table. The leader of
-// the system shard then changes the members of each shard, one replica at a time, until they
-// agree with the table (settle.go).
-//
-// When the majority is lost, a node can make a new cluster of what it has (force.go): it reads
-// state and log without changing them (remains.go), makes new shards that begin with them
-// (founding.go, package seed), and exchanges the directories.
-//
-// Raft knows a node by a NodeHostID computed from cluster, name and generation. Its
-// address may change: see directory.go.
-//
-// # Goroutines
-//
-// Cluster owns them all, and Stop waits for them. Per shard: the two of leader.Run, keepLog,
-// and campaignAlone until there is a leader. Per
-// peer: watchRoomOf, and forwarder.run with a reader while its stream is open. One
-// each: directory.follow, announce, awaitRemoval and register until they are done, govern
-// twice, watchRoom, makeRoom, and the HTTP server. In the peer service: one per message that waits for
-// its outcomes. All others belong to Dragonboat and the transport.
-//
-// # Locks
-//
-// No lock is held during calls of packages that could call back, with one exception:
-// directory.mu is held while addresses are passed to the registry and the peers, so it
-// is locked before Cluster.peersMu. directory.loading is locked before directory.mu.
+// An outcome stays unknown only if a node stops, skips log entries by a snapshot, or cannot reach
+// the leader that it sent a command to, or if the caller's context is done. Commands with a request
+// ID are retried until then.
 package cluster

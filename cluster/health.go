@@ -7,22 +7,55 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
+// Ready returns a channel that is closed when this node is registered in its cluster,
+// which takes a majority, and knows the default namespace and a leader of every shard.
+func (c *Cluster) Ready() <-chan struct{} {
+	return c.registrar.Ready()
+}
+
+// Healthy returns nil if this node can serve, i.e. if every shard has a leader,
+// otherwise what is wrong.
+func (c *Cluster) Healthy() error {
+	if c.life.stopping.Err() != nil {
+		return ErrStopped
+	}
+	for _, s := range c.replicas.All() {
+		if info, _ := s.Leadership(); info.Leader == 0 {
+			return ErrNoLeader
+		}
+	}
+	return nil
+}
+
+// Works returns nil if this node does its own part in every shard, and an error if one of
+// its replicas still hangs when ctx is done, which a restart of the process may heal. What
+// others cause is no error: a node without a majority works.
+func (c *Cluster) Works(ctx context.Context) error {
+	for _, s := range c.replicas.All() {
+		if err := s.Works(ctx); err != nil && c.life.stopping.Err() == nil {
+			return fmt.Errorf("the replica of shard %d hangs: %w", s.Shard(), err)
+		}
+	}
+	return nil
+}
+
 // ReadShards reads from this node's replica of every shard, and returns the first error.
 func (c *Cluster) ReadShards(ctx context.Context, read ReadOptions) error {
-	for _, id := range c.id.shards() {
-		if _, err := c.Query(ctx, id, read, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}}); err != nil {
+	for _, id := range c.id.Shards() {
+		if _, err := c.router.Query(ctx, id, read, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}}); err != nil {
 			return fmt.Errorf("shard %d: %w", id, err)
 		}
 	}
 	return nil
 }
 
-// IsLearner reports whether the node itself is a learner.
-func (s Status) IsLearner() bool {
-	for _, node := range s.Members {
-		if node.GetName() == s.Name {
-			return node.GetLearner()
+// Current reports whether linearizable reads need not wait: this is the only node, and serves all
+// shards.
+func (c *Cluster) Current() bool {
+	for _, s := range c.replicas.All() {
+		if !s.Current() {
+			return false
 		}
 	}
-	return false
+	return true
 }

@@ -2,89 +2,62 @@ package cluster
 
 import (
 	"context"
-	"slices"
-	"strings"
-	"sync"
-	"time"
 
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
-	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// Status returns this node's view of itself and its shards, without asking other nodes.
-func (c *Cluster) Status() Status {
-	status := Status{
-		Name: c.id.Name, ClusterID: c.id.ClusterID, ReplicaID: c.id.ReplicaID,
-		Version: c.cfg.Version, Members: c.directory.records(), NoSpace: c.room.shortNodes(),
-		Successor: c.successor.Load(), KeyHistory: c.KeyHistory(),
-		Unstarted: c.directory.unstarted(), Conflicts: c.conflicts.list(time.Now()),
-	}
-	for _, id := range c.id.shards() {
-		s := c.shards[id]
-		info, _ := s.leader()
-		s.mu.Lock()
-		elections := s.mu.elections
-		s.mu.Unlock()
-		status.Shards = append(status.Shards, ShardStatus{
-			Elections: elections,
-			Shard:     id, Applied: s.machine.Applied(), Term: info.Term, Epoch: s.machine.Epoch(),
-			Leader: c.directory.nameOf(info.LeaderID), IsLeader: info.LeaderID == s.replica,
-		})
-	}
-	return status
+// Members returns the members, by name, each with its current status.
+func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
+	return c.members.List(ctx)
+}
+
+// AddMember makes room for a new node. Start it afterwards, with an empty data directory and
+// Config.JoinExisting. It votes when it has caught up or, if it is a learner, when it is
+// promoted. Without a name, it is recognized by its URL. The call is idempotent until the node
+// registers.
+func (c *Cluster) AddMember(ctx context.Context, name, url string, learner bool) (*logv1.Node, error) {
+	return c.members.Add(ctx, name, url, learner)
+}
+
+// RemoveMember takes a node out of the cluster for good, unless too few others run to go on
+// without it.
+func (c *Cluster) RemoveMember(ctx context.Context, name string) error {
+	return c.members.Remove(ctx, name)
+}
+
+// PromoteMember gives a learner its vote, unless it has not caught up.
+func (c *Cluster) PromoteMember(ctx context.Context, name string) error {
+	return c.members.Promote(ctx, name)
+}
+
+// UpdateMember changes the peer URL at which the others look for a node. A running node stays in
+// use at its current address. When the node starts again, its own configuration counts.
+func (c *Cluster) UpdateMember(ctx context.Context, name, url string) error {
+	return c.members.Update(ctx, name, url)
+}
+
+// ReplaceMember replaces a node whose data is lost: it takes the node's replicas out of the
+// shards and adds those of a new node with the same name. Start the new node afterwards, with
+// an empty data directory. A node that is running with its data is not replaced.
+func (c *Cluster) ReplaceMember(ctx context.Context, name string) (*logv1.Node, error) {
+	return c.members.Replace(ctx, name)
+}
+
+// TransferLeader makes a node the leader of a shard, or of all shards if shard is 0,
+// and waits until this node sees the change.
+func (c *Cluster) TransferLeader(ctx context.Context, shard uint64, node string) error {
+	return c.leadership.Transfer(ctx, shard, node)
+}
+
+// GivenName returns the name of a node, empty if it was added without one and has not said one
+// yet.
+func GivenName(node *logv1.Node) string {
+	return catalog.GivenName(node)
 }
 
 // WithUnstarted returns the registered nodes and those unstarted founders that are not among them,
 // by name.
 func WithUnstarted(registered, unstarted []*logv1.Node) []*logv1.Node {
-	nodes := slices.Concat(registered, unstarted)
-	slices.SortStableFunc(nodes, func(a, b *logv1.Node) int { return strings.Compare(a.GetName(), b.GetName()) })
-	return slices.CompactFunc(nodes, func(a, b *logv1.Node) bool { return a.GetName() == b.GetName() })
-}
-
-// Members returns the members, by name, each with its current status.
-func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
-	ctx, cancel := c.bounded(ctx)
-	defer cancel()
-	answer, err := c.Query(ctx, systemShard, ReadOptions{},
-		&queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{}}})
-	if err != nil {
-		return nil, err
-	}
-	nodes := WithUnstarted(answer.GetListNodes().GetNodes(), c.directory.unstarted())
-	members := make([]Member, len(nodes))
-	var asking sync.WaitGroup
-	for i, node := range nodes {
-		members[i].Node = node
-		asking.Go(func() {
-			shards, err := c.statusOf(ctx, node.GetName())
-			members[i].Shards, members[i].Reachable = shards, err == nil
-		})
-	}
-	asking.Wait()
-	return members, nil
-}
-
-// statusOf returns a node's view of its replicas.
-func (c *Cluster) statusOf(ctx context.Context, name string) ([]ShardStatus, error) {
-	if name == c.id.Name {
-		return c.Status().Shards, nil
-	}
-	p := c.peer(name)
-	if p == nil {
-		return nil, ErrUnavailable
-	}
-	answer, err := c.ask(ctx, p, &peerv1.StatusRequest{})
-	if err != nil {
-		return nil, err
-	}
-	shards := make([]ShardStatus, 0, len(answer.GetShards()))
-	for _, s := range answer.GetShards() {
-		shards = append(shards, ShardStatus{
-			Shard: s.GetShardId(), Applied: s.GetAppliedIndex(), Term: s.GetTerm(),
-			Leader: c.directory.nameOf(s.GetLeaderReplicaId()), IsLeader: s.GetIsLeader(),
-		})
-	}
-	return shards, nil
+	return catalog.WithUnstarted(registered, unstarted)
 }

@@ -91,7 +91,7 @@ var bans = []ban{
 	{
 		in: []string{"cluster/leader"},
 		not: all(connect, []string{"os/...", "net/...", module + "/proto/gen/conclave/peer/..."},
-			own("cluster", "cluster/logfile/...", "cluster/transport/...")),
+			own("cluster", "cluster/internal/...", "cluster/logfile/...", "cluster/transport/...")),
 		why: "the leader of a shard writes to a log; which nodes there are, and where files lie, is the business of cluster",
 	},
 	{
@@ -139,9 +139,9 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"cluster/...", "statemachine"},
+		except: []string{"cluster/internal/replica", "cluster/internal/recovery", "cluster/leader", "cluster/logfile", "cluster/seed", "cluster/transport", "statemachine"},
 		not:    dragonboat,
-		why:    "only cluster (which runs Raft) and statemachine (which Raft calls) depend on Dragonboat, so that it can be upgraded or replaced",
+		why:    "only the packages that run Raft or write its files, and statemachine (which Raft calls), depend on Dragonboat; others use replica.Host",
 	},
 	{
 		in:     everywhere,

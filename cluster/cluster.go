@@ -1,0 +1,171 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/backups"
+	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/leadership"
+	"github.com/conclavehq/conclave/cluster/internal/membership"
+	"github.com/conclavehq/conclave/cluster/internal/peerport"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/recovery"
+	"github.com/conclavehq/conclave/cluster/internal/registration"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/internal/router"
+	"github.com/conclavehq/conclave/cluster/internal/system"
+	"github.com/conclavehq/conclave/cluster/transport"
+)
+
+// Cluster is this node as a member of its cluster. It is safe for concurrent use.
+type Cluster struct {
+	cfg  Config
+	life lifecycle
+	// id is set during Start. Its field Complete is as it was then.
+	id datadir.Identity
+	// unlock releases the data directory.
+	unlock func()
+
+	// These exist before the node has an identity.
+	guard   *bootstrap.Guard
+	founder *recovery.Founder
+	port    *peerport.Server
+
+	// These are created together, by assemble.
+	replicas   *replica.Host
+	catalog    *catalog.Catalog
+	client     *peers.Client
+	peers      *peers.Pool
+	disk       *diskspace.Monitor
+	router     *router.Router
+	leadership *leadership.Transfers
+	members    *membership.Controller
+	registrar  *registration.Registrar
+	tables     *system.Tables
+	backups    *backups.Backups
+}
+
+// Start creates or opens this node's data and joins its cluster. It returns when the
+// node's replicas are running; Ready is closed when the node is part of the cluster. If
+// Start fails, it closes everything that it opened. ctx applies only to Start itself.
+func Start(ctx context.Context, cfg Config) (*Cluster, error) {
+	cfg, err := cfg.withDefaults()
+	if err != nil {
+		cfg.closeListeners()
+		return nil, err
+	}
+	replica.SetEngineLog(cfg.Log)
+	c := &Cluster{cfg: cfg}
+	c.life.begin()
+	if err := c.start(ctx); err != nil {
+		c.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Cluster) start(ctx context.Context) (err error) {
+	if err := c.listen(); err != nil {
+		return err
+	}
+	if c.id, err = c.identify(ctx); err != nil {
+		return err
+	}
+	if err := c.checkDir(); err != nil {
+		return err
+	}
+	c.assemble()
+	if err := c.startRaft(ctx); err != nil {
+		return err
+	}
+	if err := c.catalog.Load(ctx); err != nil {
+		if c.replicas.System().Closed() {
+			return c.registrar.RemovalError(ctx)
+		}
+		return err
+	}
+	c.port.Serve(peerport.Node{
+		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Leadership: c.leadership,
+		Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs,
+	})
+	if err := c.guard.Err(); err != nil {
+		return err
+	}
+	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
+		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
+	c.cfg.Clock.join(c.replicas)
+	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run)
+	return nil
+}
+
+// listen opens the peer port.
+func (c *Cluster) listen() (err error) {
+	cfg := &c.cfg
+	if len(cfg.PeerListeners) == 0 {
+		return errors.New("the peer port needs an address to listen on")
+	}
+	if cfg.AdvertisePeerURL == "" { // a cluster of one
+		cfg.AdvertisePeerURL = "http://" + cfg.PeerListeners[0].Addr().String()
+	}
+	c.guard = bootstrap.NewGuard(bootstrap.GuardOptions{
+		Dir: cfg.dir(), Secure: cfg.Secure, Delay: cfg.FoundingDelay, RejectCalls: c.life.rejectCalls, Fatal: c.fatal,
+	})
+	c.founder = recovery.NewFounder(cfg.recovery())
+	c.port, err = peerport.Listen(peerport.Options{
+		Listeners: cfg.PeerListeners, MaxConnections: cfg.PeerConnections, Secure: cfg.Secure, Plain: cfg.PlainPeers,
+		Guard: c.guard, Founder: c.founder, Log: cfg.Log,
+	})
+	return err
+}
+
+// checkDir checks that the data directory and its disk are usable.
+func (c *Cluster) checkDir() error {
+	if err := c.cfg.diskspace(c.life.stopping).Check(); err != nil {
+		return err
+	}
+	if c.id.Complete {
+		if err := c.cfg.dir().CheckComplete(c.id); err != nil {
+			return err
+		}
+	}
+	return c.cfg.dir().AdoptHostname()
+}
+
+// startRaft opens the Raft log and this node's replicas.
+func (c *Cluster) startRaft(ctx context.Context) error {
+	registry := transport.NewRegistry()
+	c.catalog.Publish(registry, c.peers)
+	if c.id.Join {
+		c.registrar.LearnNodes(ctx)
+	}
+	if err := c.replicas.DeleteLeftovers(); err != nil {
+		return err
+	}
+	self, err := c.registrar.BeginStart()
+	if err != nil {
+		return err
+	}
+	factory, err := transport.NewFactory(c.port.Mux(), c.transportConfig(self, registry))
+	if err != nil {
+		return err
+	}
+	if err := c.replicas.Open(ctx, factory, registry); err != nil || c.id.Complete {
+		return err
+	}
+	complete := c.id
+	complete.Complete = true
+	return c.cfg.dir().SaveIdentity(complete)
+}
+
+// fatal reports why this node must stop. Only the first call has an effect.
+func (c *Cluster) fatal(err error) {
+	c.life.fatalOnce.Do(func() {
+		c.cfg.Log.Error().Msg(err.Error())
+		c.cfg.Fatal(err)
+	})
+}

@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"context"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/feed"
+)
+
+// Propose applies a command and returns its result; a refusal by a rule is a result.
+// The command is forwarded to the shard's leader if another node leads. It is retried
+// until ctx is done if that is safe: if it was certainly not applied, or if it has a
+// request ID, so that applying it again returns the first answer (promise D5).
+func (c *Cluster) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
+	return c.router.Propose(ctx, shard, cmd)
+}
+
+// ProposeAll proposes many commands as Propose does, at hardly more than the cost of
+// one. It calls decided in this goroutine as commands are decided, once for those of
+// one log entry, and returns when all are. The slice is only valid during the call.
+// Commands in one log entry keep their order; others may be reordered.
+func (c *Cluster) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]Outcome)) {
+	c.router.ProposeAll(ctx, shard, cmds, decided)
+}
+
+// Query answers a query from this node's replica.
+func (c *Cluster) Query(ctx context.Context, shard uint64, opts ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+	return c.router.Query(ctx, shard, opts, q)
+}
+
+// QueryAll answers many queries from one state of this node's replica, and waits for
+// that state only once. It calls answered in this goroutine, in order. An error applies
+// to all queries that were not answered.
+func (c *Cluster) QueryAll(ctx context.Context, shard uint64, opts ReadOptions, queries []*queryv1.Query,
+	answered func(i int, answer *queryv1.Answer)) error {
+	return c.router.QueryAll(ctx, shard, opts, queries, answered)
+}
+
+// CommandFormat returns the newest command format that all nodes know.
+func (c *Cluster) CommandFormat() uint32 {
+	return c.catalog.Format()
+}
+
+// Subscribe subscribes to the events that this node's replica of a shard applies. Neither it
+// nor Watch asks who calls: see package rights.
+func (c *Cluster) Subscribe(_ context.Context, shard uint64, f feed.Filter) (*feed.Subscription, error) {
+	s, ok := c.replicas.Replica(shard)
+	if !ok {
+		return nil, ErrNoShard
+	}
+	return s.State().Subscribe(f), nil
+}
+
+// Watch begins a watch of keys on this node's replica of a shard.
+func (c *Cluster) Watch(_ context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error) {
+	s, ok := c.replicas.Replica(shard)
+	if !ok {
+		return nil, ErrNoShard
+	}
+	return s.State().Watch(req)
+}

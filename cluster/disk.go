@@ -1,0 +1,36 @@
+package cluster
+
+import "context"
+
+// DiskRoom returns the space on this node's disk as of the last check.
+func (c *Cluster) DiskRoom() DiskRoom {
+	return c.disk.Usage()
+}
+
+// StateBytes returns the size of this node's replicas: their tables, and the writes that are still
+// in memory. The status, the metrics and the quota all use it.
+func (c *Cluster) StateBytes() (bytes int64) {
+	return c.disk.StateBytes()
+}
+
+// DeletedBytes estimates how much Defragment would free.
+func (c *Cluster) DeletedBytes() (bytes int64) {
+	return c.disk.DeletedBytes()
+}
+
+// KeyHistory returns the size of this node's keys and of their history, as of the last look.
+func (c *Cluster) KeyHistory() KeyHistory {
+	return c.disk.KeyHistory()
+}
+
+// Defragment frees the disk space of deleted records on this node; the log says how much it was.
+// Meanwhile the node serves. Calls at the same time share one pass, which goes on if ctx ends.
+func (c *Cluster) Defragment(ctx context.Context) error {
+	return c.disk.Defragment(ctx)
+}
+
+// Disarm defragments all nodes that have a NOSPACE alarm. When it returns, the alarms of those that
+// are within their quota again have ended on all reachable nodes.
+func (c *Cluster) Disarm(ctx context.Context) error {
+	return c.disk.Disarm(ctx)
+}

@@ -1,0 +1,64 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/conclavehq/conclave/cluster/leader"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// The errors that calls return. After all but ErrOutcomeUnknown and
+// ErrUnfinished, the call had no effect and can be retried.
+var (
+	// ErrNoLeader means that the shard had no leader before the call's deadline.
+	ErrNoLeader = errors.New("no leader: a majority of the nodes is needed")
+	// ErrUnavailable means that the call could not be served before its deadline.
+	ErrUnavailable = errors.New("not available")
+	// ErrStopped means that this node is stopping.
+	ErrStopped = fmt.Errorf("%w: this node is stopping", ErrUnavailable)
+	// ErrOverloaded means that too many commands are waiting.
+	ErrOverloaded = leader.ErrOverloaded
+	// ErrNoSpace means that a node's disk is too full for a command that grows the
+	// state or deletes much at once.
+	ErrNoSpace = leader.ErrNoSpace
+	// ErrTooLarge means that a command does not fit in a log entry.
+	ErrTooLarge = leader.ErrTooLarge
+	// ErrOutcomeUnknown means that the command may have been applied, or may still be.
+	// Only a command with a request ID is safe to retry.
+	ErrOutcomeUnknown = leader.ErrOutcomeUnknown
+	// ErrNoShard means that the shard does not exist.
+	ErrNoShard = errors.New("no such shard")
+	// ErrUnfinished means that a permission change is committed, but not yet enforced on all shards.
+	// The leader of the system shard completes it.
+	ErrUnfinished = errors.New("the change is on record, but does not count everywhere yet")
+)
+
+// RefusedError is a rejection, returned by calls that have no result to carry it.
+type RefusedError struct {
+	Refusal *logv1.Refusal
+}
+
+func (e *RefusedError) Error() string {
+	if e.Refusal.GetDetail() != "" {
+		return e.Refusal.GetDetail()
+	}
+	return "refused: " + e.Refusal.GetReason().String()
+}
+
+// Reject returns a RefusedError with a formatted detail.
+func Reject(reason logv1.Reason, format string, args ...any) error {
+	return &RefusedError{Refusal: &logv1.Refusal{Reason: reason, Detail: fmt.Sprintf(format, args...)}}
+}
+
+// RemovedError is the fatal error of a node that was removed from its cluster. A restart does not
+// help.
+type RemovedError struct{ Name string }
+
+// Error returns the cause and the remedy. The text is part of the peer protocol: a node compares
+// it with the reason in a peer's rejection.
+func (e *RemovedError) Error() string {
+	return fmt.Sprintf("node %q was removed from the cluster, and its data directory is of no use any more; "+
+		"to have it back, run `conclave member add %s --peer-urls URL` on another node, "+
+		"and start this one with an empty directory and --initial-cluster-state existing", e.Name, e.Name)
+}

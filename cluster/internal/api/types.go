@@ -1,0 +1,56 @@
+package api
+
+import logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+
+// SystemShard is the Raft shard that has the nodes, the namespaces and the users.
+const SystemShard = 1
+
+// DefaultNamespace exists from the start.
+const DefaultNamespace = "default"
+
+// Peer is a member in the operator's configuration.
+type Peer struct {
+	// Name is the node's name, unique in the cluster.
+	Name string
+	// URL is the URL of its peer port, e.g. "http://host:7401".
+	URL string
+}
+
+// Namespace is a namespace and the shard that has it.
+type Namespace struct {
+	Name  string
+	ID    uint32
+	Shard uint64
+}
+
+// ReadOptions sets how current the answer of a query must be.
+type ReadOptions struct {
+	// Serializable answers from this node's state without waiting. Otherwise the answer
+	// is linearizable: it reflects everything acknowledged before the call.
+	Serializable bool
+	// MinIndex is the log index, e.g. of a Result, that the answer must include.
+	MinIndex uint64
+}
+
+// ShardStatus is a node's view of one shard.
+type ShardStatus struct {
+	Shard   uint64
+	Applied uint64
+	Term    uint64
+	// Epoch is the term of the last leader that claimed the shard.
+	Epoch uint64
+	// Leader is the name of the leading node, empty if unknown. IsLeader reports
+	// whether the node itself leads.
+	Leader   string
+	IsLeader bool
+	// Elections is how many leaders this node has seen since it started.
+	Elections uint64
+}
+
+// Outcome is the outcome of one of the commands given to ProposeAll.
+type Outcome struct {
+	// Index is the command's index in the slice given to ProposeAll.
+	Index  int
+	Result *logv1.Result
+	Err    error
+}

@@ -1,0 +1,131 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/recovery"
+	"github.com/conclavehq/conclave/internal/restored"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// floorFormat is the command format that brought Refound.floor.
+const floorFormat = 8
+
+// RestoreNamespace restores a backup of one namespace into a namespace in which nothing is. It
+// creates that if there is none. Nobody can use the namespace before it is complete. Its revision
+// follows package restored, at least bump above that of the backup, and whoever held something in the backup does not
+// hold it any more. After an error, the namespace is as it was; if this node dies meanwhile, it is
+// a minute later, or once the restoration is repeated.
+func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64, in io.Reader) (revision int64, err error) {
+	s, err := recovery.Stage(ctx, b.opts.Recovery, b.opts.Catalog.Identity().ClusterID, &spaceReader{b.opts.Disk, in})
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+
+	ns, err := b.opts.Tables.Namespace(ctx, name)
+	created := false
+	refusal, _ := errors.AsType[*api.RefusedError](err)
+	if refusal != nil && refusal.Refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND && !strings.Contains(name, "@") {
+		var made *logv1.Namespace
+		made, err = b.opts.Tables.CreateNamespace(ctx, name)
+		ns, created = api.Namespace{Name: name, ID: made.GetId(), Shard: made.GetShardId()}, err == nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	r := &restoration{opts: &b.opts, namespace: ns, attempt: rand.Uint64() | 1}
+	if err = r.run(ctx, s, bump); err != nil {
+		r.abandon(context.WithoutCancel(ctx), created)
+		return 0, err
+	}
+	return r.head.GetRevision(), nil
+}
+
+// restoration writes a staged namespace into the cluster.
+type restoration struct {
+	opts      *Options
+	namespace api.Namespace
+	attempt   uint64
+	part      uint64 // the next one
+	before    int64  // the namespace's revision
+	head      logv1.RestoredHead
+}
+
+func (r *restoration) run(ctx context.Context, s *recovery.Staged, bump int64) error {
+	// The first part has no records: it claims the namespace, or is refused.
+	if err := r.send(ctx, &logv1.RestoreNamespace{}); err != nil {
+		return err
+	}
+	head, err := s.Revision(ctx)
+	if err != nil {
+		return err
+	}
+	next := max(restored.Revision(head, bump, s.Made(), time.Now()), r.before+1)
+	floor := restored.Floor(next)
+	if r.opts.Catalog.Format() < floorFormat { // an older node would not follow it
+		floor = 0
+	}
+	if err := s.Refound(next-head, floor); err != nil {
+		return err
+	}
+	err = s.Records(ctx, func(records []*logv1.StoredRecord) error {
+		return r.send(ctx, &logv1.RestoreNamespace{Records: records})
+	})
+	if err != nil {
+		return err
+	}
+	if r.head.Revision, err = s.Revision(ctx); err != nil {
+		return err
+	}
+	r.head.ClockMs = s.Clock()
+	return r.send(ctx, &logv1.RestoreNamespace{Head: &r.head})
+}
+
+// send makes a part of the restoration a log entry. Repeating a part is safe, which is what the
+// request ID says.
+func (r *restoration) send(ctx context.Context, part *logv1.RestoreNamespace) error {
+	part.Attempt, part.Part = r.attempt, r.part
+	result, err := r.opts.Router.Propose(ctx, r.namespace.Shard, &logv1.Command{
+		NamespaceId: r.namespace.ID, RequestId: &logv1.RequestId{Client: "restore", Sequence: r.part + 1},
+		Body: &logv1.Command_RestoreNamespace{RestoreNamespace: part},
+	})
+	if err == nil && result.GetRefusal() != nil {
+		err = &api.RefusedError{Refusal: result.GetRefusal()}
+	}
+	r.part++
+	r.before = result.GetRevision()
+	return err
+}
+
+// abandon removes what was written, and the namespace if it was created for this.
+func (r *restoration) abandon(ctx context.Context, created bool) {
+	err := r.send(ctx, &logv1.RestoreNamespace{Abandon: true})
+	if err == nil && created {
+		err = r.opts.Tables.DeleteNamespace(ctx, r.namespace.Name)
+	}
+	if err != nil {
+		r.opts.Log.Warn().Err(err).Str("namespace", r.namespace.Name).Msg("a restoration that failed is not cleared away yet")
+	}
+}
+
+// spaceReader fails when this node is low on disk space.
+type spaceReader struct {
+	disk *diskspace.Monitor
+	in   io.Reader
+}
+
+// Read implements io.Reader.
+func (r *spaceReader) Read(into []byte) (int, error) {
+	if r.disk.Usage().Short {
+		return 0, api.ErrNoSpace
+	}
+	return r.in.Read(into)
+}

@@ -1,0 +1,67 @@
+package catalog
+
+import (
+	"fmt"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/internal/starts"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// Admit checks a node at the other end of a new Raft connection against the node table
+// (promise S2). This node's table may be behind, so a node that a newer table could
+// explain is not refused, but told to retry.
+//
+//	the table has        the node says             verdict
+//	────────────────────────────────────────────────────────────────
+//	nothing, not loaded  anything                  not yet
+//	no such name         an awaited member         admitted
+//	no such name         another name              not yet
+//	generation g removed generation <= g           refused: removed
+//	generation g         generation > g            not yet
+//	generation g         generation < g            refused: replaced
+//	g, no incarnation    generation g              admitted
+//	g, incarnation       g, the same               admitted
+//	g, incarnation       g, another                refused: data lost
+//
+// A node that passes may still have been started with an old copy of its data; see
+// [datadir.History]. One that has not registered yet must know the cluster's format; see admitFormat.
+func (c *Catalog) Admit(peer transport.Hello) error {
+	node, former := c.Node(peer.Name), c.Removed(peer.Name)
+	switch {
+	case node == nil && former != nil && peer.Generation <= former.GetGeneration():
+		return &api.RemovedError{Name: peer.Name}
+	case node == nil && !c.loaded.Load() && c.opts.Identity.Complete:
+		return transport.ErrNotYet
+	case node == nil:
+		if peer.Generation == 1 && c.Awaited(peer.Name) {
+			return c.admitFormat(peer)
+		}
+		return transport.ErrNotYet
+	case peer.Generation > node.GetGeneration():
+		return transport.ErrNotYet
+	case peer.Generation < node.GetGeneration():
+		return datadir.Lost(peer.Name, fmt.Sprintf("node %q was replaced", peer.Name))
+	case node.GetIncarnation() != 0 && node.GetIncarnation() != peer.Incarnation:
+		return datadir.Lost(peer.Name, fmt.Sprintf("the cluster knows node %q with other data", peer.Name))
+	case node.GetIncarnation() == 0:
+		return c.admitFormat(peer)
+	}
+	return checkStart(node, peer)
+}
+
+// OldCopy is in the reason with which every release rejects an old copy of a data directory.
+const OldCopy = "an old copy of its data"
+
+// checkStart refuses a peer that does not know of its own start on record.
+func checkStart(record *logv1.Node, peer transport.Hello) error {
+	nonces := record.GetStartNonces()
+	if record.GetStarts() == 0 || len(nonces) == 0 || peer.Start == 0 ||
+		starts.Known(peer.Start, peer.Starts[:], record.GetStarts(), nonces[0]) {
+		return nil
+	}
+	return datadir.Lost(peer.Name, fmt.Sprintf("node %q was started with %s, which does not know of its start %d",
+		peer.Name, OldCopy, record.GetStarts()))
+}

@@ -1,0 +1,56 @@
+package catalog
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/transport"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// Promise S4: commands that a node's program does not know are never proposed.
+func TestNothingNewBeforeAllKnowIt(t *testing.T) {
+	c := New(Options{Identity: datadir.Identity{Members: []string{"n1", "n2"}}, Configured: []api.Peer{{Name: "n1"}, {Name: "n2"}}})
+	const old, recent = 1, 2
+
+	for _, step := range []struct {
+		name    string
+		nodes   map[string]*logv1.Node
+		refused string
+	}{
+		{"nobody has registered", nil, `"n1" has not started yet`},
+		{"n2 has never registered", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}}, ""},
+		{"n2 was restored without a format", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2"}}, ""},
+		{"both were", map[string]*logv1.Node{"n1": {Name: "n1"}, "n2": {Name: "n2"}}, `"n1" has not started yet`},
+		{"n1 is behind", map[string]*logv1.Node{"n1": {Name: "n1", Format: 1}, "n2": {Name: "n2", Format: 2}}, `"n1" runs a program that does not know`},
+		{"all know it", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2", Format: 3}}, ""},
+	} {
+		c.mu.nodes = step.nodes
+		if err := c.CheckFormat(old); err != nil {
+			t.Errorf("%s: an old command: %v", step.name, err)
+		}
+		err := c.CheckFormat(recent)
+		var refusal *api.RefusedError
+		switch {
+		case step.refused == "" && err != nil:
+			t.Errorf("%s: %v", step.name, err)
+		case step.refused != "" && (!errors.As(err, &refusal) || !strings.Contains(err.Error(), step.refused)):
+			t.Errorf("%s: got %v, want a refusal that names %s", step.name, err, step.refused)
+		}
+	}
+}
+
+// The replacement of the last node of an old release can read the log, so it gets as far as its
+// registration, which tells it what to do.
+func TestAdmitFormatOfAReplacement(t *testing.T) {
+	d := New(Options{})
+	for format, admitted := range map[uint32]bool{unannouncedFormat: true, 8: false} {
+		d.mu.nodes = map[string]*logv1.Node{"n1": {Format: 8}, "n2": {Format: 8}, "n3": {Format: format, Generation: 2}}
+		if err := d.Admit(transport.Hello{Name: "n3", Generation: 2}); (err == nil) != admitted {
+			t.Errorf("the replaced node had format %d: %v", format, err)
+		}
+	}
+}

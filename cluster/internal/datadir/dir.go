@@ -1,0 +1,99 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
+)
+
+const (
+	raftDir     = "raft"
+	smDir       = "sm"
+	preparedDir = "prepared"
+	lockName    = "LOCK"
+)
+
+// Dir is the path of a data directory. The caller holds its lock while it changes the directory.
+type Dir string
+
+// Lock creates the directory if needed, checks that it is writable, and locks it until release
+// is called.
+func (d Dir) Lock() (release func(), err error) {
+	if err := fileutil.MkdirAll(string(d)); err != nil {
+		return nil, fmt.Errorf("cannot create the data directory: %w", err)
+	}
+	file, err := os.OpenFile(d.File(lockName), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("cannot write to the data directory: %w", err)
+	}
+	if err := lockFile(file); err != nil {
+		_ = file.Close()
+		return nil, fmt.Errorf("the data directory %s is in use by another process", d)
+	}
+	return func() { _ = file.Close() }, nil
+}
+
+// File returns the path of a file in the directory.
+func (d Dir) File(name string) string { return filepath.Join(string(d), name) }
+
+// RaftLog returns the directory of the Raft log.
+func (d Dir) RaftLog() string { return d.File(raftDir) }
+
+// State returns the directory of a replica's state machine.
+func (d Dir) State(shard, replica uint64) string {
+	return filepath.Join(d.File(smDir), fmt.Sprintf("%d-%d", shard, replica))
+}
+
+// Prepared returns the directory that has restored or converted data until the founders agree.
+func (d Dir) Prepared() string { return d.File(preparedDir) }
+
+// Scratch returns the directory for the temporary files of requests.
+func (d Dir) Scratch() string { return d.File("scratch") }
+
+// HasIdentity reports whether the directory has an identity file.
+func (d Dir) HasIdentity() bool { return exists(d.File(identityFile)) }
+
+// HasReplicas reports whether the directory has a Raft log or a state machine.
+func (d Dir) HasReplicas() bool { return exists(d.File(smDir)) || exists(d.RaftLog()) }
+
+// HasPrepared reports whether the directory has prepared data, complete or not.
+func (d Dir) HasPrepared() bool { return exists(d.Prepared()) }
+
+// CheckEmpty returns an error if a restore into the directory would replace or join something. A
+// new volume counts as empty, and so do the remains of an interrupted restore.
+func (d Dir) CheckEmpty() error {
+	entries, err := os.ReadDir(string(d))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, e := range entries {
+		if !slices.Contains([]string{lockName, preparedDir, rebornDir, "lost+found", ".snapshot", ".snapshots", ".zfs"}, e.Name()) {
+			return fmt.Errorf("the directory %s is not empty: name a new one (it has %q)", d, e.Name())
+		}
+	}
+	return nil
+}
+
+// CheckComplete returns an error if a complete directory has lost its log or a state.
+// Without them, a replica could forget what it voted for or acknowledged (promise S2).
+func (d Dir) CheckComplete(id Identity) error {
+	if _, err := os.Stat(d.RaftLog()); errors.Is(err, fs.ErrNotExist) {
+		return id.Lost("the Raft log is missing from " + string(d))
+	}
+	for _, shard := range id.Shards() {
+		if _, err := os.Stat(d.State(shard, id.ReplicaID)); errors.Is(err, fs.ErrNotExist) {
+			return id.Lost(fmt.Sprintf("the state of shard %d is missing from %s", shard, d))
+		}
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}

@@ -1,0 +1,93 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+)
+
+// identityFile is in the data directory. Its first line is
+// "conclave-identity 1 CRC", the CRC-32C of the rest, which is JSON.
+const identityFile = "identity"
+
+// identityVersion is that of an identity with Learner or Seeded, which programs that do not know
+// them must not open. All others are written as version 1.
+const identityVersion = 2
+
+// Identity identifies a data directory. It never changes, except for Complete and Forced.
+type Identity struct {
+	ClusterID uint64 `json:"cluster_id"`
+	// Members are the nodes that the cluster began with. Token is the
+	// cluster token of this node's first start. A founder derives ClusterID from both.
+	Members []string `json:"members"`
+	Token   string   `json:"token"`
+	Name    string   `json:"name"`
+	// Incarnation is random and made with the directory, so another directory has
+	// another one (promise S2).
+	Incarnation uint64   `json:"incarnation"`
+	Generation  uint64   `json:"generation"`
+	ReplicaID   uint64   `json:"replica_id"`
+	DataShards  []uint64 `json:"data_shards"`
+	// Join reports whether the replicas join existing shards, and Learner whether without a
+	// vote. Raft must be told so at every start, also when they have one.
+	Join    bool `json:"join"`
+	Learner bool `json:"learner,omitempty"`
+	// Seeded reports whether the shards began with the state of another cluster. Former is the ID
+	// of that cluster, if this one took its place.
+	Seeded bool   `json:"seeded,omitempty"`
+	Former uint64 `json:"former_cluster_id,omitempty"`
+	// Forced reports whether --force-new-cluster was set at the last start.
+	Forced bool `json:"forced,omitempty"`
+	// Complete is set once all replicas exist. From then on, a missing one means that
+	// its data was lost.
+	Complete bool `json:"complete"`
+}
+
+// NewIdentity returns the identity of a founder of a new cluster, with a new incarnation.
+func NewIdentity(name, token string, founders []api.Peer, shards int) Identity {
+	members := make([]string, len(founders))
+	for i, p := range founders {
+		members[i] = p.Name
+	}
+	slices.Sort(members)
+	return Identity{
+		ClusterID:   ClusterID(token, members),
+		Members:     members,
+		Token:       token,
+		Name:        name,
+		Incarnation: max(1, rand.Uint64()),
+		Generation:  1,
+		ReplicaID:   uint64(slices.Index(members, name) + 1),
+		DataShards:  DataShards(shards),
+	}
+}
+
+// Shards returns the IDs of all shards that this node has a replica of.
+func (id Identity) Shards() []uint64 {
+	return append([]uint64{api.SystemShard}, id.DataShards...)
+}
+
+// Identity reads the directory's identity. It returns nil if there is none.
+func (d Dir) Identity() (*Identity, error) {
+	id := &Identity{}
+	err := d.Load(identityFile, identityVersion, id)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return id, nil
+}
+
+// SaveIdentity writes the identity so that a crash leaves the old file or the new one.
+func (d Dir) SaveIdentity(id Identity) error {
+	version := 1
+	if id.Learner || id.Seeded {
+		version = identityVersion
+	}
+	return d.Save(identityFile, version, id)
+}

@@ -1,0 +1,46 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+
+	"github.com/conclavehq/conclave/cluster/transport"
+)
+
+// startsFile is in the data directory. Like the identity file, it has a first line
+// "conclave-starts 1 CRC" and then JSON.
+const startsFile = "starts"
+
+const startsVersion = 1
+
+// History is the starts of this node that its data directory knows of; see package
+// starts. It does not change while the process runs.
+type History struct {
+	Count  uint64           `json:"count"`
+	Nonces transport.Starts `json:"nonces"`
+}
+
+// BeginStart reads the directory's history and adds this start. The start is on disk
+// before any other node learns of it.
+func (d Dir) BeginStart() (History, error) {
+	var before History
+	err := d.Load(startsFile, startsVersion, &before)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // new directories have none, nor have those of older versions
+		return History{}, fmt.Errorf("cannot read the history of starts: %w", err)
+	}
+	now := History{Count: before.Count + 1}
+	now.Nonces[0] = max(1, rand.Uint64())
+	copy(now.Nonces[1:], before.Nonces[:])
+	return now, d.Save(startsFile, startsVersion, now)
+}
+
+// WithdrawStart removes a start that the other nodes refused. Otherwise an old copy that is
+// started repeatedly would count up until it passes.
+func (d Dir) WithdrawStart(h History) {
+	before := History{Count: h.Count - 1}
+	copy(before.Nonces[:], h.Nonces[1:])
+	// If this fails, the copy is still recognized by its nonces.
+	_ = d.Save(startsFile, startsVersion, before)
+}

@@ -1,0 +1,85 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
+)
+
+// PlaceLog puts the Raft log in walDir, unless that is empty. Then raft in the data directory is
+// a link to a folder there, which no other node has: so the lock on the data directory is
+// the log's as well, and the directory always knows where its log is. PlaceLog never makes a
+// log for a node that had one (promise S2).
+func (d Dir) PlaceLog(walDir string, id Identity, log zerolog.Logger) error {
+	link := d.RaftLog()
+	now, err := os.Readlink(link)
+	linked := err == nil
+	if walDir == "" {
+		if linked && !exists(now) {
+			return fmt.Errorf("the Raft log of this node is in %s, which is missing: mount its disk or, if it was moved, name its new place with --wal-dir", now)
+		}
+		return nil
+	}
+	place, err := logPlace(walDir, id.Incarnation)
+	if err != nil {
+		return err
+	}
+	dir := filepath.Dir(place)
+	switch {
+	case linked && now == place && exists(place):
+		return nil
+	case linked && exists(now):
+		return fmt.Errorf("the Raft log of this node is in %s and not in %s: start it with --wal-dir %s, or first move that folder to %s",
+			now, dir, filepath.Dir(now), dir)
+	case !linked && exists(link):
+		log.Warn().Msgf("--wal-dir has no effect, because the Raft log of this node is in %s: to move it, stop the node and run `mv %s %s`", link, link, place)
+		return nil
+	case !exists(place) && id.Complete:
+		return fmt.Errorf("the Raft log of this node is not in %s (--wal-dir): mount its disk or, if it was moved, move it there as %s; "+
+			"if it is lost, so is this node: see `conclave member replace`", dir, place)
+	}
+	if err := fileutil.MkdirAll(place); err != nil {
+		return fmt.Errorf("--wal-dir: %w", err)
+	}
+	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("--wal-dir: %w", err)
+	}
+	if err := errors.Join(os.Symlink(place, link), fileutil.SyncDir(string(d))); err != nil {
+		return fmt.Errorf("--wal-dir: %w", err)
+	}
+	return nil
+}
+
+// logPlace returns the folder in walDir for the Raft log of a data directory.
+func logPlace(walDir string, incarnation uint64) (string, error) {
+	return filepath.Abs(filepath.Join(walDir, fmt.Sprintf("raft-%016x", incarnation)))
+}
+
+// LinkLog makes the Raft log of a staging directory a link into walDir, unless that is empty.
+func (d Dir) LinkLog(walDir string, id Identity) error {
+	if walDir == "" {
+		return nil
+	}
+	place, err := logPlace(walDir, id.Incarnation)
+	if err == nil {
+		err = os.RemoveAll(place) // of an interrupted attempt
+	}
+	for _, dir := range []string{place, string(d)} {
+		if err == nil {
+			err = fileutil.MkdirAll(dir)
+		}
+	}
+	if err == nil {
+		err = os.Symlink(place, d.RaftLog())
+	}
+	if err != nil {
+		return fmt.Errorf("--wal-dir: %w", err)
+	}
+	return nil
+}

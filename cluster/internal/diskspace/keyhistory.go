@@ -1,0 +1,75 @@
+package diskspace
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/pause"
+)
+
+const (
+	// historyPause is how often a node measures the history of keys.
+	historyPause = 5 * time.Second
+	// A history is large if it takes at least largeHistory bytes, and manyTimes what the keys
+	// take.
+	largeHistory = 64 << 20
+	manyTimes    = 3
+	// muchWorse is how much a history that was reported must grow to be reported again.
+	muchWorse = 4
+)
+
+// KeyHistory is what keys and their history take on this node's disk, as of the last look.
+type KeyHistory struct {
+	Keys, History int64
+	// Large reports whether the history is several times the size of the keys, and nothing
+	// bounds it: see Config.HistoryBounded.
+	Large bool
+}
+
+// historyWatch measures the history of keys, and decides when to report it.
+type historyWatch struct {
+	last atomic.Pointer[KeyHistory]
+	// reported is the size at the last report, 0 if there is none to repeat.
+	reported int64
+}
+
+// look records what a node has measured, and returns whether to report it.
+func (w *historyWatch) look(now KeyHistory) bool {
+	w.last.Store(&now)
+	if !now.Large {
+		if now.History < w.reported/2 {
+			w.reported = 0
+		}
+		return false
+	}
+	if now.History < muchWorse*w.reported {
+		return false
+	}
+	w.reported = now.History
+	return true
+}
+
+// watchHistory measures the history of keys periodically until ctx is done.
+func (m *Monitor) watchHistory(ctx context.Context) {
+	for pause.For(ctx, historyPause) {
+		var now KeyHistory
+		for _, s := range m.replicas.All() {
+			keys, history := s.State().HistoryBytes()
+			now.Keys, now.History = now.Keys+keys, now.History+history
+		}
+		now.Large = !m.opts.HistoryBounded && now.History >= largeHistory && now.History >= manyTimes*now.Keys
+		if m.keyHistory.look(now) {
+			m.log.Warn().Int64("history_bytes", now.History).Int64("keys_bytes", now.Keys).
+				Msg("the history of the keys takes several times the space of the keys, and grows with every write: bound it with --auto-compaction-retention, such as 1h")
+		}
+	}
+}
+
+// KeyHistory returns the size of this node's keys and of their history, as of the last look.
+func (m *Monitor) KeyHistory() KeyHistory {
+	if last := m.keyHistory.last.Load(); last != nil {
+		return *last
+	}
+	return KeyHistory{}
+}

@@ -1,0 +1,118 @@
+package diskspace
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// Options configures a Monitor.
+type Options struct {
+	// Name is this node's name.
+	Name string
+	Dir  datadir.Dir
+	// WALDir is the directory of the Raft log if it is on a separate disk.
+	WALDir string
+	// MinFree returns how many bytes must stay free on a disk of a given size. If it is nil, this
+	// node does not watch its disk.
+	MinFree func(total int64) int64
+	// Stat returns the free and total bytes of a directory's disk.
+	Stat func(dir string) (free, total int64, err error)
+	// Quota limits the size of the state on this node; zero or less means no limit.
+	Quota int64
+	// HistoryBounded is set if the key history is compacted regularly.
+	HistoryBounded bool
+	// Stopping is done when the node begins to reject calls.
+	Stopping context.Context
+	Log      zerolog.Logger
+}
+
+// Check returns an error if the disk is too small to ever have enough free space.
+func (o Options) Check() error {
+	if o.MinFree == nil {
+		return nil
+	}
+	_, total, err := o.Stat(string(o.Dir))
+	if err != nil {
+		return nil // watchDisk logs it
+	}
+	if least := o.MinFree(total); least >= total {
+		return fmt.Errorf("the disk of %s has %d MiB in all, and %d MiB must stay free, so all writes would be refused; lower that minimum",
+			o.Dir, total>>20, least>>20)
+	}
+	return nil
+}
+
+// Monitor watches disk space. It is safe for concurrent use.
+type Monitor struct {
+	opts     Options
+	replicas *replica.Host
+	catalog  *catalog.Catalog
+	peers    *peers.Pool
+	// behind is log, limited to one message in 30 seconds that this node cannot catch up.
+	log, behind zerolog.Logger
+
+	ledger ledger
+	// lowSpace holds a token when reclaimWhileLow should free space.
+	lowSpace chan struct{}
+	// defragmenting is the pass that calls of Defragment share.
+	defragmenting singleflight.Group
+	// polling has a *sync.Mutex for each peer name; see poll.
+	polling    sync.Map
+	keyHistory historyWatch
+}
+
+// New returns a monitor that accepts all writes until Run or WatchPeer finds a full disk.
+func New(opts Options, replicas *replica.Host, known *catalog.Catalog, pool *peers.Pool) *Monitor {
+	return &Monitor{
+		opts: opts, replicas: replicas, catalog: known, peers: pool,
+		log: opts.Log, behind: opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second}),
+		lowSpace: make(chan struct{}, 1),
+	}
+}
+
+// Run watches this node's disk and key history, and reclaims space, until ctx is done.
+func (m *Monitor) Run(ctx context.Context) {
+	var work sync.WaitGroup
+	work.Go(func() { m.watchDisk(ctx) })
+	work.Go(func() { m.reclaimWhileLow(ctx) })
+	work.Go(func() { m.watchHistory(ctx) })
+	work.Wait()
+}
+
+// Usage returns the space on this node's disk as of the last check.
+func (m *Monitor) Usage() Usage {
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+	return m.ledger.mu.own
+}
+
+// Alarms returns the sorted names of the nodes that are low on disk space or over their quota.
+func (m *Monitor) Alarms() []string { return m.ledger.shortNodes() }
+
+// ServeStatus carries out the parts of another node's status request that concern disk space, and
+// fills in those parts of the response.
+func (m *Monitor) ServeStatus(ctx context.Context, req *peerv1.StatusRequest, response *peerv1.StatusResponse) error {
+	if err := m.serveAlarm(ctx, req); err != nil {
+		return err
+	}
+	own := m.Usage()
+	response.NoSpace = own.Short
+	if spare, watched := own.spare(); watched {
+		response.SpareBytes = &spare
+	}
+	if r, ok := m.replicas.Replica(req.GetSnapshotShardId()); ok {
+		response.SnapshotBytes = r.State().SnapshotBytes()
+	}
+	return nil
+}

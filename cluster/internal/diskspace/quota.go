@@ -1,0 +1,139 @@
+package diskspace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/internal/pause"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// beforeAlarmTimeout limits how long a node reclaims space before it raises the alarm.
+const beforeAlarmTimeout = 500 * time.Millisecond
+
+// catchUpTimeout limits how long a node that is over its quota waits for the deletes and
+// compactions that it has not applied yet, before it defragments.
+const catchUpTimeout = 2 * time.Second
+
+// StateBytes returns the size of this node's replicas: their tables, and the writes that are still
+// in memory. The status, the metrics and the quota all use it.
+func (m *Monitor) StateBytes() (bytes int64) {
+	for _, s := range m.replicas.All() {
+		bytes += s.State().DiskBytes()
+	}
+	return bytes
+}
+
+// watchQuota compares the state with the quota periodically until ctx is done.
+func (m *Monitor) watchQuota(ctx context.Context) {
+	for m.measureQuota(ctx); pause.For(ctx, checkPause); {
+		m.measureQuota(ctx)
+	}
+}
+
+// measureQuota compares the state with the quota. checkDisk acts on the result.
+func (m *Monitor) measureQuota(ctx context.Context) {
+	m.ledger.measuring.Lock()
+	defer m.ledger.measuring.Unlock()
+	over := func() bool { return m.StateBytes() > m.opts.Quota }
+	if !m.ledger.overQuota.Load() {
+		// Overwritten records and uncompressed writes in memory must not raise an alarm that
+		// would end a moment later. So flush first, then rewrite tables for a limited time.
+		ctx, cancel := context.WithTimeout(ctx, beforeAlarmTimeout)
+		defer cancel()
+		for _, least := range []int64{math.MaxInt64, 0} {
+			for _, s := range m.replicas.All() {
+				if !over() {
+					return
+				}
+				reclaim(ctx, s, least)
+			}
+		}
+	}
+	m.ledger.overQuota.Store(over())
+}
+
+// catchUp waits until this node has applied what was acknowledged before the call, if there is a quorum.
+func (m *Monitor) catchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	for _, s := range m.replicas.All() {
+		if err := s.CatchUp(ctx); err != nil {
+			s.Log().Debug().Err(err).Msg("defragmenting without the latest writes")
+			return
+		}
+	}
+}
+
+// recheckQuota ends the quota's alarm on all nodes if the state fits again.
+func (m *Monitor) recheckQuota(ctx context.Context) error {
+	if m.opts.Quota <= 0 || m.opts.MinFree == nil {
+		return nil
+	}
+	m.measureQuota(ctx)
+	if err := m.checkDisk(ctx); !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	return nil
+}
+
+// announceSpace tells the other nodes that this node's alarm has ended, and waits for them. A node
+// that misses this finds out at its next poll.
+func (m *Monitor) announceSpace(ctx context.Context) {
+	var asking sync.WaitGroup
+	for _, node := range m.catalog.Nodes() {
+		if p := m.peers.Get(node.GetName()); p != nil {
+			asking.Go(func() {
+				if _, err := p.Status(ctx, &peerv1.StatusRequest{RecheckNode: m.opts.Name}); err != nil {
+					m.log.Debug().Err(err).Str("peer", p.Name()).Msg("cannot announce the end of the NOSPACE alarm")
+				}
+			})
+		}
+	}
+	asking.Wait()
+}
+
+// serveAlarm carries out the parts of another node's status request that concern the alarm.
+func (m *Monitor) serveAlarm(ctx context.Context, req *peerv1.StatusRequest) error {
+	if p := m.peers.Get(req.GetRecheckNode()); p != nil {
+		return m.poll(ctx, p)
+	}
+	if req.GetReclaim() && m.Usage().Short {
+		return m.Defragment(ctx)
+	}
+	return nil
+}
+
+// Disarm defragments all nodes that have a NOSPACE alarm. When it returns, the alarms of those that
+// are within their quota again have ended on all reachable nodes.
+func (m *Monitor) Disarm(ctx context.Context) error {
+	names := m.ledger.shortNodes()
+	failed := make([]error, len(names))
+	var working sync.WaitGroup
+	for i, name := range names {
+		working.Go(func() { failed[i] = m.disarm(ctx, name) })
+	}
+	working.Wait()
+	return errors.Join(failed...)
+}
+
+func (m *Monitor) disarm(ctx context.Context, name string) error {
+	p := m.peers.Get(name)
+	if p == nil {
+		return m.Defragment(ctx)
+	}
+	err := p.Reclaim(ctx)
+	if err == nil {
+		err = m.poll(ctx, p)
+	}
+	if err != nil {
+		m.log.Warn().Err(err).Str("peer", name).Msg("cannot defragment the node to end its NOSPACE alarm")
+		return fmt.Errorf("%w: node %s did not respond", api.ErrUnavailable, name)
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+package diskspace
+
+import (
+	"context"
+
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// AdmitSnapshot reports whether this node's disk has room to replace its replica's state
+// by a snapshot from another replica, and logs if it does not. Until that is done, the disk
+// holds the old state, the snapshot and the new state. A disk that fills up meanwhile would
+// stop the writes of the whole cluster, and then this node (promise S3); without the
+// snapshot, it only stays behind.
+func (m *Monitor) AdmitSnapshot(ctx context.Context, shard, from uint64) bool {
+	free, total, err := m.opts.Stat(string(m.opts.Dir))
+	if err != nil {
+		return true
+	}
+	need := 2 * m.snapshotBytes(ctx, from, shard)
+	if m.opts.MinFree != nil {
+		need += m.opts.MinFree(total)
+	}
+	if free >= need {
+		return true
+	}
+	m.behind.Warn().Uint64("shard", shard).Int64("free_bytes", free).Int64("needed_bytes", need).
+		Msg("this node is behind and cannot catch up, because its disk has no room for a second copy of the state; give it room")
+	return false
+}
+
+// snapshotBytes returns the approximate size of a snapshot from another replica, 0 if its
+// node does not tell.
+func (m *Monitor) snapshotBytes(ctx context.Context, from, shard uint64) int64 {
+	p := m.peers.ByReplica(from)
+	if p == nil {
+		return 0
+	}
+	answer, err := p.Status(ctx, &peerv1.StatusRequest{SnapshotShardId: shard})
+	if err != nil {
+		return 0
+	}
+	return answer.GetSnapshotBytes()
+}

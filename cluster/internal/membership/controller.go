@@ -1,0 +1,116 @@
+package membership
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/leadership"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/internal/router"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// pollPause is the time between two checks of another node's progress.
+const pollPause = 50 * time.Millisecond
+
+// Options has the components and settings that a Controller uses.
+type Options struct {
+	Replicas   *replica.Host
+	Catalog    *catalog.Catalog
+	Peers      *peers.Pool
+	Router     *router.Router
+	Leadership *leadership.Transfers
+	// ElectionTimeout is how long a learner may take to catch up before it is promoted.
+	ElectionTimeout time.Duration
+	// Stopping is done when the node begins to reject calls.
+	Stopping context.Context
+	Log      zerolog.Logger
+}
+
+// Controller changes the membership. It keeps no state besides the node table, and is safe for
+// concurrent use. If a change does not take effect in time, its methods return api.ErrUnavailable,
+// and the change continues.
+type Controller struct {
+	self            string // this node's name
+	replicas        *replica.Host
+	catalog         *catalog.Catalog
+	peers           *peers.Pool
+	router          *router.Router
+	leadership      *leadership.Transfers
+	electionTimeout time.Duration
+	stopping        context.Context
+	log             zerolog.Logger
+}
+
+// New returns the controller of a node.
+func New(opts Options) *Controller {
+	return &Controller{
+		self: opts.Catalog.Identity().Name, replicas: opts.Replicas, catalog: opts.Catalog, peers: opts.Peers,
+		router: opts.Router, leadership: opts.Leadership, electionTimeout: opts.ElectionTimeout,
+		stopping: opts.Stopping, log: opts.Log,
+	}
+}
+
+// Run reconciles the Raft membership with the node table whenever this node leads the system shard,
+// until ctx is done.
+func (c *Controller) Run(ctx context.Context) { c.catalog.Reconcile(ctx, c.reconcileAll) }
+
+// Member is a node of the cluster: its record in the system shard and its current
+// status.
+type Member struct {
+	Node *logv1.Node
+	// Reachable reports whether the node answered on its peer port.
+	Reachable bool
+	// Shards is the node's view of its replicas, if it is reachable.
+	Shards []api.ShardStatus
+}
+
+// List returns the members, by name, each with its current status.
+func (c *Controller) List(ctx context.Context) ([]Member, error) {
+	ctx, cancel := api.WithDefaultTimeout(ctx)
+	defer cancel()
+	answer, err := c.router.Query(ctx, api.SystemShard, api.ReadOptions{},
+		&queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{}}})
+	if err != nil {
+		return nil, err
+	}
+	nodes := catalog.WithUnstarted(answer.GetListNodes().GetNodes(), c.catalog.Unstarted())
+	members := make([]Member, len(nodes))
+	var asking sync.WaitGroup
+	for i, node := range nodes {
+		members[i].Node = node
+		asking.Go(func() {
+			shards, err := c.peers.Shards(ctx, node.GetName())
+			members[i].Shards, members[i].Reachable = shards, err == nil
+		})
+	}
+	asking.Wait()
+	return members, nil
+}
+
+// nodes returns the node table with everything that is acknowledged, including the nodes that
+// were removed.
+func (c *Controller) nodes(ctx context.Context) ([]*logv1.Node, error) {
+	answer, err := c.router.Query(ctx, api.SystemShard, api.ReadOptions{},
+		&queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}})
+	return answer.GetListNodes().GetNodes(), err
+}
+
+// record returns the record of a node with everything that is acknowledged, nil if there is
+// none.
+func (c *Controller) record(ctx context.Context, name string) (*logv1.Node, error) {
+	nodes, err := c.nodes(ctx)
+	for _, node := range nodes {
+		if node.GetName() == name {
+			return node, err
+		}
+	}
+	return nil, err
+}

@@ -1,0 +1,88 @@
+package peerport
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/leadership"
+	"github.com/conclavehq/conclave/cluster/internal/registration"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/internal/router"
+	"github.com/conclavehq/conclave/cluster/leader"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
+)
+
+// Node has the components that serve the calls of other nodes.
+type Node struct {
+	Replicas   *replica.Host
+	Catalog    *catalog.Catalog
+	Disk       *diskspace.Monitor
+	Router     *router.Router
+	Leadership *leadership.Transfers
+	Registrar  *registration.Registrar
+	// Version and EtcdURLs are reported in the node's status.
+	Version  string
+	EtcdURLs []string
+}
+
+// service implements PeerService. Server.servePeer has checked the caller.
+type service struct{ node Node }
+
+var _ peerv1connect.PeerServiceHandler = service{}
+
+// Propose implements PeerService.
+func (s service) Propose(ctx context.Context, stream *connect.BidiStream[peerv1.ProposeRequest, peerv1.ProposeResponse]) error {
+	return s.node.Router.ServeProposals(ctx, stream)
+}
+
+// Identify implements PeerService.
+func (s service) Identify(ctx context.Context, req *peerv1.IdentifyRequest) (*peerv1.IdentifyResponse, error) {
+	return s.node.Registrar.Identify(ctx, req), nil
+}
+
+// Hash implements PeerService.
+func (s service) Hash(ctx context.Context, req *peerv1.HashRequest) (*peerv1.HashResponse, error) {
+	r, ok := s.node.Replicas.Replica(req.GetShardId())
+	if !ok {
+		return nil, connect.NewError(connect.CodeNotFound, api.ErrNoShard)
+	}
+	hash, err := r.Hash(ctx, req.GetIndex())
+	if err != nil {
+		return nil, connect.NewError(connect.CodeUnavailable, err)
+	}
+	return &peerv1.HashResponse{Ready: true, Hash: hash}, nil
+}
+
+// Status implements PeerService.
+func (s service) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.StatusResponse, error) {
+	response := &peerv1.StatusResponse{Name: s.node.Catalog.Identity().Name, Version: s.node.Version, EtcdUrls: s.node.EtcdURLs}
+	if err := s.node.Disk.ServeStatus(ctx, req, response); err != nil {
+		return nil, connect.NewError(connect.CodeUnavailable, err)
+	}
+	for _, r := range s.node.Replicas.All() {
+		info, _ := r.Leadership()
+		response.Shards = append(response.Shards, &peerv1.ShardStatus{
+			ShardId: r.Shard(), AppliedIndex: r.State().Applied(), Term: info.Term,
+			LeaderReplicaId: info.Leader, IsLeader: info.Leader == r.ID(),
+		})
+	}
+	return response, nil
+}
+
+// TransferLeader implements PeerService.
+func (s service) TransferLeader(ctx context.Context, req *peerv1.TransferLeaderRequest) (*peerv1.TransferLeaderResponse, error) {
+	r, ok := s.node.Replicas.Replica(req.GetShardId())
+	to := s.node.Catalog.Node(s.node.Catalog.NameOf(req.GetToReplicaId()))
+	if !ok || to == nil || !r.Leads() {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, leader.ErrNotApplied)
+	}
+	if err := s.node.Leadership.Yield(ctx, r, to); err != nil {
+		return nil, connect.NewError(connect.CodeUnavailable, err)
+	}
+	return &peerv1.TransferLeaderResponse{}, nil
+}

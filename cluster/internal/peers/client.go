@@ -1,0 +1,76 @@
+package peers
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
+)
+
+// The limits that both ends of a peer connection apply.
+const (
+	// A peer that sends nothing for PingAfter is pinged, and its connection is closed if no
+	// response arrives within PingTimeout.
+	PingAfter   = time.Second
+	PingTimeout = 2 * time.Second
+	// MaxMessage limits a message between nodes.
+	MaxMessage = 64 << 20
+	// MaxUnauthenticatedMessage limits a message from or to a node that is not known as a member.
+	MaxUnauthenticatedMessage = 64 << 10
+)
+
+// Client calls other nodes under the identity of its catalog. It is safe for concurrent use.
+type Client struct {
+	network Network
+	catalog *catalog.Catalog
+	id      datadir.Identity
+	// token is the configured cluster token, which may differ from that of the identity.
+	token string
+	http  *http.Client
+}
+
+// NewClient returns a client that uses HTTP/2 with and without TLS, so that calls and a stream
+// share one connection.
+func NewClient(network Network, known *catalog.Catalog, token string) *Client {
+	c := &Client{network: network, catalog: known, id: known.Identity(), token: token}
+	protocols := new(http.Protocols)
+	protocols.SetHTTP2(true)
+	protocols.SetUnencryptedHTTP2(true)
+	c.http = &http.Client{Transport: &introducing{
+		header: http.Header{
+			clusterHeader:     {api.FormatID(c.id.ClusterID)},
+			nodeHeader:        {c.id.Name},
+			incarnationHeader: {api.FormatID(c.id.Incarnation)},
+			peerURLHeader:     {known.PeerURL()},
+		},
+		next: &http.Transport{
+			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+				return c.Connect(ctx, addr)
+			},
+			DialTLSContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+				return c.Connect(ctx, "https://"+addr, "h2")
+			},
+			Protocols:       protocols,
+			IdleConnTimeout: time.Minute,
+			HTTP2:           &http.HTTP2Config{SendPingTimeout: PingAfter, PingTimeout: PingTimeout},
+		},
+	}}
+	return c
+}
+
+// Close closes the client's idle connections.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// service returns a client for the PeerService at a URL.
+func (c *Client) service(url string) peerv1connect.PeerServiceClient {
+	return peerv1connect.NewPeerServiceClient(c.http, url,
+		connect.WithReadMaxBytes(MaxMessage),
+		connect.WithAcceptCompression("gzip", nil, nil))
+}

@@ -1,0 +1,101 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// IdentifyTimeout is how long a peer may take to respond to Identify.
+const IdentifyTimeout = time.Second
+
+// Identify asks the node at a URL who it is, and what it knows about this node.
+func (c *Client) Identify(ctx context.Context, url string) (*peerv1.IdentifyResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, IdentifyTimeout)
+	defer cancel()
+	return c.service(url).Identify(ctx, &peerv1.IdentifyRequest{ClusterId: c.id.ClusterID, Name: c.id.Name})
+}
+
+// IdentifyAny returns the first response to Identify from one of some URLs, nil if there is none.
+func (c *Client) IdentifyAny(ctx context.Context, urls ...string) *peerv1.IdentifyResponse {
+	for _, url := range urls {
+		if url == "" {
+			continue
+		}
+		if response, err := c.Identify(ctx, url); err == nil {
+			return response
+		}
+	}
+	return nil
+}
+
+// Report is what a configured peer knows about this node: a response, or an error.
+type Report struct {
+	Peer     api.Peer
+	Response *peerv1.IdentifyResponse
+	Err      error
+	// Etcd reports whether the peer is an etcd server. Only FindEtcd sets it.
+	Etcd bool
+}
+
+// Survey sends Identify to the other nodes of the configuration, in parallel. With ownURL, a
+// member that was added without a name at that URL gets this node's name. The survey ends
+// early after a response for which enough, if not nil, returns true.
+func (c *Client) Survey(ctx context.Context, ownURL string, enough func(*peerv1.IdentifyResponse) bool) []Report {
+	ctx, cancel := context.WithTimeout(ctx, IdentifyTimeout)
+	defer cancel()
+	var reports []Report
+	for _, p := range c.catalog.Configured() {
+		if p.Name != c.id.Name {
+			reports = append(reports, Report{Peer: p})
+		}
+	}
+	var asking sync.WaitGroup
+	for i := range reports {
+		r := &reports[i]
+		asking.Go(func() {
+			r.Response, r.Err = c.askAbout(ctx, r.Peer.URL, ownURL)
+			if r.Err == nil && enough != nil && enough(r.Response) {
+				cancel()
+			}
+		})
+	}
+	asking.Wait()
+	return reports
+}
+
+// askAbout asks a node of any cluster what it knows about this node.
+func (c *Client) askAbout(ctx context.Context, url, ownURL string) (*peerv1.IdentifyResponse, error) {
+	service := c.service(url)
+	req := &peerv1.IdentifyRequest{
+		ClusterId: c.id.ClusterID, Name: c.id.Name, PeerUrl: ownURL, TokenId: datadir.TokenID(c.token),
+	}
+	answer, err := service.Identify(ctx, req)
+	if err != nil || answer.GetClusterId() == c.id.ClusterID || answer.GetSameToken() {
+		return answer, err
+	}
+	req.ClusterId = answer.GetClusterId() // a node only responds in full to a request for its own cluster
+	return service.Identify(ctx, req)
+}
+
+// FindEtcd marks the peers that did not respond because they are etcd servers.
+func (c *Client) FindEtcd(ctx context.Context, reports []Report) {
+	var asking sync.WaitGroup
+	for i := range reports {
+		if r := &reports[i]; r.Err != nil && !timedOut(r.Err) {
+			asking.Go(func() { r.Etcd = c.network.ServedByEtcd(ctx, r.Peer.URL) })
+		}
+	}
+	asking.Wait()
+}
+
+func timedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || connect.CodeOf(err) == connect.CodeDeadlineExceeded
+}

@@ -1,0 +1,121 @@
+package peers
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
+)
+
+// StatusTimeout is how long a node may take to return its status.
+const StatusTimeout = time.Second
+
+// Peer is another node of the cluster. It is safe for concurrent use.
+type Peer struct {
+	name     string
+	client   *Client
+	replicas *replica.Host
+	calls    *forwarder
+	// etcdURLs are from the node's last status; nil before the first one.
+	etcdURLs atomic.Pointer[[]string]
+	// stop ends the goroutines of this peer.
+	stop context.CancelFunc
+
+	mu  sync.Mutex
+	url string
+}
+
+// Name returns the node's name.
+func (p *Peer) Name() string { return p.name }
+
+// URL returns the node's current peer URL.
+func (p *Peer) URL() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.url
+}
+
+func (p *Peer) setURL(url string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.url = url
+}
+
+// service returns a client for the peer's current address.
+func (p *Peer) service() peerv1connect.PeerServiceClient { return p.client.service(p.URL()) }
+
+// Proposal is an encoded command that is forwarded.
+type Proposal struct {
+	Command []byte
+	// Repeatable is set if the command has a request ID, and so is idempotent.
+	Repeatable bool
+}
+
+// Forwarded is the outcomes of commands that were forwarded together.
+type Forwarded struct{ group *forwardGroup }
+
+// Outcome returns the outcome of the i-th command. After leader.ErrNotApplied, api.ErrOverloaded
+// and api.ErrNoSpace, the command was certainly not applied.
+func (f Forwarded) Outcome(i int) (*logv1.Result, error) {
+	return f.group.calls[i].result, f.group.calls[i].err
+}
+
+// Forward has the peer propose commands, and waits until all have an outcome. Closing lost ends
+// the wait as ctx does, but only for repeatable commands. An error applies to all commands.
+func (p *Peer) Forward(ctx context.Context, shard uint64, proposals []Proposal, lost <-chan struct{}) (Forwarded, error) {
+	group, err := p.calls.propose(ctx, shard, proposals, lost)
+	return Forwarded{group}, err
+}
+
+// Status returns the node's status. It also records the progress of its replicas and its URLs for
+// etcd clients.
+func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.StatusResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, StatusTimeout)
+	defer cancel()
+	response, err := p.service().Status(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	for _, theirs := range response.GetShards() {
+		if r, ok := p.replicas.Replica(theirs.GetShardId()); ok {
+			r.SetProgress(p.name, theirs.GetAppliedIndex())
+		}
+	}
+	urls := response.GetEtcdUrls()
+	p.etcdURLs.Store(&urls)
+	return response, nil
+}
+
+// EtcdURLs returns the URLs of the node's port for etcd clients, as of its last status.
+func (p *Peer) EtcdURLs() []string {
+	if urls := p.etcdURLs.Load(); urls != nil {
+		return *urls
+	}
+	return nil
+}
+
+// Reclaim has the node defragment if it is low on disk space, and waits until it has.
+func (p *Peer) Reclaim(ctx context.Context) error {
+	_, err := p.service().Status(ctx, &peerv1.StatusRequest{Reclaim: true})
+	return err
+}
+
+// Hash returns the hash of the node's replica of a shard at a log index.
+func (p *Peer) Hash(ctx context.Context, shard, index uint64) (string, error) {
+	response, err := p.service().Hash(ctx, &peerv1.HashRequest{ShardId: shard, Index: index})
+	if err == nil && !response.GetReady() {
+		err = replica.ErrHashUnknown
+	}
+	return response.GetHash(), err
+}
+
+// TransferLeader asks the node to transfer its leadership of a shard to a replica.
+func (p *Peer) TransferLeader(ctx context.Context, shard, to uint64) error {
+	_, err := p.service().TransferLeader(ctx, &peerv1.TransferLeaderRequest{ShardId: shard, ToReplicaId: to})
+	return err
+}

@@ -1,0 +1,58 @@
+package peers
+
+import (
+	"context"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// LocalShards returns this node's view of its replicas.
+func (p *Pool) LocalShards() []api.ShardStatus {
+	var shards []api.ShardStatus
+	for _, r := range p.replicas.All() {
+		info, _ := r.Leadership()
+		shards = append(shards, api.ShardStatus{
+			Shard: r.Shard(), Applied: r.State().Applied(), Term: info.Term, Epoch: r.State().Epoch(),
+			Leader: p.catalog.NameOf(info.Leader), IsLeader: info.Leader == r.ID(), Elections: r.Elections(),
+		})
+	}
+	return shards
+}
+
+// Shards returns a member's view of its replicas. The member may be this node.
+func (p *Pool) Shards(ctx context.Context, name string) ([]api.ShardStatus, error) {
+	if name == p.client.id.Name {
+		return p.LocalShards(), nil
+	}
+	peer := p.Get(name)
+	if peer == nil {
+		return nil, api.ErrUnavailable
+	}
+	response, err := peer.Status(ctx, &peerv1.StatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	shards := make([]api.ShardStatus, 0, len(response.GetShards()))
+	for _, s := range response.GetShards() {
+		shards = append(shards, api.ShardStatus{
+			Shard: s.GetShardId(), Applied: s.GetAppliedIndex(), Term: s.GetTerm(),
+			Leader: p.catalog.NameOf(s.GetLeaderReplicaId()), IsLeader: s.GetIsLeader(),
+		})
+	}
+	return shards, nil
+}
+
+// Applied returns a member's applied index in a shard.
+func (p *Pool) Applied(ctx context.Context, name string, shard uint64) (uint64, error) {
+	shards, err := p.Shards(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	for _, status := range shards {
+		if status.Shard == shard {
+			return status.Applied, nil
+		}
+	}
+	return 0, api.ErrNoShard
+}

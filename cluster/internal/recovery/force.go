@@ -1,0 +1,240 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	dbsm "github.com/lni/dragonboat/v4/statemachine"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/seed"
+	"github.com/conclavehq/conclave/internal/restored"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+// replicaSkip is how many nodes the lost nodes may have added.
+const replicaSkip = 1000
+
+// Force applies --force-new-cluster to a data directory with an identity, and returns the identity
+// that it has afterwards. With the flag, this node becomes a cluster of its own after a permanent
+// quorum loss. The flag applies once, because it tends to stay in the configuration; a start
+// without it arms it again. client has the identity id.
+func Force(ctx context.Context, opts *Options, id datadir.Identity, client *peers.Client) (datadir.Identity, error) {
+	switch {
+	case opts.ForceNewCluster && id.Forced:
+		opts.Log.Warn().Msg("--force-new-cluster has no effect, because it was there at the last start already: remove it")
+		return id, nil
+	case opts.ForceNewCluster:
+	case id.Forced:
+		id.Forced = false
+		return id, opts.Dir.SaveIdentity(id)
+	default:
+		return id, nil
+	}
+	if !id.Complete {
+		return id, fmt.Errorf("--force-new-cluster: the data directory %s is not complete, so there is nothing to go on from", opts.Dir)
+	}
+	if err := opts.Dir.CheckComplete(id); err != nil {
+		return id, err
+	}
+	if err := opts.Dir.AdoptHostname(); err != nil {
+		return id, err
+	}
+	loss, err := (&forcing{opts: opts, id: id, client: client}).stage(ctx)
+	if err != nil {
+		return id, err
+	}
+	if loss == "" {
+		opts.Log.Warn().Msg("--force-new-cluster has no effect, because this node is its whole cluster: remove it")
+		id.Forced = true
+		return id, opts.Dir.SaveIdentity(id)
+	}
+	if err := opts.Dir.Exchange(ctx, opts.Log); err != nil {
+		return id, err
+	}
+	next, err := opts.Dir.Identity()
+	if err != nil {
+		return id, err
+	}
+	opts.Log.Warn().Str("cluster", api.FormatID(next.ClusterID)).Msgf("this node is a new cluster now; %s. "+
+		"Add the others with `conclave member add` and empty data directories. "+
+		"The data as it was is in %s: delete it when you are sure", loss, opts.Dir.Replaced(id))
+	return *next, nil
+}
+
+// forcing is one application of --force-new-cluster. id is the identity in the old cluster.
+type forcing struct {
+	opts   *Options
+	id     datadir.Identity
+	client *peers.Client
+}
+
+// stage builds the data of the new cluster in the staging directory, and returns what may be lost. If this node is
+// the only one of its cluster, it returns nothing.
+func (f *forcing) stage(ctx context.Context) (loss string, err error) {
+	shards := make(map[uint64]*survivor)
+	defer func() {
+		for _, r := range shards {
+			err = errors.Join(err, r.Close())
+		}
+	}()
+	size := int64(0)
+	for _, id := range f.id.Shards() {
+		r, err := openSurvivor(f.opts, &f.id, id)
+		if err != nil {
+			return "", err
+		}
+		shards[id] = r
+		size += r.SnapshotBytes()
+	}
+	if free, _, err := f.opts.Stat(string(f.opts.Dir)); err == nil && free < size {
+		return "", fmt.Errorf("--force-new-cluster makes a copy of the state, which needs %d MiB, and the disk of %s has %d MiB: make room first",
+			size>>20, f.opts.Dir, free>>20)
+	}
+	host, err := replica.OpenIsolated(f.opts.Dir, f.id, f.opts.AdvertisePeerURL, f.opts.Tick)
+	if err != nil {
+		return "", err
+	}
+	defer host.Close()
+	for _, id := range f.id.Shards() {
+		if err := shards[id].openLog(host, &f.id); err != nil {
+			return "", err
+		}
+	}
+	nodes, err := f.lastNodes(ctx, shards[api.SystemShard])
+	if err != nil {
+		return "", err
+	}
+	if alone, err := f.checkLost(ctx, nodes); err != nil || alone {
+		return "", err
+	}
+
+	next := f.nextIdentity(nodes)
+	founded := &founding{
+		opts: f.opts, dir: f.opts.Dir.Staging(), id: next,
+		nodes: []*logv1.Node{{
+			Name: next.Name, Incarnation: next.Incarnation, Generation: next.Generation, ReplicaId: next.ReplicaID,
+			PeerUrl: f.opts.AdvertisePeerURL, Format: entry.Format,
+		}},
+	}
+	now := time.Now()
+	for _, id := range f.id.Shards() {
+		founded.floor, founded.skip = restored.Jump(shards[id].latest(), now)
+		from, err := shards[id].origin(ctx)
+		if err != nil {
+			return "", err
+		}
+		if err := founded.make(ctx, id, from); err != nil {
+			return "", err
+		}
+		if err := datadir.Step(ctx, f.opts.Log, "made a shard of the new cluster"); err != nil {
+			return "", err
+		}
+	}
+	loss = "what only the lost nodes had is lost: the last writes, releases and grants"
+	if at := shards[f.id.DataShards[0]].latest(); !at.IsZero() {
+		loss += ", of about " + at.UTC().Format("2006-01-02 15:04:05 MST") + " and later"
+	}
+	return loss, founded.dir.SaveIdentity(next)
+}
+
+// lastNodes returns all nodes that ever were in the cluster, by the end of the log.
+func (f *forcing) lastNodes(ctx context.Context, system *survivor) (nodes []*logv1.Node, err error) {
+	from, err := system.origin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	scratch := string(f.opts.Dir.Staging())
+	defer func() { err = errors.Join(err, from.state.Close(), os.RemoveAll(scratch)) }()
+	var machine replica.Machine
+	_, err = seed.Grow(func() dbsm.IOnDiskStateMachine {
+		machine = f.opts.NewMachine(replica.MachineConfig{
+			Shard: api.SystemShard, Dir: scratch, Results: func(uint64, []*logv1.Result) {}, Log: f.opts.Log,
+		})
+		return machine
+	}, from.state, func(dbsm.IOnDiskStateMachine) error {
+		if err := from.replay(machine); err != nil {
+			return err
+		}
+		answer, err := machine.Query(ctx, &queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}})
+		nodes = answer.GetListNodes().GetNodes()
+		return err
+	})
+	return nodes, err
+}
+
+// checkLost fails if a majority of the nodes can still answer. alone reports whether there is
+// no other node.
+func (f *forcing) checkLost(ctx context.Context, nodes []*logv1.Node) (alone bool, err error) {
+	urls, voters := make(map[string]string), make(map[string]bool)
+	for _, name := range f.id.Members {
+		urls[name], voters[name] = f.opts.configuredURL(name), true
+	}
+	for _, node := range nodes {
+		name := node.GetName()
+		urls[name] = node.GetPeerUrl()
+		voters[name] = !node.GetLearner() && !(node.GetJoinsAsLearner() && node.GetStage() == logv1.Node_STAGE_ADDING)
+		if node.GetStage() == logv1.Node_STAGE_REMOVED {
+			delete(urls, name)
+			delete(voters, name)
+		}
+	}
+	reached := []string{}
+	votes, all := 0, 0
+	for name, url := range urls {
+		answer := &peerv1.IdentifyResponse{ClusterId: f.id.ClusterID, Name: name}
+		if name != f.id.Name {
+			answer = f.client.IdentifyAny(ctx, url, f.opts.configuredURL(name))
+		}
+		if answer.GetFormerClusterId() == f.id.ClusterID {
+			return false, fmt.Errorf("--force-new-cluster: node %q has made a new cluster from this one already: "+
+				"join that one with an empty data directory, as `conclave member add` says", answer.GetName())
+		}
+		here := answer.GetClusterId() == f.id.ClusterID && answer.GetName() == name
+		if here && name != f.id.Name {
+			reached = append(reached, name)
+		}
+		if voters[name] {
+			all++
+			if here {
+				votes++
+			}
+		}
+	}
+	if len(reached) > 0 && votes > all/2 {
+		slices.Sort(reached)
+		return false, fmt.Errorf("--force-new-cluster: %s can be reached, so a majority of the nodes is there: start this one without the flag",
+			strings.Join(reached, ", "))
+	}
+	return len(urls) == 1, nil
+}
+
+// nextIdentity returns this node's identity in a new cluster. No other cluster that is made of this
+// one gets the same ID.
+func (f *forcing) nextIdentity(nodes []*logv1.Node) datadir.Identity {
+	next := f.id
+	next.ClusterID = max(1, rand.Uint64())
+	next.Former, next.Seeded = f.id.ClusterID, true
+	next.Members = []string{next.Name}
+	next.Incarnation = max(1, rand.Uint64())
+	next.Generation = 1
+	next.ReplicaID = uint64(len(f.id.Members))
+	for _, node := range nodes {
+		next.ReplicaID = max(next.ReplicaID, node.GetReplicaId(), node.GetRemovedReplicaId())
+	}
+	next.ReplicaID += replicaSkip
+	next.Join, next.Learner, next.Forced = false, false, true
+	return next
+}

@@ -1,0 +1,130 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	dbsm "github.com/lni/dragonboat/v4/statemachine"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/seed"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// founding makes the data directory of a node in a new cluster, whose shards begin with the
+// state that they had in another one. Before anybody can reach that state, Refound has seen to
+// it that nothing which the other cluster gave out comes twice.
+type founding struct {
+	opts *Options
+	dir  datadir.Dir
+	id   datadir.Identity // of the node
+	// nodes are all nodes of the new cluster.
+	nodes []*logv1.Node
+	// skip, floor and endSessions are those of Refound. A backup also brings the history of its keys.
+	skip, floor int64
+	endSessions bool
+	// continues is set if the other cluster ended with this state, so its revisions continue.
+	continues bool
+	// system are further commands for the system shard, and format is their command format.
+	system []*logv1.Command
+	format uint32
+	// namespaces are those of each shard, known once the system shard is made.
+	namespaces map[uint64][]uint32
+}
+
+// origin is what a shard begins with: a snapshot, and the entries of the log that it lacks.
+type origin struct {
+	// state is nil if the state is in the replica's directory already.
+	state io.ReadCloser
+	// replay applies the entries; nil if there are none. last is the end of the log, and term
+	// the latest of its terms.
+	replay     func(replica.Machine) error
+	last, term uint64
+}
+
+// make makes the node's replica of a shard. The system shard comes first.
+func (f *founding) make(ctx context.Context, shard uint64, from origin) error {
+	if from.state != nil {
+		defer func() { _ = from.state.Close() }()
+	}
+	w := &offlineLog{format: f.format}
+	open := func() dbsm.IOnDiskStateMachine {
+		return w.open(f.opts, shard, f.id.ReplicaID, f.dir.State(shard, f.id.ReplicaID), from.state == nil)
+	}
+	index, err := seed.Grow(open, from.state, func(dbsm.IOnDiskStateMachine) error {
+		if from.replay != nil {
+			if err := from.replay(w.machine); err != nil {
+				return err
+			}
+		}
+		w.epoch, w.last = max(from.term, w.machine.Epoch())+1, max(from.last, w.machine.Applied())
+		if shard == api.SystemShard {
+			return f.refoundSystem(ctx, w)
+		}
+		if f.continues {
+			return f.refound(w, nil)
+		}
+		return f.refound(w, f.namespaces[shard])
+	})
+	if err != nil {
+		return fmt.Errorf("cannot make shard %d: %w", shard, err)
+	}
+	if index != w.last {
+		return fmt.Errorf("the state of shard %d is at entry %d instead of %d", shard, index, w.last)
+	}
+	members := make(map[uint64]string)
+	for _, node := range f.nodes {
+		members[node.GetReplicaId()] = datadir.NodeHostID(f.id.ClusterID, node.GetName(), node.GetGeneration())
+	}
+	return seed.Plant(replica.HostConfig(f.dir, f.id, f.opts.AdvertisePeerURL, f.opts.Tick), seed.Replica{
+		Shard: shard, ID: f.id.ReplicaID, Index: index, Term: w.epoch, Members: members,
+	})
+}
+
+// refoundSystem makes the nodes those of the new cluster, and learns what namespaces there are.
+func (f *founding) refoundSystem(ctx context.Context, w *offlineLog) error {
+	refound := &logv1.Command{Body: &logv1.Command_Refound{Refound: &logv1.Refound{Skip: f.skip, Floor: f.floor, Nodes: f.nodes}}}
+	if _, err := w.apply(slices.Concat([]*logv1.Command{w.claim()}, f.system, []*logv1.Command{refound})...); err != nil {
+		return err
+	}
+	answer, err := w.machine.Query(ctx, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
+	if err != nil {
+		return err
+	}
+	f.namespaces = make(map[uint64][]uint32)
+	for _, ns := range answer.GetListNamespaces().GetNamespaces() {
+		if ns.GetState() == logv1.Namespace_STATE_ACTIVE {
+			f.namespaces[ns.GetShardId()] = append(f.namespaces[ns.GetShardId()], ns.GetId())
+		}
+	}
+	return nil
+}
+
+// refound takes the namespaces of a data shard into the new cluster.
+func (f *founding) refound(w *offlineLog, namespaces []uint32) error {
+	commands := []*logv1.Command{w.claim()}
+	for _, ns := range slices.Sorted(slices.Values(namespaces)) {
+		commands = append(commands, &logv1.Command{NamespaceId: ns, Body: &logv1.Command_Refound{
+			Refound: &logv1.Refound{Skip: f.skip, Floor: f.floor, EndSessions: f.endSessions, KeepHistory: f.endSessions},
+		}})
+	}
+	if _, err := w.apply(commands...); err != nil {
+		return err
+	}
+	for _, command := range commands[1:] {
+		expire := &logv1.Command{NamespaceId: command.GetNamespaceId(), Body: &logv1.Command_ExpireTimers{ExpireTimers: &logv1.ExpireTimers{}}}
+		for more := f.endSessions; more; {
+			results, err := w.apply(expire)
+			if err != nil {
+				return err
+			}
+			more = results[0].GetExpireTimers().GetMore()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package recovery
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/fileutil"
+	"github.com/conclavehq/conclave/internal/keys"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/snapshot"
+)
+
+// partBytes is the size at which Records ends a part. A log entry can hold one more record.
+const partBytes = 1 << 20
+
+// Staged is the namespace of a backup, in a state machine of its own that no log has. There it
+// is checked and made ready, before anything is written to the cluster.
+type Staged struct {
+	dir   string
+	log   offlineLog
+	id    uint32 // of the namespace
+	owned bool   // the owners of its sessions are users of this cluster
+	made  time.Time
+}
+
+// Stage reads a whole backup of one namespace into a temporary directory, for a restore into the
+// cluster with an ID. Close removes the directory.
+func Stage(ctx context.Context, opts *Options, cluster uint64, in io.Reader) (*Staged, error) {
+	r, err := backup.NewReader(bufio.NewReaderSize(in, restoreBuffer))
+	if err != nil {
+		return nil, err
+	}
+	ns := r.Header().Namespace
+	if ns == nil || len(r.Header().Shards) != 1 {
+		return nil, api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "this is not a backup of one namespace")
+	}
+	shard, state, err := r.Next()
+	if err != nil {
+		return nil, err
+	}
+	if err := fileutil.MkdirAll(opts.Dir.Scratch()); err != nil {
+		return nil, err
+	}
+	s := &Staged{id: ns.ID, made: r.Header().Made, owned: r.Header().Cluster == cluster}
+	if s.dir, err = os.MkdirTemp(opts.Dir.Scratch(), "restore-"); err != nil {
+		return nil, err
+	}
+	if err := s.fill(ctx, opts, shard, state); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	if _, _, err := r.Next(); !errors.Is(err, io.EOF) {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// fill makes the state machine of the state of the shard that the namespace was in.
+func (s *Staged) fill(ctx context.Context, opts *Options, shard uint64, state io.Reader) error {
+	if _, err := s.log.open(opts, shard, 1, s.dir, false).Open(ctx.Done()); err != nil {
+		return err
+	}
+	return s.log.machine.RecoverFromSnapshot(state, ctx.Done())
+}
+
+// Refound makes the namespace go on far above its revision: whoever held something does not
+// hold it any more. A record that makes no sense to the rules would panic.
+func (s *Staged) Refound(skip, floor int64) (err error) {
+	defer func() {
+		if odd := recover(); odd != nil {
+			err = fmt.Errorf("%w: %v", backup.ErrDamaged, odd)
+		}
+	}()
+	s.log.epoch, s.log.last = s.log.machine.Epoch()+1, s.log.machine.Applied()
+	f := &founding{skip: skip, floor: floor, endSessions: true}
+	return f.refound(&s.log, []uint32{s.id})
+}
+
+// Close removes the staged state.
+func (s *Staged) Close() error {
+	var err error
+	if s.log.machine != nil {
+		err = s.log.machine.Close()
+	}
+	return errors.Join(err, os.RemoveAll(s.dir))
+}
+
+// Records calls send for the records, in parts of about partBytes.
+func (s *Staged) Records(ctx context.Context, send func([]*logv1.StoredRecord) error) error {
+	token, err := s.log.machine.PrepareSnapshot()
+	if err != nil {
+		return err
+	}
+	out, in := io.Pipe()
+	defer func() { _ = out.Close() }() // ends the other goroutine
+	go func() { _ = in.CloseWithError(s.log.machine.SaveSnapshot(token, in, ctx.Done())) }()
+	r, err := snapshot.NewReader(out)
+	if err != nil {
+		return err
+	}
+	var part []*logv1.StoredRecord
+	for size := 0; ; {
+		key, value, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return send(part)
+		}
+		if err != nil {
+			return err
+		}
+		table := keys.TableOf(key)
+		ofRequests := table >= keys.DedupeClient && table <= keys.DedupeResults // those to the one are none to the other
+		if keys.NamespaceOf(key) != keys.Namespace(s.id) || ofRequests {
+			continue
+		}
+		record := &logv1.StoredRecord{Key: bytes.Clone(key[keys.HeaderLen-1:]), Value: bytes.Clone(value)}
+		if !s.owned {
+			record.Value = backup.WithoutOwner(key, value)
+		}
+		part = append(part, record)
+		if size += record.SizeVT(); size >= partBytes {
+			if err := send(part); err != nil {
+				return err
+			}
+			part, size = nil, 0
+		}
+	}
+}
+
+// Revision returns the revision of the staged namespace.
+func (s *Staged) Revision(ctx context.Context) (int64, error) {
+	answer, err := s.log.machine.Query(ctx, &queryv1.Query{NamespaceId: s.id, Body: &queryv1.Query_GetStatus{GetStatus: &queryv1.GetStatus{}}})
+	return answer.GetRevision(), err
+}
+
+// Made returns when the backup was taken.
+func (s *Staged) Made() time.Time { return s.made }
+
+// Clock returns the log clock of the staged namespace, in milliseconds.
+func (s *Staged) Clock() int64 { return s.log.machine.Clock() }

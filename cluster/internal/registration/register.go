@@ -1,0 +1,164 @@
+package registration
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/internal/pause"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+// register puts this node on record with its current addresses, and then waits until it finds
+// itself there, for the default namespace, and for a leader of every shard. After that the node is
+// part of the cluster and serves.
+func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
+	r.waitForOlder(ctx)
+	for {
+		cmd, complete := r.registration()
+		result, err := r.router.Propose(ctx, api.SystemShard, cmd)
+		if err == nil && result.GetRefusal() == nil {
+			if !complete {
+				work.Go(func() { r.registerStart(ctx) })
+			}
+			break
+		}
+		switch result.GetRefusal().GetReason() {
+		case logv1.Reason_REASON_UNSPECIFIED:
+		case logv1.Reason_REASON_NODE_REPLACED:
+			r.opts.Dir.WithdrawStart(r.history)
+			r.opts.Fatal(datadir.Lost(r.id.Name, result.GetRefusal().GetDetail()))
+			return
+		default:
+			r.opts.Fatal(errors.New("the cluster does not accept this node: " + result.GetRefusal().GetDetail()))
+			return
+		}
+		r.log.Debug().Err(err).Msg("cannot register this node yet")
+		if r.id.Join {
+			r.LearnNodes(ctx) // some peers may have been down at the start
+		}
+		if !pause.For(ctx, retryPause) {
+			return
+		}
+	}
+	for {
+		changed := r.catalog.Changed()
+		// Before it knows its own record, it takes its program for an old one.
+		if r.catalog.Node(r.id.Name).GetFormat() == entry.Format && r.catalog.Namespace(api.DefaultNamespace) != nil {
+			break
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+	for _, s := range r.replicas.All() {
+		if _, _, err := s.WaitLeader(ctx); err != nil {
+			return // stopping
+		}
+	}
+	close(r.ready)
+}
+
+// registration returns the command that puts this node on record. It includes the
+// node's start if all nodes know that field; complete reports whether it does.
+func (r *Registrar) registration() (cmd *logv1.Command, complete bool) {
+	node := &logv1.Node{
+		Name:        r.id.Name,
+		Incarnation: r.id.Incarnation,
+		Generation:  r.id.Generation,
+		ReplicaId:   r.id.ReplicaID,
+		PeerUrl:     r.catalog.PeerURL(),
+		ClientUrls:  r.opts.ClientURLs,
+		Version:     r.opts.Version,
+		Format:      entry.Format,
+		Starts:      r.history.Count,
+		StartNonces: r.history.Nonces[:],
+	}
+	cmd = &logv1.Command{Body: &logv1.Command_RegisterNode{RegisterNode: &logv1.RegisterNode{Node: node}}}
+	if r.router.CheckFormat(cmd) == nil {
+		return cmd, true
+	}
+	node.Starts, node.StartNonces = 0, nil
+	return cmd, false
+}
+
+// registerStart registers again once all nodes know of starts: those of a new cluster
+// learn of each other by registering.
+func (r *Registrar) registerStart(ctx context.Context) {
+	for {
+		changed := r.catalog.Changed()
+		if cmd, complete := r.registration(); complete {
+			result, err := r.router.Propose(ctx, api.SystemShard, cmd)
+			if err == nil && result.GetRefusal() == nil {
+				return
+			}
+			if result.GetRefusal().GetReason() == logv1.Reason_REASON_NODE_REPLACED {
+				r.opts.Dir.WithdrawStart(r.history)
+				r.opts.Fatal(datadir.Lost(r.id.Name, result.GetRefusal().GetDetail()))
+				return
+			}
+			if !pause.For(ctx, retryPause) {
+				return
+			}
+			continue
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// olderTimeout is how long a founder waits for one with an older format to register.
+const olderTimeout = 5 * time.Second
+
+// waitForOlder waits while a running founder has an older format and no node has registered. The
+// first registration sets the oldest format that the cluster accepts, so the oldest must be first.
+func (r *Registrar) waitForOlder(ctx context.Context) {
+	undecided := func() bool { return !r.id.Join && len(r.id.Members) > 1 && len(r.catalog.Nodes()) == 0 }
+	if !undecided() {
+		return
+	}
+	if _, _, err := r.replicas.System().WaitLeader(ctx); err != nil {
+		return // stopping
+	}
+	ctx, cancel := context.WithTimeout(ctx, olderTimeout)
+	defer cancel()
+	older := func(report peers.Report) bool {
+		return report.Response.GetClusterId() == r.id.ClusterID && report.Response.GetFormat() < entry.Format
+	}
+	for undecided() && slices.ContainsFunc(r.opts.Client.Survey(ctx, "", nil), older) && pause.For(ctx, retryPause/10) {
+		r.log.Debug().Msg("waiting for a founder with an older version to register first")
+	}
+}
+
+// LearnNodes asks the peers for the nodes of the cluster. A joining node needs them
+// until it has the node table, because members may have been replaced. If no peer
+// answers, it knows only the configured members.
+func (r *Registrar) LearnNodes(ctx context.Context) {
+	latest := make(map[string]*logv1.Node)
+	for _, report := range r.opts.Client.Survey(ctx, "", nil) {
+		response := report.Response
+		if response.GetClusterId() != r.id.ClusterID {
+			continue
+		}
+		for _, n := range response.GetNodes() {
+			known := latest[n.GetName()]
+			if known == nil || n.GetGeneration() > known.GetGeneration() ||
+				n.GetGeneration() == known.GetGeneration() && known.GetIncarnation() == 0 {
+				latest[n.GetName()] = &logv1.Node{Name: n.GetName(), Generation: n.GetGeneration(),
+					Incarnation: n.GetIncarnation(), PeerUrl: n.GetPeerUrl()}
+			}
+		}
+	}
+	r.catalog.Expect(latest)
+}

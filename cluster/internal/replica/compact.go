@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/lni/dragonboat/v4"
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/internal/pause"
+)
+
+const (
+	// cutPause is the time between a failed log compaction and the next attempt.
+	cutPause = time.Second
+	// cutTimeout limits one log compaction.
+	cutTimeout = 30 * time.Second
+)
+
+// SetProgress records the applied index of another node's replica, so that the log entries
+// that it needs are retained.
+func (r *Replica) SetProgress(node string, applied uint64) { r.keeper.hear(node, applied, time.Now()) }
+
+// CompactLog makes the state durable and removes all log entries but the last keep, even if
+// another replica needs them. A failure is logged, and the caller may try again later.
+func (r *Replica) CompactLog(ctx context.Context, keep uint64) {
+	_, _ = r.cutLog(ctx, dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: keep})
+}
+
+// keepLog has Dragonboat make the state durable after every SnapshotEntries applied entries, or
+// SnapshotBytes of them, and cuts the log, until ctx is done. Dragonboat's own snapshots would
+// cut the log whoever still needs it.
+func (r *Replica) keepLog(ctx context.Context) {
+	behind := r.log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})
+	durable := uint64(0)
+	for {
+		first, _ := r.machine.raftLog.GetRange()
+		durable = max(durable, first-1) // the log was cut or replaced by others, too
+		if err := r.machine.awaitGrowth(ctx, durable+r.host.opts.SnapshotEntries); err != nil {
+			return // stopping
+		}
+		index, err := r.cutLog(ctx, r.cutOption(first, &behind))
+		switch {
+		case err == nil && index > 0:
+			durable = index
+		case !pause.For(ctx, cutPause):
+			return
+		}
+	}
+}
+
+// cutOption returns how much of a log that begins at first is removed.
+func (r *Replica) cutOption(first uint64, behind *zerolog.Logger) dragonboat.SnapshotOption {
+	applied := logSize{index: r.machine.Applied(), bytes: r.machine.logged.Load()}
+	to, dropped := r.keeper.cutTo(first, applied, r.machine.SnapshotBytes(), time.Now())
+	if dropped {
+		behind.Warn().Msg("the Raft log takes too much room to be kept for a node that is behind; the node needs another snapshot")
+	}
+	if to < first {
+		return dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: math.MaxUint64}
+	}
+	// An index, because the entries after it may be needed by the time of the cut: that
+	// waits while a snapshot is sent.
+	return dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: to}
+}
+
+// cutLog has Dragonboat write the state to disk and remove log entries that it has. It
+// returns the index of the state, 0 if there was nothing to do. A failure is retried after
+// further entries; a failed write ends the process elsewhere.
+func (r *Replica) cutLog(ctx context.Context, option dragonboat.SnapshotOption) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	defer cancel()
+	var index uint64
+	err := r.host.raft.await(ctx, func(ctx context.Context, nh *dragonboat.NodeHost) (err error) {
+		index, err = nh.SyncRequestSnapshot(ctx, r.shard, option)
+		return err
+	})
+	if err != nil {
+		r.log.Debug().Err(err).Msg("cannot cut the log yet")
+	}
+	return index, err
+}

@@ -1,0 +1,66 @@
+package replica
+
+import (
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"github.com/lni/dragonboat/v4"
+	"github.com/lni/dragonboat/v4/config"
+
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/logfile"
+)
+
+// Engine settings that are fixed once a directory exists: Dragonboat refuses a
+// directory that was created with others.
+const (
+	execWorkers = 2
+	logDBShards = 1
+)
+
+// openHost opens the Raft log in a data directory. Dragonboat reports damaged files by an
+// error or a panic; openHost returns an error for both.
+func openHost(dir datadir.Dir, open func() (*dragonboat.NodeHost, error)) (raft *dragonboat.NodeHost, err error) {
+	if err := checkSnapshots(dir); err != nil {
+		return nil, err
+	}
+	engineWrite.Store(nil)
+	defer func() {
+		if r := recover(); r != nil {
+			engineLog.Load().Debug().Bytes("stack", debug.Stack()).Msg("the Raft log does not open")
+			err = whyUnopened(dir, fmt.Sprint(r))
+		}
+	}()
+	raft, err = open()
+	if err != nil {
+		return nil, fmt.Errorf("cannot open the Raft log in %s: %w", dir, err)
+	}
+	if raft == nil { // NewNodeHost swallowed a panic
+		return nil, whyUnopened(dir, fault())
+	}
+	return raft, nil
+}
+
+// HostConfig returns Dragonboat's configuration for a data directory, without the transport.
+func HostConfig(dir datadir.Dir, id datadir.Identity, peerURL string, tick time.Duration) config.NodeHostConfig {
+	logDB := config.GetTinyMemLogDBConfig()
+	logDB.Shards = logDBShards
+	logDB.KVWriteBufferSize = logfile.BufferBytes
+	return config.NodeHostConfig{
+		DeploymentID:        id.ClusterID,
+		NodeHostID:          datadir.NodeHostID(id.ClusterID, id.Name, id.Generation),
+		NodeHostDir:         dir.RaftLog(),
+		RTTMillisecond:      uint64(tick.Milliseconds()),
+		RaftAddress:         peerURL,
+		MaxSendQueueSize:    64 << 20,
+		MaxReceiveQueueSize: 64 << 20,
+		EnableMetrics:       true,
+		Expert: config.ExpertConfig{
+			LogDB: logDB,
+			Engine: config.EngineConfig{
+				ExecShards: execWorkers, CommitShards: 2, ApplyShards: 2, SnapshotShards: 4, CloseShards: 4,
+			},
+		},
+	}
+}

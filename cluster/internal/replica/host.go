@@ -1,0 +1,160 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lni/dragonboat/v4"
+	"github.com/lni/dragonboat/v4/raftio"
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/transport"
+)
+
+// Options configures a Host. Fields without a comment are those of cluster.Config, with defaults.
+type Options struct {
+	Dir      datadir.Dir
+	Identity datadir.Identity
+	// PeerURL is this node's advertised peer URL.
+	PeerURL    string
+	NewMachine func(MachineConfig) Machine
+
+	Tick                                time.Duration
+	HeartbeatTicks, ElectionTicks       uint64
+	SnapshotEntries, CompactionOverhead uint64
+	SnapshotBytes                       int64
+	MaxQueuedOps, MaxQueuedBytes        int
+
+	// Mux is the peer port.
+	Mux *transport.Mux
+	// Now returns the wall clock, and Format the newest command format that all nodes support.
+	Now    func() time.Time
+	Format func() uint32
+	// Stopping is done when the node begins to reject calls.
+	Stopping context.Context
+	Log      zerolog.Logger
+}
+
+// Host is the set of this node's replicas. It is safe for concurrent use.
+type Host struct {
+	opts Options
+	raft *raftHost // set by Open
+	// replicas is replaced as a whole, never changed, so readers need no lock.
+	replicas atomic.Pointer[[]*Replica]
+	alone    atomic.Bool
+}
+
+// NewHost returns a host with a replica of each shard of the identity. It opens no files.
+func NewHost(opts Options) *Host {
+	h := &Host{opts: opts}
+	var replicas []*Replica
+	for _, shard := range opts.Identity.Shards() {
+		replicas = append(replicas, newReplica(h, shard))
+	}
+	h.replicas.Store(&replicas)
+	return h
+}
+
+// All returns the replicas, that of the system shard first. The caller must not change the slice.
+func (h *Host) All() []*Replica { return *h.replicas.Load() }
+
+// Replica returns this node's replica of a shard, if it has one.
+func (h *Host) Replica(shard uint64) (*Replica, bool) {
+	for _, r := range h.All() {
+		if r.shard == shard {
+			return r, true
+		}
+	}
+	return nil, false
+}
+
+// System returns the replica of the system shard, which every node has.
+func (h *Host) System() *Replica { return h.All()[0] }
+
+// Alone reports whether this node is certainly the only member of its cluster.
+func (h *Host) Alone() bool { return h.alone.Load() }
+
+// SetAlone sets the result of Alone. It must be false before any shard has a replica elsewhere,
+// because a sole replica serves linearizable reads without a ReadIndex.
+func (h *Host) SetAlone(alone bool) { h.alone.Store(alone) }
+
+// DeleteLeftovers deletes what interrupted snapshots left behind. Call it before the first write
+// to the data directory, which may need that disk space.
+func (h *Host) DeleteLeftovers() error {
+	for _, r := range h.All() {
+		if err := r.machine.DeleteLeftovers(); err != nil {
+			return fmt.Errorf("cannot delete what an interrupted snapshot left behind: %w", err)
+		}
+	}
+	return nil
+}
+
+// Open opens the Raft log and starts the replicas. Call Close even if it fails.
+func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *transport.Registry) error {
+	nodeHost, err := openHost(h.opts.Dir, func() (*dragonboat.NodeHost, error) {
+		config := HostConfig(h.opts.Dir, h.opts.Identity, h.opts.PeerURL, h.opts.Tick)
+		config.RaftEventListener = leaderEvents{h}
+		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = factory, registry
+		return dragonboat.NewNodeHost(config)
+	})
+	if err != nil {
+		return err
+	}
+	h.raft = newRaftHost(nodeHost)
+	for _, r := range h.All() {
+		if err := r.start(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Runs reports whether Raft runs a replica on this node.
+func (h *Host) Runs(shard, id uint64) bool {
+	r, ok := h.Replica(shard)
+	return ok && r.id == id && r.started.Load()
+}
+
+// Run does the background work of the replicas until ctx is done.
+func (h *Host) Run(ctx context.Context) {
+	var work sync.WaitGroup
+	for _, r := range h.All() {
+		work.Go(func() { r.asLeader.Run(ctx) })
+		work.Go(func() { r.keepLog(ctx) })
+		work.Go(func() { r.campaignAlone(ctx) })
+	}
+	work.Wait()
+}
+
+// StopProposals fails the commands that wait for a log entry, and rejects new ones.
+func (h *Host) StopProposals() {
+	for _, r := range h.All() {
+		r.asLeader.Stop()
+	}
+}
+
+// Close closes the Raft log and the state machines. Run must have returned.
+func (h *Host) Close() {
+	if h.raft != nil {
+		h.raft.close()
+	}
+	for _, r := range h.All() {
+		if err := r.machine.Close(); err != nil {
+			r.log.Error().Err(err).Msg("cannot close the state of the shard")
+		}
+	}
+}
+
+// leaderEvents passes leader changes to the replicas. Dragonboat calls it in one goroutine.
+type leaderEvents struct{ host *Host }
+
+// LeaderUpdated implements raftio.IRaftEventListener.
+func (e leaderEvents) LeaderUpdated(info raftio.LeaderInfo) {
+	if r, ok := e.host.Replica(info.ShardID); ok {
+		r.leaderUpdated(Leadership{Leader: info.LeaderID, Term: info.Term})
+	}
+}

@@ -1,0 +1,107 @@
+package replica
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// heardLasts is how long a report about another node's replicas is valid, so that
+	// the log is not kept for a dead node.
+	heardLasts = 5 * time.Second
+	// alwaysKept is how many bytes of the log may always be kept: as overhead, and for replicas
+	// that are behind.
+	alwaysKept = 64 << 20
+)
+
+// logKeeper decides how much of a shard's Raft log stays when the state has it.
+//
+// The last overhead entries always stay for replicas that need them. If nobody does, large ones go
+// with the next cut but one: a node that starts reads its whole log.
+//
+// A replica that is behind the beginning of the log rebuilds its state from a snapshot, and then
+// needs all entries since that snapshot. Without them, it would start over with another one, for
+// ever if the log is always cut sooner than the state is rebuilt. So further entries stay until it
+// has caught up.
+//
+// They take at most as much room as a snapshot, or alwaysKept: sending more than that
+// costs more than another snapshot.
+type logKeeper struct {
+	overhead uint64
+
+	mu       sync.Mutex
+	replicas map[string]follower // by node
+	sizes    []logSize           // ascending
+}
+
+// follower is the replica of another node.
+type follower struct {
+	applied uint64
+	until   time.Time // when this report expires
+	// rebuilds is set from when the replica needs a snapshot until it has caught up.
+	rebuilds bool
+}
+
+// logSize is how many bytes of entries this process had applied up to an index.
+type logSize struct {
+	index uint64
+	bytes int64
+}
+
+// hear records how far the replica of another node has applied the log.
+func (k *logKeeper) hear(node string, applied uint64, now time.Time) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.replicas == nil {
+		k.replicas = make(map[string]follower)
+	}
+	f := k.replicas[node]
+	f.applied, f.until = applied, now.Add(heardLasts)
+	k.replicas[node] = f
+}
+
+// cutTo returns the last entry that may be removed from a log that begins at first, and
+// records its size at the last applied entry. dropped reports whether a replica needs some
+// of the removed entries, because they take more than room bytes.
+func (k *logKeeper) cutTo(first uint64, applied logSize, room int64, now time.Time) (to uint64, dropped bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.sizes = append(k.sizes, applied)
+	for len(k.sizes) > 1 && k.sizes[1].index < first {
+		k.sizes = k.sizes[1:]
+	}
+	to = applied.index - min(applied.index, k.overhead)
+	needed, unneeded := to, to
+	for _, s := range k.sizes {
+		if applied.bytes-s.bytes >= alwaysKept {
+			unneeded = max(unneeded, s.index)
+		}
+	}
+	for node, f := range k.replicas {
+		if now.After(f.until) {
+			delete(k.replicas, node)
+			continue
+		}
+		unneeded = min(unneeded, f.applied)
+		f.rebuilds = f.applied < to && (f.rebuilds || f.applied+1 < first)
+		k.replicas[node] = f
+		if f.rebuilds {
+			needed = min(needed, f.applied)
+		}
+	}
+	if needed < to && applied.bytes-k.sizeLocked(max(needed, first)) > max(room, alwaysKept) {
+		return to, true
+	}
+	return max(needed, unneeded), false
+}
+
+// sizeLocked returns the size of the log up to an index, rounded down to the last record.
+func (k *logKeeper) sizeLocked(index uint64) int64 {
+	size := k.sizes[0].bytes
+	for _, s := range k.sizes {
+		if s.index <= index {
+			size = s.bytes
+		}
+	}
+	return size
+}

@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"cmp"
+	"testing"
+	"time"
+)
+
+// The log is kept for a replica from when it needs a snapshot until it has caught up, but
+// not for a dead one, and not when that takes more room than another snapshot.
+func TestCutsOfTheLog(t *testing.T) {
+	const overhead, first, applied = 100, 5_000, 10_000
+	usual := uint64(applied - overhead)
+	now := time.Now()
+	for name, c := range map[string]struct {
+		replica uint64 // how far it is
+		since   uint64 // how far it was when it needed a snapshot, 0 if it did not
+		heard   time.Duration
+		bytes   int64
+		// overhead is how many entries stay, 0 for the usual number.
+		overhead uint64
+		want     uint64
+		dropped  bool
+	}{
+		"up to date":                {replica: applied, want: usual},
+		"large entries":             {replica: applied, overhead: applied, bytes: alwaysKept, want: first},
+		"behind by large entries":   {replica: 4_000, overhead: applied, bytes: alwaysKept, want: 4_000},
+		"behind in the log":         {replica: 6_000, want: usual},
+		"rebuilding":                {replica: 10, since: 10, want: 10},
+		"catching up":               {replica: 6_000, since: 10, want: 6_000},
+		"caught up":                 {replica: usual, since: 10, want: usual},
+		"dead while rebuilding":     {replica: 10, since: 10, heard: -2 * heardLasts, want: usual},
+		"rebuilding for very long":  {replica: 10, since: 10, bytes: alwaysKept + 1, want: usual, dropped: true},
+		"catching up for very long": {replica: 5_500, since: 10, bytes: 2*alwaysKept + 1, want: usual, dropped: true},
+	} {
+		k := logKeeper{overhead: cmp.Or(c.overhead, overhead)}
+		k.cutTo(1, logSize{index: first}, 0, now)
+		if c.since > 0 {
+			k.hear("n", c.since, now)
+			k.cutTo(first, logSize{index: first + 1}, 0, now)
+		}
+		k.hear("n", c.replica, now.Add(c.heard))
+		to, dropped := k.cutTo(first, logSize{index: applied, bytes: c.bytes}, 0, now)
+		if to != c.want || dropped != c.dropped {
+			t.Errorf("%s: cut to %d (%v), want %d (%v)", name, to, dropped, c.want, c.dropped)
+		}
+	}
+}

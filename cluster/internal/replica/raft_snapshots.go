@@ -1,0 +1,93 @@
+package replica
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+)
+
+// The engine's snapshot files have a header, blocks with a checksum each, the total
+// length of the blocks, and a magic word.
+const (
+	snapshotHeaderBytes = 1024
+	snapshotBlockBytes  = 2 << 20
+	snapshotSumBytes    = 4
+	snapshotTailBytes   = 16
+)
+
+// snapshotWord ends the file.
+var snapshotWord = []byte{0x3f, 0x5b, 0xcb, 0xf1, 0xfa, 0xba, 0x81, 0x9f}
+
+// finished matches the directory name of a complete snapshot.
+var finished = regexp.MustCompile(`^snapshot-[0-9A-F]{16}$`)
+
+// checkSnapshots checks the engine's snapshot files in a data directory. The engine
+// itself panics on a damaged block, in a goroutine where the panic cannot be recovered.
+func checkSnapshots(dir datadir.Dir) error {
+	files, err := filepath.Glob(filepath.Join(dir.RaftLog(), "*", "*", "snapshot-part-*", "snapshot-*-*", "snapshot-*", "snapshot-*.gbsnap"))
+	if err != nil {
+		return err
+	}
+	for _, name := range files {
+		if !finished.MatchString(filepath.Base(filepath.Dir(name))) {
+			continue // incomplete: the engine removes it
+		}
+		if err := checkSnapshot(name); err != nil {
+			return fmt.Errorf("the Raft log in %s is damaged: %s: %w", dir, name, err)
+		}
+	}
+	return nil
+}
+
+// errBlocks means that the content of a file is not what was written.
+var errBlocks = errors.New("its content is not what was written")
+
+func checkSnapshot(name string) error {
+	file, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	left := info.Size() - snapshotHeaderBytes - snapshotTailBytes
+	if left < 0 {
+		return errBlocks
+	}
+	var tail [snapshotTailBytes]byte
+	if _, err := file.ReadAt(tail[:], info.Size()-snapshotTailBytes); err != nil {
+		return err
+	}
+	if binary.LittleEndian.Uint64(tail[:]) != uint64(left) || !bytes.Equal(tail[8:], snapshotWord) {
+		return errBlocks
+	}
+	return checkBlocks(io.NewSectionReader(file, snapshotHeaderBytes, left), left)
+}
+
+func checkBlocks(blocks io.Reader, left int64) error {
+	block := make([]byte, min(left, snapshotBlockBytes+snapshotSumBytes))
+	for ; left > 0; left -= int64(len(block)) {
+		block = block[:min(left, int64(len(block)))]
+		if _, err := io.ReadFull(blocks, block); err != nil {
+			return err
+		}
+		if len(block) <= snapshotSumBytes {
+			return errBlocks
+		}
+		content, sum := block[:len(block)-snapshotSumBytes], block[len(block)-snapshotSumBytes:]
+		if !bytes.Equal(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(content)), sum) {
+			return errBlocks
+		}
+	}
+	return nil
+}

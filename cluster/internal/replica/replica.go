@@ -1,0 +1,150 @@
+package replica
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/leader"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// Leadership is a replica's view of who leads its shard.
+type Leadership struct {
+	// Leader is the ID of the leading replica, 0 if none is known.
+	Leader uint64
+	Term   uint64
+}
+
+// Replica is this node's replica of one shard. It is safe for concurrent use.
+type Replica struct {
+	host      *Host
+	shard, id uint64
+	machine   *hosted
+	state     State // the part of machine that other packages may use
+	reads     *reads
+	// asLeader does the leader's work while this replica leads.
+	asLeader *leader.Leader
+	// keeper decides how much of the log is retained.
+	keeper logKeeper
+	log    zerolog.Logger
+	// started is set once Raft runs the replica.
+	started atomic.Bool
+
+	mu struct {
+		sync.Mutex
+		leader Leadership
+		// elections counts the terms with a leader that this replica has seen.
+		elections uint64
+		// moved is closed, and replaced, whenever leader changes.
+		moved chan struct{}
+	}
+}
+
+func newReplica(h *Host, shard uint64) *Replica {
+	opts := &h.opts
+	r := &Replica{
+		host: h, shard: shard, id: opts.Identity.ReplicaID,
+		keeper: logKeeper{overhead: opts.CompactionOverhead},
+		log:    opts.Log.With().Uint64("shard", shard).Logger(),
+	}
+	r.mu.moved = make(chan struct{})
+	r.reads = newReads(r.readIndex, func() <-chan struct{} {
+		_, moved := r.Leadership()
+		return moved
+	})
+	machine := opts.NewMachine(MachineConfig{
+		Shard: shard, Replica: r.id, Dir: opts.Dir.State(shard, r.id), Existing: opts.Identity.Complete,
+		SyncEvery: opts.SnapshotEntries, SyncBytes: opts.SnapshotBytes,
+		Results: func(batchID uint64, results []*logv1.Result) { r.asLeader.Applied(batchID, results) },
+		Log:     r.log,
+	})
+	r.machine, r.state = newHosted(machine, r, opts.SnapshotBytes), machine
+	leading := leader.Config{
+		Node: opts.Identity.Name, MaxOps: opts.MaxQueuedOps, MaxBytes: opts.MaxQueuedBytes, Now: opts.Now, Log: r.log,
+		Floor: r.machine.Floor, Format: opts.Format,
+	}
+	if m, ok := machine.(leaderMachine); ok {
+		leading.NextLeaseDue, leading.OldSchedules = m.NextLeaseDue, m.OldSchedules
+	}
+	r.asLeader = leader.New(raftLog{r}, r.machine, leading)
+	return r
+}
+
+// Shard returns the ID of the replica's shard.
+func (r *Replica) Shard() uint64 { return r.shard }
+
+// ID returns the replica's ID within its shard.
+func (r *Replica) ID() uint64 { return r.id }
+
+// State returns the replica's state machine. Its contents may be stale; see Query.
+func (r *Replica) State() State { return r.state }
+
+// Leader returns the component that batches and proposes commands while this replica leads.
+func (r *Replica) Leader() *leader.Leader { return r.asLeader }
+
+// Log returns a logger that names the shard.
+func (r *Replica) Log() *zerolog.Logger { return &r.log }
+
+// Closed reports whether the state machine is closed. That happens before the node stops if the
+// replica was removed from its shard.
+func (r *Replica) Closed() bool { return r.machine.closed.Load() }
+
+// leaderUpdated records the leader that Raft reports. One goroutine calls it for all
+// shards, so it must not block.
+func (r *Replica) leaderUpdated(info Leadership) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if info.Leader != 0 && info.Term != r.mu.leader.Term {
+		r.mu.elections++
+	}
+	r.mu.leader = info
+	close(r.mu.moved)
+	r.mu.moved = make(chan struct{})
+}
+
+// Leadership returns the leader as far as this replica knows, and a channel that is closed
+// when it changes.
+func (r *Replica) Leadership() (Leadership, <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.leader, r.mu.moved
+}
+
+// Leads reports whether this replica leads, as far as it knows.
+func (r *Replica) Leads() bool {
+	info, _ := r.Leadership()
+	return info.Leader == r.id
+}
+
+// Elections returns how many leaders this replica has seen since it started.
+func (r *Replica) Elections() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.elections
+}
+
+// WaitLeader waits until the shard has a leader, and returns its replica ID.
+// moved is closed when the leader changes.
+func (r *Replica) WaitLeader(ctx context.Context) (leader uint64, moved <-chan struct{}, err error) {
+	for {
+		info, moved := r.Leadership()
+		switch {
+		case r.host.opts.Stopping.Err() != nil:
+			return 0, nil, api.ErrStopped
+		case ctx.Err() != nil:
+			return 0, nil, api.ErrUnavailable
+		case info.Leader != 0:
+			return info.Leader, moved, nil
+		}
+		select {
+		case <-moved:
+		case <-r.host.opts.Stopping.Done():
+		case <-ctx.Done():
+			return 0, nil, api.ErrNoLeader
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package router
+
+import (
+	"testing"
+
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// routerAt returns the router of a cluster whose nodes support a command format.
+func routerAt(format uint32) *Router {
+	known := catalog.New(catalog.Options{})
+	known.Expect(map[string]*logv1.Node{"n1": {Name: "n1", Format: format}})
+	return &Router{catalog: known}
+}
+
+// Promise S4: until all nodes know that a job can be returned without having failed, it is
+// returned as before.
+func TestJobsAreReturnedDuringAnUpgrade(t *testing.T) {
+	for format, want := range map[uint32]bool{3: false, 4: true} {
+		nack := &logv1.NackJob{Queue: "q", JobId: 1, Receipt: 2, NotFailed: true}
+		cmd := &logv1.Command{Body: &logv1.Command_NackJob{NackJob: nack}}
+		encoded, err := cmd.MarshalVT()
+		if err != nil {
+			t.Fatal(err)
+		}
+		encoded, err = routerAt(format).downgrade(cmd, encoded)
+		var logged logv1.Command
+		if err != nil || logged.UnmarshalVT(encoded) != nil || logged.GetNackJob().GetNotFailed() != want || logged.GetNackJob().GetReceipt() != 2 {
+			t.Errorf("format %d: %v, %v", format, &logged, err)
+		}
+	}
+}
+
+// Promise S4: workers claim jobs during an upgrade, and confirm claims once all nodes can.
+func TestClaimsAreConfirmedAfterAnUpgrade(t *testing.T) {
+	for format, want := range map[uint32]bool{6: false, 7: true} {
+		cmd := &logv1.Command{Body: &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{Queue: "q", Confirms: true}}}
+		encoded, err := cmd.MarshalVT()
+		if err != nil {
+			t.Fatal(err)
+		}
+		encoded, err = routerAt(format).downgrade(cmd, encoded)
+		var logged logv1.Command
+		if err != nil || logged.UnmarshalVT(encoded) != nil || logged.GetClaimJobs().GetConfirms() != want {
+			t.Errorf("format %d: %v, %v", format, &logged, err)
+		}
+	}
+}
+
+// Promise S4: a break works during an upgrade, and records its user once all nodes can.
+func TestUserOfABreakIsLoggedAfterAnUpgrade(t *testing.T) {
+	for format, want := range map[uint32]string{4: "", 5: "", 6: "ann"} {
+		cmd := &logv1.Command{UserName: "ann", Body: &logv1.Command_BreakBarrier{BreakBarrier: &logv1.BreakBarrier{Name: "b"}}}
+		encoded, err := cmd.MarshalVT()
+		if err != nil {
+			t.Fatal(err)
+		}
+		encoded, err = routerAt(format).downgrade(cmd, encoded)
+		var logged logv1.Command
+		if (err != nil) != (format < 5) || logged.UnmarshalVT(encoded) != nil || logged.GetUserName() != want { // barriers need format 5
+			t.Errorf("format %d: %v, %v", format, &logged, err)
+		}
+	}
+}

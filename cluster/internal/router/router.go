@@ -1,0 +1,30 @@
+package router
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+)
+
+// Router routes commands and queries. It is safe for concurrent use.
+type Router struct {
+	replicas *replica.Host
+	catalog  *catalog.Catalog
+	peers    *peers.Pool
+	disk     *diskspace.Monitor
+	stopping context.Context
+
+	// draining is closed when other nodes should end their streams of commands, and streams
+	// counts those that are open.
+	draining chan struct{}
+	streams  atomic.Int64
+}
+
+// New returns a router. Its calls return api.ErrStopped once stopping is done.
+func New(stopping context.Context, replicas *replica.Host, known *catalog.Catalog, pool *peers.Pool, disk *diskspace.Monitor) *Router {
+	return &Router{replicas: replicas, catalog: known, peers: pool, disk: disk, stopping: stopping, draining: make(chan struct{})}
+}

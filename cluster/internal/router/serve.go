@@ -1,0 +1,237 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/leader"
+	"github.com/conclavehq/conclave/internal/pause"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// drainTimeout is how long Drain waits. Nodes of older releases never end their streams.
+const drainTimeout = time.Second
+
+// Drain tells the other nodes to stop forwarding commands, and waits until they have the outcomes
+// of all that they sent: without them, they could not tell whether to retry. Call it once.
+func (r *Router) Drain(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	close(r.draining)
+	for r.streams.Load() > 0 && pause.For(ctx, 5*time.Millisecond) {
+	}
+}
+
+// maxPeerCalls is how many messages of one stream may wait for outcomes.
+const maxPeerCalls = 1024
+
+// ServeProposals implements PeerService.Propose: it queues the commands of each message with the
+// shard's leader at once, and answers as they are decided.
+func (r *Router) ServeProposals(ctx context.Context, stream *connect.BidiStream[peerv1.ProposeRequest, peerv1.ProposeResponse]) error {
+	r.streams.Add(1)
+	defer r.streams.Add(-1)
+	select {
+	case <-r.draining:
+		return connect.NewError(connect.CodeUnavailable, api.ErrStopped)
+	default:
+	}
+	replies := &replies{stream: stream}
+	if err := replies.send(&peerv1.ProposeResponse{}); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	slots := make(chan struct{}, maxPeerCalls)
+	var draining, answers sync.WaitGroup
+	defer draining.Wait()
+	defer answers.Wait()
+	defer cancel()
+	draining.Go(func() {
+		select {
+		case <-r.draining:
+			_ = replies.send(&peerv1.ProposeResponse{Stopping: true})
+		case <-ctx.Done():
+		}
+	})
+	for {
+		request, err := stream.Receive()
+		if errors.Is(err, io.EOF) {
+			answers.Wait() // the other node still reads
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		for _, proposal := range request.GetProposals() {
+			if !applicable(proposal.GetCommand()) {
+				return connect.NewError(connect.CodeInvalidArgument, errInapplicable)
+			}
+		}
+		select {
+		case slots <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		parts := r.accept(request)
+		answers.Go(func() {
+			defer func() { <-slots }()
+			respond(ctx, parts, replies)
+		})
+	}
+}
+
+var errInapplicable = errors.New("a command is unknown to this node, or no command")
+
+// applicable reports whether a command can be applied. Each replica stops at one that it
+// cannot apply (promise S4), and whoever reaches the peer port can send one.
+func applicable(encoded []byte) bool {
+	var command logv1.Command
+	if command.UnmarshalVT(encoded) != nil || command.GetBody() == nil {
+		return false
+	}
+	message := command.ProtoReflect()
+	body := message.Get(message.WhichOneof(message.Descriptor().Oneofs().ByName("body"))).Message()
+	return len(message.GetUnknown()) == 0 && len(body.GetUnknown()) == 0
+}
+
+// replies serializes the messages that concurrent answers send.
+type replies struct {
+	mu     sync.Mutex
+	stream *connect.BidiStream[peerv1.ProposeRequest, peerv1.ProposeResponse]
+}
+
+func (r *replies) send(response *peerv1.ProposeResponse) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stream.Send(response)
+}
+
+// part is the proposals of a message that are decided together: those in one log entry,
+// or those that were not queued.
+type part struct {
+	calls  []uint64
+	places []leader.Place // of the calls; nil if err is set
+	err    error
+}
+
+// accept submits the commands of a message, shard by shard.
+func (r *Router) accept(request *peerv1.ProposeRequest) []part {
+	var parts []part
+	proposals := request.GetProposals()
+	for len(proposals) > 0 {
+		shard := proposals[0].GetShardId()
+		n := 1
+		for n < len(proposals) && proposals[n].GetShardId() == shard {
+			n++
+		}
+		parts = r.submit(parts, shard, proposals[:n])
+		proposals = proposals[n:]
+	}
+	return parts
+}
+
+func (r *Router) submit(parts []part, shard uint64, proposals []*peerv1.Proposal) []part {
+	commands := make([][]byte, len(proposals))
+	calls := make([]uint64, len(proposals))
+	for i, proposal := range proposals {
+		commands[i], calls[i] = proposal.GetCommand(), proposal.GetCallId()
+	}
+	places, err := []leader.Place(nil), leader.ErrNotApplied
+	if shard == api.SystemShard || r.catalog.KnowsFormat() {
+		if local, ok := r.replicas.Replica(shard); ok {
+			places, err = r.disk.Submit(local, nil, commands)
+		}
+	}
+	if err != nil {
+		return append(parts, part{err: err, calls: calls})
+	}
+	for from, to := 0, 1; from < len(places); to++ {
+		if to == len(places) || !places[to].Beside(places[from]) {
+			parts = append(parts, part{calls: calls[from:to], places: places[from:to]})
+			from = to
+		}
+	}
+	return parts
+}
+
+// respond sends the outcomes of a message as they come.
+func respond(ctx context.Context, parts []part, to *replies) {
+	for _, part := range parts {
+		if part.places != nil {
+			select {
+			case <-part.places[0].Done():
+			case <-ctx.Done():
+				return
+			}
+		}
+		for _, response := range inMessages(part.outcomes()) {
+			if to.send(response) != nil {
+				return // the stream has ended, as Receive will report
+			}
+		}
+	}
+}
+
+// inMessages packs outcomes into messages of up to the size of a log entry, because
+// exceeding the limit of a message would break the stream.
+func inMessages(outcomes []*peerv1.Outcome) []*peerv1.ProposeResponse {
+	var messages []*peerv1.ProposeResponse
+	from, size := 0, 0
+	for i, outcome := range outcomes {
+		if size += len(outcome.GetResult()); size > leader.MaxBatchBytes && i > from {
+			messages = append(messages, &peerv1.ProposeResponse{Outcomes: outcomes[from:i]})
+			from, size = i, len(outcome.GetResult())
+		}
+	}
+	return append(messages, &peerv1.ProposeResponse{Outcomes: outcomes[from:]})
+}
+
+// outcomes returns the outcomes of the calls, which must be decided.
+func (p *part) outcomes() []*peerv1.Outcome {
+	outcomes := make([]*peerv1.Outcome, len(p.calls))
+	for i, call := range p.calls {
+		result, err := p.result(i)
+		outcomes[i] = &peerv1.Outcome{CallId: call, Result: result, Status: outcomeStatus(err)}
+		if err != nil {
+			outcomes[i].Detail = err.Error()
+		}
+	}
+	return outcomes
+}
+
+// result returns the encoded result of the i-th call.
+func (p *part) result(i int) ([]byte, error) {
+	if p.err != nil {
+		return nil, p.err
+	}
+	result, err := p.places[i].Outcome()
+	if err != nil {
+		return nil, err
+	}
+	data, err := result.MarshalVT()
+	if err != nil {
+		return nil, errors.Join(api.ErrOutcomeUnknown, err)
+	}
+	return data, nil
+}
+
+func outcomeStatus(err error) peerv1.Outcome_Status {
+	switch {
+	case err == nil:
+		return peerv1.Outcome_STATUS_OK
+	case errors.Is(err, leader.ErrNotApplied):
+		return peerv1.Outcome_STATUS_NOT_LEADER
+	case errors.Is(err, api.ErrNoSpace):
+		return peerv1.Outcome_STATUS_NO_SPACE
+	case errors.Is(err, api.ErrOverloaded), errors.Is(err, api.ErrTooLarge):
+		return peerv1.Outcome_STATUS_OVERLOADED
+	default:
+		return peerv1.Outcome_STATUS_UNKNOWN
+	}
+}

@@ -1,0 +1,46 @@
+package router
+
+import (
+	"context"
+	"math"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// ProposeSystem proposes a command to the system shard and returns a refusal as an
+// error.
+func (r *Router) ProposeSystem(ctx context.Context, cmd *logv1.Command) (*logv1.Result, error) {
+	r.stamp(ctx, cmd)
+	result, err := r.Propose(ctx, api.SystemShard, cmd)
+	if err == nil && result.GetRefusal() != nil {
+		err = &api.RefusedError{Refusal: result.GetRefusal()}
+	}
+	return result, err
+}
+
+// Floor returns the revision of the rights below which this node's replica of a shard
+// refuses commands, 0 if users are off.
+func (r *Router) Floor(shard uint64) uint64 {
+	if s, ok := r.replicas.Replica(shard); ok {
+		return s.State().Floor()
+	}
+	return 0
+}
+
+type stampKey struct{}
+
+// Stamped returns a context whose calls change the system shard on the strength of a
+// revision of the rights. Without it, the cluster itself makes them.
+func Stamped(ctx context.Context, revision uint64) context.Context {
+	return context.WithValue(ctx, stampKey{}, revision)
+}
+
+// stamp stamps a command for the system shard, if there are users.
+func (r *Router) stamp(ctx context.Context, cmd *logv1.Command) {
+	if revision, ok := ctx.Value(stampKey{}).(uint64); ok {
+		cmd.Rights = revision
+	} else if cmd.GetRights() == 0 && r.Floor(api.SystemShard) > 0 {
+		cmd.Rights = math.MaxUint64
+	}
+}

@@ -1,0 +1,130 @@
+package system
+
+import (
+	"context"
+	"strings"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// Namespace returns the namespace with a name, or with an address "name@id", which is
+// never reused; "" is the default namespace. A name that this node does not know is
+// looked up linearizably before it is refused.
+func (t *Tables) Namespace(ctx context.Context, name string) (api.Namespace, error) {
+	if name == "" {
+		name = api.DefaultNamespace
+	}
+	ns := t.catalog.Namespace(name)
+	if ns == nil {
+		all, err := t.ListNamespaces(ctx)
+		if err != nil {
+			return api.Namespace{}, err
+		}
+		for _, n := range all {
+			if (n.GetName() == name || catalog.Address(n) == name) && n.GetState() == logv1.Namespace_STATE_ACTIVE {
+				ns = n
+			}
+		}
+	}
+	if ns == nil && name == api.DefaultNamespace {
+		if err := t.untilReady(ctx); err != nil {
+			return api.Namespace{}, err
+		}
+		ns = t.catalog.Namespace(name)
+	}
+	if ns == nil {
+		return api.Namespace{}, unknownNamespace(name)
+	}
+	return api.Namespace{Name: ns.GetName(), ID: ns.GetId(), Shard: ns.GetShardId()}, nil
+}
+
+func unknownNamespace(name string) error {
+	if plain, id, addressed := strings.Cut(name, "@"); addressed {
+		return api.Reject(logv1.Reason_REASON_NAMESPACE_NOT_FOUND,
+			"there is no namespace %q with id %s any more; one that has the name now is another one", plain, id)
+	}
+	return api.Reject(logv1.Reason_REASON_NAMESPACE_NOT_FOUND, "there is no namespace %q", name)
+}
+
+// untilReady waits until the node is part of its cluster. In a new cluster, the default
+// namespace exists from then on.
+func (t *Tables) untilReady(ctx context.Context) error {
+	ctx, cancel := api.WithDefaultTimeout(ctx)
+	defer cancel()
+	select {
+	case <-t.ready:
+		return nil
+	case <-t.stopping.Done():
+		return api.ErrStopped
+	case <-ctx.Done():
+		return api.ErrUnavailable
+	}
+}
+
+// ListNamespaces lists all namespaces by name, including those being deleted.
+func (t *Tables) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error) {
+	answer, err := t.router.Query(ctx, api.SystemShard, api.ReadOptions{},
+		&queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
+	if err != nil {
+		return nil, err
+	}
+	return answer.GetListNamespaces().GetNamespaces(), nil
+}
+
+// CreateNamespace creates a namespace on the data shard with the fewest namespaces.
+func (t *Tables) CreateNamespace(ctx context.Context, name string) (*logv1.Namespace, error) {
+	result, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_CreateNamespace{
+		CreateNamespace: &logv1.CreateNamespace{Name: name, ShardIds: t.catalog.Identity().DataShards},
+	}})
+	if err != nil {
+		return nil, err
+	}
+	return result.GetCreateNamespace().GetNamespace(), nil
+}
+
+// DeleteNamespace deletes a namespace and everything in it. It returns when the name
+// can be reused. If ctx ends first, it returns ErrUnavailable, and the deletion
+// continues in the background.
+func (t *Tables) DeleteNamespace(ctx context.Context, name string) error {
+	ctx, cancel := api.WithDefaultTimeout(ctx)
+	defer cancel()
+	result, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_DeleteNamespace{
+		DeleteNamespace: &logv1.DeleteNamespace{Name: name},
+	}})
+	if err != nil {
+		return err
+	}
+	id := result.GetDeleteNamespace().GetNamespace().GetId()
+	if err := t.catalog.LoadAt(ctx, result.GetIndex()); err != nil {
+		return api.ErrUnavailable
+	}
+	for {
+		changed := t.catalog.Changed()
+		if !t.catalog.HasNamespace(id) {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return api.ErrUnavailable
+		}
+	}
+}
+
+// finishDeletion drops a namespace's data and then its record. Both steps are
+// idempotent, so it can be interrupted anywhere.
+func (t *Tables) finishDeletion(ctx context.Context, ns *logv1.Namespace) error {
+	if _, err := t.router.Propose(ctx, ns.GetShardId(), &logv1.Command{
+		NamespaceId: ns.GetId(),
+		Body:        &logv1.Command_DropNamespace{DropNamespace: &logv1.DropNamespace{}},
+	}); err != nil {
+		return err
+	}
+	_, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_DeleteNamespace{
+		DeleteNamespace: &logv1.DeleteNamespace{Name: ns.GetName(), Finished: true},
+	}})
+	return err
+}

@@ -1,0 +1,79 @@
+package system
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// Who may do what is decided above this package, by the table that Rights returns. The
+// cluster sees to the order: each command is stamped with the revision of the table by which
+// it was let in, and when a right is taken away, each shard gets a floor below which it
+// refuses stamps (promise A2).
+
+// Rights returns users, roles and permissions from this node's replica of the system shard.
+// If they are still the known ones, the answer says only that.
+func (t *Tables) Rights(ctx context.Context, read api.ReadOptions, known *queryv1.GetRights) (*queryv1.Rights, error) {
+	answer, err := t.router.Query(ctx, api.SystemShard, read, &queryv1.Query{Body: &queryv1.Query_GetRights{GetRights: known}})
+	if err != nil {
+		return nil, err
+	}
+	return answer.GetGetRights(), nil
+}
+
+// ChangeRights proposes a command about users, roles or permissions. If it takes something
+// away, ChangeRights returns once no shard commits anything on the strength of that.
+func (t *Tables) ChangeRights(ctx context.Context, cmd *logv1.Command) error {
+	ctx, cancel := api.WithDefaultTimeout(ctx)
+	defer cancel()
+	result, err := t.router.ProposeSystem(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	if err := t.replicas.System().State().WaitApplied(ctx, result.GetIndex()); err != nil {
+		return api.ErrUnfinished
+	}
+	return t.RaiseFloors(ctx)
+}
+
+// RaiseFloors tells all data shards from which rights on they take commands, as far as this
+// node does not know that they heard it.
+func (t *Tables) RaiseFloors(ctx context.Context) error {
+	rights, err := t.Rights(ctx, api.ReadOptions{Serializable: true}, &queryv1.GetRights{Brief: true})
+	if err != nil {
+		return api.ErrUnfinished
+	}
+	floor := &logv1.RaiseFloor{Revision: rights.GetFloor(), Off: !rights.GetEnabled()}
+	type outcome struct {
+		shard uint64
+		err   error
+	}
+	outcomes, asked := make(chan outcome), 0
+	for _, s := range t.replicas.All() {
+		id, heard := s.Shard(), s.State().FloorRevision()
+		if id == api.SystemShard || heard > floor.GetRevision() || heard == floor.GetRevision() && (floor.GetOff() || s.State().Floor() != 0) {
+			continue
+		}
+		asked++
+		go func() {
+			_, err := t.router.Propose(ctx, id, &logv1.Command{Body: &logv1.Command_RaiseFloor{RaiseFloor: floor}})
+			outcomes <- outcome{id, err}
+		}()
+	}
+	var deaf []string
+	for range asked {
+		if o := <-outcomes; o.err != nil {
+			deaf = append(deaf, fmt.Sprint(o.shard))
+		}
+	}
+	if len(deaf) > 0 {
+		slices.Sort(deaf)
+		return fmt.Errorf("%w: shard %s has no leader", api.ErrUnfinished, strings.Join(deaf, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package system
+
+import (
+	"context"
+	"errors"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/internal/router"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// Tables reads and changes namespaces and permissions. It is safe for concurrent use.
+type Tables struct {
+	replicas *replica.Host
+	catalog  *catalog.Catalog
+	router   *router.Router
+	ready    <-chan struct{}
+	stopping context.Context
+}
+
+// New returns the tables of a node. ready is closed when the node has joined its cluster, and
+// stopping is done when it begins to reject calls.
+func New(stopping context.Context, ready <-chan struct{}, replicas *replica.Host, known *catalog.Catalog, routes *router.Router) *Tables {
+	return &Tables{replicas: replicas, catalog: known, router: routes, ready: ready, stopping: stopping}
+}
+
+// Run completes pending changes whenever this node leads the system shard, until ctx is done.
+func (t *Tables) Run(ctx context.Context) { t.catalog.Reconcile(ctx, t.finishPending) }
+
+// finishPending creates the default namespace if it is missing, and finishes deletions and
+// changes of rights. It returns false if work is left.
+func (t *Tables) finishPending(ctx context.Context) bool {
+	all, err := t.ListNamespaces(ctx)
+	if err != nil {
+		return false
+	}
+	settled, found := true, false
+	for _, ns := range all {
+		found = found || ns.GetName() == api.DefaultNamespace
+		if ns.GetState() == logv1.Namespace_STATE_DELETING && t.finishDeletion(ctx, ns) != nil {
+			settled = false
+		}
+	}
+	if !found {
+		_, err := t.CreateNamespace(ctx, api.DefaultNamespace)
+		var refusal *api.RefusedError
+		settled = settled && (err == nil || errors.As(err, &refusal))
+	}
+	return t.RaiseFloors(ctx) == nil && settled
+}

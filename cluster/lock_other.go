@@ -1,8 +1,0 @@
-//go:build !unix
-
-package cluster
-
-import "os"
-
-// lockFile does nothing: Dragonboat locks its own part of the directory.
-func lockFile(*os.File) error { return nil }

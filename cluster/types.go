@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/membership"
+	"github.com/conclavehq/conclave/cluster/internal/recovery"
+	"github.com/conclavehq/conclave/cluster/internal/registration"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+)
+
+// SystemShard is the Raft shard that has the nodes, the namespaces and the users.
+const SystemShard = api.SystemShard
+
+// DefaultNamespace exists from the start.
+const DefaultNamespace = api.DefaultNamespace
+
+// The errors that calls return. After all but ErrOutcomeUnknown and ErrUnfinished, the call had no
+// effect and can be retried.
+var (
+	// ErrNoLeader means that the shard had no leader before the call's deadline.
+	ErrNoLeader = api.ErrNoLeader
+	// ErrUnavailable means that the call could not be served before its deadline.
+	ErrUnavailable = api.ErrUnavailable
+	// ErrStopped means that this node is stopping. It matches ErrUnavailable.
+	ErrStopped = api.ErrStopped
+	// ErrOverloaded means that too many commands are waiting.
+	ErrOverloaded = api.ErrOverloaded
+	// ErrNoSpace means that a node's disk is too full for a command that grows the state or deletes
+	// much at once.
+	ErrNoSpace = api.ErrNoSpace
+	// ErrTooLarge means that a command does not fit in a log entry.
+	ErrTooLarge = api.ErrTooLarge
+	// ErrOutcomeUnknown means that the command may have been applied, or may still be. Only a
+	// command with a request ID is safe to retry.
+	ErrOutcomeUnknown = api.ErrOutcomeUnknown
+	// ErrNoShard means that the shard does not exist.
+	ErrNoShard = api.ErrNoShard
+	// ErrUnfinished means that a permission change is committed, but not yet enforced on all shards.
+	ErrUnfinished = api.ErrUnfinished
+)
+
+type (
+	// RefusedError is a rejection, returned by calls that have no result to carry it.
+	RefusedError = api.RefusedError
+	// RemovedError is the fatal error of a node that was removed from its cluster.
+	RemovedError = api.RemovedError
+
+	// Peer is a member in the operator's configuration: its name and peer URL.
+	Peer = api.Peer
+	// Namespace is a namespace and the shard that has it.
+	Namespace = api.Namespace
+	// ReadOptions sets how current the result of a query must be. The zero value is linearizable.
+	ReadOptions = api.ReadOptions
+	// Outcome is the outcome of one of the commands given to ProposeAll.
+	Outcome = api.Outcome
+	// ShardStatus is a node's view of one shard.
+	ShardStatus = api.ShardStatus
+
+	// Machine is the state machine of one replica.
+	Machine = replica.Machine
+	// MachineConfig is the configuration of a replica's machine.
+	MachineConfig = replica.MachineConfig
+
+	// DiskRoom is the space on this node's disk.
+	DiskRoom = diskspace.Usage
+	// KeyHistory is the disk space of the keys and of their history.
+	KeyHistory = diskspace.KeyHistory
+
+	// Member is a node of the cluster: its record and its current status.
+	Member = membership.Member
+	// Conflict is a peer that is running, but not as the member that this node knows.
+	Conflict = registration.Conflict
+
+	// Holdings describes the contents of a data directory.
+	Holdings = recovery.Holdings
+	// Draft is the state of a new cluster while Convert fills it.
+	Draft = recovery.Draft
+	// Conversion describes the data that was written to a Draft.
+	Conversion = recovery.Conversion
+)

@@ -1,0 +1,122 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/backups"
+	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/leadership"
+	"github.com/conclavehq/conclave/cluster/internal/membership"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/recovery"
+	"github.com/conclavehq/conclave/cluster/internal/registration"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/internal/router"
+	"github.com/conclavehq/conclave/cluster/internal/system"
+	"github.com/conclavehq/conclave/cluster/transport"
+)
+
+// This file derives the options of each component from Config, and connects the components. All
+// calls from a lower component to a higher one are set up here.
+
+// assemble creates the components of a node that has an identity. It opens and starts nothing.
+func (c *Cluster) assemble() {
+	cfg, stopping := &c.cfg, c.life.stopping
+	c.replicas = replica.NewHost(replica.Options{
+		Dir: cfg.dir(), Identity: c.id, PeerURL: cfg.AdvertisePeerURL, NewMachine: cfg.NewMachine,
+		Tick: cfg.Tick, HeartbeatTicks: cfg.HeartbeatTicks, ElectionTicks: cfg.ElectionTicks,
+		SnapshotEntries: cfg.SnapshotEntries, CompactionOverhead: cfg.CompactionOverhead, SnapshotBytes: cfg.SnapshotBytes,
+		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes,
+		Mux: c.port.Mux(), Now: cfg.Clock.Now, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
+	})
+	c.catalog = cfg.newCatalog(c.id, c.replicas)
+	c.client = peers.NewClient(cfg.network(), c.catalog, cfg.ClusterToken)
+	c.peers = peers.NewPool(c.life.running, c.client, c.replicas)
+	c.disk = diskspace.New(cfg.diskspace(stopping), c.replicas, c.catalog, c.peers)
+	c.router = router.New(stopping, c.replicas, c.catalog, c.peers, c.disk)
+	c.leadership = leadership.New(c.replicas, c.catalog, c.peers)
+	c.members = membership.New(membership.Options{
+		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Router: c.router, Leadership: c.leadership,
+		ElectionTimeout: time.Duration(cfg.ElectionTicks) * cfg.Tick, Stopping: stopping, Log: cfg.Log,
+	})
+	c.registrar = registration.New(registration.Options{
+		Dir: cfg.dir(), ClientURLs: cfg.ClientURLs, Version: cfg.Version,
+		Replicas: c.replicas, Catalog: c.catalog, Client: c.client, Peers: c.peers, Router: c.router,
+		Fatal: c.fatal, Log: cfg.Log,
+	})
+	c.tables = system.New(stopping, c.registrar.Ready(), c.replicas, c.catalog, c.router)
+	c.backups = backups.New(backups.Options{
+		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Tables: c.tables,
+		Recovery: cfg.recovery(), Version: cfg.Version, Log: cfg.Log,
+	})
+	c.peers.Watch(c.disk.WatchPeer)
+	c.peers.Watch(c.registrar.WatchPeer)
+	c.guard.Follow(c.catalog)
+}
+
+// transportConfig has the components decide which Raft connections and snapshots are accepted.
+func (c *Cluster) transportConfig(self transport.Hello, registry *transport.Registry) transport.Config {
+	return transport.Config{
+		Self: self, Former: c.id.Former, Registry: registry,
+		Admit: func(peer transport.Hello) error {
+			c.guard.CheckHello(peer)
+			return c.catalog.Admit(peer)
+		},
+		Vouch:                  c.catalog.VerifyNode,
+		Dial:                   func(ctx context.Context, address string) (net.Conn, error) { return c.client.Connect(ctx, address) },
+		OnRefused:              c.registrar.RejectedBy,
+		AcceptSnapshot:         c.replicas.Runs,
+		RoomForSnapshot:        func(shard, from uint64) bool { return c.disk.AdmitSnapshot(c.life.running, shard, from) },
+		SnapshotBytesPerSecond: c.cfg.SnapshotBytesPerSecond,
+		Log:                    c.cfg.Log,
+	}
+}
+
+// startupClient returns a client for the time before the node's identity is final.
+func (c *Config) startupClient(id datadir.Identity) *peers.Client {
+	return peers.NewClient(c.network(), c.newCatalog(id, nil), c.ClusterToken)
+}
+
+func (c *Config) newCatalog(id datadir.Identity, replicas *replica.Host) *catalog.Catalog {
+	return catalog.New(catalog.Options{
+		Identity: id, PeerURL: c.AdvertisePeerURL, Version: c.Version, Configured: c.InitialCluster,
+		Secure: c.Secure, Replicas: replicas, Log: c.Log,
+	})
+}
+
+func (c *Config) dir() datadir.Dir { return datadir.Dir(c.Dir) }
+
+func (c *Config) network() peers.Network {
+	if c.Dial == nil {
+		return peers.Network{Dial: peers.DialTCP, Secure: c.Secure}
+	}
+	return peers.Network{Dial: c.Dial, Secure: c.Secure}
+}
+
+func (c *Config) diskspace(stopping context.Context) diskspace.Options {
+	return diskspace.Options{
+		Name: c.Name, Dir: c.dir(), WALDir: c.WALDir, MinFree: c.LeastRoom, Stat: c.DiskRoom,
+		Quota: c.Quota, HistoryBounded: c.HistoryBounded, Stopping: stopping, Log: c.Log,
+	}
+}
+
+func (c *Config) bootstrap() *bootstrap.Options {
+	return &bootstrap.Options{
+		Dir: c.dir(), AdvertisePeerURL: c.AdvertisePeerURL, InitialCluster: c.InitialCluster,
+		JoinExisting: c.JoinExisting, Log: c.Log,
+	}
+}
+
+func (c *Config) recovery() *recovery.Options {
+	return &recovery.Options{
+		Name: c.Name, Dir: c.dir(), WALDir: c.WALDir, AdvertisePeerURL: c.AdvertisePeerURL,
+		InitialCluster: c.InitialCluster, ClusterToken: c.ClusterToken, DataShards: c.DataShards,
+		ForceNewCluster: c.ForceNewCluster, Tick: c.Tick, NewMachine: c.NewMachine,
+		Stat: c.DiskRoom, Network: c.network(), Log: c.Log,
+	}
+}

@@ -1,0 +1,67 @@
+package lint
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const clusterRoot = "cluster/internal/"
+
+// clusterOrder lists the internal packages of cluster, lowest first, each with those that it may
+// import. Package cluster's comment shows the same order.
+var clusterOrder = []struct {
+	name    string
+	imports string
+}{
+	{"enginesettings", ""},
+	{"api", ""},
+	{"datadir", "api"},
+	{"replica", "enginesettings api datadir"},
+	{"catalog", "api datadir replica"},
+	{"peers", "api datadir replica catalog"},
+	{"diskspace", "api datadir replica catalog peers"},
+	{"router", "api replica catalog peers diskspace"},
+	{"leadership", "api replica catalog peers"},
+	{"membership", "api replica catalog peers router leadership"},
+	{"registration", "api datadir replica catalog peers router"},
+	{"system", "api replica catalog router"},
+	{"recovery", "api datadir replica catalog peers"},
+	{"backups", "api replica catalog diskspace router system recovery"},
+	{"bootstrap", "api datadir catalog peers"},
+	{"peerport", "api replica catalog peers diskspace router leadership registration recovery bootstrap"},
+}
+
+func TestClusterImportOrder(t *testing.T) {
+	allowed := make(map[string][]string)
+	for _, p := range clusterOrder {
+		for _, lower := range strings.Fields(p.imports) {
+			if _, ok := allowed[lower]; !ok {
+				t.Errorf("%s may import %s, which is not below it in clusterOrder", p.name, lower)
+			}
+		}
+		allowed[p.name] = strings.Fields(p.imports)
+	}
+	r := checkout(t)
+	unused := maps.Clone(allowed)
+	for _, s := range r.product() {
+		name, ok := strings.CutPrefix(s.dir, clusterRoot)
+		if !ok {
+			continue
+		}
+		delete(unused, name)
+		if _, ok := allowed[name]; !ok {
+			t.Errorf("%s: the import order does not cover %s; add it to internal/lint/cluster_test.go", s.path, s.dir)
+			continue
+		}
+		for _, spec := range s.ast.Imports {
+			if target, ok := strings.CutPrefix(importPath(spec), module+"/"+clusterRoot); ok && !slices.Contains(allowed[name], target) {
+				t.Errorf("%s: %s must not import %s, only %v; a call upward is a callback that cluster/wiring.go sets", r.at(spec), name, target, allowed[name])
+			}
+		}
+	}
+	for name := range unused {
+		t.Errorf("clusterOrder has %s, which does not exist", name)
+	}
+}
