@@ -23,11 +23,11 @@ func (c *Cluster) BackupBytes(name string) (bytes int64) {
 	return c.backups.BackupBytes(name)
 }
 
-// RestoreNamespace restores a backup of one namespace into a namespace in which nothing is. It
-// creates that if there is none. Nobody can use the namespace before it is complete. Its revision
-// follows package restored, at least bump above that of the backup, and whoever held something in the backup does not
-// hold it any more. After an error, the namespace is as it was; if this node dies meanwhile, it is
-// a minute later, or once the restoration is repeated.
+// RestoreNamespace restores a backup of one namespace into an empty namespace, which it creates if
+// needed. The namespace cannot be used until the restore is complete. Its revision follows package
+// restored, at least bump above that of the backup, and the holds in the backup are released. After
+// an error, the namespace is unchanged. If this node fails meanwhile, the namespace is reset after
+// a minute, or when the restore is repeated.
 func (c *Cluster) RestoreNamespace(ctx context.Context, name string, bump int64, in io.Reader) (revision int64, err error) {
 	return c.backups.RestoreNamespace(ctx, name, bump, in)
 }

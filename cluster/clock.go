@@ -52,7 +52,7 @@ func (c *Clock) running() []*replica.Host {
 
 // Elapse moves the wall clock and the log clocks forward by d, and returns when all that is
 // due then has happened. It stops at each time of a schedule, so that none of them counts as
-// missed. Without a majority it waits for one. One call at a time.
+// missed. Without a quorum it waits for one. One call at a time.
 func (c *Clock) Elapse(ctx context.Context, d time.Duration) error {
 	for step := time.Duration(0); ; step = c.untilWake(d) { // first comes what is due already
 		c.ahead.Add(int64(step))
@@ -67,7 +67,7 @@ func (c *Clock) Elapse(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// untilWake returns the time until the first schedule wants to be looked at, at most d.
+// untilWake returns the time until the first schedule is due, at most d.
 func (c *Clock) untilWake(d time.Duration) time.Duration {
 	for _, node := range c.running() {
 		for _, s := range node.All() {
@@ -114,7 +114,7 @@ func (c *Clock) elapse(ctx context.Context, shard uint64, d time.Duration) error
 	}
 }
 
-// retryElapse is how long elapse waits for a leader before it looks again.
+// retryElapse is how long elapse waits for a leader before it checks again.
 const retryElapse = 5 * time.Millisecond
 
 // AdvanceClock moves the log clock of the shards that this node leads forward, for

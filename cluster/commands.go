@@ -8,10 +8,10 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// Propose applies a command and returns its result; a refusal by a rule is a result.
+// Propose applies a command and returns its result; a rejection by the state machine is a result.
 // The command is forwarded to the shard's leader if another node leads. It is retried
 // until ctx is done if that is safe: if it was certainly not applied, or if it has a
-// request ID, so that applying it again returns the first answer (promise D5).
+// request ID, so that applying it again returns the first result (promise D5).
 func (c *Cluster) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
 	return c.router.Propose(ctx, shard, cmd)
 }
@@ -43,7 +43,7 @@ func (c *Cluster) CommandFormat() uint32 {
 }
 
 // Subscribe subscribes to the events that this node's replica of a shard applies. Neither it
-// nor Watch asks who calls: see package rights.
+// nor Watch checks permissions: see package rights.
 func (c *Cluster) Subscribe(_ context.Context, shard uint64, f feed.Filter) (*feed.Subscription, error) {
 	s, ok := c.replicas.Replica(shard)
 	if !ok {

@@ -32,7 +32,7 @@ type Config struct {
 	// closes them, even if Start fails. Required.
 	PeerListeners []net.Listener
 
-	// PeerConnections bounds the connections to PeerListeners. Zero means 1,000.
+	// PeerConnections limits the connections to PeerListeners. Zero means 1,000.
 	PeerConnections int
 
 	// Secure is the TLS for https URLs of nodes, nil if none has one. PlainPeers lets nodes
@@ -54,7 +54,7 @@ type Config struct {
 
 	// InitialCluster lists the members that a new cluster begins with, including this node.
 	// The set of names is part of the cluster's identity. Once the data directory has one,
-	// only the addresses are used, for nodes that do not answer at their known one. Empty
+	// only the addresses are used, for nodes that do not respond at their known one. Empty
 	// means a cluster of this node alone.
 	InitialCluster []Peer
 
@@ -64,7 +64,7 @@ type Config struct {
 	JoinExisting bool
 
 	// ForceNewCluster makes a cluster of this node alone from the data that it has, after the
-	// majority was lost for good. It counts once, until a start without it.
+	// quorum was lost permanently. It applies once, until a start without it.
 	ForceNewCluster bool
 
 	// ClusterToken distinguishes clusters whose members have the same names. Empty
@@ -83,7 +83,7 @@ type Config struct {
 	// the cluster is created.
 	DataShards int
 
-	// Version is this program's version. The other nodes learn it.
+	// Version is this binary's version. The other nodes learn it.
 	Version string
 
 	// NewMachine returns the state machine of a replica, not yet opened. Required.
@@ -110,7 +110,7 @@ type Config struct {
 	// MiB; negative means no limit.
 	SnapshotBytesPerSecond int64
 
-	// MaxQueuedOps and MaxQueuedBytes bound the commands that wait for a shard's
+	// MaxQueuedOps and MaxQueuedBytes limit the commands that wait for a shard's
 	// leader to log them; one more gets ErrOverloaded. Zero means 50,000 and
 	// 64 MiB.
 	MaxQueuedOps   int
@@ -120,16 +120,16 @@ type Config struct {
 	Clock *Clock
 
 	// LeastRoom returns how many bytes must stay free on the disk of Dir, given its
-	// total size. If any node has less, the cluster refuses writes that make its state
+	// total size. If any node has less, the cluster rejects writes that make its state
 	// larger. If nil, this node does not watch its disk.
 	LeastRoom func(total int64) int64
 
 	// Quota is how large the state may be on this node's disk; with more, the cluster
-	// refuses writes as if the disk were nearly full. Zero or less means no limit. It needs
+	// rejects writes as if the disk were nearly full. Zero or less means no limit. It needs
 	// LeastRoom.
 	Quota int64
 
-	// HistoryBounded is set if somebody compacts the history of keys regularly. If not, the
+	// HistoryBounded is set if the key history is compacted regularly. If not, the
 	// node reports a history that has become large.
 	HistoryBounded bool
 
@@ -138,7 +138,7 @@ type Config struct {
 	DiskRoom func(dir string) (free, total int64, err error)
 
 	// Dial opens connections to other nodes' peer ports, without TLS. Nil dials TCP. Tests
-	// use it to cut the network.
+	// use it to partition the network.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	// Fatal is called once if this node must stop, because its data does not match the
@@ -180,7 +180,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.InitialCluster = []Peer{{Name: c.Name, URL: c.AdvertisePeerURL}}
 	}
 	if c.Tick < time.Millisecond || c.ElectionTicks < 10*c.HeartbeatTicks {
-		return c, errors.New("the election timeout must be at least ten heartbeat intervals, of at least a millisecond")
+		return c, errors.New("the heartbeat interval must be at least 1ms, and the election timeout at least ten heartbeat intervals")
 	}
 	return c, c.checkMembers()
 }
@@ -189,10 +189,10 @@ func (c *Config) checkMembers() error {
 	seen := make(map[string]bool)
 	for _, p := range c.InitialCluster {
 		if p.Name == "" || len(p.Name) > 255 {
-			return fmt.Errorf("a member's name must have 1 to 255 bytes, %q has %d", p.Name, len(p.Name))
+			return fmt.Errorf("a member name must be 1 to 255 bytes long, but %q has %d", p.Name, len(p.Name))
 		}
 		if seen[p.Name] {
-			return fmt.Errorf("the initial cluster has %q twice", p.Name)
+			return fmt.Errorf("the initial cluster lists %q twice", p.Name)
 		}
 		seen[p.Name] = true
 		if p.Name == c.Name {

@@ -18,13 +18,13 @@ func (c *Cluster) DeletedBytes() (bytes int64) {
 	return c.disk.DeletedBytes()
 }
 
-// KeyHistory returns the size of this node's keys and of their history, as of the last look.
+// KeyHistory returns the size of this node's keys and of their history, as of the last measurement.
 func (c *Cluster) KeyHistory() KeyHistory {
 	return c.disk.KeyHistory()
 }
 
 // Defragment frees the disk space of deleted records on this node; the log says how much it was.
-// Meanwhile the node serves. Calls at the same time share one pass, which goes on if ctx ends.
+// Meanwhile the node serves. Calls at the same time share one pass, which continues if ctx ends.
 func (c *Cluster) Defragment(ctx context.Context) error {
 	return c.disk.Defragment(ctx)
 }

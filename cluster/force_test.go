@@ -241,7 +241,7 @@ func interrupt(t *testing.T, n *node, steps int) bool {
 	defer cancel()
 	config := n.config
 	config.Log = testLog().Level(zerolog.DebugLevel).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
-		for _, step := range []string{"made a shard", "kept a part", "moved a part", "took the new"} {
+		for _, step := range []string{"built a shard", "set aside a part", "moved a part", "installed the new"} {
 			if strings.HasPrefix(message, step) {
 				if steps--; steps == 0 {
 					cancel()

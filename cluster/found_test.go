@@ -182,7 +182,7 @@ func TestFoundingIsInterrupted(t *testing.T) {
 	a := r.nodes[0]
 	a.put("k", "saved")
 	restoreInto(t, backupOf(a), a)
-	for _, step := range []string{"made a shard of the new cluster", "kept a part of the old data", "moved a part of the new data"} {
+	for _, step := range []string{"built a shard of the new cluster", "set aside a part of the old data", "moved a part of the new data"} {
 		if _, err := a.startUntil(step); err != nil {
 			t.Fatal(err)
 		}

@@ -18,7 +18,7 @@ type NodeHash struct {
 }
 
 // Hash has every replica of a shard hash its state at the same log index. All hashes
-// must be equal. A node that does not answer before ctx is done has an error instead of
+// must be equal. A node that does not respond before ctx is done has an error instead of
 // a hash.
 func (c *Cluster) Hash(ctx context.Context, shard uint64) (index uint64, hashes []NodeHash, err error) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)

@@ -8,7 +8,7 @@ import (
 )
 
 // Ready returns a channel that is closed when this node is registered in its cluster,
-// which takes a majority, and knows the default namespace and a leader of every shard.
+// which requires a quorum, and knows the default namespace and a leader of every shard.
 func (c *Cluster) Ready() <-chan struct{} {
 	return c.registrar.Ready()
 }
@@ -28,12 +28,12 @@ func (c *Cluster) Healthy() error {
 }
 
 // Works returns nil if this node does its own part in every shard, and an error if one of
-// its replicas still hangs when ctx is done, which a restart of the process may heal. What
-// others cause is no error: a node without a majority works.
+// its replicas is still unresponsive when ctx is done, which a restart of the process may fix. What
+// other nodes cause is not an error: a node without a quorum works.
 func (c *Cluster) Works(ctx context.Context) error {
 	for _, s := range c.replicas.All() {
 		if err := s.Works(ctx); err != nil && c.life.stopping.Err() == nil {
-			return fmt.Errorf("the replica of shard %d hangs: %w", s.Shard(), err)
+			return fmt.Errorf("the replica of shard %d is not responding: %w", s.Shard(), err)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func TestWrongMemberIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The replacement has not started, so its vote does not count yet.
-	wantSentence(t, a.RemoveMember(within(t), "b"), `"b" cannot leave`)
+	wantSentence(t, a.RemoveMember(within(t), "b"), `"b" cannot be removed`)
 	b.put("k", "w")
 }
 
@@ -44,7 +44,7 @@ func TestStrayDoesNotCountForTheQuorum(t *testing.T) {
 	a := r.nodes[0]
 	old.start()
 	r.wantConflict(a, "c")
-	wantSentence(t, a.RemoveMember(within(t), "b"), `"b" cannot leave`)
+	wantSentence(t, a.RemoveMember(within(t), "b"), `"b" cannot be removed`)
 	if _, err := a.ReplaceMember(within(t), "c"); err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func TestTwoFoundersServe(t *testing.T) {
 	if err != nil || len(members) != 3 || members[2].Node.GetPeerUrl() != c.url() || members[2].Reachable {
 		t.Errorf("members: %v, %v", members, err)
 	}
-	wantSentence(t, a.RemoveMember(within(t), "b"), `"b" cannot leave`)
+	wantSentence(t, a.RemoveMember(within(t), "b"), `"b" cannot be removed`)
 
 	own := c.config
 	c.config.ClusterToken = "typo"

@@ -12,16 +12,15 @@ func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 	return c.members.List(ctx)
 }
 
-// AddMember makes room for a new node. Start it afterwards, with an empty data directory and
-// Config.JoinExisting. It votes when it has caught up or, if it is a learner, when it is
+// AddMember adds a node to the node table. Start it afterwards, with an empty data directory and
+// Config.JoinExisting. It votes once it has caught up or, if it is a learner, when it is
 // promoted. Without a name, it is recognized by its URL. The call is idempotent until the node
 // registers.
 func (c *Cluster) AddMember(ctx context.Context, name, url string, learner bool) (*logv1.Node, error) {
 	return c.members.Add(ctx, name, url, learner)
 }
 
-// RemoveMember takes a node out of the cluster for good, unless too few others run to go on
-// without it.
+// RemoveMember removes a node permanently, unless the running nodes would have no quorum without it.
 func (c *Cluster) RemoveMember(ctx context.Context, name string) error {
 	return c.members.Remove(ctx, name)
 }
@@ -32,7 +31,7 @@ func (c *Cluster) PromoteMember(ctx context.Context, name string) error {
 }
 
 // UpdateMember changes the peer URL at which the others look for a node. A running node stays in
-// use at its current address. When the node starts again, its own configuration counts.
+// use at its current address. When the node starts again, its own configuration takes precedence.
 func (c *Cluster) UpdateMember(ctx context.Context, name, url string) error {
 	return c.members.Update(ctx, name, url)
 }
@@ -50,7 +49,7 @@ func (c *Cluster) TransferLeader(ctx context.Context, shard uint64, node string)
 	return c.leadership.Transfer(ctx, shard, node)
 }
 
-// GivenName returns the name of a node, empty if it was added without one and has not said one
+// GivenName returns the name of a node, empty if it was added without one and has not reported one
 // yet.
 func GivenName(node *logv1.Node) string {
 	return catalog.GivenName(node)

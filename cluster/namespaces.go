@@ -8,7 +8,7 @@ import (
 
 // Namespace returns the namespace with a name, or with an address "name@id", which is
 // never reused; "" is the default namespace. A name that this node does not know is
-// looked up linearizably before it is refused.
+// looked up linearizably before it is rejected.
 func (c *Cluster) Namespace(ctx context.Context, name string) (Namespace, error) {
 	return c.tables.Namespace(ctx, name)
 }

@@ -15,9 +15,9 @@ type Status struct {
 	// Conflicts lists the peers that are running, but not as members of this cluster.
 	Conflicts []Conflict
 	// NoSpace lists the nodes whose disks are nearly full, as far as this node knows.
-	// While there are any, the cluster refuses writes that make its state larger.
+	// While there are any, the cluster rejects writes that make its state larger.
 	NoSpace []string
-	// Successor is the ID of a cluster that was made of this one, as if its majority was lost;
+	// Successor is the ID of a cluster that was made of this one, as if its quorum was lost;
 	// 0 if none is known.
 	Successor uint64
 	KeyHistory

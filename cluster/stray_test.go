@@ -117,7 +117,7 @@ func TestStrayStopsNoMajority(t *testing.T) {
 			a.put("k", "v")
 			a.kill()
 			b.kill()
-			rejected := a.logs("a minority rejects this node")
+			rejected := a.logs("a minority of the members rejects this node")
 			a.start()
 			eventually(t, rejected)
 			r.startAll(b)
@@ -224,11 +224,11 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 	for _, token := range []string{"", "other"} {
 		a.wipe()
 		a.config.ClusterToken, a.config.FoundingDelay = token, 0
-		a.wantStop("does not serve as a second cluster", "conclave member replace a")
+		a.wantStop("does not start a second cluster", "conclave member replace a")
 	}
 	b.kill()
 	c.kill()
-	wantSentence(t, a.try(), "does not serve as a second cluster", filepath.Join(a.config.Dir, "superseded"))
+	wantSentence(t, a.try(), "does not start a second cluster", filepath.Join(a.config.Dir, "superseded"))
 	r.startAll(b, c)
 
 	if _, err := b.ReplaceMember(within(t), "a"); err != nil {
@@ -236,7 +236,7 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 	}
 	a.wipe()
 	a.config.ClusterToken, a.config.FoundingDelay = "", patience
-	wantSentence(t, a.try(), "does not serve as a second cluster")
+	wantSentence(t, a.try(), "does not start a second cluster")
 	a.config.InitialCluster, a.config.JoinExisting = c.config.InitialCluster, true
 	r.startAll(a)
 	a.wantValue("k", "v", cluster.ReadOptions{})

@@ -15,7 +15,7 @@ func TestTokenOnlyAppliesAtBootstrap(t *testing.T) {
 	r.startAll(a)
 	b := r.join("b")
 	b.config.ClusterToken = ""
-	wantSentence(t, b.try(), "has no place", "conclave member add b --peer-urls "+b.url())
+	wantSentence(t, b.try(), "does not expect node", "conclave member add b --peer-urls "+b.url())
 
 	if _, err := a.AddMember(within(t), "b", "http://127.0.0.1:1", false); err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestRebuildInPlace(t *testing.T) {
 		n.config.ClusterToken = "new"
 	}
 	a.wipe()
-	waits := a.logs("waiting for the other founders")
+	waits := a.logs("waiting for the other founding members")
 	var first sync.WaitGroup
 	first.Go(func() {
 		if err := a.try(); err != nil {

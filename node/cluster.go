@@ -128,7 +128,7 @@ func newMachine(cache *store.Cache, recent int, log zerolog.Logger) func(cluster
 				Log:         c.Log,
 				Fatal: func(reason string) {
 					log.Fatal().Uint64("shard", c.Shard).Str("dir", c.Dir).
-						Msg(fmt.Sprintf("the state on disk is unreliable: %s; the process ends", reason))
+						Msg(fmt.Sprintf("the state on disk is unreliable: %s; exiting", reason))
 				},
 			},
 		})

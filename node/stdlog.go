@@ -19,7 +19,7 @@ type standardLog struct{ log zerolog.Logger }
 func (s standardLog) Write(line []byte) (int, error) {
 	text, _, _ := strings.Cut(strings.TrimSpace(string(line)), "\n")
 	if panicFollows() {
-		s.log.Fatal().Msgf("the Raft log is unreliable: %s; the process ends", text)
+		s.log.Fatal().Msgf("the Raft log is unreliable: %s; exiting", text)
 	}
 	s.log.Warn().Msg(text)
 	return len(line), nil

@@ -92,10 +92,10 @@ func TestHistoryIsToldAndGivenBack(t *testing.T) {
 		}
 		return nil
 	})
-	eventually(t, patience, told(n, "disk space was given back"))
+	eventually(t, patience, told(n, "disk space was reclaimed"))
 	eventually(t, patience, func(ctx context.Context) error {
 		defragment(t, n.URL)
-		return told(n, "there is no disk space to give back")(ctx)
+		return told(n, "no disk space to reclaim")(ctx)
 	})
 	if kv, err := client.Get(ctx, "k"); err != nil || len(kv.Value) != 1<<20 {
 		t.Errorf("the key is lost: %v", err)

@@ -12,7 +12,7 @@ import (
 // ErrUnfinished, the call had no effect and can be retried.
 var (
 	// ErrNoLeader means that the shard had no leader before the call's deadline.
-	ErrNoLeader = errors.New("no leader: a majority of the nodes is needed")
+	ErrNoLeader = errors.New("no leader: a quorum of the nodes must be reachable")
 	// ErrUnavailable means that the call could not be served before its deadline.
 	ErrUnavailable = errors.New("not available")
 	// ErrStopped means that this node is stopping.
@@ -31,7 +31,7 @@ var (
 	ErrNoShard = errors.New("no such shard")
 	// ErrUnfinished means that a permission change is committed, but not yet enforced on all shards.
 	// The leader of the system shard completes it.
-	ErrUnfinished = errors.New("the change is on record, but does not count everywhere yet")
+	ErrUnfinished = errors.New("the change is committed but not yet enforced on all shards")
 )
 
 // RefusedError is a rejection, returned by calls that have no result to carry it.
@@ -43,7 +43,7 @@ func (e *RefusedError) Error() string {
 	if e.Refusal.GetDetail() != "" {
 		return e.Refusal.GetDetail()
 	}
-	return "refused: " + e.Refusal.GetReason().String()
+	return "rejected: " + e.Refusal.GetReason().String()
 }
 
 // Reject returns a RefusedError with a formatted detail.

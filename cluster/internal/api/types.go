@@ -23,12 +23,12 @@ type Namespace struct {
 	Shard uint64
 }
 
-// ReadOptions sets how current the answer of a query must be.
+// ReadOptions sets how current the result of a query must be.
 type ReadOptions struct {
-	// Serializable answers from this node's state without waiting. Otherwise the answer
+	// Serializable answers from this node's state without waiting. Otherwise the result
 	// is linearizable: it reflects everything acknowledged before the call.
 	Serializable bool
-	// MinIndex is the log index, e.g. of a Result, that the answer must include.
+	// MinIndex is the log index, e.g. of a Result, that the result must include.
 	MinIndex uint64
 }
 

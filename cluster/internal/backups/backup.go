@@ -80,7 +80,7 @@ func (b *Backups) backupHeader(shards []uint64) backup.Header {
 	return backup.Header{Cluster: b.opts.Catalog.Identity().ClusterID, Shards: shards, Made: time.Now(), Program: "conclave " + b.opts.Version}
 }
 
-// readable refuses a namespace that cannot be used, and a revision at which its history cannot
+// readable rejects a namespace that cannot be used, and a revision at which its history cannot
 // begin.
 func (b *Backups) readable(ctx context.Context, ns api.Namespace, revision int64) error {
 	answer, err := b.opts.Router.Query(ctx, ns.Shard, api.ReadOptions{}, &queryv1.Query{NamespaceId: ns.ID, Body: &queryv1.Query_Range{

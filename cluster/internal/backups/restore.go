@@ -18,11 +18,11 @@ import (
 // floorFormat is the command format that brought Refound.floor.
 const floorFormat = 8
 
-// RestoreNamespace restores a backup of one namespace into a namespace in which nothing is. It
-// creates that if there is none. Nobody can use the namespace before it is complete. Its revision
-// follows package restored, at least bump above that of the backup, and whoever held something in the backup does not
-// hold it any more. After an error, the namespace is as it was; if this node dies meanwhile, it is
-// a minute later, or once the restoration is repeated.
+// RestoreNamespace restores a backup of one namespace into an empty namespace, which it creates if
+// needed. The namespace cannot be used until the restore is complete. Its revision follows package
+// restored, at least bump above that of the backup, and the holds in the backup are released. After
+// an error, the namespace is unchanged. If this node fails meanwhile, the namespace is reset after
+// a minute, or when the restore is repeated.
 func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64, in io.Reader) (revision int64, err error) {
 	s, err := recovery.Stage(ctx, b.opts.Recovery, b.opts.Catalog.Identity().ClusterID, &spaceReader{b.opts.Disk, in})
 	if err != nil {
@@ -60,7 +60,7 @@ type restoration struct {
 }
 
 func (r *restoration) run(ctx context.Context, s *recovery.Staged, bump int64) error {
-	// The first part has no records: it claims the namespace, or is refused.
+	// The first part has no records: it claims the namespace, or is rejected.
 	if err := r.send(ctx, &logv1.RestoreNamespace{}); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (r *restoration) abandon(ctx context.Context, created bool) {
 		err = r.opts.Tables.DeleteNamespace(ctx, r.namespace.Name)
 	}
 	if err != nil {
-		r.opts.Log.Warn().Err(err).Str("namespace", r.namespace.Name).Msg("a restoration that failed is not cleared away yet")
+		r.opts.Log.Warn().Err(err).Str("namespace", r.namespace.Name).Msg("cannot clean up after a failed namespace restore yet")
 	}
 }
 

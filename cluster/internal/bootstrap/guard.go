@@ -167,6 +167,6 @@ func (g *Guard) supersede(id *datadir.Identity, by claimant) {
 func superseded(dir datadir.Dir, name string, by claimant) error {
 	return fmt.Errorf("%w, with all members in --initial-cluster; if this node is meant to be a new cluster, "+
 		"stop the old one or run `conclave member remove %s` there, and delete %s",
-		datadir.Lost(name, fmt.Sprintf("node %q of cluster %s knows this node with other data, so it does not serve as a second cluster",
+		datadir.Lost(name, fmt.Sprintf("node %q of cluster %s has this node registered with different data, so it does not start a second cluster",
 			by.Node, api.FormatID(by.ClusterID))), name, dir.File(supersededFile))
 }

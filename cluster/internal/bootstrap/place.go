@@ -19,7 +19,7 @@ import (
 type waitError struct{ error }
 
 // migrateEtcd is the advice for a node whose peers are etcds.
-const migrateEtcd = "Conclave and etcd cannot be members of one cluster; to migrate, stop every etcd and start Conclave " +
+const migrateEtcd = "Conclave and etcd cannot be members of one cluster; to migrate, stop every etcd member and start Conclave " +
 	"on its data directory, or copy the keys into a new cluster with `conclave import etcd`"
 
 // place returns the identity of a node with an empty data directory. id is the one that it has as a
@@ -42,7 +42,7 @@ func placeJoiner(opts *Options, id datadir.Identity, reports []peers.Report) (da
 			return id, errors.New("--initial-cluster-state is existing, but --initial-cluster lists no other node: " +
 				"add the members that `conclave member list` shows")
 		}
-		return id, waitError{fmt.Errorf("waiting for a member of the existing cluster to answer: %s", failures(reports))}
+		return id, waitError{fmt.Errorf("waiting for a member of the existing cluster to respond: %s", failures(reports))}
 	}
 	order := func(a, b *view) int {
 		return cmp.Or(trueFirst(a.knows(), b.knows()), len(b.nodes)-len(a.nodes), trueFirst(a.expects(), b.expects()))
@@ -51,8 +51,8 @@ func placeJoiner(opts *Options, id datadir.Identity, reports []peers.Report) (da
 	v := clusters[0]
 	switch {
 	case !v.knows():
-		return id, fmt.Errorf("%s has no place for node %q; run `conclave member add %s --peer-urls %s` on a member, "+
-			"or `conclave member replace NAME` to free the place of one", v.label(), id.Name, id.Name, opts.AdvertisePeerURL)
+		return id, fmt.Errorf("%s does not expect node %q; run `conclave member add %s --peer-urls %s` on a member, "+
+			"or `conclave member replace NAME` to replace a failed member", v.label(), id.Name, id.Name, opts.AdvertisePeerURL)
 	case !v.expects():
 	case len(clusters) > 1 && order(v, clusters[1]) == 0:
 		return id, fmt.Errorf("both %s and %s expect node %q: list the members of only one in --initial-cluster",
@@ -81,7 +81,7 @@ func enterCluster(opts *Options, id datadir.Identity, v *view) (datadir.Identity
 			id.Members = v.GetFounders()
 		}
 	case v.GetKnown():
-		return id, datadir.Lost(id.Name, "the cluster knows this node, and its data directory "+string(opts.Dir)+" is empty")
+		return id, datadir.Lost(id.Name, "this node is already a member of the cluster, but its data directory "+string(opts.Dir)+" is empty")
 	case v.GetRemoved():
 		return id, &api.RemovedError{Name: id.Name}
 	case !v.GetAwaited():
@@ -137,9 +137,9 @@ func placeFounder(opts *Options, id datadir.Identity, reports []peers.Report) (d
 	}
 	// The cluster may be rebuilt in place, one node at a time.
 	if len(clusters) == 0 {
-		return id, waitError{fmt.Errorf("waiting for the other founders, but etcd is running at %s: %s", etcdURLs(reports), migrateEtcd)}
+		return id, waitError{fmt.Errorf("waiting for the other founding members, but etcd is running at %s: %s", etcdURLs(reports), migrateEtcd)}
 	}
-	return id, waitError{fmt.Errorf("waiting for the other founders, which are still running as another cluster, %s, with another token: "+
+	return id, waitError{fmt.Errorf("waiting for the other founding members, which are still running as another cluster, %s, with another token: "+
 		"to found a new cluster, restart them with empty data directories and this node's --initial-cluster-token; "+
 		"to join theirs, run `conclave member replace %s` (or `conclave member add`) there and start this node with --initial-cluster-state existing",
 		clusters[0].label(), id.Name)}
@@ -148,10 +148,10 @@ func placeFounder(opts *Options, id datadir.Identity, reports []peers.Report) (d
 // otherFlags returns the error of a founder whose flags differ from those of the other founders.
 func otherFlags(id datadir.Identity, v *view) error {
 	if slices.Equal(id.Members, v.GetFounders()) {
-		return fmt.Errorf("the other founders are in another cluster, %s, because their --initial-cluster-token differs: "+
+		return fmt.Errorf("the other founding members are in another cluster, %s, because their --initial-cluster-token differs: "+
 			"start this node with the same token", v.label())
 	}
-	return fmt.Errorf("the other founders are in another cluster, %s, because their --initial-cluster lists %s, not %s: "+
+	return fmt.Errorf("the other founding members are in another cluster, %s, because their --initial-cluster lists %s, not %s: "+
 		"start this node with the same list", v.label(), strings.Join(v.GetFounders(), ", "), strings.Join(id.Members, ", "))
 }
 

@@ -61,7 +61,7 @@ func (c *Catalog) Configured() []api.Peer { return c.opts.Configured }
 func (c *Catalog) ConfiguredURL(name string) string { return c.configured[name] }
 
 // urlLocked returns a node's peer URL: the one it reported itself, else the one it started
-// with, else the one on record, else the configured one.
+// with, else the registered one, else the configured one.
 func (c *Catalog) urlLocked(name string) string {
 	switch {
 	case name == c.opts.Identity.Name:
@@ -94,7 +94,7 @@ func (c *Catalog) followAddressLocked(old, node *logv1.Node) {
 
 // LearnAddress learns a node's address from its request. Otherwise a node that restarts
 // at another address would not be found by the nodes whose votes it needs to change its
-// record. The transport checks which node answers there.
+// record. The transport checks which node responds there.
 func (c *Catalog) LearnAddress(name, url string, incarnation uint64) {
 	if _, bad := api.PeerAddress(url); bad != nil || name == c.opts.Identity.Name {
 		return
@@ -111,7 +111,7 @@ func (c *Catalog) LearnAddress(name, url string, incarnation uint64) {
 	}
 }
 
-// SetAddress records the address at which a node answered.
+// SetAddress records the address at which a node responded.
 func (c *Catalog) SetAddress(name, url string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

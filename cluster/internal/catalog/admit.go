@@ -12,19 +12,19 @@ import (
 
 // Admit checks a node at the other end of a new Raft connection against the node table
 // (promise S2). This node's table may be behind, so a node that a newer table could
-// explain is not refused, but told to retry.
+// explain is not rejected, but told to retry.
 //
 //	the table has        the node says             verdict
 //	────────────────────────────────────────────────────────────────
 //	nothing, not loaded  anything                  not yet
 //	no such name         an awaited member         admitted
 //	no such name         another name              not yet
-//	generation g removed generation <= g           refused: removed
+//	generation g removed generation <= g           rejected: removed
 //	generation g         generation > g            not yet
-//	generation g         generation < g            refused: replaced
+//	generation g         generation < g            rejected: replaced
 //	g, no incarnation    generation g              admitted
 //	g, incarnation       g, the same               admitted
-//	g, incarnation       g, another                refused: data lost
+//	g, incarnation       g, another                rejected: data lost
 //
 // A node that passes may still have been started with an old copy of its data; see
 // [datadir.History]. One that has not registered yet must know the cluster's format; see admitFormat.
@@ -45,7 +45,7 @@ func (c *Catalog) Admit(peer transport.Hello) error {
 	case peer.Generation < node.GetGeneration():
 		return datadir.Lost(peer.Name, fmt.Sprintf("node %q was replaced", peer.Name))
 	case node.GetIncarnation() != 0 && node.GetIncarnation() != peer.Incarnation:
-		return datadir.Lost(peer.Name, fmt.Sprintf("the cluster knows node %q with other data", peer.Name))
+		return datadir.Lost(peer.Name, fmt.Sprintf("node %q is registered with a different data directory", peer.Name))
 	case node.GetIncarnation() == 0:
 		return c.admitFormat(peer)
 	}
@@ -55,13 +55,13 @@ func (c *Catalog) Admit(peer transport.Hello) error {
 // OldCopy is in the reason with which every release rejects an old copy of a data directory.
 const OldCopy = "an old copy of its data"
 
-// checkStart refuses a peer that does not know of its own start on record.
+// checkStart rejects a peer that does not know of its own registered start.
 func checkStart(record *logv1.Node, peer transport.Hello) error {
 	nonces := record.GetStartNonces()
 	if record.GetStarts() == 0 || len(nonces) == 0 || peer.Start == 0 ||
 		starts.Known(peer.Start, peer.Starts[:], record.GetStarts(), nonces[0]) {
 		return nil
 	}
-	return datadir.Lost(peer.Name, fmt.Sprintf("node %q was started with %s, which does not know of its start %d",
+	return datadir.Lost(peer.Name, fmt.Sprintf("node %q was started with %s, from before its start number %d",
 		peer.Name, OldCopy, record.GetStarts()))
 }

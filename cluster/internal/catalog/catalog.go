@@ -157,7 +157,7 @@ func (c *Catalog) Run(ctx context.Context) {
 		// Loading after subscribing misses nothing. The events themselves are ignored:
 		// the tables are small and seldom change.
 		if err := c.Load(ctx); err != nil && ctx.Err() == nil {
-			c.opts.Log.Warn().Err(err).Msg("cannot read the tables of nodes and namespaces")
+			c.opts.Log.Warn().Err(err).Msg("cannot read the node and namespace tables")
 		}
 		_, err := changes.Next(ctx)
 		if ctx.Err() != nil || errors.Is(err, feed.ErrClosed) {

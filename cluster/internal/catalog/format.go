@@ -28,10 +28,10 @@ func (c *Catalog) CheckFormat(needs uint32) error {
 	if name, format := c.oldest(); format < needs {
 		if c.Node(name).GetFormat() == 0 {
 			return api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND,
-				"node %q has not started yet, and its program may not know this request; start it", name)
+				"node %q has not started yet, and its version may not support this request; start it", name)
 		}
 		return api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND,
-			"node %q runs a program that does not know this request yet; finish upgrading the nodes", name)
+			"node %q runs a version that does not support this request; finish upgrading the nodes", name)
 	}
 	return nil
 }
@@ -47,14 +47,14 @@ func (c *Catalog) KnowsFormat() bool {
 	return self.GetFormat() != 0 && self.GetGeneration() >= c.opts.Identity.Generation
 }
 
-// oldest returns the node whose program has the oldest format. A founder that has never
+// oldest returns the node whose version has the oldest format. A founder that has never
 // registered does not count once another one has: its registration is rejected if its format is
 // older than that of all others.
 func (c *Catalog) oldest() (name string, format uint32) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	name, format = c.oldestLocked()
-	if name == "" { // nobody has registered, so any version may
+	if name == "" { // no node has registered, so any version may
 		if names := c.namesLocked(); len(names) > 0 {
 			return names[0], 1
 		}
@@ -81,7 +81,7 @@ func (c *Catalog) oldestLocked() (name string, format uint32) {
 	return name, format
 }
 
-// admitFormat rejects a node that has not registered yet and whose program is too old for the
+// admitFormat rejects a node that has not registered yet and whose version is too old for the
 // log, before it receives any entry (promise S4). The record of the node that it replaces counts,
 // because that has kept the log at its format.
 func (c *Catalog) admitFormat(peer transport.Hello) error {

@@ -25,7 +25,7 @@ func TestNothingNewBeforeAllKnowIt(t *testing.T) {
 		{"n2 has never registered", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}}, ""},
 		{"n2 was restored without a format", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2"}}, ""},
 		{"both were", map[string]*logv1.Node{"n1": {Name: "n1"}, "n2": {Name: "n2"}}, `"n1" has not started yet`},
-		{"n1 is behind", map[string]*logv1.Node{"n1": {Name: "n1", Format: 1}, "n2": {Name: "n2", Format: 2}}, `"n1" runs a program that does not know`},
+		{"n1 is behind", map[string]*logv1.Node{"n1": {Name: "n1", Format: 1}, "n2": {Name: "n2", Format: 2}}, `"n1" runs a version that does not support`},
 		{"all know it", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2", Format: 3}}, ""},
 	} {
 		c.mu.nodes = step.nodes

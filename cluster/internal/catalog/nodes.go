@@ -8,10 +8,10 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// Unnamed reports whether a node was added without a name and has not said one yet.
+// Unnamed reports whether a node was added without a name and has not reported one yet.
 func Unnamed(name string) bool { return strings.HasPrefix(name, "#") }
 
-// GivenName returns the name of a node, empty if it was added without one and has not said one
+// GivenName returns the name of a node, empty if it was added without one and has not reported one
 // yet.
 func GivenName(node *logv1.Node) string {
 	if Unnamed(node.GetName()) {
@@ -42,7 +42,7 @@ func (c *Catalog) Removed(name string) *logv1.Node {
 	return c.mu.removed[name]
 }
 
-// Nodes returns all nodes on record, sorted by name.
+// Nodes returns all registered nodes, sorted by name.
 func (c *Catalog) Nodes() []*logv1.Node {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -55,7 +55,7 @@ func (c *Catalog) Nodes() []*logv1.Node {
 	return nodes
 }
 
-// Knows reports whether a node is on record or awaited.
+// Knows reports whether a node is registered or awaited.
 func (c *Catalog) Knows(name string) bool { return c.Node(name) != nil || c.Awaited(name) }
 
 // Awaited reports whether a node is one that the cluster began with and has not registered
@@ -88,7 +88,7 @@ func (c *Catalog) NameOf(replica uint64) string {
 			return name
 		}
 	}
-	// Initial members have replica IDs before they are on record.
+	// Initial members have replica IDs before they register.
 	members := c.opts.Identity.Members
 	if i := int(replica) - 1; i >= 0 && i < len(members) && c.awaitedLocked(members[i]) {
 		return members[i]

@@ -14,7 +14,7 @@ import (
 func (c *Catalog) VerifyAddress(cert *x509.Certificate, address string) error {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	err := fmt.Errorf("no node is known at %s", address)
+	err := fmt.Errorf("no known node has the address %s", address)
 	for _, name := range c.namesLocked() {
 		for _, known := range []string{c.urlLocked(name), c.mu.nodes[name].GetPeerUrl(), c.configured[name]} {
 			if at, wrong := api.PeerAddress(known); wrong != nil || at != address {

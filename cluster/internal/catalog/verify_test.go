@@ -56,7 +56,7 @@ func TestVouch(t *testing.T) {
 			t.Errorf("%v, %v as %s: %v", c.cert.URIs, c.cert.IPAddresses, c.claims, err)
 		}
 	}
-	if err := knowing("https://10.0.0.2:1", "").VerifyAddress(nil, "https://10.0.0.9:1"); err == nil || !strings.Contains(err.Error(), "no node is known") {
+	if err := knowing("https://10.0.0.2:1", "").VerifyAddress(nil, "https://10.0.0.9:1"); err == nil || !strings.Contains(err.Error(), "no known node") {
 		t.Error(err)
 	}
 }

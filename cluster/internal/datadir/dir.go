@@ -73,7 +73,7 @@ func (d Dir) CheckEmpty() error {
 	}
 	for _, e := range entries {
 		if !slices.Contains([]string{lockName, preparedDir, rebornDir, "lost+found", ".snapshot", ".snapshots", ".zfs"}, e.Name()) {
-			return fmt.Errorf("the directory %s is not empty: name a new one (it has %q)", d, e.Name())
+			return fmt.Errorf("the directory %s is not empty (it contains %q): choose a new one", d, e.Name())
 		}
 	}
 	return nil

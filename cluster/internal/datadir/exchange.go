@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
-// rebornDir is the folder in which the data for a new cluster is made. Once it has an identity,
+// rebornDir is the directory in which the data for a new cluster is made. Once it has an identity,
 // it is complete, and takes the place of the old data.
 const rebornDir = "reborn"
 
@@ -54,7 +54,7 @@ func (d Dir) Exchange(ctx context.Context, log zerolog.Logger) error {
 				return err
 			}
 		}
-		if err := Step(ctx, log, "kept a part of the old data"); err != nil {
+		if err := Step(ctx, log, "set aside a part of the old data"); err != nil {
 			return err
 		}
 		if exists(staged.File(name)) {
@@ -69,7 +69,7 @@ func (d Dir) Exchange(ctx context.Context, log zerolog.Logger) error {
 	if err := move(staged.File(identityFile), d.File(identityFile)); err != nil {
 		return err
 	}
-	return errors.Join(os.RemoveAll(string(staged)), Step(ctx, log, "took the new identity"))
+	return errors.Join(os.RemoveAll(string(staged)), Step(ctx, log, "installed the new identity"))
 }
 
 // Step logs a step that can be the last one, if the process ends after it.
@@ -78,7 +78,7 @@ func Step(ctx context.Context, log zerolog.Logger, done string) error {
 	return ctx.Err()
 }
 
-// move renames a file or directory to another folder of the same disk.
+// move renames a file or directory to another directory of the same disk.
 func move(from, to string) error {
 	return errors.Join(fileutil.Rename(from, to), fileutil.SyncDir(filepath.Dir(from)))
 }

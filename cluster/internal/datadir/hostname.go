@@ -12,9 +12,9 @@ import (
 )
 
 // AdoptHostname makes a directory usable after its machine was renamed or its disk
-// moved to another machine. Dragonboat keeps its files in a folder named after the
-// host, records the name next to it, and refuses another one, although nothing depends
-// on it. So AdoptHostname renames the folder and removes the record, which Dragonboat
+// moved to another machine. Dragonboat keeps its files in a directory named after the
+// host, records the name next to it, and rejects another one, although nothing depends
+// on it. So AdoptHostname renames the directory and removes the record, which Dragonboat
 // writes again. The next start repairs a crash in between.
 func (d Dir) AdoptHostname() error {
 	host, err := os.Hostname()

@@ -13,7 +13,7 @@ import (
 // "conclave-identity 1 CRC", the CRC-32C of the rest, which is JSON.
 const identityFile = "identity"
 
-// identityVersion is that of an identity with Learner or Seeded, which programs that do not know
+// identityVersion is that of an identity with Learner or Seeded, which versions that do not know
 // them must not open. All others are written as version 1.
 const identityVersion = 2
 

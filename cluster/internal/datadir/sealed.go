@@ -33,7 +33,7 @@ func (d Dir) Load(name string, known int, value any) error {
 		return fmt.Errorf("%s is damaged: its first line is malformed", path)
 	}
 	if version < 1 || version > known {
-		return fmt.Errorf("%s has format %d, but this program knows those up to %d: it was written by another version",
+		return fmt.Errorf("%s has format %d, but this version supports formats up to %d: it was written by a different version",
 			path, version, known)
 	}
 	if crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)) != sum {

@@ -36,7 +36,7 @@ func (d Dir) BeginStart() (History, error) {
 	return now, d.Save(startsFile, startsVersion, now)
 }
 
-// WithdrawStart removes a start that the other nodes refused. Otherwise an old copy that is
+// WithdrawStart removes a start that the other nodes rejected. Otherwise an old copy that is
 // started repeatedly would count up until it passes.
 func (d Dir) WithdrawStart(h History) {
 	before := History{Count: h.Count - 1}

@@ -13,7 +13,7 @@ import (
 )
 
 // PlaceLog puts the Raft log in walDir, unless that is empty. Then raft in the data directory is
-// a link to a folder there, which no other node has: so the lock on the data directory is
+// a link to a directory there, which no other node has: so the lock on the data directory is
 // the log's as well, and the directory always knows where its log is. PlaceLog never makes a
 // log for a node that had one (promise S2).
 func (d Dir) PlaceLog(walDir string, id Identity, log zerolog.Logger) error {
@@ -22,7 +22,7 @@ func (d Dir) PlaceLog(walDir string, id Identity, log zerolog.Logger) error {
 	linked := err == nil
 	if walDir == "" {
 		if linked && !exists(now) {
-			return fmt.Errorf("the Raft log of this node is in %s, which is missing: mount its disk or, if it was moved, name its new place with --wal-dir", now)
+			return fmt.Errorf("the Raft log of this node is in %s, which is missing: mount its disk or, if it was moved, set --wal-dir to its new location", now)
 		}
 		return nil
 	}
@@ -35,14 +35,14 @@ func (d Dir) PlaceLog(walDir string, id Identity, log zerolog.Logger) error {
 	case linked && now == place && exists(place):
 		return nil
 	case linked && exists(now):
-		return fmt.Errorf("the Raft log of this node is in %s and not in %s: start it with --wal-dir %s, or first move that folder to %s",
+		return fmt.Errorf("the Raft log of this node is in %s and not in %s: start it with --wal-dir %s, or first move that directory to %s",
 			now, dir, filepath.Dir(now), dir)
 	case !linked && exists(link):
 		log.Warn().Msgf("--wal-dir has no effect, because the Raft log of this node is in %s: to move it, stop the node and run `mv %s %s`", link, link, place)
 		return nil
 	case !exists(place) && id.Complete:
 		return fmt.Errorf("the Raft log of this node is not in %s (--wal-dir): mount its disk or, if it was moved, move it there as %s; "+
-			"if it is lost, so is this node: see `conclave member replace`", dir, place)
+			"if the log is lost, this node must be replaced: see `conclave member replace`", dir, place)
 	}
 	if err := fileutil.MkdirAll(place); err != nil {
 		return fmt.Errorf("--wal-dir: %w", err)
@@ -56,7 +56,7 @@ func (d Dir) PlaceLog(walDir string, id Identity, log zerolog.Logger) error {
 	return nil
 }
 
-// logPlace returns the folder in walDir for the Raft log of a data directory.
+// logPlace returns the directory in walDir for the Raft log of a data directory.
 func logPlace(walDir string, incarnation uint64) (string, error) {
 	return filepath.Abs(filepath.Join(walDir, fmt.Sprintf("raft-%016x", incarnation)))
 }

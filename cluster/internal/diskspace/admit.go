@@ -12,7 +12,7 @@ import (
 
 const (
 	// smallDelete is how many bytes a command may move to the history regardless of the
-	// ledger, like any other small command.
+	// free space, like any other small command.
 	smallDelete = 4 << 10
 	// grantLasts is the least time for which a granted delete counts in addition to
 	// what the disks show: enough to apply it everywhere and to check the disks again.
@@ -39,10 +39,10 @@ func (l *ledger) submit(to *leader.Leader, state replica.State, places []leader.
 	return places, err
 }
 
-// withoutSpace returns which commands there is no room for: those that grow the state
+// withoutSpace returns which commands lack disk space: those that grow the state
 // while a node is short, and those whose deletes move more than every node can spare.
 // Deleted keys move to the history (decision 0002), so until compaction they take their
-// ledger twice. It also returns how much was granted to the others.
+// space twice. It also returns how much was granted to the others.
 func (l *ledger) withoutSpace(state replica.State, commands [][]byte) (rejected []bool, granted int64) {
 	rejected = make([]bool, len(commands))
 	short := l.short.Load()

@@ -19,11 +19,11 @@ const (
 	muchWorse = 4
 )
 
-// KeyHistory is what keys and their history take on this node's disk, as of the last look.
+// KeyHistory is what keys and their history take on this node's disk, as of the last measurement.
 type KeyHistory struct {
 	Keys, History int64
 	// Large reports whether the history is several times the size of the keys, and nothing
-	// bounds it: see Config.HistoryBounded.
+	// limits it: see Config.HistoryBounded.
 	Large bool
 }
 
@@ -61,12 +61,12 @@ func (m *Monitor) watchHistory(ctx context.Context) {
 		now.Large = !m.opts.HistoryBounded && now.History >= largeHistory && now.History >= manyTimes*now.Keys
 		if m.keyHistory.look(now) {
 			m.log.Warn().Int64("history_bytes", now.History).Int64("keys_bytes", now.Keys).
-				Msg("the history of the keys takes several times the space of the keys, and grows with every write: bound it with --auto-compaction-retention, such as 1h")
+				Msg("the key history uses several times the space of the current keys, and grows with every write: limit it with --auto-compaction-retention, such as 1h")
 		}
 	}
 }
 
-// KeyHistory returns the size of this node's keys and of their history, as of the last look.
+// KeyHistory returns the size of this node's keys and of their history, as of the last measurement.
 func (m *Monitor) KeyHistory() KeyHistory {
 	if last := m.keyHistory.last.Load(); last != nil {
 		return *last

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// freeLasts is how long a disk must have room before writes resume: rewriting files
+	// freeLasts is how long a disk must have free space before writes resume: rewriting files
 	// frees some for moments.
 	freeLasts = time.Second
 	// reportLasts is how long a node's report about its disk is valid, so that a dead
@@ -19,16 +19,16 @@ const (
 
 // ledger is what this node knows about the free space on all nodes' disks. While a disk
 // has too little, leaders log nothing that makes the state larger: every replica must
-// store it, and one without room would stop (promise S3). For the same reason they log
+// store it, and one low on disk space would stop (promise S3). For the same reason they log
 // no delete that moves more bytes than every node can spare (admit.go).
 //
-//	roomy ──free < least on some node──▶ short ──free ≥ 5/4 least on all, for a second──▶ roomy
+//	normal ──free < least on some node──▶ short ──free ≥ 5/4 least on all, for a second──▶ normal
 //
 // A node is also short while its state is larger than the quota (quota.go).
 //
 // Applying ignores it: every logged command is applied.
 type ledger struct {
-	// short is set while a node has too little room; tight also while one has less to
+	// short is set while a node has too little disk space; tight also while one has less to
 	// spare than a command could delete. Leaders read the rest only if tight is set.
 	short, tight atomic.Bool
 	// overQuota is the result of the last measurement, which holds measuring. checking is held
@@ -38,7 +38,7 @@ type ledger struct {
 
 	mu struct {
 		sync.Mutex
-		// until is when the report of each node without room expires.
+		// until is when the report of each node low on disk space expires.
 		until map[string]time.Time
 		own   Usage
 		// lacked is when this node last had too little disk space.
@@ -80,7 +80,7 @@ func (d *Usage) spare() (bytes int64, watched bool) {
 	return (d.Free - d.Least/2) / 2, d.Least > 0
 }
 
-// setOwn records this node's disk room and decides whether the node is short.
+// setOwn records this node's disk space and decides whether the node is short.
 func (l *ledger) setOwn(own *Usage, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,7 +123,7 @@ func (l *ledger) updateTightLocked(now time.Time) {
 	l.tight.Store(len(l.mu.until) > 0 || spare != math.MaxInt64 && (l.mu.state == 0 || spare < 2*l.mu.state))
 }
 
-// spareLocked returns what the node with the least room can spare. A disk that is not
+// spareLocked returns what the node with the least space can spare. A disk that is not
 // watched counts as unlimited.
 func (l *ledger) spareLocked(now time.Time) int64 {
 	least := int64(math.MaxInt64)
@@ -138,7 +138,7 @@ func (l *ledger) spareLocked(now time.Time) int64 {
 	return least
 }
 
-// setShort records whether a node has too little room, and reports whether that changed
+// setShort records whether a node has too little disk space, and reports whether that changed
 // for the node and for the cluster as a whole.
 func (l *ledger) setShort(node string, short bool, lasts time.Duration, now time.Time) (changed, all bool) {
 	l.mu.Lock()
@@ -165,7 +165,7 @@ func (l *ledger) overdue(node string, now time.Time) bool {
 	return short && now.After(until)
 }
 
-// shortNodes returns the names of the nodes without room, sorted.
+// shortNodes returns the names of the nodes low on disk space, sorted.
 func (l *ledger) shortNodes() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -47,7 +47,7 @@ func (o Options) Check() error {
 		return nil // watchDisk logs it
 	}
 	if least := o.MinFree(total); least >= total {
-		return fmt.Errorf("the disk of %s has %d MiB in all, and %d MiB must stay free, so all writes would be refused; lower that minimum",
+		return fmt.Errorf("the disk of %s has %d MiB in total, and %d MiB must stay free, so all writes would be rejected; lower --min-free-space",
 			o.Dir, total>>20, least>>20)
 	}
 	return nil

@@ -27,9 +27,9 @@ const (
 
 // reclaimWhileLow frees disk space while little is left: it removes log entries that are in
 // the state, and deleted records. Otherwise that happens only after a number of further
-// entries, which may not arrive while writes are refused.
+// entries, which may not arrive while writes are rejected.
 func (m *Monitor) reclaimWhileLow(ctx context.Context) {
-	cut := make(map[uint64]uint64) // by shard, the applied index when its log was last cut
+	cut := make(map[uint64]uint64) // by shard, the applied index when its log was last compacted
 	var nextAll time.Time          // when tables may be rewritten whatever the estimate
 	for {
 		select {
@@ -58,7 +58,7 @@ func (m *Monitor) reclaimWhileLow(ctx context.Context) {
 }
 
 // Defragment frees the disk space of deleted records on this node; the log says how much it was.
-// Meanwhile the node serves. Calls at the same time share one pass, which goes on if ctx ends.
+// Meanwhile the node serves. Calls at the same time share one pass, which continues if ctx ends.
 func (m *Monitor) Defragment(ctx context.Context) error {
 	pass := m.defragmenting.DoChan("", func() (any, error) { return nil, m.defragment(m.opts.Stopping) })
 	select {
@@ -81,9 +81,9 @@ func (m *Monitor) defragment(ctx context.Context) error {
 		}
 	}
 	if freed == 0 {
-		m.log.Info().Msg("asked to defragment: there is no disk space to give back")
+		m.log.Info().Msg("defragmentation finished: no disk space to reclaim")
 	} else {
-		m.log.Info().Int64("bytes", freed).Msg("defragmented: disk space was given back")
+		m.log.Info().Int64("bytes", freed).Msg("defragmentation finished: disk space was reclaimed")
 	}
 	return m.recheckQuota(ctx)
 }

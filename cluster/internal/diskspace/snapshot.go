@@ -6,7 +6,7 @@ import (
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
-// AdmitSnapshot reports whether this node's disk has room to replace its replica's state
+// AdmitSnapshot reports whether this node's disk has free space to replace its replica's state
 // by a snapshot from another replica, and logs if it does not. Until that is done, the disk
 // holds the old state, the snapshot and the new state. A disk that fills up meanwhile would
 // stop the writes of the whole cluster, and then this node (promise S3); without the
@@ -24,7 +24,7 @@ func (m *Monitor) AdmitSnapshot(ctx context.Context, shard, from uint64) bool {
 		return true
 	}
 	m.behind.Warn().Uint64("shard", shard).Int64("free_bytes", free).Int64("needed_bytes", need).
-		Msg("this node is behind and cannot catch up, because its disk has no room for a second copy of the state; give it room")
+		Msg("this node is behind and cannot catch up, because there is not enough disk space to receive a snapshot; free some space")
 	return false
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// checkPause is how often a node checks its disk. The room that must stay free has
+	// checkPause is how often a node checks its disk. The space that must stay free has
 	// to hold most of what is written in between.
 	checkPause = 100 * time.Millisecond
 	// checksPerState is the number of disk checks per check of the state's size.
@@ -64,7 +64,7 @@ func (m *Monitor) checkDisk(ctx context.Context) error {
 	}
 	own := Usage{Free: free, Least: m.opts.MinFree(total)}
 	if free < own.Least+mostPending {
-		own.Free = max(0, own.Free-m.pending()) // more may be waiting than there is room for
+		own.Free = max(0, own.Free-m.pending()) // more may be waiting than fits
 	}
 	logFree, logLeast, apart := m.logSpace()
 	own.LogFull = apart && logFree < logLeast
@@ -75,7 +75,7 @@ func (m *Monitor) checkDisk(ctx context.Context) error {
 		m.announceSpace(ctx) // first, so that the leaders accept writes when this node lists no alarm
 	}
 	m.setShort(m.opts.Name, own.Short, 0)
-	// Reclaiming takes some room itself: without any, the attempt would end the
+	// Reclaiming takes some space itself: without any, the attempt would end the
 	// process.
 	if (own.Free < 2*own.Least || own.OverQuota || apart && logFree < 2*logLeast) && free > own.Least/8 {
 		select {
@@ -94,7 +94,7 @@ func (m *Monitor) pending() (bytes int64) {
 	return bytes
 }
 
-// setShort records whether a node is short of room, and logs changes.
+// setShort records whether a node is low on disk space, and logs changes.
 func (m *Monitor) setShort(node string, short bool, lasts time.Duration) {
 	changed, all := m.ledger.setShort(node, short, lasts, time.Now())
 	if !changed {
@@ -103,23 +103,23 @@ func (m *Monitor) setShort(node string, short bool, lasts time.Duration) {
 	switch own := m.Usage(); {
 	case short && node == m.opts.Name && own.OverQuota:
 		m.log.Error().Int64("state_bytes", m.StateBytes()).Int64("quota_bytes", m.opts.Quota).
-			Msg("the state has reached the quota: until it is smaller, the cluster refuses writes that make it larger; compact the history, delete keys, or raise --quota-backend-bytes")
+			Msg("the state has reached the quota: the cluster rejects writes that grow the state until it is smaller; compact the history, delete keys, or raise --quota-backend-bytes")
 	case short && node == m.opts.Name && own.LogFull:
 		m.log.Error().Str("dir", m.opts.WALDir).
-			Msg("the disk of the Raft log is nearly full: until there is room, the cluster refuses writes that make its state larger")
+			Msg("the disk of the Raft log is nearly full: the cluster rejects writes that grow the state until space is freed")
 	case short && node == m.opts.Name:
 		m.log.Error().Int64("free_bytes", own.Free).Int64("least_bytes", own.Least).Str("dir", string(m.opts.Dir)).
-			Msg("the disk is nearly full: until there is room, the cluster refuses writes that make its state larger; reads and releases still work, and deletes as far as there is room")
+			Msg("the disk is nearly full: the cluster rejects writes that grow the state until space is freed; reads and releases still work, and so do deletes that fit")
 	case short:
-		m.log.Warn().Str("peer", node).Msg("a node's disk is nearly full, or its state has reached the quota: until there is room, the cluster refuses writes that make its state larger")
+		m.log.Warn().Str("peer", node).Msg("a node's disk is nearly full, or its state has reached the quota: the cluster rejects writes that grow the state until space is freed")
 	default:
-		m.log.Info().Str("peer", node).Bool("all", all).Msg("the node's disk has room again")
+		m.log.Info().Str("peer", node).Bool("all", all).Msg("the node has enough disk space again")
 	}
 }
 
 // WatchPeer asks another node about its disk periodically until ctx is done.
 func (m *Monitor) WatchPeer(ctx context.Context, p *peers.Peer) {
-	defer func() { m.ledger.setShort(p.Name(), false, 0, time.Now()) }() // a removed node blocks nobody
+	defer func() { m.ledger.setShort(p.Name(), false, 0, time.Now()) }() // a removed node blocks no writes
 	for pause.For(ctx, pollPause) {
 		switch err := m.poll(ctx, p); {
 		case err == nil:

@@ -26,7 +26,7 @@ func (t *Transfers) ResignAll(ctx context.Context) {
 		}
 		resigning.Go(func() {
 			if err := t.Resign(ctx, s); err != nil {
-				s.Log().Debug().Err(err).Msg("stopping as leader")
+				s.Log().Debug().Err(err).Msg("cannot transfer leadership before stopping")
 			}
 		})
 	}
@@ -44,7 +44,7 @@ func (t *Transfers) Resign(ctx context.Context, s *replica.Replica) error {
 	return api.ErrNoLeader
 }
 
-// successors returns the other nodes that vote and answer, the most advanced in the shard first.
+// successors returns the other nodes that vote and respond, the most advanced in the shard first.
 func (t *Transfers) successors(ctx context.Context, s *replica.Replica) []*logv1.Node {
 	applied := make(map[string]uint64)
 	var nodes []*logv1.Node

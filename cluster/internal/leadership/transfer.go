@@ -57,7 +57,7 @@ func (t *Transfers) Transfer(ctx context.Context, shard uint64, node string) err
 	}
 	for _, s := range replicas {
 		if err := t.Move(ctx, s, record); err != nil {
-			return fmt.Errorf("shard %d was not handed to node %q: %w", s.Shard(), node, err)
+			return fmt.Errorf("cannot transfer the leadership of shard %d to node %q: %w", s.Shard(), node, err)
 		}
 	}
 	return nil
@@ -85,7 +85,7 @@ func (t *Transfers) Move(ctx context.Context, s *replica.Replica, to *logv1.Node
 			}
 		}
 		if err != nil {
-			s.Log().Debug().Err(err).Msg("the leader could not hand over yet")
+			s.Log().Debug().Err(err).Msg("cannot transfer leadership yet")
 		}
 		pause.Unless(ctx, moved, retryTransfer)
 	}

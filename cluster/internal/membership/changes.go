@@ -11,8 +11,8 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// Add makes room for a new node. Start it afterwards, with an empty data directory and
-// Config.JoinExisting. It votes when it has caught up or, if it is a learner, when it is
+// Add adds a node to the node table. Start it afterwards, with an empty data directory and
+// Config.JoinExisting. It votes once it has caught up or, if it is a learner, when it is
 // promoted. Without a name, it is recognized by its URL. The call is idempotent until the node
 // registers.
 func (c *Controller) Add(ctx context.Context, name, url string, learner bool) (*logv1.Node, error) {
@@ -22,7 +22,7 @@ func (c *Controller) Add(ctx context.Context, name, url string, learner bool) (*
 		return nil, api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "%v", err)
 	}
 	if catalog.Unnamed(name) {
-		return nil, api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "the name of a node cannot begin with #")
+		return nil, api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "a node name must not start with #")
 	}
 	last, err := c.lastFounder(ctx, "")
 	if err != nil {
@@ -38,7 +38,7 @@ func (c *Controller) Add(ctx context.Context, name, url string, learner bool) (*
 	if err != nil {
 		return nil, err
 	}
-	// The new node may ask at once, before the directory has followed the commit.
+	// The new node may ask at once, before the catalog has followed the commit.
 	if err := c.catalog.LoadAt(ctx, result.GetIndex()); err != nil {
 		c.log.Warn().Err(err).Msg("cannot read the membership after adding a member")
 	}
@@ -62,8 +62,7 @@ func (c *Controller) addedBefore(ctx context.Context, name, url string, learner 
 	return nil, rejection
 }
 
-// Remove takes a node out of the cluster for good, unless too few others run to go on
-// without it.
+// Remove removes a node permanently, unless the running nodes would have no quorum without it.
 func (c *Controller) Remove(ctx context.Context, name string) error {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
@@ -120,7 +119,7 @@ func (c *Controller) Promote(ctx context.Context, name string) error {
 }
 
 // Update changes the peer URL at which the others look for a node. A running node stays in
-// use at its current address. When the node starts again, its own configuration counts.
+// use at its current address. When the node starts again, its own configuration takes precedence.
 func (c *Controller) Update(ctx context.Context, name, url string) error {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
@@ -166,7 +165,7 @@ func (c *Controller) Replace(ctx context.Context, name string) (*logv1.Node, err
 	replace := &logv1.ReplaceNode{Name: name, Staged: true, LastFounderId: last}
 	cmd := &logv1.Command{Body: &logv1.Command_ReplaceNode{ReplaceNode: replace}}
 	if c.router.CheckFormat(cmd) != nil {
-		replace.Staged = false // the leader may have a program that leaves the rest to this node
+		replace.Staged = false // the leader may run a version that leaves the rest to this node
 	}
 	if old == nil && c.catalog.Awaited(name) {
 		if err := c.registerAbsent(ctx, name, cmd); err != nil {

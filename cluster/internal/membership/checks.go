@@ -30,7 +30,7 @@ func (c *Controller) mayRemove(ctx context.Context, s *replica.Replica, name str
 	others := slices.DeleteFunc(members.Voters(), func(voter uint64) bool { return voter == id })
 	if len(others) == 0 {
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE,
-			"node %q is the only one that votes, so it cannot be removed; first add another with `conclave member add`", name)
+			"node %q is the only voting member, so it cannot be removed; first add another with `conclave member add`", name)
 	}
 	var running, silent []string
 	var mu sync.Mutex
@@ -64,7 +64,7 @@ func (c *Controller) mayRemove(ctx context.Context, s *replica.Replica, name str
 	if len(silent) > 0 {
 		next = "first start or replace " + strings.Join(silent, ", ") + " (`conclave member replace " + silent[0] + "`)"
 	}
-	return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q cannot leave: of the %d others that vote, %d run, which is not a quorum; %s",
+	return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q cannot be removed: of the %d other voting members, %d are running, which is not a quorum; %s",
 		name, len(others), len(running), next)
 }
 
@@ -152,7 +152,7 @@ func (c *Controller) registerAbsent(ctx context.Context, name string, next *logv
 	for _, node := range nodes {
 		if stage := node.GetStage(); stage == logv1.Node_STAGE_ADDING || stage == logv1.Node_STAGE_REMOVING {
 			return api.Reject(logv1.Reason_REASON_WRONG_STATE,
-				"the change of node %q is not finished: run this command again when `conclave member list` shows that it is", node.GetName())
+				"a membership change of node %q is in progress: run this command again when `conclave member list` shows that it has finished", node.GetName())
 		}
 	}
 	node := c.catalog.Founder(name)

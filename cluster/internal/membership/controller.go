@@ -66,7 +66,7 @@ func (c *Controller) Run(ctx context.Context) { c.catalog.Reconcile(ctx, c.recon
 // status.
 type Member struct {
 	Node *logv1.Node
-	// Reachable reports whether the node answered on its peer port.
+	// Reachable reports whether the node responded on its peer port.
 	Reachable bool
 	// Shards is the node's view of its replicas, if it is reachable.
 	Shards []api.ShardStatus

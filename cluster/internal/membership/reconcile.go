@@ -17,10 +17,10 @@ import (
 // leader that it was forwarded to, and it blocks the next one until it times out.
 const memberTimeout = 2 * time.Second
 
-// reconcileAll makes Raft's members agree with the node table, which is the wish. It returns
-// false if work is left. It keeps nothing but the table, so any next leader can go on.
+// reconcileAll makes Raft's members agree with the node table, which is the desired state. It returns
+// false if work is left. It keeps nothing but the table, so any next leader can continue.
 //
-// Each step is one change of one shard by one replica, after a look at the current members:
+// Each step is one change of one shard by one replica, after reading the current members:
 //
 //   - A node that is added gets into the system shard first, because it needs the node table
 //     to know the others. It gets its votes there last, so that a member votes everywhere.
@@ -34,7 +34,7 @@ func (c *Controller) reconcileAll(ctx context.Context) bool {
 	done := true
 	for _, node := range nodes {
 		if err := c.reconcile(ctx, node); err != nil {
-			c.log.Debug().Err(err).Str("node", node.GetName()).Msg("the members do not agree with the node table yet")
+			c.log.Debug().Err(err).Str("node", node.GetName()).Msg("the Raft membership does not match the node table yet")
 			done = false
 		}
 	}
@@ -51,12 +51,12 @@ func (c *Controller) reconcile(ctx context.Context, node *logv1.Node) error {
 	shards, step := slices.Concat(data, system), c.leave
 	switch node.GetStage() {
 	case logv1.Node_STAGE_REMOVING:
-		if node.GetName() == c.self { // another leader goes on
+		if node.GetName() == c.self { // another leader continues
 			return errors.Join(errPending, c.leadership.Resign(ctx, c.replicas.System()))
 		}
 	case logv1.Node_STAGE_ADDING:
 		if catalog.Unnamed(node.GetName()) {
-			return nil // it starts later, and then says its name
+			return nil // it starts later, and then reports its name
 		}
 		for _, s := range c.replicas.All() {
 			if err := c.attempt(ctx, s, node, c.enter); err != nil {
@@ -71,7 +71,7 @@ func (c *Controller) reconcile(ctx context.Context, node *logv1.Node) error {
 			break
 		}
 		shards = nil
-	case logv1.Node_STAGE_REMOVED: // a former leader can have added it with its last breath
+	case logv1.Node_STAGE_REMOVED: // a former leader can have added it just before it stepped down
 		if c.catalog.NameOf(node.GetReplicaId()) != "" {
 			return nil // the record is from before a restore, which gave its replica ID to a founder
 		}
@@ -108,7 +108,7 @@ func (c *Controller) retry(ctx context.Context, attempt func(context.Context) er
 		if err == nil {
 			return nil
 		}
-		c.log.Debug().Err(err).Msg("cannot change the members yet")
+		c.log.Debug().Err(err).Msg("cannot change the membership yet")
 		if !pause.For(ctx, pollPause) {
 			return api.ErrUnavailable
 		}
@@ -126,9 +126,9 @@ func (c *Controller) enter(ctx context.Context, s *replica.Replica, node *logv1.
 	if err != nil || members.Has(node.GetReplicaId()) {
 		return err
 	}
-	add, as := s.AddVoter, "with a vote"
+	add, as := s.AddVoter, "as a voter"
 	if node.GetJoinsAsLearner() {
-		add, as = s.AddLearner, "without a vote"
+		add, as = s.AddLearner, "as a learner"
 	}
 	err = add(ctx, members, node)
 	return c.changed(err, s.Shard(), node.GetName(), "joined "+as)
@@ -144,7 +144,7 @@ func (c *Controller) promote(ctx context.Context, s *replica.Replica, node *logv
 		return err
 	}
 	err = s.AddVoter(ctx, members, node)
-	return c.changed(err, s.Shard(), node.GetName(), "votes")
+	return c.changed(err, s.Shard(), node.GetName(), "was promoted")
 }
 
 // leave takes the replicas of a node out of a shard.
@@ -167,7 +167,7 @@ func (c *Controller) remove(ctx context.Context, s *replica.Replica, name string
 		return err
 	}
 	// A leader that removes itself stops before all others know that it did. If only one is
-	// left, that one would wait for its vote for ever.
+	// left, that one would wait for its vote forever.
 	if info, _ := s.Leadership(); info.Leader == id {
 		if err := c.leadership.Move(ctx, s, c.catalog.Node(c.self)); err != nil {
 			return err
@@ -180,7 +180,7 @@ func (c *Controller) remove(ctx context.Context, s *replica.Replica, name string
 // changed logs a change of a shard's members, and returns err.
 func (c *Controller) changed(err error, shard uint64, name, what string) error {
 	if err == nil {
-		c.log.Info().Uint64("shard", shard).Str("node", name).Msg("the members changed: the node " + what)
+		c.log.Info().Uint64("shard", shard).Str("node", name).Msg("membership changed: the node " + what)
 	}
 	return err
 }

@@ -129,7 +129,7 @@ func (s *Server) servePeer(w http.ResponseWriter, r *http.Request) {
 	member := from.ClusterID == known.Identity().ClusterID
 	if cert != nil {
 		if err := known.VerifyNode(cert, from.Name); err != nil {
-			s.rejections.Warn().Err(err).Str("from", r.RemoteAddr).Msg("a request on the peer port was refused")
+			s.rejections.Warn().Err(err).Str("from", r.RemoteAddr).Msg("rejected a request on the peer port")
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}

@@ -31,7 +31,7 @@ type forwarder struct {
 		stopped bool
 		nextID  uint64
 		queue   []*forwardCall
-		// sent has the calls that wait for an answer on the current stream.
+		// sent has the calls that wait for a response on the current stream.
 		sent map[uint64]*forwardCall
 	}
 }
@@ -225,7 +225,7 @@ func (f *forwarder) next() *peerv1.ProposeRequest {
 	return request
 }
 
-// receive processes answers until the stream ends. The first message is the greeting. It
+// receive processes responses until the stream ends. The first message is the greeting. It
 // closes parting when the peer says that it stops.
 func (f *forwarder) receive(stream *peerStream, greeted, parting chan<- struct{}) {
 	if _, err := stream.Receive(); err != nil {

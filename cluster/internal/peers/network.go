@@ -39,7 +39,7 @@ func DialTCP(ctx context.Context, addr string) (net.Conn, error) {
 func (c *Client) Connect(ctx context.Context, address string, protocols ...string) (net.Conn, error) {
 	host, https := strings.CutPrefix(address, "https://")
 	if https && c.network.Secure == nil {
-		return nil, fmt.Errorf("%s needs TLS, and this node has no certificate for it: set --peer-cert-file", address)
+		return nil, fmt.Errorf("%s requires TLS, but this node has no peer certificate: set --peer-cert-file", address)
 	}
 	conn, err := c.network.Dial(ctx, host)
 	if err != nil || !https {
@@ -51,7 +51,7 @@ func (c *Client) Connect(ctx context.Context, address string, protocols ...strin
 		return c.catalog.VerifyAddress(cert, address)
 	}, protocols...))
 	if err := secured.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("no TLS connection to %s: %w", address, err), conn.Close())
+		return nil, errors.Join(fmt.Errorf("TLS handshake with %s failed: %w", address, err), conn.Close())
 	}
 	return secured, nil
 }

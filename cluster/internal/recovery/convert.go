@@ -35,7 +35,7 @@ func Convert(ctx context.Context, opts *Options, fill func(*Draft) (Conversion, 
 	return prepare(opts, func() error {
 		has, err := Inspect(opts.Dir)
 		if err == nil && has.Member {
-			err = fmt.Errorf("the data directory %s belongs to a cluster already", opts.Dir)
+			err = fmt.Errorf("the data directory %s already belongs to a cluster", opts.Dir)
 		}
 		return err
 	}, func() (founders.Source, string, error) {

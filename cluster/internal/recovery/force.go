@@ -34,7 +34,7 @@ const replicaSkip = 1000
 func Force(ctx context.Context, opts *Options, id datadir.Identity, client *peers.Client) (datadir.Identity, error) {
 	switch {
 	case opts.ForceNewCluster && id.Forced:
-		opts.Log.Warn().Msg("--force-new-cluster has no effect, because it was there at the last start already: remove it")
+		opts.Log.Warn().Msg("--force-new-cluster has no effect, because it was already set at the last start: remove it")
 		return id, nil
 	case opts.ForceNewCluster:
 	case id.Forced:
@@ -44,7 +44,7 @@ func Force(ctx context.Context, opts *Options, id datadir.Identity, client *peer
 		return id, nil
 	}
 	if !id.Complete {
-		return id, fmt.Errorf("--force-new-cluster: the data directory %s is not complete, so there is nothing to go on from", opts.Dir)
+		return id, fmt.Errorf("--force-new-cluster: the data directory %s is incomplete, so there is nothing to recover", opts.Dir)
 	}
 	if err := opts.Dir.CheckComplete(id); err != nil {
 		return id, err
@@ -57,7 +57,7 @@ func Force(ctx context.Context, opts *Options, id datadir.Identity, client *peer
 		return id, err
 	}
 	if loss == "" {
-		opts.Log.Warn().Msg("--force-new-cluster has no effect, because this node is its whole cluster: remove it")
+		opts.Log.Warn().Msg("--force-new-cluster has no effect, because this node is the only member of its cluster: remove it")
 		id.Forced = true
 		return id, opts.Dir.SaveIdentity(id)
 	}
@@ -68,9 +68,9 @@ func Force(ctx context.Context, opts *Options, id datadir.Identity, client *peer
 	if err != nil {
 		return id, err
 	}
-	opts.Log.Warn().Str("cluster", api.FormatID(next.ClusterID)).Msgf("this node is a new cluster now; %s. "+
+	opts.Log.Warn().Str("cluster", api.FormatID(next.ClusterID)).Msgf("this node is now a new cluster; %s. "+
 		"Add the others with `conclave member add` and empty data directories. "+
-		"The data as it was is in %s: delete it when you are sure", loss, opts.Dir.Replaced(id))
+		"The previous data is in %s: delete it once the recovery is verified", loss, opts.Dir.Replaced(id))
 	return *next, nil
 }
 
@@ -100,7 +100,7 @@ func (f *forcing) stage(ctx context.Context) (loss string, err error) {
 		size += r.SnapshotBytes()
 	}
 	if free, _, err := f.opts.Stat(string(f.opts.Dir)); err == nil && free < size {
-		return "", fmt.Errorf("--force-new-cluster makes a copy of the state, which needs %d MiB, and the disk of %s has %d MiB: make room first",
+		return "", fmt.Errorf("--force-new-cluster makes a copy of the state, which needs %d MiB, and the disk of %s has %d MiB free: free some space first",
 			size>>20, f.opts.Dir, free>>20)
 	}
 	host, err := replica.OpenIsolated(f.opts.Dir, f.id, f.opts.AdvertisePeerURL, f.opts.Tick)
@@ -139,13 +139,13 @@ func (f *forcing) stage(ctx context.Context) (loss string, err error) {
 		if err := founded.make(ctx, id, from); err != nil {
 			return "", err
 		}
-		if err := datadir.Step(ctx, f.opts.Log, "made a shard of the new cluster"); err != nil {
+		if err := datadir.Step(ctx, f.opts.Log, "built a shard of the new cluster"); err != nil {
 			return "", err
 		}
 	}
-	loss = "what only the lost nodes had is lost: the last writes, releases and grants"
+	loss = "writes, releases and grants that only the failed nodes had stored are lost"
 	if at := shards[f.id.DataShards[0]].latest(); !at.IsZero() {
-		loss += ", of about " + at.UTC().Format("2006-01-02 15:04:05 MST") + " and later"
+		loss += ", from about " + at.UTC().Format("2006-01-02 15:04:05 MST") + " onward"
 	}
 	return loss, founded.dir.SaveIdentity(next)
 }
@@ -175,7 +175,7 @@ func (f *forcing) lastNodes(ctx context.Context, system *survivor) (nodes []*log
 	return nodes, err
 }
 
-// checkLost fails if a majority of the nodes can still answer. alone reports whether there is
+// checkLost fails if a majority of the nodes can still respond. alone reports whether there is
 // no other node.
 func (f *forcing) checkLost(ctx context.Context, nodes []*logv1.Node) (alone bool, err error) {
 	urls, voters := make(map[string]string), make(map[string]bool)
@@ -199,8 +199,8 @@ func (f *forcing) checkLost(ctx context.Context, nodes []*logv1.Node) (alone boo
 			answer = f.client.IdentifyAny(ctx, url, f.opts.configuredURL(name))
 		}
 		if answer.GetFormerClusterId() == f.id.ClusterID {
-			return false, fmt.Errorf("--force-new-cluster: node %q has made a new cluster from this one already: "+
-				"join that one with an empty data directory, as `conclave member add` says", answer.GetName())
+			return false, fmt.Errorf("--force-new-cluster: node %q has already created a new cluster from this one: "+
+				"join that one with an empty data directory, using the flags that `conclave member add` prints", answer.GetName())
 		}
 		here := answer.GetClusterId() == f.id.ClusterID && answer.GetName() == name
 		if here && name != f.id.Name {
@@ -215,7 +215,7 @@ func (f *forcing) checkLost(ctx context.Context, nodes []*logv1.Node) (alone boo
 	}
 	if len(reached) > 0 && votes > all/2 {
 		slices.Sort(reached)
-		return false, fmt.Errorf("--force-new-cluster: %s can be reached, so a majority of the nodes is there: start this one without the flag",
+		return false, fmt.Errorf("--force-new-cluster: %s can be reached, so the cluster has a quorum: start this node without the flag",
 			strings.Join(reached, ", "))
 	}
 	return len(urls) == 1, nil

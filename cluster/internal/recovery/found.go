@@ -79,7 +79,7 @@ func (f *Founder) checkPrepared(record *founderRecord) error {
 	return nil
 }
 
-// foundWith agrees with the other founders, and builds this node's replicas aside. They take
+// foundWith agrees with the other founders, and builds this node's replicas in the staging directory. They take
 // their place when they are complete.
 func (f *Founder) foundWith(ctx context.Context, founder *founders.Founder, token string) error {
 	plan, err := founder.Agree(ctx, founders.Options{Call: f.callFounder, Grace: foundersGrace, Log: f.opts.Log})
@@ -92,12 +92,12 @@ func (f *Founder) foundWith(ctx context.Context, founder *founders.Founder, toke
 	}
 	for _, shard := range node.id.Shards() {
 		if err := seed.Clone(preparedShard(f.opts.Dir, shard), node.dir.State(shard, node.id.ReplicaID)); err != nil {
-			return fmt.Errorf("cannot make shard %d: %w", shard, err)
+			return fmt.Errorf("cannot build shard %d: %w", shard, err)
 		}
 		if err := node.make(ctx, shard, origin{}); err != nil {
 			return err
 		}
-		if err := datadir.Step(ctx, f.opts.Log, "made a shard of the new cluster"); err != nil {
+		if err := datadir.Step(ctx, f.opts.Log, "built a shard of the new cluster"); err != nil {
 			return err
 		}
 	}
@@ -123,7 +123,7 @@ func (f *Founder) planned(record founders.Record, plan *founders.Plan, token str
 		node.floor, node.skip = restored.Jump(time.UnixMicro(source.Made), time.UnixMicro(plan.Time))
 		node.endSessions = !source.Converted
 		if plan.Time < source.Made {
-			f.opts.Log.Warn().Msgf("the clocks of the founders are behind %s: if it was restored before, fencing tokens and IDs may repeat", source.Label)
+			f.opts.Log.Warn().Msgf("the clocks of the founding members are behind %s: if it was restored before, fencing tokens and IDs may repeat", source.Label)
 		}
 	}
 	if source.EnableAuth {

@@ -102,7 +102,7 @@ func (f *Founder) callFounder(ctx context.Context, m founders.Member, req founde
 		}
 	}
 	if errors.Is(err, errNoFounder) && f.opts.Network.ServedByEtcd(ctx, m.URL) {
-		err = errors.New("it is still an etcd: stop all members of the etcd cluster, and then start Conclave on each")
+		err = errors.New("it is still running etcd: stop all members of the etcd cluster, and then start Conclave on each")
 	}
 	return response, err
 }
@@ -127,7 +127,7 @@ func (f *Founder) postFounder(ctx context.Context, m founders.Member, req founde
 	}
 	if post.URL.Scheme == "https" {
 		if f.opts.Network.Secure == nil {
-			return response, errors.New("it needs TLS, and this node has no certificate: set --peer-cert-file")
+			return response, errors.New("it requires TLS, but this node has no peer certificate: set --peer-cert-file")
 		}
 		dial.TLSClientConfig = f.opts.Network.Secure.Client(func(cert *x509.Certificate) error { return secure.Vouches(cert, m.Name, api.PeerHost(m.URL)) })
 	}
@@ -158,7 +158,7 @@ func (f *Founder) awaitFounders(ctx context.Context) error {
 		for _, p := range f.opts.InitialCluster {
 			go func() {
 				var response founders.Response
-				if p.Name != f.opts.Name { // a node that does not answer is not waiting
+				if p.Name != f.opts.Name { // a node that does not respond is not waiting
 					response, _ = f.postFounder(asking, founders.Member(p), founders.Request{Name: f.opts.Name})
 				}
 				waiting <- response.Record

@@ -72,7 +72,7 @@ func (f *founding) make(ctx context.Context, shard uint64, from origin) error {
 		return f.refound(w, f.namespaces[shard])
 	})
 	if err != nil {
-		return fmt.Errorf("cannot make shard %d: %w", shard, err)
+		return fmt.Errorf("cannot build shard %d: %w", shard, err)
 	}
 	if index != w.last {
 		return fmt.Errorf("the state of shard %d is at entry %d instead of %d", shard, index, w.last)

@@ -34,7 +34,7 @@ func (w *offlineLog) claim() *logv1.Command {
 	return &logv1.Command{Body: &logv1.Command_ClaimEpoch{ClaimEpoch: &logv1.ClaimEpoch{Epoch: w.epoch}}}
 }
 
-// apply applies commands as one entry. It fails if one of them is refused.
+// apply applies commands as one entry. It fails if one of them is rejected.
 func (w *offlineLog) apply(commands ...*logv1.Command) ([]*logv1.Result, error) {
 	for _, command := range commands {
 		command.Rights = math.MaxUint64 // no user asks for this

@@ -24,7 +24,7 @@ const restoreBuffer = 1 << 20
 // Restore prepares the data directory of one node of a new cluster that begins with a backup. On
 // the other nodes, it is called with the same backup, members and token. The nodes verify that at
 // their first start. opts.Dir must be empty, and is so again if Restore fails. Users and roles are
-// restored, too, but nobody holds anything.
+// restored, too, but all holds are released.
 func Restore(ctx context.Context, opts *Options, file io.ReadSeeker) error {
 	from, sum, err := checkBackup(file)
 	if err != nil {
@@ -78,7 +78,7 @@ func restoreShards(ctx context.Context, opts *Options, from *backup.Reader) erro
 			return new(offlineLog).open(opts, shard, 1, preparedShard(opts.Dir, shard), false)
 		}
 		if _, err := seed.Grow(open, state, func(dbsm.IOnDiskStateMachine) error { return nil }); err != nil {
-			return fmt.Errorf("cannot make shard %d: %w", shard, err)
+			return fmt.Errorf("cannot build shard %d: %w", shard, err)
 		}
 	}
 	return ctx.Err()

@@ -71,8 +71,8 @@ func (s *Staged) fill(ctx context.Context, opts *Options, shard uint64, state io
 	return s.log.machine.RecoverFromSnapshot(state, ctx.Done())
 }
 
-// Refound makes the namespace go on far above its revision: whoever held something does not
-// hold it any more. A record that makes no sense to the rules would panic.
+// Refound makes the namespace continue far above its revision, and releases all
+// holds. A record that makes no sense to the rules would panic.
 func (s *Staged) Refound(skip, floor int64) (err error) {
 	defer func() {
 		if odd := recover(); odd != nil {

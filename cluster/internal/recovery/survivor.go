@@ -17,7 +17,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// survivor is what a node has of a shard that lost its majority: its state, and the log. The
+// survivor is what a node has of a shard that lost its quorum: its state, and the log. The
 // log may end with entries of which the node does not know whether they were committed. They
 // are taken as committed, because the lost nodes may have acknowledged them.
 type survivor struct {

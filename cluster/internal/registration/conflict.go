@@ -113,7 +113,7 @@ func conflictWith(name, what string) string {
 
 // RejectedBy handles a permanent rejection in the Raft handshake. This node stops if the rejection
 // is conclusive, or if it comes from a majority of the voters. Otherwise the peer may be the one
-// with the wrong data, so this node reports it and goes on.
+// with the wrong data, so this node reports it and continues.
 func (r *Registrar) RejectedBy(peer transport.Hello, reason string) {
 	foreign := peer.ClusterID != r.id.ClusterID
 	what := "rejects this node, because its record of the members differs"
@@ -126,7 +126,7 @@ func (r *Registrar) RejectedBy(peer transport.Hello, reason string) {
 	by = slices.DeleteFunc(by, func(name string) bool { return !slices.Contains(voters, name) })
 	if len(by) <= len(voters)/2 && (foreign || !r.conclusive(peer.Name, reason)) {
 		if isNew {
-			r.log.Warn().Str("peer", peer.Name).Msg("a minority rejects this node, which goes on: " + conflict)
+			r.log.Warn().Str("peer", peer.Name).Msg("a minority of the members rejects this node, which keeps running: " + conflict)
 		}
 		return
 	}
@@ -137,7 +137,7 @@ func (r *Registrar) RejectedBy(peer transport.Hello, reason string) {
 	case reason == removed.Error():
 		r.opts.Fatal(removed)
 	default:
-		r.opts.Fatal(fmt.Errorf("node %q refuses this node: %s", peer.Name, reason))
+		r.opts.Fatal(fmt.Errorf("node %q rejects this node: %s", peer.Name, reason))
 	}
 }
 

@@ -151,11 +151,11 @@ func (r *Registrar) withClaim(ctx context.Context, name string) context.Context 
 	})
 }
 
-// noteSuccessor raises the alarm that another cluster took the place of this one. This node goes on:
-// the other cluster may have been made by mistake, while a majority of this one was well.
+// noteSuccessor raises the alarm that another cluster took the place of this one. This node continues:
+// the other cluster may have been made by mistake, while a quorum of this one was healthy.
 func (r *Registrar) noteSuccessor(by *peerv1.IdentifyResponse) {
 	if r.successor.Swap(by.GetClusterId()) != by.GetClusterId() {
-		r.log.Error().Msgf("node %q has made a new cluster, %s, from this one with --force-new-cluster, so there are two now: "+
+		r.log.Error().Msgf("node %q has created a new cluster, %s, from this one with --force-new-cluster, so there are now two clusters: "+
 			"stop the nodes of the one that you do not need, and join them to the other with empty data directories",
 			by.GetName(), api.FormatID(by.GetClusterId()))
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// register puts this node on record with its current addresses, and then waits until it finds
+// register registers this node with its current addresses, and then waits until it finds
 // itself there, for the default namespace, and for a leader of every shard. After that the node is
 // part of the cluster and serves.
 func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
@@ -49,7 +49,7 @@ func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
 	}
 	for {
 		changed := r.catalog.Changed()
-		// Before it knows its own record, it takes its program for an old one.
+		// Before it knows its own record, it assumes that its own version is an old one.
 		if r.catalog.Node(r.id.Name).GetFormat() == entry.Format && r.catalog.Namespace(api.DefaultNamespace) != nil {
 			break
 		}
@@ -67,7 +67,7 @@ func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
 	close(r.ready)
 }
 
-// registration returns the command that puts this node on record. It includes the
+// registration returns the command that registers this node. It includes the
 // node's start if all nodes know that field; complete reports whether it does.
 func (r *Registrar) registration() (cmd *logv1.Command, complete bool) {
 	node := &logv1.Node{
@@ -137,13 +137,13 @@ func (r *Registrar) waitForOlder(ctx context.Context) {
 		return report.Response.GetClusterId() == r.id.ClusterID && report.Response.GetFormat() < entry.Format
 	}
 	for undecided() && slices.ContainsFunc(r.opts.Client.Survey(ctx, "", nil), older) && pause.For(ctx, retryPause/10) {
-		r.log.Debug().Msg("waiting for a founder with an older version to register first")
+		r.log.Debug().Msg("waiting for a founding member with an older version to register first")
 	}
 }
 
 // LearnNodes asks the peers for the nodes of the cluster. A joining node needs them
 // until it has the node table, because members may have been replaced. If no peer
-// answers, it knows only the configured members.
+// responds, it knows only the configured members.
 func (r *Registrar) LearnNodes(ctx context.Context) {
 	latest := make(map[string]*logv1.Node)
 	for _, report := range r.opts.Client.Survey(ctx, "", nil) {

@@ -16,7 +16,7 @@ import (
 const removalPause = 100 * time.Millisecond
 
 // awaitRemoval ends this node when it was removed. The other nodes say so, because it leaves
-// the system shard before that is on record.
+// the system shard before that is committed.
 func (r *Registrar) awaitRemoval(ctx context.Context) {
 	for {
 		changed := r.catalog.Changed()

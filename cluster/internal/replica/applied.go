@@ -14,7 +14,7 @@ import (
 
 // appliedMark is a file next to a replica's state with the index of the last applied
 // log entry and its CRC-32C. It is written after each update but never synced, so it
-// survives the process, but may be behind after a power cut. It is never ahead of the
+// survives the process, but may be behind after a power failure. It is never ahead of the
 // log, because an entry is durable there before it is applied.
 //
 // The state itself is only written to disk from time to time, so the mark is what shows
@@ -41,7 +41,7 @@ func openMark(path string) (*appliedMark, error) {
 		return nil, errors.Join(err, file.Close())
 	}
 	m := &appliedMark{file: file}
-	// A mark that a power cut has damaged is ignored.
+	// A mark that a power failure has damaged is ignored.
 	if index := binary.BigEndian.Uint64(raw); string(raw) == string(encodeMark(index)) {
 		m.found = index
 	}

@@ -29,14 +29,14 @@ func (r *Replica) CompactLog(ctx context.Context, keep uint64) {
 }
 
 // keepLog has Dragonboat make the state durable after every SnapshotEntries applied entries, or
-// SnapshotBytes of them, and cuts the log, until ctx is done. Dragonboat's own snapshots would
-// cut the log whoever still needs it.
+// SnapshotBytes of them, and compacts the log, until ctx is done. Dragonboat's own snapshots would
+// compact the log even if a replica still needs it.
 func (r *Replica) keepLog(ctx context.Context) {
 	behind := r.log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})
 	durable := uint64(0)
 	for {
 		first, _ := r.machine.raftLog.GetRange()
-		durable = max(durable, first-1) // the log was cut or replaced by others, too
+		durable = max(durable, first-1) // the log was compacted or replaced by others, too
 		if err := r.machine.awaitGrowth(ctx, durable+r.host.opts.SnapshotEntries); err != nil {
 			return // stopping
 		}
@@ -55,12 +55,12 @@ func (r *Replica) cutOption(first uint64, behind *zerolog.Logger) dragonboat.Sna
 	applied := logSize{index: r.machine.Applied(), bytes: r.machine.logged.Load()}
 	to, dropped := r.keeper.cutTo(first, applied, r.machine.SnapshotBytes(), time.Now())
 	if dropped {
-		behind.Warn().Msg("the Raft log takes too much room to be kept for a node that is behind; the node needs another snapshot")
+		behind.Warn().Msg("the Raft log is too large to retain for a lagging node; that node needs another snapshot")
 	}
 	if to < first {
 		return dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: math.MaxUint64}
 	}
-	// An index, because the entries after it may be needed by the time of the cut: that
+	// An index, because the entries after it may be needed by the time of the compaction: that
 	// waits while a snapshot is sent.
 	return dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: to}
 }
@@ -77,7 +77,7 @@ func (r *Replica) cutLog(ctx context.Context, option dragonboat.SnapshotOption) 
 		return err
 	})
 	if err != nil {
-		r.log.Debug().Err(err).Msg("cannot cut the log yet")
+		r.log.Debug().Err(err).Msg("cannot compact the Raft log yet")
 	}
 	return index, err
 }

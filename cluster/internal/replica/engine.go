@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/logfile"
 )
 
-// Engine settings that are fixed once a directory exists: Dragonboat refuses a
+// Engine settings that are fixed once a directory exists: Dragonboat rejects a
 // directory that was created with others.
 const (
 	execWorkers = 2
@@ -28,7 +28,7 @@ func openHost(dir datadir.Dir, open func() (*dragonboat.NodeHost, error)) (raft 
 	engineWrite.Store(nil)
 	defer func() {
 		if r := recover(); r != nil {
-			engineLog.Load().Debug().Bytes("stack", debug.Stack()).Msg("the Raft log does not open")
+			engineLog.Load().Debug().Bytes("stack", debug.Stack()).Msg("cannot open the Raft log")
 			err = whyUnopened(dir, fmt.Sprint(r))
 		}
 	}()

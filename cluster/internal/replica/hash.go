@@ -10,7 +10,7 @@ import (
 
 // ErrHashUnknown means that a replica has no hash of an index: a snapshot skipped the
 // index, or the hash is no longer kept.
-var ErrHashUnknown = errors.New("this replica has no hash of that index")
+var ErrHashUnknown = errors.New("this replica has no hash for that index")
 
 // hashPause is how long to wait between checks whether a hash is ready: it is computed
 // in the background.

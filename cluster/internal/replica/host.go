@@ -87,7 +87,7 @@ func (h *Host) SetAlone(alone bool) { h.alone.Store(alone) }
 func (h *Host) DeleteLeftovers() error {
 	for _, r := range h.All() {
 		if err := r.machine.DeleteLeftovers(); err != nil {
-			return fmt.Errorf("cannot delete what an interrupted snapshot left behind: %w", err)
+			return fmt.Errorf("cannot delete the files of an interrupted snapshot: %w", err)
 		}
 	}
 	return nil

@@ -66,7 +66,7 @@ func fault() string {
 	if said := engineFault.Load(); said != nil {
 		return *said
 	}
-	return "the content of one of its files is not what was written"
+	return "one of its files is corrupt"
 }
 
 // engineLogger is the logger of one of Dragonboat's packages. It lowers the levels by
@@ -96,7 +96,7 @@ func (l engineLogger) Errorf(format string, args ...any) {
 	engineErrors.Load().Warn().Str("engine", string(l)).Msgf(format, args...)
 }
 
-// Panicf must not return: the engine would go on and damage its data. While the Raft
+// Panicf must not return: the engine would continue and damage its data. While the Raft
 // log is being opened, openHost recovers the panic and returns it as an error. Later
 // the process ends with a sentence instead of all its stacks (promise S3), or panics if
 // the node has no log to write the sentence to.
@@ -109,9 +109,9 @@ func (l engineLogger) Panicf(format string, args ...any) {
 		panic(said)
 	}
 	if failed := engineWrite.Load(); failed != nil {
-		log.Fatal().Str("engine", string(l)).Msgf("the Raft log cannot be written: %v; the process ends", *failed)
+		log.Fatal().Str("engine", string(l)).Msgf("the Raft log cannot be written: %v; exiting", *failed)
 	}
-	log.Fatal().Str("engine", string(l)).Msgf("the Raft log on disk cannot be relied on: %s; the process ends", said)
+	log.Fatal().Str("engine", string(l)).Msgf("the Raft log on disk is unreliable: %s; exiting", said)
 }
 
 // opensRaft reports whether this goroutine is in openHost, which recovers panics.

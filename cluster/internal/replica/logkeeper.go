@@ -16,15 +16,15 @@ const (
 
 // logKeeper decides how much of a shard's Raft log stays when the state has it.
 //
-// The last overhead entries always stay for replicas that need them. If nobody does, large ones go
-// with the next cut but one: a node that starts reads its whole log.
+// The last overhead entries always stay for replicas that need them. If none does, large ones go
+// with the second next compaction: a node that starts reads its whole log.
 //
 // A replica that is behind the beginning of the log rebuilds its state from a snapshot, and then
 // needs all entries since that snapshot. Without them, it would start over with another one, for
-// ever if the log is always cut sooner than the state is rebuilt. So further entries stay until it
+// ever if the log is always compacted sooner than the state is rebuilt. So further entries stay until it
 // has caught up.
 //
-// They take at most as much room as a snapshot, or alwaysKept: sending more than that
+// They take at most as much space as a snapshot, or alwaysKept: sending more than that
 // costs more than another snapshot.
 type logKeeper struct {
 	overhead uint64
@@ -62,8 +62,8 @@ func (k *logKeeper) hear(node string, applied uint64, now time.Time) {
 
 // cutTo returns the last entry that may be removed from a log that begins at first, and
 // records its size at the last applied entry. dropped reports whether a replica needs some
-// of the removed entries, because they take more than room bytes.
-func (k *logKeeper) cutTo(first uint64, applied logSize, room int64, now time.Time) (to uint64, dropped bool) {
+// of the removed entries, because they take more than limit bytes.
+func (k *logKeeper) cutTo(first uint64, applied logSize, limit int64, now time.Time) (to uint64, dropped bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.sizes = append(k.sizes, applied)
@@ -89,7 +89,7 @@ func (k *logKeeper) cutTo(first uint64, applied logSize, room int64, now time.Ti
 			needed = min(needed, f.applied)
 		}
 	}
-	if needed < to && applied.bytes-k.sizeLocked(max(needed, first)) > max(room, alwaysKept) {
+	if needed < to && applied.bytes-k.sizeLocked(max(needed, first)) > max(limit, alwaysKept) {
 		return to, true
 	}
 	return max(needed, unneeded), false

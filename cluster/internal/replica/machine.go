@@ -94,7 +94,7 @@ type MachineConfig struct {
 	// their size if that is reached first.
 	SyncEvery uint64
 	SyncBytes int64
-	// Results must be called for every applied batch, in log order, after its
+	// Results must be called forevery applied batch, in log order, after its
 	// changes can be read and before Update returns.
 	Results func(batchID uint64, results []*logv1.Result)
 	Log     zerolog.Logger

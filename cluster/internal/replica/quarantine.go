@@ -24,10 +24,10 @@ func OpenIsolated(dir datadir.Dir, id datadir.Identity, peerURL string, tick tim
 }
 
 // quarantine is a transport without connections. Raft can be opened with it to read a log
-// that nobody may change.
+// that must not change.
 type quarantine struct{}
 
-var errQuarantine = errors.New("this node is in quarantine")
+var errQuarantine = errors.New("the Raft log is open without a transport")
 
 // Create implements Dragonboat's factory of transports.
 func (q quarantine) Create(config.NodeHostConfig, raftio.MessageHandler, raftio.ChunkHandler) raftio.ITransport {

@@ -51,7 +51,7 @@ func (r *Replica) readIndex(ctx context.Context, moved <-chan struct{}) bool {
 	case result := <-state.ResultC():
 		state.Release()
 		return result.Completed()
-	case <-moved: // the old leader may never answer
+	case <-moved: // the old leader may never respond
 	case <-ctx.Done():
 	}
 	return false

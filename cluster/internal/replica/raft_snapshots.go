@@ -48,7 +48,7 @@ func checkSnapshots(dir datadir.Dir) error {
 }
 
 // errBlocks means that the content of a file is not what was written.
-var errBlocks = errors.New("its content is not what was written")
+var errBlocks = errors.New("the file is corrupt")
 
 func checkSnapshot(name string) error {
 	file, err := os.Open(name)

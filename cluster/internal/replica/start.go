@@ -46,7 +46,7 @@ func (r *Replica) start(ctx context.Context) error {
 				ShardID: r.shard, ReplicaID: r.id, IsNonVoting: id.Learner,
 				CheckQuorum: true, PreVote: true, OrderedConfigChange: true,
 				HeartbeatRTT: opts.HeartbeatTicks, ElectionRTT: opts.ElectionTicks,
-				SnapshotEntries: 0, CompactionOverhead: opts.CompactionOverhead, // keepLog cuts the log
+				SnapshotEntries: 0, CompactionOverhead: opts.CompactionOverhead, // keepLog compacts the log
 				SnapshotCompressionType: config.Snappy,
 				MaxInMemLogSize:         128 << 20,
 			})
@@ -76,7 +76,7 @@ func (r *Replica) checkLog() error {
 	id := opts.Identity
 	applied := max(r.machine.openIndex, r.machine.mark.found)
 	if _, last := r.machine.raftLog.GetRange(); last < applied {
-		return id.Lost(fmt.Sprintf("the Raft log in %s ends at entry %d of shard %d, whose state has come to entry %d",
+		return id.Lost(fmt.Sprintf("the Raft log in %s ends at entry %d of shard %d, but its state has applied entry %d",
 			opts.Dir, last, r.shard, applied))
 	}
 	return nil

@@ -52,7 +52,7 @@ func (r *round) run(ctx context.Context) {
 
 // attempt has the leading replica propose the open commands once. If another node leads
 // and loses the leadership, retryable commands are not waited for: a leader that is cut
-// off may never answer, but the next one will.
+// off may never respond, but the next one will.
 func (r *round) attempt(ctx context.Context, leading uint64, moved <-chan struct{}) {
 	open := r.open
 	r.open = nil

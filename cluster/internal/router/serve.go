@@ -86,7 +86,7 @@ func (r *Router) ServeProposals(ctx context.Context, stream *connect.BidiStream[
 	}
 }
 
-var errInapplicable = errors.New("a command is unknown to this node, or no command")
+var errInapplicable = errors.New("a forwarded command is malformed, or unknown to this node")
 
 // applicable reports whether a command can be applied. Each replica stops at one that it
 // cannot apply (promise S4), and whoever reaches the peer port can send one.

@@ -8,7 +8,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// ProposeSystem proposes a command to the system shard and returns a refusal as an
+// ProposeSystem proposes a command to the system shard and returns a rejection as an
 // error.
 func (r *Router) ProposeSystem(ctx context.Context, cmd *logv1.Command) (*logv1.Result, error) {
 	r.stamp(ctx, cmd)
@@ -19,8 +19,8 @@ func (r *Router) ProposeSystem(ctx context.Context, cmd *logv1.Command) (*logv1.
 	return result, err
 }
 
-// Floor returns the revision of the rights below which this node's replica of a shard
-// refuses commands, 0 if users are off.
+// Floor returns the permission revision below which this node's replica of a shard
+// rejects commands, 0 if auth is disabled.
 func (r *Router) Floor(shard uint64) uint64 {
 	if s, ok := r.replicas.Replica(shard); ok {
 		return s.State().Floor()
@@ -30,13 +30,13 @@ func (r *Router) Floor(shard uint64) uint64 {
 
 type stampKey struct{}
 
-// Stamped returns a context whose calls change the system shard on the strength of a
-// revision of the rights. Without it, the cluster itself makes them.
+// Stamped returns a context whose changes to the system shard were authorized at a permission
+// revision. Without it, they are the cluster's own.
 func Stamped(ctx context.Context, revision uint64) context.Context {
 	return context.WithValue(ctx, stampKey{}, revision)
 }
 
-// stamp stamps a command for the system shard, if there are users.
+// stamp stamps a command for the system shard, if auth is enabled.
 func (r *Router) stamp(ctx context.Context, cmd *logv1.Command) {
 	if revision, ok := ctx.Value(stampKey{}).(uint64); ok {
 		cmd.Rights = revision

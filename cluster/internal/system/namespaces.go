@@ -12,7 +12,7 @@ import (
 
 // Namespace returns the namespace with a name, or with an address "name@id", which is
 // never reused; "" is the default namespace. A name that this node does not know is
-// looked up linearizably before it is refused.
+// looked up linearizably before it is rejected.
 func (t *Tables) Namespace(ctx context.Context, name string) (api.Namespace, error) {
 	if name == "" {
 		name = api.DefaultNamespace
@@ -44,7 +44,7 @@ func (t *Tables) Namespace(ctx context.Context, name string) (api.Namespace, err
 func unknownNamespace(name string) error {
 	if plain, id, addressed := strings.Cut(name, "@"); addressed {
 		return api.Reject(logv1.Reason_REASON_NAMESPACE_NOT_FOUND,
-			"there is no namespace %q with id %s any more; one that has the name now is another one", plain, id)
+			"there is no namespace %q with id %s any more; a namespace that has the name now is a different one", plain, id)
 	}
 	return api.Reject(logv1.Reason_REASON_NAMESPACE_NOT_FOUND, "there is no namespace %q", name)
 }

@@ -11,13 +11,12 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// Who may do what is decided above this package, by the table that Rights returns. The
-// cluster sees to the order: each command is stamped with the revision of the table by which
-// it was let in, and when a right is taken away, each shard gets a floor below which it
-// refuses stamps (promise A2).
+// Package rights authorizes calls, using the table that Rights returns. The cluster guarantees the
+// order: each command is stamped with the revision of the table that authorized it, and when a
+// permission is revoked, each shard gets a floor below which it rejects stamps (promise A2).
 
 // Rights returns users, roles and permissions from this node's replica of the system shard.
-// If they are still the known ones, the answer says only that.
+// If they are still the known ones, the result reports only that.
 func (t *Tables) Rights(ctx context.Context, read api.ReadOptions, known *queryv1.GetRights) (*queryv1.Rights, error) {
 	answer, err := t.router.Query(ctx, api.SystemShard, read, &queryv1.Query{Body: &queryv1.Query_GetRights{GetRights: known}})
 	if err != nil {
@@ -26,8 +25,8 @@ func (t *Tables) Rights(ctx context.Context, read api.ReadOptions, known *queryv
 	return answer.GetGetRights(), nil
 }
 
-// ChangeRights proposes a command about users, roles or permissions. If it takes something
-// away, ChangeRights returns once no shard commits anything on the strength of that.
+// ChangeRights proposes a command about users, roles or permissions. If it revokes a
+// permission, ChangeRights returns once no shard commits a command that relies on it.
 func (t *Tables) ChangeRights(ctx context.Context, cmd *logv1.Command) error {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
@@ -41,8 +40,8 @@ func (t *Tables) ChangeRights(ctx context.Context, cmd *logv1.Command) error {
 	return t.RaiseFloors(ctx)
 }
 
-// RaiseFloors tells all data shards from which rights on they take commands, as far as this
-// node does not know that they heard it.
+// RaiseFloors sends the oldest acceptable permission revision to each data shard that, as far as
+// this node knows, does not have it yet.
 func (t *Tables) RaiseFloors(ctx context.Context) error {
 	rights, err := t.Rights(ctx, api.ReadOptions{Serializable: true}, &queryv1.GetRights{Brief: true})
 	if err != nil {

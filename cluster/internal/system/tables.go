@@ -30,7 +30,7 @@ func New(stopping context.Context, ready <-chan struct{}, replicas *replica.Host
 func (t *Tables) Run(ctx context.Context) { t.catalog.Reconcile(ctx, t.finishPending) }
 
 // finishPending creates the default namespace if it is missing, and finishes deletions and
-// changes of rights. It returns false if work is left.
+// permission changes. It returns false if work is left.
 func (t *Tables) finishPending(ctx context.Context) bool {
 	all, err := t.ListNamespaces(ctx)
 	if err != nil {

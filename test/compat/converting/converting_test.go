@@ -121,7 +121,7 @@ func TestFoundersWithDifferentData(t *testing.T) {
 	keys, _ := settle(t, all[1:])
 
 	all[0].start(all[0].command(rig.Conclave))
-	all[0].logs("it is still an etcd")
+	all[0].logs("it is still running etcd")
 	all[1:].end(syscall.SIGKILL)
 	for _, m := range all[1:] {
 		m.start(m.command(rig.Conclave))

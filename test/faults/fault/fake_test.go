@@ -45,7 +45,7 @@ const (
 // script is the file that says what the fake node on a data directory does.
 func script(dir string) string { return dir + ".does" }
 
-const lostSentence = `the cluster knows this node, and its data directory n1 is empty: the data of node "n1" was lost or this is the wrong data directory; do this`
+const lostSentence = `this node is already a member of the cluster, but its data directory n1 is empty: the data of node "n1" was lost or this is the wrong data directory; do this`
 
 func fakeNode(args []string) (code int) {
 	flag := func(name string) string { return args[slices.Index(args, name)+1] }
@@ -58,7 +58,7 @@ func fakeNode(args []string) (code int) {
 	case endsWithTrace:
 		panic("something is wrong")
 	case endsWithReason:
-		fmt.Fprintln(os.Stderr, `{"level":"fatal","message":"the state on disk cannot be relied on; the process ends"}`)
+		fmt.Fprintln(os.Stderr, `{"level":"fatal","message":"the state on disk cannot be relied on; exiting"}`)
 		return 1
 	case refuses:
 		fmt.Fprintln(os.Stderr, "conclave: cannot start: "+lostSentence)

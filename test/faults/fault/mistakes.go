@@ -31,7 +31,7 @@ var mistakes = []mistake{
 	{"stale directory", staleDirectory},
 	{"foreign directory", foreignDirectory},
 	{"only itself in --initial-cluster", func(ctx context.Context, s *Scene, n *rig.Node, _ string) error {
-		return s.stops(ctx, n, "does not serve as a second cluster", append(awayFromClients(n), "--initial-cluster", n.Name()+"="+n.PeerURL())...)
+		return s.stops(ctx, n, "does not start a second cluster", append(awayFromClients(n), "--initial-cluster", n.Name()+"="+n.PeerURL())...)
 	}},
 	{"another token", func(ctx context.Context, s *Scene, n *rig.Node, _ string) error {
 		// If a peer responds too late, the node founds its cluster, and stops when both reject it.

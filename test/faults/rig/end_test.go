@@ -78,7 +78,7 @@ func TestPanicsInLogs(t *testing.T) {
 func TestLastWords(t *testing.T) {
 	const (
 		ready = `{"level":"info","message":"ready"}` + "\n"
-		fatal = `{"level":"fatal","message":"no room; the process ends"}` + "\n"
+		fatal = `{"level":"fatal","message":"no room; exiting"}` + "\n"
 		plain = "conclave: cannot start: it is an old copy\n"
 	)
 	for text, want := range map[string]End{

@@ -108,7 +108,7 @@ func TestBlame(t *testing.T) {
 		{fault: find("F01"), target: "n2", from: at(20), to: at(25)},
 		{fault: find("F23"), target: "n1, 20 MiB of 40", from: at(30), to: at(35)},
 	}
-	sentence := rig.End{Node: "n1", State: "exit status 1", Explained: true, Said: "no room; the process ends"}
+	sentence := rig.End{Node: "n1", State: "exit status 1", Explained: true, Said: "no room; exiting"}
 	silent, panicked, killed, other := sentence, sentence, sentence, sentence
 	silent.Explained, panicked.Panicked, killed.Killed, killed.Explained, other.Node = false, true, true, false, "n2"
 	for _, c := range []struct {

@@ -118,7 +118,7 @@ func fatalLogger(a *cli.App) zerolog.Logger {
 	return zerolog.New(zerolog.ConsoleWriter{
 		Out: a.Stderr(), NoColor: true, PartsOrder: []string{zerolog.MessageFieldName},
 		FormatMessage: func(text any) string {
-			why := strings.TrimSuffix(fmt.Sprint(text), "; the process ends")
+			why := strings.TrimSuffix(fmt.Sprint(text), "; exiting")
 			return "conclave: nothing was restored: " + why + "; fix the cause and run the command again"
 		},
 		FieldsExclude: []string{"shard", "dir", "engine"},
