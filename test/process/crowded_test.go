@@ -12,8 +12,8 @@ func TestCrowdedNode(t *testing.T) {
 	silent := connect(t, strings.TrimPrefix(n.clientURL, "http://"), fewDescriptors)
 	for want, args := range map[string][]string{
 		`put "k": the request had no effect, because this node has too many connections`: {"put", "k", "v"},
-		"too many connections; try again later":                                 {"endpoint", "status"},
-		"are unhealthy":                                                         {"endpoint", "health"},
+		"too many connections; try again later":                                          {"endpoint", "status"},
+		"are unhealthy":                                                                  {"endpoint", "health"},
 	} {
 		args = append(args, "--endpoints", n.clientURL, "--timeout", "500ms")
 		if e := run(t, args...); e.code != noReach || !strings.Contains(e.stderr, want) || strings.Count(e.stderr, "\n") != 1 {
