@@ -25,7 +25,7 @@ func readRoles(path string) (manualRoles, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, table, _ := strings.Cut(string(text), "| commands | permissions |\n")
+	_, table, _ := strings.Cut(string(text), "| Commands | Permissions |\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	roles, code := manualRoles{}, regexp.MustCompile("`([^`]+)`")
 	for row := range strings.Lines(table) {

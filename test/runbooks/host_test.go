@@ -53,7 +53,7 @@ func newSite(t *testing.T, program, settings string) *site {
 		pairs = append(pairs, fmt.Sprintf("10.0.0.%d:%s", i/3+1, []string{"7400", "7401", "2379"}[i%3]), address)
 	}
 	s := &site{t: t, addresses: strings.NewReplacer(pairs...)}
-	example := strings.ReplaceAll(manual.Blocks(t, "operations.md", "Starting", 2)[0], "http://", "https://")
+	example := strings.ReplaceAll(manual.Blocks(t, "operations.md", "Deploying a cluster", 1)[0], "http://", "https://")
 	for i := range 4 {
 		h := &host{site: s, name: fmt.Sprint("n", i+1), root: t.TempDir(), program: program}
 		flags, err := certificates.ServerFlags(h.name, "127.0.0.1")

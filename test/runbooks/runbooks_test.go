@@ -65,7 +65,7 @@ func TestUpgradeAddRemoveAndReplace(t *testing.T) {
 	for _, h := range s.hosts {
 		h.install(launch.Conclave.Path(t))
 	}
-	s.everywhere(manual.Blocks(t, "operations.md", "Stopping", 1)[0])
+	s.everywhere(manual.Blocks(t, "operations.md", "Stopping and rolling restarts", 1)[0])
 
 	members := manual.Blocks(t, "operations.md", "Adding and removing nodes", 2)
 	n4.run(members[0])
@@ -86,7 +86,7 @@ func TestLostMajority(t *testing.T) {
 	s.voters(3)
 	s.hosts[1].kill()
 	s.hosts[2].kill()
-	steps := manual.Blocks(t, "operations.md", "When a majority is lost for good", 2)
+	steps := manual.Blocks(t, "operations.md", "Recovering from quorum loss", 2)
 	s.hosts[0].run(steps[0])
 	s.hosts[1].run(steps[1])
 	s.voters(2)
@@ -103,7 +103,7 @@ func TestNoSpace(t *testing.T) {
 	if out, _ := n1.try("for i in $(seq 200); do head -c 700000 /dev/urandom | base64 | conclave put logs/$i; done"); !strings.Contains(out, "space") {
 		t.Fatalf("the quota was not reached:\n%s", out)
 	}
-	n1.run(manual.Blocks(t, "operations.md", "When a disk is nearly full", 1)[0])
+	n1.run(manual.Blocks(t, "operations.md", "Recovering from low disk space", 1)[0])
 	n1.until("conclave put color blue")
 }
 

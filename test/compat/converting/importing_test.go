@@ -34,7 +34,7 @@ func TestManualLiveImportAndBack(t *testing.T) {
 	ctx, source, env, dir := rig.Within(t, 4*rig.Patience), all.dial(), destination(t), t.TempDir()
 	must(source.Put(ctx, "copied", "v"))
 	commands := strings.NewReplacer("http://10.0.0.1:2379", all[0].client, "http://10.0.0.2:2379", all[1].client).
-		Replace(manual.Blocks(t, importPage, "From a live etcd", 2)[0])
+		Replace(manual.Blocks(t, importPage, "Importing a live cluster", 2)[0])
 	cmd := exec.Command("bash", "-c", "unset ${!ETCDCTL_*}; exec "+commands) // those variables would be the source's
 	cmd.Env = append(launch.Environment(), env...)
 	importing := must(launch.Start(cmd))
@@ -56,7 +56,7 @@ func TestManualLiveImportAndBack(t *testing.T) {
 	keys, _ := settle(t, all)
 	all.end(syscall.SIGKILL)
 
-	for _, block := range manual.Blocks(t, importPage, "Back to an etcd", 2) {
+	for _, block := range manual.Blocks(t, importPage, "Migrating back to etcd", 2) {
 		manual.Run(t, dir, env, block)
 	}
 	manual.Run(t, dir, env, "conclave get -n restored followed | grep followed")
@@ -75,6 +75,6 @@ func TestManualOfflineImport(t *testing.T) {
 	env, dir := destination(t), t.TempDir()
 	run(t, rig.Etcdctl, "--endpoints", all[0].client, "snapshot", "save", filepath.Join(dir, "backup.db"))
 	all.end(syscall.SIGKILL)
-	manual.Run(t, dir, env, strings.ReplaceAll(manual.Blocks(t, importPage, "An etcd that does not run", 1)[0], "/var/lib/etcd", all[0].dir))
+	manual.Run(t, dir, env, strings.ReplaceAll(manual.Blocks(t, importPage, "Importing a data directory or snapshot", 1)[0], "/var/lib/etcd", all[0].dir))
 	manual.Run(t, dir, env, "conclave get color | grep blue; conclave get -n kube color | grep blue")
 }

@@ -67,7 +67,7 @@ func (m *member) identity() []string {
 func (m *member) replaceEtcd() string {
 	bin := m.t.TempDir()
 	check(os.Symlink(rig.Etcd.Path(m.t), filepath.Join(bin, "etcd")))
-	commands := strings.ReplaceAll(manual.Blocks(m.t, "from-etcd-import.md", "In place", 1)[0], "/usr/local/bin", bin)
+	commands := strings.ReplaceAll(manual.Blocks(m.t, "from-etcd-import.md", "Converting in place", 1)[0], "/usr/local/bin", bin)
 	manual.Run(m.t, bin, []string{manual.Path(m.t, map[string]string{"conclave": rig.Conclave.Path(m.t)})}, commands)
 	return filepath.Join(bin, "etcd")
 }

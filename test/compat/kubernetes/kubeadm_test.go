@@ -24,7 +24,7 @@ func form(all []*machine) {
 	first.ready()
 	// etcd rejects changes of members in the first seconds after another one.
 	insist := func(commands string) (out string) {
-		variables := manual.Blocks(first.t, "kubeadm.md", "Under Kubernetes' control plane", 1)[0]
+		variables := manual.Blocks(first.t, "kubeadm.md", "Replacing etcd in a kubeadm cluster", 1)[0]
 		await(first.t, first.pods["etcd.yaml"].Process, func(ctx context.Context) (err error) {
 			if out, err = manual.Try(ctx, first.root, first.env(), first.localize(variables+commands)); err != nil {
 				return fmt.Errorf("%s: %w: %s", commands, err, out)
@@ -108,7 +108,7 @@ func loseDisk(t *testing.T, all []*machine) {
 			t.Fatalf("the first node without its data: exit code %d, %v", code, err)
 		}
 	}
-	for _, step := range append(manual.Blocks(t, "kubeadm.md", "A lost disk", 2), "mv /etc/kubernetes/kube-apiserver.yaml "+apiManifest) {
+	for _, step := range append(manual.Blocks(t, "kubeadm.md", "Replacing a lost disk", 2), "mv /etc/kubernetes/kube-apiserver.yaml "+apiManifest) {
 		first.run(step)
 		first.kubelet()
 		first.ready()
@@ -157,7 +157,7 @@ func TestMigrateBackUpAndRestore(t *testing.T) {
 	for _, m := range all {
 		m.run("mv /etc/kubernetes/kube-apiserver.yaml " + apiManifest) // where the next step expects it
 	}
-	everywhere(all, restore[0], manual.Blocks(t, "kubeadm.md", "Back to etcd", 1)[0], restore[1], restore[2])
+	everywhere(all, restore[0], manual.Blocks(t, "kubeadm.md", "Rolling back to etcd", 1)[0], restore[1], restore[2])
 	wantPrograms(t, all, false)
 	expect("back on etcd")
 }

@@ -133,7 +133,7 @@ func (m *machine) run(commands string, env ...string) string {
 	m.t.Helper()
 	commands = strings.ReplaceAll(commands, "--name cp1 --initial-advertise-peer-urls https://10.0.0.1:",
 		"--name "+m.name+" --initial-advertise-peer-urls https://"+m.ip+":")
-	variables := manual.Blocks(m.t, "kubeadm.md", "Under Kubernetes' control plane", 1)[0]
+	variables := manual.Blocks(m.t, "kubeadm.md", "Replacing etcd in a kubeadm cluster", 1)[0]
 	return manual.Run(m.t, m.root, append(m.env(), env...), m.localize(variables+commands))
 }
 

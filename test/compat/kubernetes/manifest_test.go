@@ -183,7 +183,7 @@ func (w *workloads) voters(want int) {
 
 // A new kubeadm cluster on Conclave admits deploy/kubernetes.yaml, whose pods work.
 func TestNewClusterAndManifest(t *testing.T) {
-	all := newMachines(t, 3, manual.Blocks(t, "kubeadm.md", "A new cluster", 1)[0])
+	all := newMachines(t, 3, manual.Blocks(t, "kubeadm.md", "Creating a cluster", 1)[0])
 	form(all)
 	wantPrograms(t, all, true)
 	w := &workloads{machine: all[0], running: make(map[string]*launch.Process)}
@@ -206,7 +206,7 @@ func TestNewClusterAndManifest(t *testing.T) {
 		t.Errorf("the backup: %s", status)
 	}
 
-	w.step(manual.Blocks(t, page, "Scaling up", 1)[0])
+	w.step(manual.Blocks(t, page, "Scaling up and down", 1)[0])
 	w.ready(w.scale())
 	w.voters(4)
 
@@ -216,7 +216,7 @@ func TestNewClusterAndManifest(t *testing.T) {
 	if code, err := w.running["conclave-2"].Wait(); code == 0 || err != nil {
 		t.Fatalf("a pod with an empty volume: exit code %d, %v", code, err)
 	}
-	w.step(manual.Blocks(t, page, "A lost volume", 1)[0])
+	w.step(manual.Blocks(t, page, "Replacing a lost volume", 1)[0])
 	w.ready(w.scale())
 	w.voters(4)
 	if out := w.step("kubectl exec conclave-2 -- conclave --user root:secret get greeting --consistency s"); !strings.Contains(out, "hello") {
