@@ -1,10 +1,10 @@
-# A node and its client: one static program, no shell, not root. Built by `make image`.
+# The server and CLI as one static binary, with no shell and a non-root user. Built by `make image`.
 FROM scratch
 COPY bin/ /usr/local/bin/
 COPY --chown=65532:65532 data/ /var/lib/
 USER 65532:65532
 WORKDIR /var/lib/conclave
-# The port for etcd's clients is the same for both commands, conclave server and etcd.
+# Port 2379 is open with both commands, `conclave server` and `etcd`.
 ENV CONCLAVE_ENDPOINTS=http://127.0.0.1:2379
 EXPOSE 7400 7401 2379
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["conclave", "endpoint", "health"]

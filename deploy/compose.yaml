@@ -1,4 +1,4 @@
-# A cluster of three on one machine, to try it out. `make image` builds the image.
+# A three-node cluster on one machine, for evaluation. `make image` builds the image.
 version: "3.8"
 
 x-settings: &settings

@@ -1,4 +1,4 @@
-# A cluster of three with TLS and an hourly backup. docs/kubernetes.md has the steps, and makes the
+# A three-node cluster with mTLS and an hourly backup. Follow docs/kubernetes.md, which creates the
 # Secrets conclave-nodes and conclave-backup.
 apiVersion: v1
 kind: Service
@@ -11,7 +11,7 @@ spec:
     - {name: client, port: 7400}
     - {name: etcd, port: 2379}
 ---
-# Gives each node its name, also while it is not ready.
+# Gives each pod a DNS name, even before it is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -35,7 +35,7 @@ spec:
   maxUnavailable: 1
   selector: {matchLabels: *labels}
 ---
-# A pod reads these only when it starts with an empty volume.
+# These settings apply only to a pod with an empty volume.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -43,7 +43,7 @@ metadata:
   labels: {app.kubernetes.io/name: conclave}
 data:
   CONCLAVE_INITIAL_CLUSTER: conclave-0=https://conclave-0.conclave-nodes:7401,conclave-1=https://conclave-1.conclave-nodes:7401,conclave-2=https://conclave-2.conclave-nodes:7401
-  CONCLAVE_INITIAL_CLUSTER_STATE: new # existing, once the three have started
+  CONCLAVE_INITIAL_CLUSTER_STATE: new # change to "existing" once all three pods are ready
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -53,7 +53,7 @@ metadata:
 spec:
   serviceName: conclave-nodes
   replicas: 3
-  podManagementPolicy: Parallel # a node is ready once a majority runs
+  podManagementPolicy: Parallel # no pod is ready until a quorum is running
   selector: {matchLabels: *labels}
   template:
     metadata:
@@ -101,7 +101,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            # For `kubectl exec`. This certificate opens the connection; --user logs in.
+            # For `kubectl exec`. The certificate is only for mTLS; log in with --user.
             - {name: CONCLAVE_ENDPOINTS, value: "https://127.0.0.1:7400"}
             - {name: CONCLAVE_CACERT, value: /etc/conclave/ca.pem}
             - {name: CONCLAVE_CERT, value: /etc/conclave/exec.pem}

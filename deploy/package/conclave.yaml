@@ -1,11 +1,11 @@
-# The settings of this node. Each is a flag without its dashes: see `man conclave-server`.
+# Node configuration. Each key is a flag name without the leading dashes; see `man conclave-server`.
 
 data-dir: /var/lib/conclave
 
-# Old versions of keys are deleted after this time.
+# Key history older than this is compacted.
 auto-compaction-retention: 1h
 
-# A cluster of three: set this on each node before its first start, with its own name and address.
+# For a three-node cluster, set these before the first start, with each node's name and address.
 # name: n1
 # listen-client-urls: http://10.0.0.1:7400
 # advertise-client-urls: http://10.0.0.1:7400

@@ -1,4 +1,4 @@
-# What nfpm makes .deb and .rpm of. deploy/package/build sets the variables.
+# nfpm configuration for the .deb and .rpm. deploy/package/build sets the environment variables.
 name: conclave
 arch: ${ARCH}
 version: ${VERSION}
@@ -6,8 +6,8 @@ section: net
 maintainer: The Conclave authors
 description: |
   coordination service: locks, elections, queues and configuration
-  Conclave coordinates workers, schedulers and services. Every change is one
-  durable commit that a majority of the nodes has. It speaks etcd's API, too.
+  Conclave coordinates workers, schedulers and services. Every change is
+  committed durably on a quorum of nodes. It also serves the etcd API.
 homepage: https://github.com/conclavehq/conclave
 license: Apache-2.0
 
@@ -23,7 +23,7 @@ contents:
   - src: deploy/package/conclave.yaml
     dst: /etc/conclave/conclave.yaml
     type: config|noreplace
-    file_info: { mode: 0640, group: conclave } # it may have secrets
+    file_info: { mode: 0640, group: conclave } # may contain secrets
   - { dst: /var/lib/conclave, type: dir, file_info: { mode: 0700, owner: conclave, group: conclave } }
   - { src: dist/extras/man/, dst: /usr/share/man/man1, type: tree }
   - { src: dist/extras/completions/conclave.bash, dst: /usr/share/bash-completion/completions/conclave }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The data stays, unless dpkg is to purge the package.
+# The data is kept unless dpkg purges the package.
 set -e
 if [ "$1" = purge ]; then
   rm -rf /var/lib/conclave

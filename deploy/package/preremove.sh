@@ -1,5 +1,5 @@
 #!/bin/sh
-# dpkg says "remove" and rpm 0 unless this is an upgrade.
+# On removal, dpkg passes "remove" and rpm passes 0. Upgrades pass other values.
 set -e
 [ -d /run/systemd/system ] || exit 0
 case "$1" in
