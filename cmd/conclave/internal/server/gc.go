@@ -12,7 +12,7 @@ import (
 // under load collects its 10 MiB ten times a second, which takes a fifth of its CPU time.
 const gcHeadroom = 64 << 20
 
-// keepGCHeadroom delays garbage collections until gcRoom is used, unless GOGC is set. It
+// keepGCHeadroom delays garbage collections until gcHeadroom is used, unless GOGC is set. It
 // affects the whole process.
 func keepGCHeadroom() {
 	if os.Getenv("GOGC") == "" {
@@ -41,7 +41,7 @@ func setGCHeadroom(current int) {
 }
 
 // gcPercent returns how much the heap may grow, in steps, so that it seldom changes. If
-// gcRoom or more is live, it is Go's default.
+// gcHeadroom or more is live, it is Go's default.
 func gcPercent(live uint64) int {
 	const step = 50
 	percent := gcHeadroom * 100 / max(live, gcHeadroom/16) / step * step

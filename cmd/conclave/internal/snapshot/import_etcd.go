@@ -31,8 +31,8 @@ stop the writers, press Ctrl-C, and point the writers at Conclave.
 Finally, both sides are compared at one revision, and the command fails if they differ.
 Leases are kept alive until then and restart with their full TTL.
 
-` + importAuthHelp + ` Reading them requires
-etcd's root role.
+` + importAuthHelp + `
+Reading etcd's users and roles requires its root role.
 
 --endpoints, --user, the TLS flags and their ETCDCTL_* environment variables refer to
 etcd, as in etcdctl. --to (CONCLAVE_ENDPOINTS) and --namespace select the destination.
