@@ -42,7 +42,7 @@ func TestTablesAreDocumented(t *testing.T) {
 		if len(declared) == 0 {
 			t.Errorf("no kind was found in %s", file)
 		}
-		heading := map[string]string{"recipes/owned.go": "| LeaseOwns | kind |", "recipes/timer.go": "| Timer | kind |"}[file]
+		heading := map[string]string{"recipes/owned.go": "| LeaseOwns | Kind |", "recipes/timer.go": "| Timer | Kind |"}[file]
 		_, table, _ := strings.Cut(page, heading)
 		table, _, _ = strings.Cut(table, "\n\n")
 		for _, m := range declared {
