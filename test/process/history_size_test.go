@@ -16,7 +16,7 @@ import (
 )
 
 // large is in the warning of a node whose history is several times the size of its keys.
-const large = "history of the keys takes several times the space of the keys"
+const large = "key history uses several times the space of the current keys"
 
 // fillHistory writes one key again and again until the history is large.
 func fillHistory(t *testing.T, n *launch.Node, client *conclave.Client) (last conclave.Revision) {
