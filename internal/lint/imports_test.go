@@ -95,6 +95,11 @@ var bans = []ban{
 		why: "the leader of a shard writes to a log; which nodes there are, and where files lie, is the business of cluster",
 	},
 	{
+		in:  []string{"cluster/founders", "cluster/logfile", "cluster/seed", "cluster/transport"},
+		not: own("cluster", "cluster/internal/..."),
+		why: "these packages are below the components of cluster; importing one would bypass the order in cluster_test.go",
+	},
+	{
 		in:  []string{"rpc/..."},
 		not: all([]string{storage}, own("statemachine", "statemachine/store/...", "statemachine/mvcc/...", "recipes/...", "sdk/...", "console/...", "embed/...", "node/...")),
 		why: "a handler translates and proposes; it sees the cluster through an interface of its own, and what is on disk is not its business (statemachine/feed is not on disk: handlers wait on its subscriptions)",
