@@ -107,7 +107,7 @@ func From(err error) *Error {
 		return f
 	case errors.Is(err, cluster.ErrNoSpace):
 		f := New(conclavev1.ErrorReason_ERROR_REASON_NO_SPACE,
-			"the request had no effect, because a node is low on disk space; compact, delete in batches (deleted data uses space until it is compacted), or free disk space: `conclave endpoint status` shows which disk is nearly full")
+			"the request had no effect, because a node is low on disk space or over its quota; compact, delete in batches (deleted data uses space until it is compacted), or free disk space: `conclave endpoint status` names the node")
 		f.Info.RetryAfter = durationpb.New(noSpacePause)
 		return f
 	case errors.Is(err, cluster.ErrTooLarge):
