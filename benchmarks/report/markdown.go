@@ -22,7 +22,7 @@ error anywhere makes a result invalid.
 
 Redis is a single one that syncs each write (` + "`appendfsync always`" + `), called with go-redis.
 PostgreSQL is a single one with a table of keys, called with pgx, one connection for each caller. The
-recipes of Curator run in a program of Java, each caller with a session of its own, on a ZooKeeper of
+recipes of Curator run in a Java program, each caller with a session of its own, on a ZooKeeper of
 one node with its default settings.
 
 `

@@ -27,7 +27,7 @@ func backup() Workload {
 			"Jobs have 256 bytes; those in etcd are of its recipe queue, which are keys. " +
 			"Keys are loaded in transactions of 100; the backup begins when the server has come to rest, and its peak memory counts from then on (save_node_before_mib is what it had). " +
 			"CPU time of the backup is that of the command and the node together. " +
-			"After the restore, the node starts (ready_seconds is how long until it answers a linearizable get; peak MiB is its memory), and a key and a job are read.",
+			"After the restore, the node starts (ready_seconds is how long until it serves a linearizable get; peak MiB is its memory), and a key and a job are read.",
 		Run: runBackup,
 	}
 }

@@ -33,7 +33,7 @@ func growth() Workload {
 			atMost(extra("peak_mib", "peak memory", "MiB"), 1536),
 			atMost(extra("ready_seconds", "restart", "s"), 10),
 		},
-		Note: "256 callers. Keys are loaded in transactions of 100; measured is after the servers have come to rest, for which they get two minutes (settle_seconds is what they took). The restart is an orderly stop, then the time from the start of the process until it answers a linearizable get. The peak is the larger of before and after it. ops/s and latency are of puts among all keys.",
+		Note: "256 callers. Keys are loaded in transactions of 100; measured is after the servers have come to rest, for which they get two minutes (settle_seconds is what they took). The restart is an orderly stop, then the time from the start of the process until it serves a linearizable get. The peak is the larger of before and after it. ops/s and latency are of puts among all keys.",
 		Run:  runGrowth,
 	}
 }

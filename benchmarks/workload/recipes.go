@@ -25,7 +25,7 @@ func recipes() []Workload {
 	}, {
 		Name: "counter-32", Title: "one counter, 32 callers", Counted: "add",
 		Callers: recipeCallers, Nodes: 1, Goals: []Goal{ratioOf(Rate, 5)},
-		Note: "etcd's client reads the number and writes it back, and tries again if somebody else was faster.",
+		Note: "etcd's client reads the number and writes it back, and retries on a conflict.",
 		Run: func(ctx context.Context, b *Bench) error {
 			return b.loop(ctx, recipeCallers, func(caller int) (operation, error) {
 				return func() error { return b.Client(caller).Count(ctx, "count") }, nil

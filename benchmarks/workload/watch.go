@@ -35,7 +35,7 @@ func watches() []Workload {
 		{
 			Name: "watch-saturation", Title: "watch: events delivered to 1,000 watchers, 16 writers at full speed", Counted: "event", Callers: watchers, Nodes: 1,
 			Goals: []Goal{ratioOf(Rate, 3)},
-			Note:  "Latency grows with the backlog, so only the number of delivered events says something.",
+			Note:  "Latency grows with the backlog, so only the number of delivered events is meaningful.",
 			Run:   func(ctx context.Context, b *Bench) error { return fanOut(ctx, b, watchers, busyPuts, false) },
 		},
 	}
