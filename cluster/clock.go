@@ -81,15 +81,15 @@ func (c *Clock) untilWake(d time.Duration) time.Duration {
 }
 
 // shardIDs returns the shards of the cluster.
-func (c *Clock) shardIDs() []uint64 {
-	for _, node := range c.running() {
-		var shards []uint64
-		for _, r := range node.All() {
-			shards = append(shards, r.Shard())
-		}
-		return shards
+func (c *Clock) shardIDs() (shards []uint64) {
+	nodes := c.running()
+	if len(nodes) == 0 {
+		return []uint64{SystemShard} // which has no leader
 	}
-	return []uint64{SystemShard} // which has no leader
+	for _, r := range nodes[0].All() {
+		shards = append(shards, r.Shard())
+	}
+	return shards
 }
 
 // elapse moves the log clock of a shard, once, even if its leader changes meanwhile.
