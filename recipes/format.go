@@ -5,6 +5,7 @@ package recipes
 const (
 	format7 = 7
 	format8 = 8
+	format9 = 9
 )
 
 // Versioned is a Tx that knows the command format of its batch. Any other Tx gets the rules of the
