@@ -11,7 +11,7 @@ import (
 const MaxDataShards = 16
 
 // DataShards returns the IDs of n data shards. They are even, because Dragonboat
-// assigns its two workers by ID, so data shards never delay the system shard.
+// assigns its two Raft workers by ID, so data shards never delay the system shard.
 func DataShards(n int) []uint64 {
 	ids := make([]uint64, n)
 	for i := range ids {

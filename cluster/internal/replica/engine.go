@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -42,6 +43,10 @@ func openHost(dir datadir.Dir, open func() (*dragonboat.NodeHost, error)) (raft 
 	return raft, nil
 }
 
+// applyWorkers returns a number of workers that gives each shard its own, so that a slow command
+// delays only its shard. Dragonboat assigns them by the shard ID modulo that number.
+func applyWorkers(id datadir.Identity) uint64 { return slices.Max(id.Shards()) + 1 }
+
 // HostConfig returns Dragonboat's configuration for a data directory, without the transport.
 func HostConfig(dir datadir.Dir, id datadir.Identity, peerURL string, tick time.Duration) config.NodeHostConfig {
 	logDB := config.GetTinyMemLogDBConfig()
@@ -59,7 +64,7 @@ func HostConfig(dir datadir.Dir, id datadir.Identity, peerURL string, tick time.
 		Expert: config.ExpertConfig{
 			LogDB: logDB,
 			Engine: config.EngineConfig{
-				ExecShards: execWorkers, CommitShards: 2, ApplyShards: 2, SnapshotShards: 4, CloseShards: 4,
+				ExecShards: execWorkers, CommitShards: 2, ApplyShards: applyWorkers(id), SnapshotShards: 4, CloseShards: 4,
 			},
 		},
 	}
