@@ -48,10 +48,15 @@ func (d *DB) insert(c *commitment) error {
 	if err := errors.Join(c.batch.Commit(pebble.NoSync), c.batch.Close()); err != nil {
 		return err
 	}
-	d.commits.Store(c.number)
 	for i, bytes := range c.written {
 		d.unflushed[i].Add(bytes)
 	}
+	return d.publish(c.number)
+}
+
+// publish makes later views see a commit that Pebble has.
+func (d *DB) publish(commit uint64) error {
+	d.commits.Store(commit)
 	if err := d.endMoment(); err != nil {
 		return err
 	}

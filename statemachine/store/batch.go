@@ -24,6 +24,9 @@ type Batch struct {
 	// ranges are deleted before anything else when the batch is committed.
 	// A record in a lane or in the hot map is newer than all of them.
 	ranges []keyRange
+	// copies are newer than all ranges that overlap their targets. expansions has those that
+	// were expanded, in that order. See copy.go.
+	copies, expansions []*rangeCopy
 	// undo has an entry for each change, oldest first. A mark is a length of it.
 	undo []undo
 	// changes increases with every change, so that scans detect them.
@@ -59,6 +62,9 @@ func (b *Batch) Get(key []byte) []byte {
 			return record.value
 		}
 		return nil
+	}
+	if len(b.copies) > 0 {
+		b.expand(keyRange{from: view(key), to: view(key) + "\x00"})
 	}
 	if value, ok := b.lane(table).get(view(key)); ok {
 		return value
@@ -120,6 +126,7 @@ func (b *Batch) DeleteRange(from, to []byte) {
 	if r.from >= r.to {
 		panic(fmt.Sprintf("store: range %x to %x is empty", from, to))
 	}
+	b.expand(r)
 	for _, record := range b.hotIn(r) {
 		b.setHot(record, nil, false) // the range deletes it on disk
 	}
@@ -155,8 +162,10 @@ func (b *Batch) fail(err error) {
 }
 
 // rangeDeleted reports whether the batch has deleted a range that contains key.
-func (b *Batch) rangeDeleted(key string) bool {
-	for _, r := range b.ranges {
+func (b *Batch) rangeDeleted(key string) bool { return inAny(b.ranges, key) }
+
+func inAny(ranges []keyRange, key string) bool {
+	for _, r := range ranges {
 		if r.from <= key && key < r.to {
 			return true
 		}

@@ -24,13 +24,20 @@ func (b *Batch) Commit() error {
 	if err := d.settle(); err != nil {
 		return fmt.Errorf("store: commit: %w", err)
 	}
-	c := &commitment{number: d.commits.Load() + 1, batch: d.pebble.NewBatch()}
-	d.recent.forget(b.ranges, c.number)
+	number := d.commits.Load() + 1
+	d.recent.forget(b.ranges, number)
+	d.hotRecords.Store(int64(d.hot.Len()))
+	if copies := b.pendingCopies(); len(copies) > 0 {
+		if err := b.ingest(copies, number); err != nil {
+			d.log.Fatalf("cannot write a large commit: %v", err)
+		}
+		return nil
+	}
+	c := &commitment{number: number, batch: d.pebble.NewBatch()}
 	var err error
 	if c.written, err = b.write(c.batch, c.number); err != nil {
 		return fmt.Errorf("store: commit: %w", errors.Join(err, c.batch.Close()))
 	}
-	d.hotRecords.Store(int64(d.hot.Len()))
 	if c.batch.Count() >= d.aside {
 		d.insertAside(c)
 		return nil
@@ -54,7 +61,7 @@ func (b *Batch) empty() bool {
 			return false
 		}
 	}
-	return len(b.dirty) == 0 && len(b.ranges) == 0
+	return len(b.dirty) == 0 && len(b.ranges) == 0 && len(b.copies) == 0
 }
 
 // write adds all changes to a Pebble batch: first the ranges, then the last value of
@@ -102,6 +109,7 @@ func (b *Batch) reset() {
 	clear(b.changed)
 	clear(b.undo)
 	b.dirty, b.ranges, b.undo, b.err = b.dirty[:0], b.ranges[:0], b.undo[:0], nil
+	b.copies, b.expansions = nil, nil
 	if cap(b.undo) > keptChanges {
 		b.dirty, b.changed, b.undo = nil, nil, nil
 	}

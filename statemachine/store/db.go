@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/tidwall/btree"
 
 	"github.com/conclavehq/conclave/internal/keys"
@@ -25,6 +26,8 @@ type DB struct {
 	log    *logger // for Pebble's events
 	// disk ends the checks for a slow disk.
 	disk io.Closer
+	// tables are the options of the files that ingest writes.
+	tables sstable.WriterOptions
 
 	witnessing sync.Mutex // held while witness is updated
 	witness    witness
@@ -81,7 +84,9 @@ func Open(dir string, opts Options) (*DB, error) {
 		aside:  cmp.Or(opts.aside, asideRecords),
 		recent: newRecent(cmp.Or(opts.RecentBytes, DefaultRecentBytes)),
 	}
-	err = w.update()
+	po.EnsureDefaults()
+	d.tables = po.MakeWriterOptions(0, db.TableFormat())
+	err = errors.Join(removeIngestFile(po.FS, dir), w.update())
 	if err == nil {
 		err = d.loadHot()
 	}

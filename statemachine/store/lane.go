@@ -84,6 +84,13 @@ func (l *lane) get(key string) (value []byte, changed bool) {
 	return nil, false
 }
 
+// changedSince reports whether a key was changed after the lane had a length.
+func (l *lane) changedSince(key string, length int) bool {
+	l.makeIndex()
+	i, ok := l.index[key]
+	return ok && int(i) >= length
+}
+
 // coldRecord is a change in a lane.
 type coldRecord struct {
 	key   string

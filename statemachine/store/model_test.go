@@ -82,6 +82,8 @@ func (h *harness) change() {
 	h.steps++
 	key := randomKey(h.rng)
 	switch p := h.rng.IntN(100); {
+	case p < 4:
+		h.copyRange()
 	case p < 60:
 		value := fmt.Sprintf("v%d", h.steps)
 		if h.rng.IntN(4) == 0 {
@@ -100,6 +102,26 @@ func (h *harness) change() {
 		prefix := key[:keys.HeaderLen-h.rng.IntN(2)]
 		h.batch.DeletePrefix(prefix)
 		h.next.deleteRange(string(prefix), string(keys.After(prefix)))
+	}
+}
+
+// copyRange copies a part of a Latest table into a Revisions table.
+func (h *harness) copyRange() {
+	source := keys.Prefix(keys.Namespace(1+h.rng.IntN(3)), keys.Latest)
+	target := keys.Prefix(keys.Namespace(1+h.rng.IntN(3)), keys.Revisions)
+	first, step := uint8(h.rng.IntN(8)), h.steps
+	end := first + 1 + uint8(h.rng.IntN(8))
+	at := func(table []byte, n uint8) []byte { return append(bytes.Clone(table), n) }
+	convert := func(index int, key, value []byte) (_, _ []byte) {
+		return at(target, key[keys.HeaderLen]), fmt.Appendf(nil, "copy %d.%d of %s", step, index, value)
+	}
+	h.batch.CopyRange(at(source, first), at(source, end), at(target, first), at(target, end), convert)
+	for n, index := first, 0; n < end; n++ {
+		if value, found := h.next[string(at(source, n))]; found {
+			key, value := convert(index, at(source, n), []byte(value))
+			h.next[string(key)] = string(value)
+			index++
+		}
 	}
 }
 

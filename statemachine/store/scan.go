@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/conclavehq/conclave/internal/keys"
@@ -57,6 +59,9 @@ func (b *Batch) walkHot(from, to []byte, visit func(key, value []byte) bool) {
 // walkCold merges the pending changes with Pebble's records. It calls old for records
 // of Pebble, which are only valid during the call, and fresh for pending ones.
 func (b *Batch) walkCold(from, to []byte, old, fresh func(key, value []byte) bool) {
+	if len(b.copies) > 0 {
+		b.expand(keyRange{from: view(from), to: cmp.Or(view(to), view(keys.After(from[:keys.HeaderLen])))})
+	}
 	b.fail(b.db.settle())
 	iter, err := b.db.pebble.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {

@@ -8,6 +8,8 @@ const (
 	undoMemory                 // of a record in memory that dirty does not gain
 	undoCold                   // of a cold record: an addition to a lane
 	undoRange                  // an addition to ranges
+	undoCopy                   // an addition to copies
+	undoExpand                 // an addition to expansions
 )
 
 // undo is the state before one change.
@@ -41,6 +43,11 @@ func (b *Batch) revert(u undo) {
 	switch u.kind {
 	case undoRange:
 		b.ranges = b.ranges[:len(b.ranges)-1]
+	case undoCopy:
+		b.copies = b.copies[:len(b.copies)-1]
+	case undoExpand:
+		last := len(b.expansions) - 1
+		b.expansions[last].expanded, b.expansions = false, b.expansions[:last]
 	case undoCold:
 		b.lanes[u.lane].removeLast()
 	case undoHot, undoMemory:

@@ -1,0 +1,121 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/conclavehq/conclave/internal/keys"
+)
+
+// rangeCopy is a pending CopyRange. Pebble does not change until the batch is committed, so the
+// source is Pebble's content together with the batch's changes at the time of the call.
+type rangeCopy struct {
+	source, target keyRange
+	convert        func(index int, key, value []byte) (_, _ []byte)
+	// pending has the changes of the source, in key order, and deleted the ranges of the batch.
+	pending []coldRecord
+	deleted []keyRange
+	// lane is that of the target, and since its length at the time of the call.
+	lane  *lane
+	since int
+	// expanded is set while the records are in the lane instead.
+	expanded bool
+}
+
+// CopyRange writes one record for each record in [from, to), as it is now. The memory that this takes
+// does not depend on their number, unless the batch later reads the target or deletes a range in it.
+// But the commit then writes a file and waits for the disk, so it only pays for large ranges.
+//
+// Source and target are each within one cold table, and the target's table is not cached. convert
+// is called later, possibly more than once per record, with the index of the record in the source.
+// It must return ascending keys in [targetFrom, targetTo). Its results need only be valid until
+// its next call.
+func (b *Batch) CopyRange(from, to, targetFrom, targetTo []byte, convert func(index int, key, value []byte) (_, _ []byte)) {
+	c := &rangeCopy{
+		source: keyRange{string(from), string(to)}, target: keyRange{string(targetFrom), string(targetTo)},
+		convert: convert, lane: b.lane(keys.TableOf(targetFrom)), deleted: slices.Clone(b.ranges),
+	}
+	if keptInRecent(c.target.from) {
+		panic(fmt.Sprintf("store: the target %x of a copy is cached", targetFrom))
+	}
+	b.expand(c.source)
+	b.expand(c.target) // so that the targets of pending copies are disjoint
+	source := b.lane(keys.TableOf(from))
+	for _, key := range source.keysIn(c.source) {
+		value, _ := source.get(key)
+		c.pending = append(c.pending, coldRecord{key: key, value: value})
+	}
+	c.since = len(c.lane.writes)
+	b.copies = append(b.copies, c)
+	b.pushUndo(undo{kind: undoCopy})
+}
+
+// expand moves the records of the copies that overlap a range into their lanes, where reads find them.
+func (b *Batch) expand(r keyRange) {
+	for _, c := range b.copies {
+		if c.expanded || r.to <= c.target.from || c.target.to <= r.from {
+			continue
+		}
+		c.expanded, b.expansions = true, append(b.expansions, c)
+		b.pushUndo(undo{kind: undoExpand})
+		b.fail(b.db.settle())
+		b.fail(c.each(b.db.pebble, func(key, value []byte) error {
+			b.setCold(keys.TableOf(key), string(key), clone(value))
+			return nil
+		}))
+	}
+}
+
+// each visits the records of the copy in key order, except those that the batch changed afterwards.
+func (c *rangeCopy) each(db *pebble.DB, visit func(key, value []byte) error) (err error) {
+	iter, err := db.NewIter(&pebble.IterOptions{LowerBound: []byte(c.source.from), UpperBound: []byte(c.source.to)})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, iter.Close()) }()
+
+	index, changed := 0, len(c.lane.writes) > c.since
+	emit := func(key, value []byte) error {
+		key, value = c.convert(index, key, value)
+		index++
+		if changed && c.lane.changedSince(view(key), c.since) {
+			return nil
+		}
+		return visit(key, value)
+	}
+	pending := c.pending
+	for valid := iter.First(); err == nil && (valid || len(pending) > 0); {
+		if len(pending) > 0 && (!valid || pending[0].key <= view(iter.Key())) {
+			if valid && bytes.Equal(bytesOf(pending[0].key), iter.Key()) {
+				valid = iter.Next()
+			}
+			if pending[0].value != nil {
+				err = emit(bytesOf(pending[0].key), pending[0].value)
+			}
+			pending = pending[1:]
+			continue
+		}
+		if !inAny(c.deleted, view(iter.Key())) {
+			var value []byte
+			if value, err = iter.ValueAndErr(); err == nil {
+				err = emit(iter.Key(), value)
+			}
+		}
+		valid = iter.Next()
+	}
+	return err
+}
+
+// pendingCopies returns the copies that are not expanded, in key order.
+func (b *Batch) pendingCopies() []*rangeCopy {
+	if len(b.copies) == 0 {
+		return nil
+	}
+	copies := slices.DeleteFunc(slices.Clone(b.copies), func(c *rangeCopy) bool { return c.expanded })
+	slices.SortFunc(copies, func(a, b *rangeCopy) int { return compareRanges(a.target, b.target) })
+	return copies
+}
