@@ -59,8 +59,24 @@ func put(tx Tx, cmd *logv1.Put) *logv1.PutResult {
 	return result
 }
 
+// BulkDeleter is a Tx that can delete a range without holding its keys in memory.
+type BulkDeleter interface {
+	Tx
+	// DropKeys is DeleteKeys, but only returns the number of keys.
+	DropKeys(key, rangeEnd []byte) int64
+	// KeysExceed reports whether the keys and values in a range have more than limit bytes.
+	KeysExceed(key, rangeEnd []byte, limit int) bool
+}
+
 // DeleteRange deletes keys. It takes no revision if there are none to delete.
 func DeleteRange(tx Tx, cmd *logv1.DeleteRange) (*logv1.DeleteRangeResult, *logv1.Refusal) {
+	switch bulk, ok := tx.(BulkDeleter); {
+	case !ok:
+	case !cmd.GetPrevious():
+		return &logv1.DeleteRangeResult{Deleted: bulk.DropKeys(cmd.GetKey(), cmd.GetRangeEnd())}, nil
+	case bulk.KeysExceed(cmd.GetKey(), cmd.GetRangeEnd(), maxAnswerBytes):
+		return nil, answerTooLarge()
+	}
 	previous := tx.DeleteKeys(cmd.GetKey(), cmd.GetRangeEnd())
 	result := &logv1.DeleteRangeResult{Deleted: int64(len(previous))}
 	if cmd.GetPrevious() {
@@ -70,21 +86,6 @@ func DeleteRange(tx Tx, cmd *logv1.DeleteRange) (*logv1.DeleteRangeResult, *logv
 		return nil, answerTooLarge()
 	}
 	return result, nil
-}
-
-// Compact removes the history before a revision. It takes no revision itself.
-func Compact(tx Tx, cmd *logv1.Compact) (*logv1.CompactResult, *logv1.Refusal) {
-	revision := Revision(cmd.GetRevision())
-	if compacted := tx.Compacted(); revision <= compacted {
-		refusal := refuse(logv1.Reason_REASON_COMPACTED,
-			"revision %d is compacted already; the last compaction was to %d", revision, compacted)
-		refusal.Revision = int64(compacted)
-		return nil, refusal
-	}
-	if refusal := checkRevision(tx, cmd.GetRevision()); refusal != nil {
-		return nil, refusal
-	}
-	return &logv1.CompactResult{RemovedVersions: tx.CompactTo(revision)}, nil
 }
 
 // GetRange answers a range read.

@@ -158,6 +158,9 @@ func Rebuild(tx Tx) {
 	}
 }
 
+// LeaseRemaining returns the milliseconds until a lease ends, 0 or less if it has.
+func LeaseRemaining(r Reader, leaseID int64) int64 { return expiresIn(r, leaseID) }
+
 // GetLease returns one lease.
 func GetLease(r Reader, q *queryv1.GetLease) (*queryv1.GetLeaseResult, *logv1.Refusal) {
 	if !leaseExists(r, q.GetLeaseId()) {

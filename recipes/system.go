@@ -158,9 +158,9 @@ func ReplaceNode(tx Tx, cmd *logv1.ReplaceNode) (*logv1.ReplaceNodeResult, *logv
 	}, nil
 }
 
-// GetHead returns nothing: every answer has the revision.
-func GetHead(Reader, *queryv1.GetHead) (*queryv1.GetHeadResult, *logv1.Refusal) {
-	return &queryv1.GetHeadResult{}, nil
+// GetHead reports whether a compaction is in progress. Every answer has the revision.
+func GetHead(r Reader, _ *queryv1.GetHead) (*queryv1.GetHeadResult, *logv1.Refusal) {
+	return &queryv1.GetHeadResult{Compacting: compacting(r)}, nil
 }
 
 // ListNodes returns all nodes, by name, and on request also those that were removed.

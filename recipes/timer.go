@@ -26,6 +26,7 @@ const (
 	timerShareDelay   timerKind = 12 // name, slot u32: the lock-delay ends
 	timerPlace        timerKind = 33 // name, ticket i64
 	timerSettle       timerKind = 34 // name: members of a group have come or gone
+	timerSweep        timerKind = 48 // a compaction has history left to remove
 )
 
 // maxSpan bounds every duration in a command to ten years, so that adding it to the
@@ -177,6 +178,8 @@ func fire(tx Tx, timer dueTimer) {
 		timeOut(tx, columns, dropPlace)
 	case timerSettle:
 		settleGroup(tx, timerName(columns))
+	case timerSweep:
+		sweep(tx)
 	case timerRate:
 		forgetRate(tx, timerName(columns))
 	default:

@@ -238,8 +238,11 @@ func (m *Machine) KeyBytes(namespace uint32, key, rangeEnd []byte) int64 {
 }
 
 // Reclaim frees the disk space of deleted records if DeletedBytes is at least least, and returns how
-// much that is. It may take long.
+// much that is. It may take long. If least is 0, it first waits for compactions of the history.
 func (m *Machine) Reclaim(ctx context.Context, least int64) (freed int64, err error) {
+	if least == 0 {
+		m.awaitSweeps(ctx)
+	}
 	m.mu.RLock()
 	db := m.mu.db
 	m.mu.RUnlock()

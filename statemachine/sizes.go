@@ -1,6 +1,9 @@
 package statemachine
 
 import (
+	"context"
+	"time"
+
 	"github.com/conclavehq/conclave/internal/keys"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
@@ -35,4 +38,23 @@ func (m *Machine) HistoryBytes() (current, history int64) {
 	current, history = current+max(0, view.MemoryBytes(keys.Latest)-replaced), history+replaced
 	// Most of what is deleted and still in the files is history that was compacted.
 	return current, max(0, history-m.DeletedBytes())
+}
+
+// sweepPatience is how long awaitSweeps waits for the next step, which needs a quorum.
+const sweepPatience = 2 * time.Second
+
+// awaitSweeps waits while compactions make progress. Their timers are due at or before 0.
+func (m *Machine) awaitSweeps(ctx context.Context) {
+	for {
+		applied := m.Applied()
+		if due, ok := m.NextDue(); !ok || due > 0 {
+			return
+		}
+		step, cancel := context.WithTimeout(ctx, sweepPatience)
+		err := m.WaitApplied(step, applied+1)
+		cancel()
+		if err != nil {
+			return
+		}
+	}
 }

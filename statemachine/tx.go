@@ -176,11 +176,7 @@ func (t *tx) MakeKey(key, value []byte, leaseID int64) {
 // DeleteKeys deletes keys under the command's revision, which it takes only if
 // there are any.
 func (t *tx) DeleteKeys(key, rangeEnd []byte) []*logv1.KeyValue {
-	next := t.revision
-	if !t.taken {
-		next++
-	}
-	events := t.kv.Delete(next, t.number, key, rangeEnd)
+	events := t.kv.Delete(t.pendingRevision(), t.number, key, rangeEnd)
 	if len(events) == 0 {
 		return nil
 	}

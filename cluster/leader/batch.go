@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"math"
 	"time"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -30,6 +31,11 @@ type batch struct {
 	epoch, id uint64
 	taken     bool
 	since     time.Time // when it was taken
+	// opened is when the first command arrived. deadline is the earliest one of the leases that
+	// the first checked commands renew; both belong to the proposing goroutine (renewals.go).
+	opened   time.Time
+	checked  int
+	deadline int64
 
 	// done is closed when the batch is decided. Then results has one result per command
 	// that was not given up, or err is why there are none.
@@ -39,7 +45,7 @@ type batch struct {
 }
 
 func newBatch() *batch {
-	return &batch{done: make(chan struct{})}
+	return &batch{done: make(chan struct{}), opened: time.Now(), deadline: math.MaxInt64}
 }
 
 // fits reports whether the batch has room for a command.

@@ -66,6 +66,14 @@ func (c *logClock) timeUntil(ms int64) time.Duration {
 	return time.Duration(ms-c.base)*time.Millisecond - c.passed - c.ahead
 }
 
+// rewind sets the clock back to ms, which no entry of this epoch has passed.
+func (c *logClock) rewind(ms int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.countLocked()
+	c.passed = min(c.passed, time.Duration(ms-c.base)*time.Millisecond-c.ahead)
+}
+
 // skip moves the clock forward, for tests that would have to wait otherwise.
 func (c *logClock) skip(d time.Duration) {
 	c.mu.Lock()

@@ -179,7 +179,7 @@ func TestStampWaitsForALeaseDeadline(t *testing.T) {
 			stamp       int64
 		}{{98200 * time.Microsecond, 98200 * time.Microsecond, 99}, {99200 * time.Microsecond, 100 * time.Millisecond, 100}} {
 			<-time.After(step.at - time.Since(began))
-			if stamp := l.stamp(); stamp != step.stamp || time.Since(began) != step.returns {
+			if stamp := l.stamp(newBatch()); stamp != step.stamp || time.Since(began) != step.returns {
 				t.Errorf("at %v: stamp %d at %v, want %d at %v", step.at, stamp, time.Since(began), step.stamp, step.returns)
 			}
 		}

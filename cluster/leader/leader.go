@@ -79,6 +79,9 @@ type Config struct {
 	Format func() uint32
 	// NextLeaseDue returns the log clock of the first lease deadline. Default: none.
 	NextLeaseDue func() (ms int64, ok bool)
+	// RenewalDeadline returns the deadline of the lease that an encoded command renews, if it
+	// renews one. Default: none.
+	RenewalDeadline func(command []byte) (ms int64, ok bool)
 	// OldSchedules visits the schedules that an earlier command format may have stored, except
 	// those that the call that returned after has visited. Default: none.
 	OldSchedules func(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)

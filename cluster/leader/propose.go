@@ -66,15 +66,16 @@ func (l *Leader) encode(next *batch) []byte {
 	if cap(l.buffer) > 2*MaxBatchBytes {
 		l.buffer = nil
 	}
-	l.buffer = next.encode(l.buffer[:0], l.stamp(), l.config.Format())
+	l.buffer = next.encode(l.buffer[:0], l.stamp(next), l.config.Format())
 	return l.buffer
 }
 
 // stamp returns the log clock of the next entry. It is rounded up, so if a lease ends by then, stamp
 // first waits for the rest of the millisecond: the lease must not end early (promise T3).
-func (l *Leader) stamp() int64 {
+func (l *Leader) stamp(next *batch) int64 {
 	stamp := l.clock.stamp()
 	if due, ok := l.config.NextLeaseDue(); ok && due <= stamp {
+		stamp = l.protectRenewals(next, stamp)
 		time.Sleep(min(l.clock.timeUntil(stamp), time.Millisecond))
 	}
 	return stamp

@@ -2,12 +2,15 @@ package etcd
 
 import (
 	"context"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -87,14 +90,29 @@ func (s kvServer) Txn(ctx context.Context, req *pb.TxnRequest) (*pb.TxnResponse,
 	return out, nil
 }
 
-// Compact discards the history before a revision. The work is done when it returns,
-// with or without the physical flag.
+// sweepPause is the time between two checks whether a physical compaction has finished.
+const sweepPause = 20 * time.Millisecond
+
+// Compact discards the history before a revision. With the physical flag, it also waits until the
+// history is removed from this node.
 func (s kvServer) Compact(ctx context.Context, req *pb.CompactionRequest) (*pb.CompactionResponse, error) {
 	where, result, err := s.propose(ctx, req, &logv1.Command{Body: &logv1.Command_Compact{
 		Compact: &logv1.Compact{Revision: req.GetRevision()},
 	}})
 	if err != nil {
 		return nil, err
+	}
+	for req.GetPhysical() {
+		_, head, err := s.ask(ctx, false, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+		if err != nil {
+			return nil, err
+		}
+		if !head.GetGetHead().GetCompacting() {
+			break
+		}
+		if !pause.For(ctx, sweepPause) {
+			return nil, status.FromContextError(ctx.Err()).Err()
+		}
 	}
 	return &pb.CompactionResponse{Header: s.header(where.Shard, result.GetRevision())}, nil
 }

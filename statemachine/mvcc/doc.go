@@ -17,7 +17,8 @@
 // # Compaction
 //
 // After a compaction to C, reads before C are refused. The changes of revision C itself
-// stay in Revisions, because a watch may begin there.
+// stay in Revisions, because a watch may begin there. The versions that ended at or before
+// C may be removed in steps (compact.go); until then, readers skip them.
 //
 // docs/disk-format.md describes the records byte by byte.
 package mvcc

@@ -23,6 +23,8 @@ const stopEvery = 1024
 // the sum of the records' hashes, which does not depend on their order.
 func (s Snapshot) Hash(revision int64, stopped func() bool) (hash uint32, ok bool) {
 	h := hasher{snapshot: s, revision: revision, stopped: stopped}
+	h.next, h.sweeping = s.sweepPosition()
+	h.compacted = s.Compacted()
 	h.current()
 	h.ended()
 	h.changes()
@@ -40,6 +42,10 @@ type hasher struct {
 	stopped  func() bool
 	seen     int
 	stop     bool
+	// While sweeping, the records from next up to the compacted revision await their removal.
+	sweeping  bool
+	next      position
+	compacted int64
 
 	sum     uint64
 	record  xxhash.Digest
@@ -66,8 +72,8 @@ func (h *hasher) current() {
 func (h *hasher) ended() {
 	prefix := keys.Prefix(h.snapshot.ns, keys.History)
 	h.walk(prefix, keys.After(prefix), func(place, record []byte) {
-		_, v := mustEnded(record)
-		if v.mod > h.revision {
+		end, v := mustEnded(record)
+		if v.mod > h.revision || h.sweeping && h.next.revision <= end && end <= h.compacted {
 			return
 		}
 		key, _, err := keys.Unescape(place[keys.HeaderLen:])
@@ -79,6 +85,9 @@ func (h *hasher) ended() {
 // changes adds the changes with their revisions and order.
 func (h *hasher) changes() {
 	from, to := revisionKey(h.snapshot.ns, 0, 0), revisionKey(h.snapshot.ns, h.revision+1, 0)
+	if h.sweeping {
+		from = revisionKey(h.snapshot.ns, min(h.compacted, h.revision+1), 0)
+	}
 	h.walk(from, to, func(at, record []byte) {
 		c := mustChange(record)
 		h.add(hashedChange, c.key, at[keys.HeaderLen:], int64(c.kind), c.previous)

@@ -47,6 +47,7 @@ func (s Snapshot) History(q Changes, visit func(revision int64, event *queryv1.K
 	if bytes.Compare(from, to) >= 0 {
 		return nil
 	}
+	compacted := s.Compacted()
 	s.r.Walk(from, to, func(at, record []byte) bool {
 		c := mustChange(record)
 		revision, _, err := keys.ReadU64(at[keys.HeaderLen:])
@@ -55,7 +56,7 @@ func (s Snapshot) History(q Changes, visit func(revision int64, event *queryv1.K
 			return q.Passed == nil || q.Passed(int64(revision))
 		}
 		c.key = bytes.Clone(c.key)
-		event := s.event(int64(revision), c, q.Previous)
+		event := s.event(int64(revision), c, q.Previous && int64(revision) > compacted)
 		return event != nil && visit(int64(revision), event)
 	})
 	return nil

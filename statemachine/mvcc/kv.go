@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/conclavehq/conclave/internal/keys"
-	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -68,81 +67,20 @@ func (kv KV) write(number uint32, key []byte, next version, counted, wanted bool
 	return event
 }
 
-// Delete deletes one key, or the keys in [key, rangeEnd), at a revision and returns the
-// events in key order. number is the number of earlier events of the revision. The
-// caller must check that none of the keys has changed at this revision.
-func (kv KV) Delete(revision int64, number uint32, key, rangeEnd []byte) (events []*queryv1.KVEvent) {
-	for _, found := range kv.find(spanOf(key, rangeEnd)) {
-		old := kv.end(revision, found.key, found.record)
-		kv.w.Delete(latestKey(kv.ns, found.key))
-		kv.recordChange(revision, number, change{
-			kind: queryv1.KVEvent_TYPE_DELETE, previous: old.mod, key: found.key,
-		})
-		kv.detach(old.lease, found.key)
-		events = append(events, &queryv1.KVEvent{
-			Type:     queryv1.KVEvent_TYPE_DELETE,
-			Kv:       &logv1.KeyValue{Key: found.key, ModRevision: revision},
-			Previous: old.keyValue(found.key),
-		})
-		number++
-	}
-	return events
-}
-
-// Compact removes the history before a revision and returns the number of removed
-// versions. The cost is proportional to the number of changes since the last
-// compaction, so with millions of them, compact in steps.
-func (kv KV) Compact(revision int64) (removed int64) {
-	// The changes of the last compacted revision were kept, but not the versions that
-	// they ended.
-	from := revisionKey(kv.ns, kv.Compacted()+1, 0)
-	var gone [][]byte
-	kv.w.Walk(from, revisionKey(kv.ns, revision+1, 0), func(_, record []byte) bool {
-		if c := mustChange(record); c.previous != 0 {
-			gone = append(gone, historyKey(kv.ns, c.key, c.previous))
-		}
-		return true
-	})
-	for _, key := range gone {
-		kv.w.Delete(key)
-	}
-	if revision > 0 {
-		kv.w.DeleteRange(revisionKey(kv.ns, 0, 0), revisionKey(kv.ns, revision, 0))
-	}
-	kv.w.Set(compactedKey(kv.ns), encodeRevision(revision))
-	return int64(len(gone))
-}
-
-// found is a live key and its record.
-type found struct{ key, record []byte }
-
-// find returns the live keys in a span.
-func (kv KV) find(s span) (all []found) {
-	if s.single {
-		if record := kv.w.Get(latestKey(kv.ns, s.from)); record != nil {
-			all = append(all, found{key: s.from, record: record})
-		}
-		return all
-	}
-	if s.empty() {
-		return nil
-	}
-	from, to := s.latest(kv.ns)
-	kv.w.Walk(from, to, func(key, record []byte) bool {
-		all = append(all, found{key: bytes.Clone(key[keys.HeaderLen:]), record: bytes.Clone(record)})
-		return true
-	})
-	return all
-}
-
 // end moves the current version of a key to the history and returns it.
 func (kv KV) end(revision int64, key, record []byte) version {
+	old := mustEnd(revision, key, record)
+	at := historyKeyWith(kv.ns, key, old.mod, len(record))
+	kv.w.Set(at, encodeEnded(at, revision, record))
+	return old
+}
+
+// mustEnd decodes the current version of a key, which a revision is about to end.
+func mustEnd(revision int64, key, record []byte) version {
 	old := mustLatest(record)
 	if old.mod >= revision {
 		panic(fmt.Sprintf("mvcc: key %q changes at revision %d after %d", key, revision, old.mod))
 	}
-	at := historyKeyWith(kv.ns, key, old.mod, len(record))
-	kv.w.Set(at, encodeEnded(at, revision, record))
 	return old
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -211,8 +212,14 @@ func (w *world) write() {
 			events = append(events, modelPut(after, next, key, value, lease, anew))
 			got = append(got, write(next, uint32(len(got)), key, value, lease, true))
 		} else {
-			events = append(events, modelDelete(after, next, key, end)...)
-			got = append(got, w.kv.Delete(next, uint32(len(got)), key, end)...)
+			want := modelDelete(after, next, key, end)
+			events = append(events, want...)
+			deletes, count := w.kv.DeleteLarge(next, uint32(len(got)), key, end, w.rng.IntN(2)*math.MaxInt)
+			w.same("deleted", int64(len(want)), count)
+			if deletes == nil {
+				deletes = want // streamed: later reads of the history check it
+			}
+			got = append(got, deletes...)
 		}
 	}
 	w.same("events", events, got)

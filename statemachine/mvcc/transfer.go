@@ -16,6 +16,7 @@ func (kv KV) Restart(revision int64) {
 		prefix := keys.Prefix(kv.ns, table)
 		kv.w.DeleteRange(prefix, keys.After(prefix))
 	}
+	kv.w.Delete(sweepKey(kv.ns))
 	kv.w.Set(compactedKey(kv.ns), encodeRevision(revision))
 	kv.w.Set(watchableKey(kv.ns), encodeRevision(revision+1))
 }

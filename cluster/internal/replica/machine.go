@@ -79,6 +79,7 @@ type Machine interface {
 // Machine because that interface is released.
 type leaderMachine interface {
 	NextLeaseDue() (ms int64, ok bool)
+	RenewalDeadline(command []byte) (ms int64, ok bool)
 	OldSchedules(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)
 }
 

@@ -68,7 +68,7 @@ func newReplica(h *Host, shard uint64) *Replica {
 		Floor: r.machine.Floor, Format: opts.Format,
 	}
 	if m, ok := machine.(leaderMachine); ok {
-		leading.NextLeaseDue, leading.OldSchedules = m.NextLeaseDue, m.OldSchedules
+		leading.NextLeaseDue, leading.RenewalDeadline, leading.OldSchedules = m.NextLeaseDue, m.RenewalDeadline, m.OldSchedules
 	}
 	r.asLeader = leader.New(raftLog{r}, r.machine, leading)
 	return r

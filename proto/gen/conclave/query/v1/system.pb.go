@@ -191,7 +191,7 @@ func (x *ListNamespacesResult) GetNamespaces() []*v1.Namespace {
 	return nil
 }
 
-// GetHead asks for nothing but the namespace's revision, which every answer has.
+// GetHead asks for the namespace's revision, which every answer has.
 type GetHead struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -229,7 +229,9 @@ func (*GetHead) Descriptor() ([]byte, []int) {
 }
 
 type GetHeadResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A compaction has not yet removed all of its history.
+	Compacting    bool `protobuf:"varint,1,opt,name=compacting,proto3" json:"compacting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -262,6 +264,13 @@ func (x *GetHeadResult) ProtoReflect() protoreflect.Message {
 // Deprecated: Use GetHeadResult.ProtoReflect.Descriptor instead.
 func (*GetHeadResult) Descriptor() ([]byte, []int) {
 	return file_conclave_query_v1_system_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GetHeadResult) GetCompacting() bool {
+	if x != nil {
+		return x.Compacting
+	}
+	return false
 }
 
 // GetStatus is a query for one shard replica's own state.
@@ -416,8 +425,11 @@ const file_conclave_query_v1_system_proto_rawDesc = "" +
 	"\n" +
 	"namespaces\x18\x01 \x03(\v2\x1a.conclave.log.v1.NamespaceR\n" +
 	"namespaces\"\t\n" +
-	"\aGetHead\"\x0f\n" +
-	"\rGetHeadResult\"\v\n" +
+	"\aGetHead\"/\n" +
+	"\rGetHeadResult\x12\x1e\n" +
+	"\n" +
+	"compacting\x18\x01 \x01(\bR\n" +
+	"compacting\"\v\n" +
 	"\tGetStatus\"\x8e\x02\n" +
 	"\x0fGetStatusResult\x12#\n" +
 	"\rapplied_index\x18\x01 \x01(\x04R\fappliedIndex\x12\x14\n" +

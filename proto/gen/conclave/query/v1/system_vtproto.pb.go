@@ -100,6 +100,9 @@ func (m *GetHeadResult) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
+	if m.Compacting {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }

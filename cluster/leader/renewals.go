@@ -1,0 +1,49 @@
+package leader
+
+import (
+	"math"
+	"time"
+)
+
+// stallAfter is how long a batch must have waited before its renewals are protected. Checking
+// costs a read per renewal, and ordinary waits are shorter.
+const stallAfter = 20 * time.Millisecond
+
+// protectRenewals keeps a stall of this shard from expiring a lease whose renewal arrived in time
+// (promise T6). If the next entry's clock would pass the deadline of a lease that has a renewal in
+// that entry or in the queue, the clock is set back to just before the deadline: it stood still for
+// the rest of the stall, as it does without a leader. Accepting a late renewal instead would revive
+// a lease that other commands have seen as expired.
+//
+// It returns the entry's clock. Only the proposing goroutine calls it.
+func (l *Leader) protectRenewals(next *batch, stamp int64) int64 {
+	if l.config.RenewalDeadline == nil || time.Since(next.opened) < stallAfter {
+		return stamp // the queued batches are younger
+	}
+	l.mu.Lock()
+	waiting := append([]*batch{next}, l.mu.queue...)
+	unchecked := make([][][]byte, len(waiting))
+	for i, b := range waiting {
+		unchecked[i], b.checked = append(unchecked[i], b.commands[b.checked:]...), len(b.commands)
+	}
+	l.mu.Unlock()
+
+	first := int64(math.MaxInt64)
+	for i, b := range waiting {
+		// Time that a test has skipped counts as having passed before the arrival.
+		arrived := stamp - time.Since(b.opened).Milliseconds() - 1
+		for _, command := range unchecked[i] {
+			if deadline, ok := l.config.RenewalDeadline(command); ok && arrived < deadline {
+				b.deadline = min(b.deadline, deadline)
+			}
+		}
+		first = min(first, b.deadline)
+	}
+	if limit := max(first-1, l.state.Clock()); limit < stamp {
+		l.clock.rewind(limit)
+		l.config.Log.Warn().Dur("waited", time.Since(next.opened)).Int64("paused_ms", stamp-limit).
+			Msg("the shard stalled past the deadline of a lease whose renewal was waiting; the log clock was paused")
+		return limit
+	}
+	return stamp
+}

@@ -1,0 +1,147 @@
+package statemachine
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	dbsm "github.com/lni/dragonboat/v4/statemachine"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+func (r *replica) compacting() bool {
+	return r.query(&queryv1.Query{NamespaceId: 1, Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}}).GetGetHead().GetCompacting()
+}
+
+// overwrites returns the first entries of a log, which write n versions of a few keys.
+func overwrites(n int) []dbsm.Entry {
+	puts := make([]*logv1.Command, n)
+	for i := range puts {
+		puts[i] = put(fmt.Sprint("k", i%7), "v")
+	}
+	return []dbsm.Entry{claim(1, 1, 10), batch(2, 1, 10, puts...)}
+}
+
+// Promise S1: a compaction in steps survives a crash, a snapshot and a leader change at every step.
+func TestCompactionStepsSurvive(t *testing.T) {
+	const versions = 7000
+	log := append(overwrites(versions), batch(3, 1, 20, compact(versions)))
+	for epoch := uint64(2); epoch <= 4; epoch++ {
+		index := uint64(len(log) + 1)
+		log = append(log, claim(index, epoch, 20), batch(index+1, epoch, 20, expire(), put("k0", "later")))
+	}
+	steady, disturbed := open(t, t.TempDir()), open(t, t.TempDir())
+	rng := rand.New(rand.NewPCG(1, 1))
+	for i, e := range log {
+		steady.update(e)
+		disturbed.update(log[disturbed.Applied() : i+1]...)
+		same(t, "records", steady.dump(), disturbed.dump())
+		due, armed := disturbed.NextDue()
+		if want := i >= 2 && i < len(log)-1; disturbed.compacting() != want || armed != want || armed && due > 0 {
+			t.Fatalf("after entry %d: compacting %v, timer %v at %d", e.Index, disturbed.compacting(), armed, due)
+		}
+		if i%2 == 0 {
+			disturbed = crash(rng, disturbed)
+		} else {
+			disturbed = transfer(rng, disturbed)
+		}
+	}
+	if records := len(steady.dump()); records > 30 {
+		t.Errorf("%d records are left", records)
+	}
+}
+
+// Promise S4: an entry of format 8 compacts in one step, as on the nodes that have not been upgraded.
+func TestCompactionOfFormat8(t *testing.T) {
+	const versions = 3000
+	r := open(t, t.TempDir())
+	r.update(overwrites(versions)...)
+	r.update(dbsm.Entry{Index: 3, Cmd: entry.Append(nil, &logv1.Header{Epoch: 1, BatchId: 3, Format: 8}, compact(versions))})
+	if removed := r.results[3][0].GetCompact().GetRemovedVersions(); removed != versions-1-7 || r.compacting() {
+		t.Errorf("removed %d versions; compacting: %v", removed, r.compacting())
+	}
+}
+
+// large writes keys under "big/" that together exceed streamBytes, every third one with lease 1.
+func large(r *replica) (keys int) {
+	keys = streamBytes/(64<<10) + 10
+	commands := []*logv1.Command{grantLease(1, 60_000)}
+	for i := range keys {
+		command := put(fmt.Sprintf("big/%04d", i), strings.Repeat("v", 64<<10))
+		if i%3 == 0 {
+			command.GetPut().LeaseId = 1
+		}
+		commands = append(commands, command)
+	}
+	r.must(commands...)
+	return keys
+}
+
+// A streamed delete stores the same records as one in memory, which is what older versions do.
+// Promise D4: watchers get all events of its commit, in order.
+func TestLargeDelete(t *testing.T) {
+	streamed, plain := open(t, t.TempDir()), open(t, t.TempDir())
+	keys := large(streamed)
+	large(plain)
+	head := streamed.kvRevision()
+	watcher := watchAll(t, streamed, head+1)
+	streamed.must(put("a", "1"))
+	same(t, "events", []string{fmt.Sprint(head+1, " a")}, told(t, watcher, 1))
+	plain.must(put("a", "1"))
+
+	commands := func(previous bool) []*logv1.Command {
+		prefix := deleteKey("big/", "big0")
+		prefix.GetDeleteRange().Previous = previous // which needs the keys in memory
+		return []*logv1.Command{put("big/new", "2"), prefix, put("big/0001", "3"), put("z", "4")}
+	}
+	results := streamed.must(commands(false)...)
+	plain.must(commands(true)...)
+	same(t, "deleted", int64(keys+1), results[1].GetDeleteRange().GetDeleted())
+	same(t, "records", plain.dump(), streamed.dump())
+
+	want := []string{fmt.Sprint(head+2, " big/new")}
+	for i := range keys {
+		want = append(want, fmt.Sprintf("%d -big/%04d", head+3, i))
+	}
+	want = append(want, fmt.Sprint(head+3, " -big/new"), fmt.Sprint(head+4, " big/0001"), fmt.Sprint(head+5, " z"))
+	same(t, "events", want, told(t, watcher, len(want)))
+
+	// The commit is a file, so it is durable without a Sync.
+	same(t, "records after a crash", plain.dump(), open(t, copied(t, streamed)).dump())
+}
+
+// A delete whose previous values cannot be returned is rejected, and changes nothing.
+func TestLargeDeleteWithPreviousValues(t *testing.T) {
+	r := open(t, t.TempDir())
+	for i := range 17 {
+		r.must(put(fmt.Sprint("big/", i), strings.Repeat("v", 1<<20)))
+	}
+	before := r.kvRevision()
+	prefix := deleteKey("big/", "big0")
+	prefix.GetDeleteRange().Previous = true
+	if got := reason(r.do(prefix)[0]); got != logv1.Reason_REASON_TOO_MANY || r.kvRevision() != before || r.get("big/3") == "" {
+		t.Errorf("reason %v, revision %d after %d", got, r.kvRevision(), before)
+	}
+}
+
+func TestRenewalDeadline(t *testing.T) {
+	r := open(t, t.TempDir())
+	r.doAt(1000, grantLease(1, 500), grantLease(2, 100))
+	r.doAt(1200, put("k", "v"))
+	renew := func(lease int64) *logv1.Command {
+		return &logv1.Command{NamespaceId: 1, Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: lease}}}
+	}
+	for command, want := range map[*logv1.Command]int64{renew(1): 1500, renew(2): 0, renew(3): 0, put("k", "v"): 0} {
+		encoded, err := command.MarshalVT()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, ok := r.RenewalDeadline(encoded); ok != (want != 0) || ok && got != want {
+			t.Errorf("%v: deadline %d, %v; want %d", command, got, ok, want)
+		}
+	}
+}

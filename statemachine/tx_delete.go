@@ -1,0 +1,51 @@
+package statemachine
+
+import "github.com/conclavehq/conclave/recipes"
+
+// streamBytes is the size from which a range delete does not hold its keys in memory. It affects
+// neither the state nor the result.
+const streamBytes = 8 << 20
+
+var (
+	_ recipes.Sweeper     = (*tx)(nil)
+	_ recipes.BulkDeleter = (*tx)(nil)
+)
+
+// DropKeys is DeleteKeys with bounded memory. A large delete has no events, so the namespace's
+// watchers read this commit from the history.
+func (t *tx) DropKeys(key, rangeEnd []byte) int64 {
+	events, deleted := t.kv.DeleteLarge(t.pendingRevision(), t.number, key, rangeEnd, streamBytes)
+	if deleted == 0 {
+		return 0
+	}
+	t.NextRevision()
+	for _, event := range events {
+		t.emitKV(event)
+	}
+	if events == nil {
+		t.number += uint32(deleted)
+		t.ns.watched, t.ns.streamed = false, true
+	}
+	return deleted
+}
+
+// KeysExceed reports whether the keys and values in a range have more than limit bytes.
+func (t *tx) KeysExceed(key, rangeEnd []byte, limit int) bool {
+	return t.kv.Exceeds(key, rangeEnd, limit)
+}
+
+// pendingRevision returns the command's revision without taking it.
+func (t *tx) pendingRevision() int64 {
+	if t.taken {
+		return t.revision
+	}
+	return t.revision + 1
+}
+
+// BeginCompaction makes the history before a revision unreadable, and removes a part of it.
+func (t *tx) BeginCompaction(rev recipes.Revision, limit int) (removed int64, more bool) {
+	return t.kv.BeginCompaction(int64(rev), limit)
+}
+
+// Sweep removes the next part of the compacted history.
+func (t *tx) Sweep(limit int) bool { return t.kv.Sweep(limit) }
