@@ -76,8 +76,12 @@ func checkSession(r Reader, leaseID int64) *logv1.Refusal {
 }
 
 // checkHolder refuses a caller who acts on what another user's session holds. A token
-// alone is no proof: everybody who may look at the thing sees it.
+// alone is no proof: everybody who may look at the thing sees it. Nobody may act on
+// what an ended session has left.
 func checkHolder(r Reader, leaseID int64) *logv1.Refusal {
+	if sessionEnding(r, leaseID) {
+		return noLease(leaseID)
+	}
 	return checkOwner(r, leaseID, r.Caller().Others)
 }
 

@@ -18,6 +18,9 @@ func Campaign(tx Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Refusal
 		return nil, refusal
 	}
 	e := loadElection(tx, name)
+	if releaseEarly(tx, e.LeaseId, ownedTerm, nameColumn(name)) {
+		e = loadElection(tx, name)
+	}
 	if e.LeaseId == leaseID {
 		return nil, &logv1.Refusal{
 			Reason: logv1.Reason_REASON_ALREADY_HELD,

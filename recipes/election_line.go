@@ -50,7 +50,8 @@ func nobodyLeads(e *storagev1.ElectionRecord) bool { return e.LeaseId == 0 }
 // electionTermIs reports whether a term is the current one. It implements the guard
 // leads(election, term) of transactions (promise R3).
 func electionTermIs(r Reader, name string, term int64) bool {
-	return checkTerm(loadElection(r, name), term) == nil
+	e := loadElection(r, name)
+	return checkTerm(e, term) == nil && !sessionEnding(r, e.LeaseId)
 }
 
 // dropCandidate ends a candidacy without a term. It does nothing if the candidacy has

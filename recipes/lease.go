@@ -27,7 +27,7 @@ func GrantLease(tx Tx, cmd *logv1.GrantLease) (*logv1.GrantLeaseResult, *logv1.R
 	case ttl < minTTL || ttl > maxTTL:
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT,
 			"a TTL of %d ms is not between %d and %d ms", ttl, minTTL, int64(maxTTL))
-	case tx.Get(leaseKey(tx, leaseID)) != nil:
+	case tx.Get(leaseKey(tx, leaseID)) != nil, sessionEnding(tx, leaseID):
 		return nil, refuse(logv1.Reason_REASON_LEASE_EXISTS, "lease %d exists", leaseID)
 	}
 
@@ -76,7 +76,7 @@ func RevokeLease(tx Tx, cmd *logv1.RevokeLease) (*logv1.RevokeLeaseResult, *logv
 	}
 	tx.Delete(leaseTimerKey(tx, term.deadline, cmd.GetLeaseId()))
 	released := endLease(tx, cmd.GetLeaseId(), leaseEnd{
-		event: "revoked", session: "session closed", reason: cmd.GetReason(), clean: true,
+		event: "revoked", session: causeClosed, reason: cmd.GetReason(), clean: true,
 	})
 	return &logv1.RevokeLeaseResult{Released: released}, nil
 }
@@ -99,10 +99,12 @@ func expireLeases(tx Tx, timers []dueTimer) (ended, keyTTLs []int64) {
 		}
 	}
 	for _, leaseID := range ended {
-		dropWaits(tx, leaseID, "session expired")
+		if !endsInSteps(tx, leaseID) {
+			dropWaits(tx, leaseID, causeExpired)
+		}
 	}
 	for _, leaseID := range ended {
-		endLease(tx, leaseID, leaseEnd{event: "expired", session: "session expired"})
+		endLease(tx, leaseID, leaseEnd{event: "expired", session: causeExpired})
 	}
 	return ended, keyTTLs
 }
@@ -123,14 +125,19 @@ type leaseEnd struct {
 }
 
 // endLease removes a lease, releases everything that its session owns and deletes the
-// attached keys, all in one revision. It returns the number of possessions and keys
-// removed. The caller has disarmed the timer.
+// attached keys, all in one revision; only the possessions of a large session follow in
+// steps. It returns the number of possessions and keys removed. The caller has disarmed
+// the timer.
 func endLease(tx Tx, leaseID int64, end leaseEnd) int64 {
 	// The lease goes first: whatever is granted next sees that it is gone.
 	tx.Delete(leaseKey(tx, leaseID))
 	tx.Delete(deadlineKey(tx, leaseID))
 
-	released := releaseOwned(tx, sessionEnd{leaseID: leaseID, cause: end.session, clean: end.clean})
+	releaseAll := releaseOwned
+	if endsInSteps(tx, leaseID) {
+		releaseAll = beginCleanup
+	}
+	released := releaseAll(tx, sessionEnd{leaseID: leaseID, cause: end.session, clean: end.clean})
 	for _, key := range attachedKeys(tx, leaseID) {
 		released += int64(len(tx.DeleteKeys(key, nil)))
 	}

@@ -38,6 +38,7 @@ func ListWaits(r Reader, q *queryv1.ListWaits) (*queryv1.ListWaitsResult, *logv1
 		}
 		return true
 	})
+	result.Waits = slices.DeleteFunc(result.Waits, func(wait *queryv1.Wait) bool { return sessionEnding(r, wait.GetLeaseId()) })
 	for _, wait := range result.Waits {
 		if wait.GetAsk() != 0 {
 			wait.Names = wantedBy(mutexLine.find(r, wait.GetName(), wait.GetTicket()).waiter, wait.GetName())

@@ -120,6 +120,32 @@ func (l line[W]) first(r Reader, name string) (first *place[W]) {
 	return first
 }
 
+// maxSkipped is how many places of ended sessions stay in a line when it is served.
+const maxSkipped = 16
+
+// next is first for a line that is about to be served. From format 9, if it has to skip more than
+// maxSkipped places, it ends those waits and returns them. Otherwise a mass expiry would skip all
+// of them again for each hold or claim that it releases.
+func (l line[W]) next(tx Tx, name string) (next *place[W], dropped []*place[W]) {
+	l.scan(tx, name, func(p *place[W]) bool {
+		if leaseExists(tx, p.waiter.GetLeaseId()) {
+			next = p
+		} else if since(tx, format9) {
+			dropped = append(dropped, p)
+		}
+		return next == nil
+	})
+	if len(dropped) <= maxSkipped {
+		return next, nil
+	}
+	for _, p := range dropped {
+		end, _ := endingOf(tx, p.waiter.GetLeaseId())
+		l.remove(tx, name, p)
+		closeTicket(tx, p.ticket, &storagev1.TicketRecord{Outcome: logv1.TicketOutcome_TICKET_OUTCOME_SESSION_LOST, Detail: end.cause})
+	}
+	return next, dropped
+}
+
 // head returns the first place, whether its session is alive or not; nil if there is none.
 func (l line[W]) head(r Reader, name string) (head *place[W]) {
 	l.scan(r, name, func(p *place[W]) bool {

@@ -21,6 +21,9 @@ func AcquireMutex(tx Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResult, *l
 		return nil, refusal
 	}
 	m := loadMutex(tx, name)
+	if releaseEarly(tx, m.LeaseId, ownedMutex, nameColumn(name)) {
+		m = loadMutex(tx, name)
+	}
 	if m.LeaseId == leaseID {
 		return reenterMutex(tx, name, m, cmd.GetReentrant())
 	}

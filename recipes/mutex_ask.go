@@ -26,6 +26,9 @@ func AcquireLocks(tx Tx, cmd *logv1.AcquireLocks) (*logv1.AcquireLocksResult, *l
 	if refusal := checkParts(tx, cmd); refusal != nil {
 		return nil, refusal
 	}
+	for _, part := range cmd.GetParts() {
+		releaseEarly(tx, loadMutex(tx, part.GetName()).LeaseId, ownedMutex, nameColumn(part.GetName()))
+	}
 	w := &storagev1.MutexWaiterRecord{
 		LeaseId:     cmd.GetLeaseId(),
 		Card:        sessionCard(tx, cmd.GetLeaseId(), cmd.GetCard()),

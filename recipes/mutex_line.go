@@ -146,7 +146,12 @@ func serve(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 			}
 			continue
 		}
-		next := mutexLine.first(tx, name)
+		next, dropped := mutexLine.next(tx, name)
+		for _, p := range dropped {
+			m.Waiting--
+			forgetKeeps(tx, p)
+			more = append(more, stopKeeping(tx, p, name)...)
+		}
 		if next == nil || m.KeptFor != 0 && m.KeptFor < next.ticket {
 			return more
 		}

@@ -151,7 +151,8 @@ func checkHold(r Reader, m *storagev1.MutexRecord, hold *logv1.HoldRef) *logv1.R
 // isHeld reports whether a hold is current. It implements the guard holds(mutex, token) of
 // transactions (promise R3).
 func isHeld(r Reader, hold *logv1.HoldRef) bool {
-	return checkHold(r, loadMutex(r, hold.GetName()), hold) == nil
+	m := loadMutex(r, hold.GetName())
+	return checkHold(r, m, hold) == nil && !sessionEnding(r, holderOf(r, m, hold))
 }
 
 // holderOf returns the session that has a current hold.

@@ -77,9 +77,15 @@ type possession struct {
 // sessionEnd describes how a session ended.
 type sessionEnd struct {
 	leaseID int64
-	cause   string // "session expired" or "session closed"
+	cause   string // causeExpired or causeClosed
 	clean   bool   // without lock-delays
 }
+
+// The causes of a session's end.
+const (
+	causeExpired = "session expired"
+	causeClosed  = "session closed"
+)
 
 // ownedKey returns the key of a possession. columns are the kind's encoded columns.
 func ownedKey(r Reader, leaseID int64, kind ownedKind, columns []byte) []byte {

@@ -111,7 +111,7 @@ func currentClaim(r Reader, queue string, id uint64, receipt int64) (*job, *logv
 	switch {
 	case !found:
 		return nil, refuse(logv1.Reason_REASON_JOB_NOT_FOUND, "queue %q has no job %d", queue, id)
-	case j.rec.State != logv1.JobState_JOB_STATE_CLAIMED:
+	case j.rec.State != logv1.JobState_JOB_STATE_CLAIMED, sessionEnding(r, j.rec.LeaseId):
 		return nil, refuse(logv1.Reason_REASON_STALE_RECEIPT, "job %d is not claimed any more", id)
 	case j.rec.Receipt != receipt:
 		refusal := refuse(logv1.Reason_REASON_STALE_RECEIPT, "job %d has been claimed again", id)

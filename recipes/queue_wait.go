@@ -33,7 +33,8 @@ func (q *openQueue) await(worker *storagev1.QueueWaiterRecord, waitMS int64) (*l
 // many as it wants before the next one is served.
 func (q *openQueue) serve() {
 	for q.rec.Ready > 0 && q.rec.Waiting > 0 {
-		next := queueLine.first(q.tx, q.name)
+		next, dropped := queueLine.next(q.tx, q.name)
+		q.rec.Waiting -= int64(len(dropped))
 		if next == nil {
 			return
 		}
@@ -57,7 +58,9 @@ func dropQueueWaiter(tx Tx, queue string, ticket int64, outcome logv1.TicketOutc
 	if queueLine.drop(tx, queue, ticket, outcome, detail) != nil {
 		q := open(tx, queue)
 		q.rec.Waiting--
-		q.close()
+		// No live worker waits while a job is ready, so there is nobody to serve. Looking for one
+		// would skip all expired workers again for each of them.
+		save(tx, queueKey(tx, queue), &q.rec)
 	}
 }
 

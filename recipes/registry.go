@@ -36,7 +36,11 @@ func RegisterInstance(tx Tx, cmd *logv1.RegisterInstance) (*logv1.RegisterInstan
 		return nil, refusal
 	}
 	rec := &storagev1.InstanceRecord{}
-	if load(tx, instanceKey(tx, in.GetService(), in.GetId()), rec) {
+	found := load(tx, instanceKey(tx, in.GetService(), in.GetId()), rec)
+	if releaseEarly(tx, rec.LeaseId, ownedInstance, instanceColumns(in.GetService(), in.GetId())) {
+		rec, found = &storagev1.InstanceRecord{}, false
+	}
+	if found {
 		if refusal := checkInstanceOwner(rec, in.GetService(), in.GetId(), in.GetLeaseId()); refusal != nil {
 			return nil, refusal
 		}

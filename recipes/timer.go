@@ -24,6 +24,7 @@ const (
 	timerHandOver     timerKind = 11 // name: a hand-over is forgotten
 	timerRate         timerKind = 32 // name: the bucket may be full
 	timerShareDelay   timerKind = 12 // name, slot u32: the lock-delay ends
+	timerCleanup      timerKind = 31 // lease i64: a session that has ended still owns something
 	timerPlace        timerKind = 33 // name, ticket i64
 	timerSettle       timerKind = 34 // name: members of a group have come or gone
 	timerSweep        timerKind = 48 // a compaction has history left to remove
@@ -113,25 +114,35 @@ func dueTimers(tx Tx, table keys.Table, limit int) []dueTimer {
 // One such command never grants anything twice, so no token repeats (promise R2):
 // leases end first, nothing is granted to a session whose lease is due, and the other
 // timers end no session.
+//
+// From format 9, it also stops after the timer with which its work reaches stepWork.
 func ExpireTimers(tx Tx, cmd *logv1.ExpireTimers) (*logv1.ExpireTimersResult, *logv1.Refusal) {
 	limit := int(cmd.GetLimit())
 	if limit <= 0 {
 		limit = 1000
 	}
+	bounded, work := since(tx, format9), 0
 	leases := dueTimers(tx, keys.DerivedTimer, limit)
+	if bounded {
+		leases, work = affordableLeases(tx, leases)
+	}
 	expired, keyTTLs := expireLeases(tx, leases)
-	timers := dueTimers(tx, keys.Timer, limit-len(leases))
-	for _, timer := range timers {
+	fired := len(leases)
+	for _, timer := range dueTimers(tx, keys.Timer, limit-len(leases)) {
+		if bounded && work >= stepWork {
+			break
+		}
+		fired++
 		// A rule that ran for an earlier timer may have disarmed this one.
 		if tx.Get(timer.key) == nil {
 			continue
 		}
 		tx.Delete(timer.key)
-		fire(tx, timer)
+		work += fireCounted(tx, timer)
 	}
 	due, found := NextDue(tx)
 	return &logv1.ExpireTimersResult{
-		Fired: int32(len(leases) + len(timers)),
+		Fired: int32(fired),
 		More:  found && due <= tx.Clock(),
 
 		ExpiredLeaseIds: expired,
@@ -172,6 +183,8 @@ func fire(tx Tx, timer dueTimer) {
 		expireDedupeClient(tx, timerName(columns))
 	case timerMutexBreak:
 		forgetBreak(tx, timerName(columns), timer.due)
+	case timerCleanup:
+		cleanUp(tx, columnI64(columns))
 	case timerHandOver:
 		forgetHandOver(tx, timerName(columns), timer.due)
 	case timerPlace:

@@ -16,6 +16,8 @@ func (im *importing) leases() *logv1.Refusal {
 		case ttl < minTTL || ttl > maxTTL:
 			return refuse(logv1.Reason_REASON_INVALID_ARGUMENT,
 				"a TTL of %d ms is not between %d and %d ms", ttl, minTTL, int64(maxTTL))
+		case sessionEnding(im.tx, id):
+			return refuse(logv1.Reason_REASON_LEASE_EXISTS, "lease %d exists", id)
 		case found && !im.known:
 			return refuse(logv1.Reason_REASON_LEASE_EXISTS, "lease %d exists and was not imported", id)
 		case found && !leaseExists(im.tx, id):
@@ -57,12 +59,21 @@ func (im *importing) endLeases() {
 			continue
 		}
 		foreign := checkOwner(im.tx, id, im.tx.Caller().Sessions) != nil
-		if foreign || len(ownedBy(im.tx, id, 1)) > 0 || len(attachedKeys(im.tx, id)) > 0 {
+		if foreign || len(ownedBy(im.tx, id, 1)) > 0 || hasAttached(im.tx, id) {
 			im.result.KeptLeaseIds = append(im.result.KeptLeaseIds, id)
 			continue
 		}
 		im.tx.Delete(leaseTimerKey(im.tx, term.deadline, id))
-		endLease(im.tx, id, leaseEnd{event: "revoked", session: "session closed", clean: true,
+		endLease(im.tx, id, leaseEnd{event: "revoked", session: causeClosed, clean: true,
 			reason: "it ended in " + im.cmd.GetSource()})
 	}
+}
+
+// hasAttached reports whether any key is attached to a lease.
+func hasAttached(r Reader, leaseID int64) (found bool) {
+	scanAttached(r, leaseID, func([]byte) bool {
+		found = true
+		return false
+	})
+	return found
 }

@@ -233,7 +233,7 @@ func (x *RevokeLeaseRequest) GetReason() string {
 type RevokeLeaseResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The number of holds, waits, claims, instances and keys that ended with it.
+	// The number of holds, waits, claims, instances and keys that ended in its first commit.
 	Released      int64 `protobuf:"varint,2,opt,name=released,proto3" json:"released,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -52,7 +52,7 @@ const (
 type LeaseServiceClient interface {
 	// GrantLease creates a lease.
 	GrantLease(context.Context, *v1.GrantLeaseRequest) (*v1.GrantLeaseResponse, error)
-	// RevokeLease ends a lease and releases everything it owns, in one commit.
+	// RevokeLease ends a lease and releases everything it owns; a large session in steps.
 	RevokeLease(context.Context, *v1.RevokeLeaseRequest) (*v1.RevokeLeaseResponse, error)
 	// RenewLease resets a lease to its full TTL, and reports which of the given grants the
 	// session has lost.
@@ -184,7 +184,7 @@ func (c *leaseServiceClient) WatchLease(ctx context.Context, req *v1.WatchLeaseR
 type LeaseServiceHandler interface {
 	// GrantLease creates a lease.
 	GrantLease(context.Context, *v1.GrantLeaseRequest) (*v1.GrantLeaseResponse, error)
-	// RevokeLease ends a lease and releases everything it owns, in one commit.
+	// RevokeLease ends a lease and releases everything it owns; a large session in steps.
 	RevokeLease(context.Context, *v1.RevokeLeaseRequest) (*v1.RevokeLeaseResponse, error)
 	// RenewLease resets a lease to its full TTL, and reports which of the given grants the
 	// session has lost.

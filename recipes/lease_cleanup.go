@@ -1,0 +1,125 @@
+package recipes
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/conclavehq/conclave/internal/keys"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// A session with more possessions than one command may release ends in steps. The first commit
+// removes the lease and its keys, marks the session as ending and takes the first step; a timer
+// takes the others. Until then its remaining holds block others as those of an expired session
+// do, but they pass no guard, nobody can act on them, and the lease ID cannot be granted.
+
+// metaEnding is the field of keys.Meta that marks the sessions that are ending, by lease ID.
+const metaEnding = 0x19
+
+// The values of that mark.
+const (
+	endingExpired = 0
+	endingClosed  = 1
+)
+
+// cleanupOrder is the order of the steps: exclusive holds first. Shares and claims follow the waits,
+// so that handing each one on does not have to skip the session's own waits. It has every kind.
+var cleanupOrder = [...]ownedKind{
+	ownedMutex, ownedTerm, ownedMember, ownedInstance,
+	ownedMutexWait, ownedAsk, ownedShare,
+	ownedCandidacy, ownedWait, ownedParty,
+	ownedQueueWait, ownedClaim,
+}
+
+func endingKey(r Reader, leaseID int64) []byte {
+	return keys.I64(keys.U8(keys.Prefix(r.Namespace(), keys.Meta), metaEnding), leaseID)
+}
+
+// sessionEnding reports whether a session has ended and still has possessions to release.
+func sessionEnding(r Reader, leaseID int64) bool { return r.Get(endingKey(r, leaseID)) != nil }
+
+// endingOf returns how a session ended, and whether it is ending. One without a mark has expired.
+func endingOf(r Reader, leaseID int64) (end sessionEnd, ending bool) {
+	mark := r.Get(endingKey(r, leaseID))
+	if bytes.Equal(mark, []byte{endingClosed}) {
+		return sessionEnd{leaseID: leaseID, cause: causeClosed, clean: true}, true
+	}
+	return sessionEnd{leaseID: leaseID, cause: causeExpired}, mark != nil
+}
+
+// endsInSteps reports whether a session owns too much to release it in one commit.
+func endsInSteps(tx Tx, leaseID int64) bool {
+	return since(tx, format9) && ownedWork(tx, leaseID) > stepWork
+}
+
+// beginCleanup marks a session as ending, and takes the first step. It returns the number of
+// possessions released.
+func beginCleanup(tx Tx, end sessionEnd) int64 {
+	mark := byte(endingExpired)
+	if end.clean {
+		mark = endingClosed
+	}
+	tx.NextRevision() // its guards fail from here on
+	tx.Set(endingKey(tx, end.leaseID), []byte{mark})
+	return cleanUp(tx, end.leaseID)
+}
+
+// cleanUp releases the next possessions of a session that is ending, and returns their number. It
+// arms the timer of the next step, or removes the mark after the last one.
+func cleanUp(tx Tx, leaseID int64) (released int64) {
+	end, _ := endingOf(tx, leaseID)
+	for _, entry := range nextCleanupStep(tx, leaseID) {
+		if release(tx, entry, end) {
+			released++
+		}
+	}
+	if len(ownedBy(tx, leaseID, 1)) > 0 {
+		setTimer(tx, tx.Clock(), timerCleanup, keys.I64(nil, leaseID))
+	} else {
+		tx.Delete(endingKey(tx, leaseID))
+	}
+	return released
+}
+
+// nextCleanupStep returns the entries of a session's list that the next step releases.
+func nextCleanupStep(r Reader, leaseID int64) (entries [][]byte) {
+	work := 0
+	for _, kind := range cleanupOrder {
+		prefix := ownedKey(r, leaseID, kind, nil)
+		r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
+			entry := key[len(prefix)-1:]
+			entries, work = append(entries, entry), work+possessionWork(r, entry)
+			return work < stepWork
+		})
+		if work >= stepWork {
+			break
+		}
+	}
+	return entries
+}
+
+// release ends one possession of a session that is ending. It returns false if the end of another
+// one has removed it already.
+func release(tx Tx, entry []byte, end sessionEnd) bool {
+	p := readPossession(entry)
+	if tx.Get(ownedKey(tx, end.leaseID, p.kind, entry[1:])) == nil {
+		return false
+	}
+	disown(tx, end.leaseID, p.kind, entry[1:])
+	if drop := ownedKinds[p.kind].drop; drop != nil {
+		drop(tx, p.name, p.ticket, logv1.TicketOutcome_TICKET_OUTCOME_SESSION_LOST, end.cause)
+	} else {
+		ownedKinds[p.kind].lose(tx, p, end)
+	}
+	return true
+}
+
+// releaseEarly releases a possession ahead of its step if its session is ending, so that a request
+// for it does not fail after the revocation has returned. It reports whether it did.
+func releaseEarly(tx Tx, leaseID int64, kind ownedKind, columns []byte) bool {
+	if leaseID == 0 {
+		return false
+	}
+	end, ending := endingOf(tx, leaseID)
+	return ending && release(tx, slices.Concat([]byte{byte(kind)}, columns), end)
+}
