@@ -15,6 +15,12 @@ const (
 	// settleTime is how long after the first of several members the partitions are divided
 	// anew: programs that start together must not move them once for each.
 	settleTime Clock = 1000
+
+	// A group with more than smallGroup members reassigns free partitions after a delay of one
+	// millisecond per membersPerMS members. One pass over the group then serves many yields and
+	// leaves, and the share of time spent on these passes does not grow with its size.
+	smallGroup   = 32
+	membersPerMS = 10
 )
 
 // JoinGroup makes a session a member of a group.
@@ -52,7 +58,7 @@ func JoinGroup(tx Tx, cmd *logv1.JoinGroup) (*logv1.JoinGroupResult, *logv1.Refu
 	return &logv1.JoinGroupResult{}, nil
 }
 
-// LeaveGroup ends a membership. Others get its partitions in the same commit.
+// LeaveGroup ends a membership, and reassigns its partitions.
 func LeaveGroup(tx Tx, cmd *logv1.LeaveGroup) (*logv1.LeaveGroupResult, *logv1.Refusal) {
 	g, refusal := groupOf(tx, cmd.GetName(), cmd.GetLeaseId())
 	if refusal != nil {
@@ -62,7 +68,7 @@ func LeaveGroup(tx Tx, cmd *logv1.LeaveGroup) (*logv1.LeaveGroupResult, *logv1.R
 	return &logv1.LeaveGroupResult{}, nil
 }
 
-// YieldPartitions lets go of partitions, which others get in the same commit. Their tokens
+// YieldPartitions lets go of partitions, and reassigns them. Their tokens
 // show that it does not come late: the member could have lost them and got them again.
 func YieldPartitions(tx Tx, cmd *logv1.YieldPartitions) (*logv1.YieldPartitionsResult, *logv1.Refusal) {
 	g, refusal := groupOf(tx, cmd.GetName(), cmd.GetLeaseId())
@@ -79,12 +85,11 @@ func YieldPartitions(tx Tx, cmd *logv1.YieldPartitions) (*logv1.YieldPartitionsR
 			tx.Delete(key)
 		}
 	}
-	g.divide(tx)
+	g.reassign(tx)
 	return &logv1.YieldPartitionsResult{}, nil
 }
 
-// BreakMembership ends a membership on behalf of an administrator. Others get its partitions in the
-// same commit.
+// BreakMembership ends a membership on behalf of an administrator, and reassigns its partitions.
 func BreakMembership(tx Tx, cmd *logv1.BreakMembership) (*logv1.BreakMembershipResult, *logv1.Refusal) {
 	g := loadGroup(tx, cmd.GetName())
 	m := g.member(tx, cmd.GetLeaseId())
@@ -98,11 +103,14 @@ func BreakMembership(tx Tx, cmd *logv1.BreakMembership) (*logv1.BreakMembershipR
 	return &logv1.BreakMembershipResult{}, nil
 }
 
-// loseMembership ends the membership of a session that ends. A timer that is due at once gives
-// its partitions to others, because many sessions may end in one command.
+// loseMembership ends the membership of a session that ends. A timer gives its partitions to
+// others, because many sessions may end in one command.
 func loseMembership(tx Tx, p possession, end sessionEnd) {
-	loadGroup(tx, p.name).remove(tx, end.leaseID)
-	setTimer(tx, tx.Clock(), timerSettle, nameColumn(p.name))
+	g := loadGroup(tx, p.name)
+	g.remove(tx, end.leaseID)
+	if !g.postpone(tx) {
+		setTimer(tx, tx.Clock(), timerSettle, nameColumn(p.name))
+	}
 }
 
 // settleGroup divides the partitions of a group whose members have changed.
@@ -110,6 +118,10 @@ func settleGroup(tx Tx, name string) {
 	g := loadGroup(tx, name)
 	if g.GetSettleMs() != 0 && Clock(g.GetSettleMs()) <= tx.Clock() {
 		g.SettleMs, g.Settled = 0, int64(tx.Revision())
+		save(tx, g.key(tx), &g.GroupRecord)
+	}
+	if g.GetDivideMs() != 0 && Clock(g.GetDivideMs()) <= tx.Clock() {
+		g.DivideMs = 0
 		save(tx, g.key(tx), &g.GroupRecord)
 	}
 	g.divide(tx)
@@ -123,7 +135,7 @@ func partitionTokenIs(r Reader, name string, partition uint32, token int64) bool
 		return false
 	}
 	m := loadGroup(r, name).member(r, rec.GetLeaseId())
-	return m != nil && m.GetTicket() < token
+	return m != nil && m.GetTicket() < token && !sessionEnding(r, rec.GetLeaseId())
 }
 
 // group is the group of a name. One without members has no record.
@@ -179,7 +191,27 @@ func noMember(leaseID int64) *logv1.Refusal {
 func (g *group) dismiss(tx Tx, leaseID int64) {
 	disown(tx, leaseID, ownedMember, nameColumn(g.name))
 	g.remove(tx, leaseID)
-	g.divide(tx)
+	g.reassign(tx)
+}
+
+// reassign divides the partitions in this commit, or soon if the group is large.
+func (g *group) reassign(tx Tx) {
+	if !g.postpone(tx) {
+		g.divide(tx)
+	}
+}
+
+// postpone reports whether a group is large, and then makes sure that a timer divides it.
+func (g *group) postpone(tx Tx) bool {
+	if !since(tx, format9) || g.GetMembers() <= smallGroup {
+		return false
+	}
+	if g.GetDivideMs() == 0 {
+		g.DivideMs = int64(later(tx, g.GetMembers()/membersPerMS))
+		setTimer(tx, Clock(g.GetDivideMs()), timerSettle, nameColumn(g.name))
+		save(tx, g.key(tx), &g.GroupRecord)
+	}
+	return true
 }
 
 // remove takes a member off the record, and with the last one the whole group. The partitions

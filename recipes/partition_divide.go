@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
 
 	"github.com/conclavehq/conclave/internal/keys"
@@ -28,7 +29,7 @@ func (m *groupMember) surplus() int64 { return max(0, int64(len(m.has))-m.GetQuo
 // divide gives what is free to those who have the least of their quota, and asks those who have
 // more than theirs to let go of the rest. Nobody else's partitions change.
 func (g *group) divide(tx Tx) {
-	all, free := g.read(tx, 0)
+	all, free := g.read(tx)
 	members := slices.DeleteFunc(all, func(m *groupMember) bool {
 		return m.GetTicket() > g.GetSettled() || !leaseExists(tx, m.leaseID)
 	})
@@ -68,7 +69,10 @@ func (m *groupMember) give(tx Tx, g *group, quota int64, partitions []uint32) {
 	}
 	if changed {
 		emitShare(tx, &queryv1.LostEvent{Name: g.name, LeaseId: m.leaseID, Token: m.GetChangedRevision(), Cause: causeChanged})
-		m.ChangedRevision = int64(tx.NextRevision())
+		m.ChangedRevision, m.Spans = int64(tx.NextRevision()), nil
+		if since(tx, format9) {
+			m.Spans = spansOf(m.has, partitions)
+		}
 	}
 	if changed || quota != before {
 		save(tx, g.memberKey(tx, m.leaseID), &m.GroupMemberRecord)
@@ -100,17 +104,12 @@ func quotasOf(n int64, members []*groupMember) []int64 {
 }
 
 // read returns the members of a group, in the order in which they joined, and the partitions
-// that belong to none of them. If only is not 0, it reads that member alone.
-func (g *group) read(r Reader, only int64) (members []*groupMember, free []uint32) {
+// that belong to none of them.
+func (g *group) read(r Reader) (members []*groupMember, free []uint32) {
 	byLease := make(map[int64]*groupMember)
 	prefix := keys.Name(keys.Prefix(r.Namespace(), keys.GroupMember), g.name)
-	from := prefix
-	if only != 0 {
-		from = g.memberKey(r, only)
-	}
-	r.Scan(from, keys.After(from), func(key, value []byte) bool {
-		m := &groupMember{}
-		m.leaseID, _, _ = keys.ReadI64(key[len(prefix):])
+	r.Scan(prefix, keys.After(prefix), func(key, value []byte) bool {
+		m := &groupMember{leaseID: columnI64(key[len(prefix):])}
 		decode(key, value, &m.GroupMemberRecord)
 		members, byLease[m.leaseID] = append(members, m), m
 		return true
@@ -118,15 +117,10 @@ func (g *group) read(r Reader, only int64) (members []*groupMember, free []uint3
 	slices.SortFunc(members, func(a, b *groupMember) int { return cmp.Compare(a.GetTicket(), b.GetTicket()) })
 
 	owned := make([]bool, g.GetOf())
-	prefix = keys.Name(keys.Prefix(r.Namespace(), keys.Partition), g.name)
-	r.Scan(prefix, keys.After(prefix), func(key, value []byte) bool {
-		number, _, _ := keys.ReadU32(key[len(prefix):])
-		var rec storagev1.PartitionRecord
-		decode(key, value, &rec)
-		if m := byLease[rec.GetLeaseId()]; m != nil && m.GetTicket() < rec.GetToken() {
+	g.scanPartitions(r, 0, maxPartitions-1, func(number uint32, rec *storagev1.PartitionRecord) {
+		if m := byLease[rec.GetLeaseId()]; m != nil && m.owns(rec) {
 			m.has, owned[number] = append(m.has, givenPartition{number, rec.GetToken()}), true
 		}
-		return true
 	})
 	for number, is := range owned {
 		if !is {
@@ -134,6 +128,61 @@ func (g *group) read(r Reader, only int64) (members []*groupMember, free []uint3
 		}
 	}
 	return members, free
+}
+
+// readMember returns one member, nil if the session is none. It reads only the member's spans,
+// unless an earlier format wrote its record.
+func (g *group) readMember(r Reader, leaseID int64) *groupMember {
+	m := &groupMember{leaseID: leaseID}
+	if !load(r, g.memberKey(r, leaseID), &m.GroupMemberRecord) {
+		return nil
+	}
+	spans := m.GetSpans()
+	if len(spans) == 0 && m.GetChangedRevision() != m.GetTicket() {
+		spans = []*storagev1.PartitionSpan{{Last: maxPartitions - 1}}
+	}
+	for _, span := range spans {
+		g.scanPartitions(r, span.GetFirst(), span.GetLast(), func(number uint32, rec *storagev1.PartitionRecord) {
+			if m.owns(rec) {
+				m.has = append(m.has, givenPartition{number, rec.GetToken()})
+			}
+		})
+	}
+	return m
+}
+
+// owns reports whether a partition was assigned to this membership, and not to an earlier one of
+// its session.
+func (m *groupMember) owns(rec *storagev1.PartitionRecord) bool {
+	return rec.GetLeaseId() == m.leaseID && m.GetTicket() < rec.GetToken()
+}
+
+// scanPartitions visits the records of the partitions from first to last. visit must not keep them.
+func (g *group) scanPartitions(r Reader, first, last uint32, visit func(uint32, *storagev1.PartitionRecord)) {
+	var rec storagev1.PartitionRecord
+	r.Scan(partitionKey(r, g.name, first), partitionKey(r, g.name, last+1), func(key, value []byte) bool {
+		rec.LeaseId, rec.Token = 0, 0
+		decode(key, value, &rec)
+		visit(binary.BigEndian.Uint32(key[len(key)-4:]), &rec)
+		return true
+	})
+}
+
+// spansOf returns the spans that cover the partitions of a member and its new ones.
+func spansOf(has []givenPartition, added []uint32) (spans []*storagev1.PartitionSpan) {
+	numbers := slices.Clone(added)
+	for _, p := range has {
+		numbers = append(numbers, p.number)
+	}
+	slices.Sort(numbers)
+	for _, number := range numbers {
+		if n := len(spans); n > 0 && spans[n-1].GetLast()+1 == number {
+			spans[n-1].Last = number
+			continue
+		}
+		spans = append(spans, &storagev1.PartitionSpan{First: number, Last: number})
+	}
+	return spans
 }
 
 // rangesOf returns partitions as ranges with one token each.

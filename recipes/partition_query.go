@@ -9,11 +9,15 @@ import (
 // GetGroup returns a group and who has which partitions.
 func GetGroup(r Reader, q *queryv1.GetGroup) (*queryv1.GetGroupResult, *logv1.Refusal) {
 	g := loadGroup(r, q.GetName())
-	if q.GetLeaseId() != 0 && g.member(r, q.GetLeaseId()) == nil {
+	var members []*groupMember
+	if q.GetLeaseId() == 0 {
+		members, _ = g.read(r)
+	} else if m := g.readMember(r, q.GetLeaseId()); m != nil && !sessionEnding(r, m.leaseID) {
+		members = append(members, m)
+	} else {
 		return nil, noMember(q.GetLeaseId())
 	}
 	info := g.info()
-	members, _ := g.read(r, q.GetLeaseId())
 	for _, m := range members {
 		keeps := int64(len(m.has)) - m.surplus()
 		member := &queryv1.GroupMember{

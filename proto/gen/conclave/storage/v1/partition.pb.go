@@ -31,7 +31,9 @@ type GroupRecord struct {
 	// Members who joined after this revision have no quota yet.
 	Settled int64 `protobuf:"varint,3,opt,name=settled,proto3" json:"settled,omitempty"`
 	// Log clock at which they get one; 0: there are none.
-	SettleMs      int64 `protobuf:"varint,4,opt,name=settle_ms,json=settleMs,proto3" json:"settle_ms,omitempty"`
+	SettleMs int64 `protobuf:"varint,4,opt,name=settle_ms,json=settleMs,proto3" json:"settle_ms,omitempty"`
+	// Log clock at which a large group reassigns its free partitions; 0 if that is not pending.
+	DivideMs      int64 `protobuf:"varint,5,opt,name=divide_ms,json=divideMs,proto3" json:"divide_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -94,6 +96,13 @@ func (x *GroupRecord) GetSettleMs() int64 {
 	return 0
 }
 
+func (x *GroupRecord) GetDivideMs() int64 {
+	if x != nil {
+		return x.DivideMs
+	}
+	return 0
+}
+
 // GroupMemberRecord is a member of a group.
 type GroupMemberRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -106,7 +115,10 @@ type GroupMemberRecord struct {
 	// The revision at which its share last changed.
 	ChangedRevision int64 `protobuf:"varint,5,opt,name=changed_revision,json=changedRevision,proto3" json:"changed_revision,omitempty"`
 	// Wall clock at which it was last asked to let go of partitions when it had none too many.
-	AskedMs       int64 `protobuf:"varint,6,opt,name=asked_ms,json=askedMs,proto3" json:"asked_ms,omitempty"`
+	AskedMs int64 `protobuf:"varint,6,opt,name=asked_ms,json=askedMs,proto3" json:"asked_ms,omitempty"`
+	// Its partitions at changed_revision, including those that it has yielded since. Empty if that
+	// change had a command format below 9.
+	Spans         []*PartitionSpan `protobuf:"bytes,7,rep,name=spans,proto3" json:"spans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -183,6 +195,66 @@ func (x *GroupMemberRecord) GetAskedMs() int64 {
 	return 0
 }
 
+func (x *GroupMemberRecord) GetSpans() []*PartitionSpan {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+// PartitionSpan is the partitions from first to last.
+type PartitionSpan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint32                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint32                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartitionSpan) Reset() {
+	*x = PartitionSpan{}
+	mi := &file_conclave_storage_v1_partition_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionSpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionSpan) ProtoMessage() {}
+
+func (x *PartitionSpan) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_partition_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionSpan.ProtoReflect.Descriptor instead.
+func (*PartitionSpan) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_partition_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PartitionSpan) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *PartitionSpan) GetLast() uint32 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
 // PartitionRecord says who a partition was given to. It is free if that membership has ended.
 type PartitionRecord struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -195,7 +267,7 @@ type PartitionRecord struct {
 
 func (x *PartitionRecord) Reset() {
 	*x = PartitionRecord{}
-	mi := &file_conclave_storage_v1_partition_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_partition_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -207,7 +279,7 @@ func (x *PartitionRecord) String() string {
 func (*PartitionRecord) ProtoMessage() {}
 
 func (x *PartitionRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_partition_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_partition_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -220,7 +292,7 @@ func (x *PartitionRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionRecord.ProtoReflect.Descriptor instead.
 func (*PartitionRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_partition_proto_rawDescGZIP(), []int{2}
+	return file_conclave_storage_v1_partition_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PartitionRecord) GetLeaseId() int64 {
@@ -241,19 +313,24 @@ var File_conclave_storage_v1_partition_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_partition_proto_rawDesc = "" +
 	"\n" +
-	"#conclave/storage/v1/partition.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"n\n" +
+	"#conclave/storage/v1/partition.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\x8b\x01\n" +
 	"\vGroupRecord\x12\x0e\n" +
 	"\x02of\x18\x01 \x01(\rR\x02of\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\x03R\amembers\x12\x18\n" +
 	"\asettled\x18\x03 \x01(\x03R\asettled\x12\x1b\n" +
-	"\tsettle_ms\x18\x04 \x01(\x03R\bsettleMs\"\xca\x01\n" +
+	"\tsettle_ms\x18\x04 \x01(\x03R\bsettleMs\x12\x1b\n" +
+	"\tdivide_ms\x18\x05 \x01(\x03R\bdivideMs\"\x84\x02\n" +
 	"\x11GroupMemberRecord\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x03R\x06ticket\x12\x16\n" +
 	"\x06weight\x18\x02 \x01(\rR\x06weight\x12)\n" +
 	"\x04card\x18\x03 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x14\n" +
 	"\x05quota\x18\x04 \x01(\x03R\x05quota\x12)\n" +
 	"\x10changed_revision\x18\x05 \x01(\x03R\x0fchangedRevision\x12\x19\n" +
-	"\basked_ms\x18\x06 \x01(\x03R\aaskedMs\"B\n" +
+	"\basked_ms\x18\x06 \x01(\x03R\aaskedMs\x128\n" +
+	"\x05spans\x18\a \x03(\v2\".conclave.storage.v1.PartitionSpanR\x05spans\"9\n" +
+	"\rPartitionSpan\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\rR\x04last\"B\n" +
 	"\x0fPartitionRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05tokenB\xdf\x01\n" +
@@ -271,20 +348,22 @@ func file_conclave_storage_v1_partition_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_partition_proto_rawDescData
 }
 
-var file_conclave_storage_v1_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_conclave_storage_v1_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_conclave_storage_v1_partition_proto_goTypes = []any{
 	(*GroupRecord)(nil),       // 0: conclave.storage.v1.GroupRecord
 	(*GroupMemberRecord)(nil), // 1: conclave.storage.v1.GroupMemberRecord
-	(*PartitionRecord)(nil),   // 2: conclave.storage.v1.PartitionRecord
-	(*v1.Card)(nil),           // 3: conclave.log.v1.Card
+	(*PartitionSpan)(nil),     // 2: conclave.storage.v1.PartitionSpan
+	(*PartitionRecord)(nil),   // 3: conclave.storage.v1.PartitionRecord
+	(*v1.Card)(nil),           // 4: conclave.log.v1.Card
 }
 var file_conclave_storage_v1_partition_proto_depIdxs = []int32{
-	3, // 0: conclave.storage.v1.GroupMemberRecord.card:type_name -> conclave.log.v1.Card
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	4, // 0: conclave.storage.v1.GroupMemberRecord.card:type_name -> conclave.log.v1.Card
+	2, // 1: conclave.storage.v1.GroupMemberRecord.spans:type_name -> conclave.storage.v1.PartitionSpan
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_partition_proto_init() }
@@ -298,7 +377,7 @@ func file_conclave_storage_v1_partition_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_partition_proto_rawDesc), len(file_conclave_storage_v1_partition_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
