@@ -19,6 +19,8 @@ import (
 const (
 	maxCircle = 1000 // waits
 	maxBefore = 100  // in the same line
+	// maxCircleSteps limits how many waiters one request examines, from format 9 on.
+	maxCircleSteps = 10_000
 )
 
 // A blocked wait, and the mutex in whose line it stands.
@@ -59,14 +61,16 @@ func forgetKeeps(tx Tx, p *place[*storagev1.MutexWaiterRecord]) {
 
 // scanKept visits the waits that keep a hold of a mutex.
 func scanKept(r Reader, name string, visit func(*blocked) bool) {
+	scanKeptTickets(r, name, func(ticket int64, at string) bool {
+		return visit(&blocked{mutexLine.find(r, at, ticket), at})
+	})
+}
+
+// scanKeptTickets visits the ticket of each of those waits, and the mutex that it waits for.
+func scanKeptTickets(r Reader, name string, visit func(ticket int64, at string) bool) {
 	prefix := keys.Name(keys.Prefix(r.Namespace(), keys.MutexKept), name)
 	r.Scan(prefix, keys.After(prefix), func(key, value []byte) bool {
-		ticket, _, err := keys.ReadI64(key[len(prefix):])
-		if err != nil {
-			panic(fmt.Sprintf("recipes: kept mutex %x: %v", key, err))
-		}
-		at := string(value)
-		return visit(&blocked{mutexLine.find(r, at, ticket), at})
+		return visit(columnI64(key[len(prefix):]), string(value))
 	})
 }
 
@@ -74,7 +78,7 @@ func scanKept(r Reader, name string, visit func(*blocked) bool) {
 func ownHolds(r Reader, holds []*logv1.HoldRef) (own []*logv1.HoldRef) {
 	for _, hold := range holds {
 		m := loadMutex(r, hold.GetName())
-		if checkHold(r, m, hold) == nil && checkOwner(r, holderOf(r, m, hold), false) == nil {
+		if checkHold(r, m, hold) == nil && checkOwner(r, holderOf(r, m, hold), false) == nil && !sessionEnding(r, holderOf(r, m, hold)) {
 			own = append(own, hold)
 		}
 	}
@@ -83,124 +87,36 @@ func ownHolds(r Reader, holds []*logv1.HoldRef) (own []*logv1.HoldRef) {
 
 // checkCircle refuses a request that would wait in the line of a mutex for ever, because whoever
 // it waits for waits for a hold that it keeps.
-func checkCircle(r Reader, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusal {
+func checkCircle(tx Tx, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusal {
 	caller := &blocked{&place[*storagev1.MutexWaiterRecord]{ticket: newest, waiter: w}, at}
 	if !slices.ContainsFunc(w.GetKeeps(), func(hold *logv1.HoldRef) bool {
-		return slices.Contains(caller.wants(), hold.GetName()) || loadMutex(r, hold.GetName()).Waiting > 0
+		return slices.Contains(caller.wants(), hold.GetName()) || loadMutex(tx, hold.GetName()).Waiting > 0
 	}) {
 		return nil
 	}
-	stuck := blockedWith(r, caller)
-	for moved := true; moved; {
-		moved = false
-		stuck = slices.DeleteFunc(stuck, func(b *blocked) bool {
-			ends := endsWithout(r, b, stuck)
-			moved = moved || ends
-			return ends
-		})
-	}
-	if !slices.Contains(stuck, caller) {
+	g := readWaitGraph(tx, caller)
+	if g.reduce(); g.waits[0].ends {
 		return nil
 	}
-	circle := wayBack(r, caller, stuck)
+	circle := g.wayBack()
 	return &logv1.Refusal{Reason: logv1.Reason_REASON_DEADLOCK, Detail: describeCircle(circle), Circle: circle}
 }
 
-// blockedWith returns a wait and those without a bound that keep something which it waits for,
-// and so on.
-func blockedWith(r Reader, caller *blocked) []*blocked {
-	known, asked := []*blocked{caller}, map[string]bool{}
-	for i := 0; i < len(known); i++ {
-		for _, name := range known[i].wants() {
+// wayBack returns the shortest circle of stuck waits through the caller's.
+func (g *waitGraph) wayBack() []*logv1.Blocked {
+	type step struct {
+		*graphWait
+		from *step
+		by   string // what the one before waits for
+	}
+	caller := g.waits[0]
+	steps, seen, asked := []*step{{graphWait: caller}}, map[*graphWait]bool{}, map[string]bool{}
+	for i := 0; i < len(steps); i++ {
+		for _, name := range steps[i].wants() {
 			if asked[name] {
 				continue
 			}
 			asked[name] = true
-			scanKept(r, name, func(b *blocked) bool {
-				if b.waiter.UntilMs == 0 && leaseExists(r, b.waiter.LeaseId) &&
-					!slices.ContainsFunc(known, func(other *blocked) bool { return other.ticket == b.ticket }) {
-					known = append(known, b)
-				}
-				return len(known) < maxCircle
-			})
-		}
-	}
-	return known
-}
-
-// endsWithout reports whether a wait ends once all holds have ended but those that the waits in
-// stuck keep.
-func endsWithout(r Reader, b *blocked, stuck []*blocked) bool {
-	for _, name := range b.wants() {
-		m := lasting(r, name, stuck)
-		if !fitsLater(r, name, m, b.waiter) {
-			return false
-		}
-		if partOf(name, b.waiter).GetUnits() > 0 && sharesAlready(r, name, b.waiter) {
-			continue
-		}
-		stops, before := false, 0
-		mutexLine.scan(r, name, func(p *place[*storagev1.MutexWaiterRecord]) bool {
-			if before++; p.ticket >= b.ticket || before > maxBefore {
-				return false
-			}
-			stops = p.waiter.UntilMs == 0 && leaseExists(r, p.waiter.LeaseId) && !fitsLater(r, name, m, p.waiter)
-			return !stops
-		})
-		if stops {
-			return false
-		}
-	}
-	return true
-}
-
-// lasting returns a mutex as it is once all holds have ended but those that waits in stuck keep.
-func lasting(r Reader, name string, stuck []*blocked) *storagev1.MutexRecord {
-	now, later, seen := loadMutex(r, name), &storagev1.MutexRecord{}, map[uint32]bool{}
-	if now.Limit > 0 {
-		later.Limited, later.Limit = now.Limited, now.Limit
-	}
-	for _, b := range stuck {
-		hold := b.keeping(name)
-		if hold == nil || seen[hold.GetSlot()] || checkHold(r, now, hold) != nil {
-			continue
-		}
-		seen[hold.GetSlot()] = true
-		if now.LeaseId != 0 {
-			later.LeaseId = now.LeaseId
-			continue
-		}
-		later.Used += loadShare(r, name, hold.GetSlot()).Units
-		if now.Upgradable == hold.GetSlot()+1 {
-			later.Upgradable = now.Upgradable
-		}
-	}
-	return later
-}
-
-// fitsLater reports whether a mutex has room for a waiter, who may wait for those who share it
-// with him.
-func fitsLater(r Reader, name string, m *storagev1.MutexRecord, w *storagev1.MutexWaiterRecord) bool {
-	if w.GetUpgrades() == 0 {
-		return fits(m, partOf(name, w))
-	}
-	own := int64(0)
-	if m.Upgradable == w.GetUpgrades() {
-		own = loadShare(r, name, w.GetUpgrades()-1).GetUnits()
-	}
-	return m.LeaseId == 0 && m.Used == own
-}
-
-// wayBack returns the shortest circle of stuck waits through the caller's.
-func wayBack(r Reader, caller *blocked, stuck []*blocked) []*logv1.Blocked {
-	type step struct {
-		*blocked
-		from *step
-		by   string // what the one before waits for
-	}
-	steps, seen := []*step{{blocked: caller}}, map[*blocked]bool{}
-	for i := 0; i < len(steps); i++ {
-		for _, name := range steps[i].wants() {
 			if caller.keeping(name) != nil {
 				circle := []*logv1.Blocked{}
 				waits := name
@@ -215,10 +131,10 @@ func wayBack(r Reader, caller *blocked, stuck []*blocked) []*logv1.Blocked {
 				slices.Reverse(circle)
 				return circle
 			}
-			for _, b := range stuck {
-				if !seen[b] && b.keeping(name) != nil {
-					seen[b] = true
-					steps = append(steps, &step{b, steps[i], name})
+			for _, w := range g.mutexes[name].keepers {
+				if !w.ends && !seen[w] {
+					seen[w] = true
+					steps = append(steps, &step{w, steps[i], name})
 				}
 			}
 		}

@@ -1,0 +1,159 @@
+package recipes
+
+import (
+	"slices"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+)
+
+// This file has the deadlock detection of the releases, which takes cubic time. Its results are
+// replicated state, so checkCircle must return the same ones.
+
+// CheckCircle and PlainCheckCircle let the external tests compare the two.
+var CheckCircle, PlainCheckCircle = checkCircle, plainCheckCircle
+
+// plainCheckCircle refuses a request that would wait in the line of a mutex for ever, because whoever
+// it waits for waits for a hold that it keeps.
+func plainCheckCircle(r Reader, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusal {
+	caller := &blocked{&place[*storagev1.MutexWaiterRecord]{ticket: newest, waiter: w}, at}
+	if !slices.ContainsFunc(w.GetKeeps(), func(hold *logv1.HoldRef) bool {
+		return slices.Contains(caller.wants(), hold.GetName()) || loadMutex(r, hold.GetName()).Waiting > 0
+	}) {
+		return nil
+	}
+	stuck := plainBlockedWith(r, caller)
+	for moved := true; moved; {
+		moved = false
+		stuck = slices.DeleteFunc(stuck, func(b *blocked) bool {
+			ends := plainEndsWithout(r, b, stuck)
+			moved = moved || ends
+			return ends
+		})
+	}
+	if !slices.Contains(stuck, caller) {
+		return nil
+	}
+	circle := plainWayBack(r, caller, stuck)
+	return &logv1.Refusal{Reason: logv1.Reason_REASON_DEADLOCK, Detail: describeCircle(circle), Circle: circle}
+}
+
+// plainBlockedWith returns a wait and those without a bound that keep something which it waits for,
+// and so on.
+func plainBlockedWith(r Reader, caller *blocked) []*blocked {
+	known, asked := []*blocked{caller}, map[string]bool{}
+	for i := 0; i < len(known); i++ {
+		for _, name := range known[i].wants() {
+			if asked[name] {
+				continue
+			}
+			asked[name] = true
+			scanKept(r, name, func(b *blocked) bool {
+				if b.waiter.UntilMs == 0 && leaseExists(r, b.waiter.LeaseId) &&
+					!slices.ContainsFunc(known, func(other *blocked) bool { return other.ticket == b.ticket }) {
+					known = append(known, b)
+				}
+				return len(known) < maxCircle
+			})
+		}
+	}
+	return known
+}
+
+// plainEndsWithout reports whether a wait ends once all holds have ended but those that the waits in
+// stuck keep.
+func plainEndsWithout(r Reader, b *blocked, stuck []*blocked) bool {
+	for _, name := range b.wants() {
+		m := plainLasting(r, name, stuck)
+		if !fitsLater(r, name, m, b.waiter) {
+			return false
+		}
+		if partOf(name, b.waiter).GetUnits() > 0 && sharesAlready(r, name, b.waiter) {
+			continue
+		}
+		stops, before := false, 0
+		mutexLine.scan(r, name, func(p *place[*storagev1.MutexWaiterRecord]) bool {
+			if before++; p.ticket >= b.ticket || before > maxBefore {
+				return false
+			}
+			stops = p.waiter.UntilMs == 0 && leaseExists(r, p.waiter.LeaseId) && !fitsLater(r, name, m, p.waiter)
+			return !stops
+		})
+		if stops {
+			return false
+		}
+	}
+	return true
+}
+
+// plainLasting returns a mutex as it is once all holds have ended but those that waits in stuck keep.
+func plainLasting(r Reader, name string, stuck []*blocked) *storagev1.MutexRecord {
+	now, later, seen := loadMutex(r, name), &storagev1.MutexRecord{}, map[uint32]bool{}
+	if now.Limit > 0 {
+		later.Limited, later.Limit = now.Limited, now.Limit
+	}
+	for _, b := range stuck {
+		hold := b.keeping(name)
+		if hold == nil || seen[hold.GetSlot()] || checkHold(r, now, hold) != nil {
+			continue
+		}
+		seen[hold.GetSlot()] = true
+		if now.LeaseId != 0 {
+			later.LeaseId = now.LeaseId
+			continue
+		}
+		later.Used += loadShare(r, name, hold.GetSlot()).Units
+		if now.Upgradable == hold.GetSlot()+1 {
+			later.Upgradable = now.Upgradable
+		}
+	}
+	return later
+}
+
+// plainWayBack returns the shortest circle of stuck waits through the caller's.
+func plainWayBack(r Reader, caller *blocked, stuck []*blocked) []*logv1.Blocked {
+	type step struct {
+		*blocked
+		from *step
+		by   string // what the one before waits for
+	}
+	steps, seen := []*step{{blocked: caller}}, map[*blocked]bool{}
+	for i := 0; i < len(steps); i++ {
+		for _, name := range steps[i].wants() {
+			if caller.keeping(name) != nil {
+				circle := []*logv1.Blocked{}
+				waits := name
+				for s := steps[i]; s != nil; s = s.from {
+					holds := s.by
+					if s.from == nil {
+						holds = name
+					}
+					circle = append(circle, &logv1.Blocked{Card: s.waiter.Card, LeaseId: s.waiter.LeaseId, Holds: holds, WaitsFor: waits})
+					waits = s.by
+				}
+				slices.Reverse(circle)
+				return circle
+			}
+			for _, b := range stuck {
+				if !seen[b] && b.keeping(name) != nil {
+					seen[b] = true
+					steps = append(steps, &step{b, steps[i], name})
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// fitsLater reports whether a mutex has room for a waiter, who may wait for those who share it
+// with him.
+func fitsLater(r Reader, name string, m *storagev1.MutexRecord, w *storagev1.MutexWaiterRecord) bool {
+	if w.GetUpgrades() == 0 {
+		return fits(m, partOf(name, w))
+	}
+	own := int64(0)
+	if m.Upgradable == w.GetUpgrades() {
+		own = loadShare(r, name, w.GetUpgrades()-1).GetUnits()
+	}
+	return m.LeaseId == 0 && m.Used == own
+}
