@@ -41,6 +41,18 @@ func (c *Cluster) Usage() (Usage, error) {
 	return sum, nil
 }
 
+// Anonymous returns the anonymous resident memory of the servers, which a memory limit cannot reclaim.
+func (c *Cluster) Anonymous() (bytes int64, err error) {
+	for _, p := range c.running {
+		status, err := readStatus(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+		if err != nil {
+			return 0, err
+		}
+		bytes += status["RssAnon"] << 10
+	}
+	return bytes, nil
+}
+
 // childrenCPU is the processor time of the processes that a process has started and that still run:
 // PostgreSQL has one for each connection. Their memory is mostly shared, so it is not counted.
 func childrenCPU(pid int) (sum time.Duration) {
