@@ -57,6 +57,9 @@ func mixVersions(t *testing.T, release string, auth bool) {
 		c.start(node, now)
 		upgraded++
 		check(first, first)
+		if node == first && !auth {
+			c.client(first).bulkOperations()
+		}
 		if node != last {
 			check(first, last)
 			check(last, first)
