@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
+	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
 func (r *replica) compacting() bool {
@@ -98,7 +100,16 @@ func TestLargeDelete(t *testing.T) {
 		prefix.GetDeleteRange().Previous = previous // which needs the keys in memory
 		return []*logv1.Command{put("big/new", "2"), prefix, put("big/0001", "3"), put("z", "4")}
 	}
+	elsewhere, inside := streamed.Subscribe(feed.KV(1, []byte("y"), []byte{0})), streamed.Subscribe(feed.KV(1, []byte("big/0001"), nil))
+	defer elsewhere.Close()
+	defer inside.Close()
 	results := streamed.must(commands(false)...)
+	if events, err := elsewhere.Next(t.Context()); err != nil || len(events.Events) != 1 {
+		t.Errorf("a subscription to other keys got %v, %v", events, err)
+	}
+	if events, err := inside.Next(t.Context()); !errors.Is(err, feed.ErrLagging) {
+		t.Errorf("a subscription to a deleted key got %v, %v", events, err)
+	}
 	plain.must(commands(true)...)
 	same(t, "deleted", int64(keys+1), results[1].GetDeleteRange().GetDeleted())
 	same(t, "records", plain.dump(), streamed.dump())

@@ -3,7 +3,6 @@ package statemachine
 import (
 	"slices"
 
-	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -20,13 +19,10 @@ func (m *Machine) commit() error {
 	}
 
 	progress := make([]feed.Progress, len(a.touched))
+	var omitted []feed.Filter
 	for i, ns := range a.touched {
 		progress[i] = feed.Progress{Namespace: uint32(ns.id), Revision: ns.revision, KeysUntold: !ns.watched || ns.restarted}
-		if ns.streamed { // subscribers must not get the other events, and so skip the delete
-			a.events = slices.DeleteFunc(a.events, func(e *queryv1.Event) bool {
-				return e.GetKv() != nil && e.GetNamespaceId() == uint32(ns.id)
-			})
-		}
+		omitted = append(omitted, ns.omitted...)
 		m.due.set(uint32(ns.id), dues[i].at, dues[i].found)
 		m.leaseDue.set(uint32(ns.id), leaseDues[i].at, leaseDues[i].found)
 		if ns.rescheduled || ns.dropped {
@@ -37,7 +33,7 @@ func (m *Machine) commit() error {
 			m.wakes.signal()
 		}
 	}
-	m.feed.Publish(a.events, progress, a.shard.GetAppliedIndex())
+	m.feed.PublishExcept(omitted, a.events, progress, a.shard.GetAppliedIndex())
 	for _, ns := range a.dropped {
 		m.feed.ResetNamespace(uint32(ns))
 	}
@@ -114,7 +110,7 @@ func (a *applier) nextWakes(all bool) []firstDue {
 // because others hold them.
 func (a *applier) reset() {
 	for _, ns := range a.touched {
-		ns.touched, ns.restarted, ns.rescheduled, ns.oldSchedules, ns.streamed = false, false, false, false, false
+		ns.touched, ns.restarted, ns.rescheduled, ns.oldSchedules, ns.omitted = false, false, false, false, nil
 	}
 	a.touched = a.touched[:0]
 	a.batch, a.events, a.dropped, a.outcomes, a.fresh, a.hash = nil, nil, nil, nil, nil, false

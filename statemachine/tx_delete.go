@@ -1,6 +1,9 @@
 package statemachine
 
-import "github.com/conclavehq/conclave/recipes"
+import (
+	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/statemachine/feed"
+)
 
 // streamBytes is the size from which a range delete does not hold its keys in memory. It affects
 // neither the state nor the result.
@@ -11,8 +14,8 @@ var (
 	_ recipes.BulkDeleter = (*tx)(nil)
 )
 
-// DropKeys is DeleteKeys with bounded memory. A large delete has no events, so the namespace's
-// watchers read this commit from the history.
+// DropKeys is DeleteKeys with bounded memory. A large delete has no events, so the watchers of
+// its range read this commit from the history.
 func (t *tx) DropKeys(key, rangeEnd []byte) int64 {
 	events, deleted := t.kv.DeleteLarge(t.pendingRevision(), t.number, key, rangeEnd, streamBytes)
 	if deleted == 0 {
@@ -24,7 +27,7 @@ func (t *tx) DropKeys(key, rangeEnd []byte) int64 {
 	}
 	if events == nil {
 		t.number += uint32(deleted)
-		t.ns.watched, t.ns.streamed = false, true
+		t.ns.omitted = append(t.ns.omitted, feed.KV(uint32(t.ns.id), key, rangeEnd))
 	}
 	return deleted
 }

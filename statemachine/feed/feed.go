@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"slices"
 	"sync"
 
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -69,6 +70,12 @@ func New(buffer int) *Feed {
 // changed, and index is the log index up to which everything is published. Publish must
 // not be called concurrently.
 func (f *Feed) Publish(events []*queryv1.Event, progress []Progress, index uint64) {
+	f.PublishExcept(nil, events, progress, index)
+}
+
+// PublishExcept is Publish for a commit that has no events for the key ranges in omitted. The
+// subscriptions that overlap one get ErrLagging instead of any of the commit's events.
+func (f *Feed) PublishExcept(omitted []Filter, events []*queryv1.Event, progress []Progress, index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -82,17 +89,23 @@ func (f *Feed) Publish(events []*queryv1.Event, progress []Progress, index uint6
 		for _, event := range t.matched {
 			chunk.bytes += event.SizeVT()
 		}
-		for _, s := range t.subscribers {
-			s.deliver(chunk)
+		if !slices.ContainsFunc(omitted, t.filter.overlaps) {
+			for _, s := range t.subscribers {
+				s.deliver(chunk)
+			}
 		}
 		t.matched, f.mu.touched[i] = nil, nil
 	}
 	f.mu.touched = f.mu.touched[:0]
 
+	for _, keys := range omitted {
+		f.interruptLocked(keys)
+	}
+
 	f.mu.index = index
 	for _, p := range progress {
 		if p.KeysUntold && f.mu.revisions[p.Namespace] != p.Revision {
-			f.interruptKeysLocked(p.Namespace)
+			f.interruptLocked(KV(p.Namespace, nil, []byte{0}))
 		}
 		f.mu.revisions[p.Namespace] = p.Revision
 	}
@@ -105,13 +118,14 @@ func (f *Feed) WantsKeys(namespace uint32) bool {
 	return f.mu.keys[namespace] > 0
 }
 
-// interruptKeysLocked interrupts the subscriptions to keys, because events are missing.
-func (f *Feed) interruptKeysLocked(namespace uint32) {
+// interruptLocked interrupts the subscriptions that overlap a key range, because events are missing.
+func (f *Feed) interruptLocked(keys Filter) {
+	namespace := keys.namespace
 	if f.mu.keys[namespace] == 0 {
 		return
 	}
 	for filter, t := range f.mu.topics {
-		if filter.namespace != namespace || !filter.ofKeys() {
+		if !filter.overlaps(keys) {
 			continue
 		}
 		for _, s := range t.subscribers {

@@ -107,6 +107,17 @@ func (f Filter) contains(key []byte) bool {
 	return string(key) >= f.name && (f.end == "\x00" || string(key) < f.end)
 }
 
+// overlaps reports whether a filter may select a key of a range filter.
+func (f Filter) overlaps(keys Filter) bool {
+	switch {
+	case f.namespace != keys.namespace || !f.ofKeys():
+		return false
+	case f.kind == kindKey:
+		return keys.contains([]byte(f.name))
+	}
+	return keys.contains([]byte(f.name)) || f.contains([]byte(keys.name))
+}
+
 // topicsOf calls visit with all filters that select an event, except ranges.
 func topicsOf(event *queryv1.Event, visit func(Filter)) {
 	namespace := event.GetNamespaceId()
