@@ -18,7 +18,7 @@ func Campaign(tx Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Refusal
 		return nil, refusal
 	}
 	e := loadElection(tx, name)
-	if releaseEarly(tx, e.LeaseId, ownedTerm, nameColumn(name)) {
+	if releaseTermEarly(tx, name, e) {
 		e = loadElection(tx, name)
 	}
 	if e.LeaseId == leaseID {
@@ -67,7 +67,7 @@ func Campaign(tx Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Refusal
 // Proclaim changes the leader's value. The term continues.
 func Proclaim(tx Tx, cmd *logv1.Proclaim) (*logv1.ProclaimResult, *logv1.Refusal) {
 	e := loadElection(tx, cmd.GetName())
-	if refusal := checkTerm(e, cmd.GetTerm()); refusal != nil {
+	if refusal := checkTerm(tx, e, cmd.GetTerm()); refusal != nil {
 		return nil, refusal
 	}
 	if refusal := checkHolder(tx, e.LeaseId); refusal != nil {
@@ -84,7 +84,7 @@ func Proclaim(tx Tx, cmd *logv1.Proclaim) (*logv1.ProclaimResult, *logv1.Refusal
 // leader in the same commit. If the named one is not a candidate, the term continues.
 func Resign(tx Tx, cmd *logv1.Resign) (*logv1.ResignResult, *logv1.Refusal) {
 	e := loadElection(tx, cmd.GetName())
-	if refusal := checkTerm(e, cmd.GetTerm()); refusal != nil {
+	if refusal := checkTerm(tx, e, cmd.GetTerm()); refusal != nil {
 		return nil, refusal
 	}
 	if refusal := checkHolder(tx, e.LeaseId); refusal != nil {
@@ -146,8 +146,8 @@ func HandOver(tx Tx, cmd *logv1.HandOver) (*logv1.HandOverResult, *logv1.Refusal
 }
 
 // checkTerm refuses a term that is not the current one.
-func checkTerm(e *storagev1.ElectionRecord, term int64) *logv1.Refusal {
-	if nobodyLeads(e) {
+func checkTerm(r Reader, e *storagev1.ElectionRecord, term int64) *logv1.Refusal {
+	if nobodyLeads(e) || sessionEnding(r, e.LeaseId) {
 		return noLeader()
 	}
 	if e.Term != term {

@@ -50,8 +50,7 @@ func nobodyLeads(e *storagev1.ElectionRecord) bool { return e.LeaseId == 0 }
 // electionTermIs reports whether a term is the current one. It implements the guard
 // leads(election, term) of transactions (promise R3).
 func electionTermIs(r Reader, name string, term int64) bool {
-	e := loadElection(r, name)
-	return checkTerm(e, term) == nil && !sessionEnding(r, e.LeaseId)
+	return checkTerm(r, loadElection(r, name), term) == nil
 }
 
 // dropCandidate ends a candidacy without a term. It does nothing if the candidacy has

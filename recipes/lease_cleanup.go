@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
 // A session with more possessions than one command may release ends in steps. The first commit
@@ -116,10 +117,25 @@ func release(tx Tx, entry []byte, end sessionEnd) bool {
 
 // releaseEarly releases a possession ahead of its step if its session is ending, so that a request
 // for it does not fail after the revocation has returned. It reports whether it did.
+//
+// The release must grant nothing to a waiter: a rejection of the request would undo that grant, but
+// report its token.
 func releaseEarly(tx Tx, leaseID int64, kind ownedKind, columns []byte) bool {
 	if leaseID == 0 {
 		return false
 	}
 	end, ending := endingOf(tx, leaseID)
 	return ending && release(tx, slices.Concat([]byte{byte(kind)}, columns), end)
+}
+
+// releaseMutexEarly is releaseEarly for an exclusive hold that nobody waits for.
+func releaseMutexEarly(tx Tx, name string, m *storagev1.MutexRecord) bool {
+	return m.LeaseId != 0 && sessionEnding(tx, m.LeaseId) && mutexLine.first(tx, name) == nil &&
+		releaseEarly(tx, m.LeaseId, ownedMutex, nameColumn(name))
+}
+
+// releaseTermEarly is releaseEarly for the term of an election without candidates.
+func releaseTermEarly(tx Tx, name string, e *storagev1.ElectionRecord) bool {
+	return e.LeaseId != 0 && sessionEnding(tx, e.LeaseId) && firstCandidate(tx, name, e) == nil &&
+		releaseEarly(tx, e.LeaseId, ownedTerm, nameColumn(name))
 }

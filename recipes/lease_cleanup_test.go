@@ -230,3 +230,41 @@ func TestServingDropsExpiredWaiters(t *testing.T) {
 		t.Errorf("%d records still count waiters", left)
 	}
 }
+
+// Promise R2: a rejected request undoes an early release, so it must not report a token of that release.
+func TestRejectionsReportNoUncommittedToken(t *testing.T) {
+	s := newTally(t)
+	largeSession(s)
+	s.must("grant-lease id=3 ttl=1h")
+	s.must("acquire-mutex name=m lease=2 wait=forever")
+	s.must("campaign name=e lease=2 wait=forever")
+	s.must("revoke-lease id=1")
+	for _, line := range []string{
+		"acquire-mutex name=m lease=2", "acquire-mutex name=m lease=3", `acquire-locks parts='name:"m"' lease=3 ask=1`,
+		"campaign name=e lease=2", "campaign name=e lease=3",
+	} {
+		if got := s.try("%s", line); got.GetRefusal() == nil || got.GetRefusal().GetToken() > got.GetRevision() {
+			t.Errorf("%s: %v", line, got)
+		}
+	}
+}
+
+// Guarantee L3: the tokens of a session are rejected for the same reasons during its steps as after them.
+func TestRejectionsDoNotDependOnTheSteps(t *testing.T) {
+	s := newTally(t)
+	_, commands := largeSession(s)
+	token := s.must("acquire-mutex name=z lease=1").GetAcquireMutex().GetToken()
+	term := s.must("campaign name=z lease=1").GetCampaign().GetTerm()
+	commands = append(commands,
+		fmt.Sprint("release-mutex name=z token=", token), fmt.Sprintf(`release-locks holds='name:"z" token:%d'`, token),
+		fmt.Sprint("resign name=z term=", term), "deregister-instance service=web id=a lease=1")
+	s.must("revoke-lease id=1")
+	var during []logv1.Reason
+	for _, line := range commands {
+		during = append(during, s.try("%s", line).GetRefusal().GetReason())
+	}
+	s.expire(0)
+	for i, line := range commands {
+		s.rejects(during[i], "%s", line)
+	}
+}

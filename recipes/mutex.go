@@ -21,7 +21,7 @@ func AcquireMutex(tx Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResult, *l
 		return nil, refusal
 	}
 	m := loadMutex(tx, name)
-	if releaseEarly(tx, m.LeaseId, ownedMutex, nameColumn(name)) {
+	if releaseMutexEarly(tx, name, m) {
 		m = loadMutex(tx, name)
 	}
 	if m.LeaseId == leaseID {
@@ -61,6 +61,9 @@ func AcquireMutex(tx Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResult, *l
 func ReleaseMutex(tx Tx, cmd *logv1.ReleaseMutex) (*logv1.ReleaseMutexResult, *logv1.Refusal) {
 	name := cmd.GetName()
 	m := loadMutex(tx, name)
+	if sessionEnding(tx, m.LeaseId) {
+		m = &storagev1.MutexRecord{} // rejected as after its step
+	}
 	if refusal := checkMutexToken(m, cmd.GetToken()); refusal != nil {
 		return nil, refusal
 	}

@@ -27,7 +27,7 @@ func AcquireLocks(tx Tx, cmd *logv1.AcquireLocks) (*logv1.AcquireLocksResult, *l
 		return nil, refusal
 	}
 	for _, part := range cmd.GetParts() {
-		releaseEarly(tx, loadMutex(tx, part.GetName()).LeaseId, ownedMutex, nameColumn(part.GetName()))
+		releaseMutexEarly(tx, part.GetName(), loadMutex(tx, part.GetName()))
 	}
 	w := &storagev1.MutexWaiterRecord{
 		LeaseId:     cmd.GetLeaseId(),

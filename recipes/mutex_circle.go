@@ -78,7 +78,7 @@ func scanKeptTickets(r Reader, name string, visit func(ticket int64, at string) 
 func ownHolds(r Reader, holds []*logv1.HoldRef) (own []*logv1.HoldRef) {
 	for _, hold := range holds {
 		m := loadMutex(r, hold.GetName())
-		if checkHold(r, m, hold) == nil && checkOwner(r, holderOf(r, m, hold), false) == nil && !sessionEnding(r, holderOf(r, m, hold)) {
+		if checkHold(r, m, hold) == nil && checkOwner(r, holderOf(r, m, hold), false) == nil {
 			own = append(own, hold)
 		}
 	}

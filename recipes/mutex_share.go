@@ -128,16 +128,20 @@ func endShareDelay(tx Tx, columns []byte) {
 	handOn(tx, handOver(tx, name, m)...)
 }
 
-// checkHold refuses a hold that is not current. The name alone never releases anything.
+// checkHold refuses a hold that is not current. The name alone never releases anything. What an
+// ended session has left counts as free.
 func checkHold(r Reader, m *storagev1.MutexRecord, hold *logv1.HoldRef) *logv1.Refusal {
 	if m.Used == 0 {
 		if hold.GetSlot() != 0 {
 			return refuse(logv1.Reason_REASON_NOT_HELD, "nobody has slot %d of the mutex", hold.GetSlot())
 		}
+		if sessionEnding(r, m.LeaseId) {
+			m = &storagev1.MutexRecord{}
+		}
 		return checkMutexToken(m, hold.GetToken())
 	}
 	share := loadShare(r, hold.GetName(), hold.GetSlot())
-	if share.GetLeaseId() == 0 {
+	if share.GetLeaseId() == 0 || sessionEnding(r, share.GetLeaseId()) {
 		return refuse(logv1.Reason_REASON_NOT_HELD, "nobody has slot %d of the mutex", hold.GetSlot())
 	}
 	if share.Token != hold.GetToken() {
@@ -151,8 +155,7 @@ func checkHold(r Reader, m *storagev1.MutexRecord, hold *logv1.HoldRef) *logv1.R
 // isHeld reports whether a hold is current. It implements the guard holds(mutex, token) of
 // transactions (promise R3).
 func isHeld(r Reader, hold *logv1.HoldRef) bool {
-	m := loadMutex(r, hold.GetName())
-	return checkHold(r, m, hold) == nil && !sessionEnding(r, holderOf(r, m, hold))
+	return checkHold(r, loadMutex(r, hold.GetName()), hold) == nil
 }
 
 // holderOf returns the session that has a current hold.

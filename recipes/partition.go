@@ -173,6 +173,9 @@ func (g *group) member(r Reader, leaseID int64) *storagev1.GroupMemberRecord {
 
 // groupOf returns a group to the owner of a member.
 func groupOf(r Reader, name string, leaseID int64) (*group, *logv1.Refusal) {
+	if sessionEnding(r, leaseID) {
+		return nil, noMember(leaseID)
+	}
 	if refusal := checkHolder(r, leaseID); refusal != nil {
 		return nil, refusal
 	}

@@ -165,7 +165,7 @@ func loseInstance(tx Tx, p possession, end sessionEnd) {
 // 0).
 func loadInstance(r Reader, service, id string, leaseID int64) (*storagev1.InstanceRecord, *logv1.Refusal) {
 	rec := &storagev1.InstanceRecord{}
-	if !load(r, instanceKey(r, service, id), rec) {
+	if !load(r, instanceKey(r, service, id), rec) || sessionEnding(r, rec.GetLeaseId()) {
 		return nil, refuse(logv1.Reason_REASON_INSTANCE_NOT_FOUND, "service %q has no instance %q", service, id)
 	}
 	if leaseID != 0 {
