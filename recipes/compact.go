@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -54,4 +55,7 @@ func sweep(tx Tx) {
 }
 
 // compacting reports whether a compaction has steps left.
-func compacting(r Reader) bool { return r.Get(timerKey(r, sweepDue, timerSweep, nil)) != nil }
+func compacting(r Reader) bool { return r.Get(SweepTimerKey(r.Namespace())) != nil }
+
+// SweepTimerKey returns the key of the timer that exists while a compaction has steps left.
+func SweepTimerKey(ns keys.Namespace) []byte { return timerKeyIn(ns, sweepDue, timerSweep, nil) }

@@ -1,6 +1,8 @@
 package recipes
 
 import (
+	"slices"
+
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -86,6 +88,28 @@ func DeleteRange(tx Tx, cmd *logv1.DeleteRange) (*logv1.DeleteRangeResult, *logv
 		return nil, answerTooLarge()
 	}
 	return result, nil
+}
+
+// manyKeys is the number of a lease's keys from which it pays to check whether they form a range.
+// It affects neither the state nor the result.
+const manyKeys = 1000
+
+// deleteAttached deletes the keys of a lease in key order, and returns their number. If there are many
+// and no other key lies between them, one range delete does that without holding their values.
+func deleteAttached(tx Tx, leaseID int64) (deleted int64) {
+	attached := attachedKeys(tx, leaseID)
+	if bulk, ok := tx.(BulkDeleter); ok && len(attached) >= manyKeys {
+		from, to := attached[0], slices.Concat(attached[len(attached)-1], []byte{0})
+		between, refusal := tx.Range(&logv1.Range{Key: from, RangeEnd: to, Limit: int64(len(attached)), KeysOnly: true, Uncounted: true})
+		foreign := func(kv *logv1.KeyValue) bool { return kv.GetLeaseId() != leaseID }
+		if refusal == nil && !between.GetMore() && !slices.ContainsFunc(between.GetKvs(), foreign) {
+			return bulk.DropKeys(from, to)
+		}
+	}
+	for _, key := range attached {
+		deleted += int64(len(tx.DeleteKeys(key, nil)))
+	}
+	return deleted
 }
 
 // GetRange answers a range read.

@@ -138,9 +138,7 @@ func endLease(tx Tx, leaseID int64, end leaseEnd) int64 {
 		releaseAll = beginCleanup
 	}
 	released := releaseAll(tx, sessionEnd{leaseID: leaseID, cause: end.session, clean: end.clean})
-	for _, key := range attachedKeys(tx, leaseID) {
-		released += int64(len(tx.DeleteKeys(key, nil)))
-	}
+	released += deleteAttached(tx, leaseID)
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Lease{Lease: &queryv1.LeaseEvent{
 		LeaseId: leaseID, Cause: end.event, Reason: end.reason,
 	}}})

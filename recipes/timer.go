@@ -41,7 +41,11 @@ func later(r Reader, ms int64) Clock {
 
 // timerKey returns the key of a persisted timer.
 func timerKey(r Reader, due Clock, kind timerKind, columns []byte) []byte {
-	key := keys.I64(keys.Prefix(r.Namespace(), keys.Timer), int64(due))
+	return timerKeyIn(r.Namespace(), due, kind, columns)
+}
+
+func timerKeyIn(ns keys.Namespace, due Clock, kind timerKind, columns []byte) []byte {
+	key := keys.I64(keys.Prefix(ns, keys.Timer), int64(due))
 	return append(keys.U8(key, byte(kind)), columns...)
 }
 

@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -155,4 +156,78 @@ func TestRenewalDeadline(t *testing.T) {
 			t.Errorf("%v: deadline %d, %v; want %d", command, got, ok, want)
 		}
 	}
+}
+
+// Guarantee L3: the end of a lease deletes its keys and no others, with the same records and events
+// whether or not they form a range.
+func TestLeaseWithManyKeys(t *testing.T) {
+	const keys = 1100
+	fill := func(others ...*logv1.Command) *replica {
+		r := open(t, t.TempDir())
+		commands := append(others, grantLease(1, 60_000), put("k", "before"), put(fmt.Sprint("k", keys+999, "\x00"), "after"))
+		for i := range keys {
+			command := put(fmt.Sprint("k", 1000+i), strings.Repeat("v", streamBytes/keys))
+			command.GetPut().LeaseId = 1
+			commands = append(commands, command)
+		}
+		r.must(commands...)
+		return r
+	}
+	revoke := &logv1.Command{NamespaceId: 1, Body: &logv1.Command_RevokeLease{RevokeLease: &logv1.RevokeLease{LeaseId: 1}}}
+	adjacent, plain, apart := fill(), fill(), fill(put("k1500x", "between"))
+	for _, r := range []*replica{adjacent, apart} {
+		head := r.kvRevision()
+		watcher := watchAll(t, r, head+1)
+		same(t, "released", int64(keys), r.must(revoke)[0].GetRevokeLease().GetReleased())
+		for i, event := range told(t, watcher, keys) {
+			same(t, "event", fmt.Sprint(head+1, " -k", 1000+i), event)
+		}
+	}
+	same(t, "the key between", "between", apart.get("k1500x"))
+	inMemory := deleteKey("k1000", fmt.Sprint("k", keys+999, "\x00"))
+	inMemory.GetDeleteRange().Previous = true
+	plain.must(inMemory, revoke)
+	same(t, "records", plain.dump(), adjacent.dump())
+}
+
+// A defragmentation waits for a compaction, also in a restored namespace whose clock is behind the shard's.
+func TestReclaimAwaitsTheSweepOfARestoredNamespace(t *testing.T) {
+	const versions = 3000
+	source, r := open(t, t.TempDir()), open(t, t.TempDir())
+	source.update(overwrites(versions)...)
+	r.doAt(5000, restorePart(1, 0), restorePart(1, 1, source.recordsOf()...), restoreHead(1, 2, source.kvRevision(), source.Clock()))
+	r.must(compact(versions))
+	if !r.sweeping() {
+		t.Error("the sweep is not noticed")
+	}
+	r.must(expire())
+	if r.sweeping() || r.compacting() {
+		t.Error("the sweep has not ended")
+	}
+}
+
+// A namespace's backup has nothing of an unfinished compaction, which older versions cannot restore.
+func TestBackupDuringCompaction(t *testing.T) {
+	const versions = 3000
+	r := open(t, t.TempDir())
+	r.update(overwrites(versions)...)
+	r.must(compact(versions - 10))
+	backups := func() (dumps []string) {
+		for _, from := range []int64{0, versions - 5} {
+			token, err := r.PrepareSnapshot()
+			var saved bytes.Buffer
+			if err = errors.Join(err, r.SaveNamespace(token, 1, from, &saved, nil)); err != nil {
+				t.Fatal(err)
+			}
+			restored := open(t, t.TempDir())
+			restored.recover(saved.Bytes())
+			dumps = append(dumps, fmt.Sprint(restored.recordsOf()))
+		}
+		return dumps
+	}
+	same(t, "compacting", true, r.compacting())
+	during := backups()
+	r.must(expire())
+	same(t, "compacting", false, r.compacting())
+	same(t, "records", backups(), during)
 }

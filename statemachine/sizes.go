@@ -43,11 +43,18 @@ func (m *Machine) HistoryBytes() (current, history int64) {
 // sweepPatience is how long awaitSweeps waits for the next step, which needs a quorum.
 const sweepPatience = 2 * time.Second
 
-// awaitSweeps waits while compactions make progress. Their timers are due at or before 0.
+// sweeping reports whether a compaction may have steps left. Its timer is always overdue, but not at a
+// fixed time, because a restored namespace has its own clock.
+func (m *Machine) sweeping() bool {
+	due, ok := m.NextDue()
+	return ok && due < m.Clock()
+}
+
+// awaitSweeps waits while compactions make progress.
 func (m *Machine) awaitSweeps(ctx context.Context) {
 	for {
 		applied := m.Applied()
-		if due, ok := m.NextDue(); !ok || due > 0 {
+		if !m.sweeping() {
 			return
 		}
 		step, cancel := context.WithTimeout(ctx, sweepPatience)

@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"runtime"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/keys"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
 	"github.com/conclavehq/conclave/statemachine/snapshot"
 	"github.com/conclavehq/conclave/statemachine/store"
@@ -70,7 +72,8 @@ func (m *Machine) SaveSnapshot(token any, out io.Writer, stop <-chan struct{}) e
 }
 
 // SaveNamespace is SaveSnapshot for a shard that has one namespace alone. The history of keys
-// begins at revision from, if that is above 0.
+// begins at revision from, if that is above 0. A compaction in progress is saved as finished, so
+// that versions without steps can restore it.
 func (m *Machine) SaveNamespace(token any, namespace uint32, from int64, out io.Writer, stop <-chan struct{}) error {
 	ns := keys.Namespace(namespace)
 	return m.save(token, out, stop, func(view *store.View, add func(key, value []byte) bool) {
@@ -82,11 +85,14 @@ func (m *Machine) SaveNamespace(token any, namespace uint32, from int64, out io.
 		}))
 		add(namespaceKey(ns), mustEncode(&storagev1.NamespaceRecord{Revision: head.GetRevision()}))
 		prefix := keys.NamespacePrefix(ns)
-		if from <= mvcc.Read(view, ns).Compacted() {
+		compacted, sweep := mvcc.Read(view, ns).Compacted(), recipes.SweepTimerKey(ns)
+		if from <= compacted && view.Get(sweep) == nil {
 			view.Walk(prefix, keys.After(prefix), add)
 			return
 		}
-		mvcc.Since(view, ns, from, add)
+		mvcc.Since(view, ns, max(from, compacted), func(key, value []byte) bool {
+			return bytes.Equal(key, sweep) || add(key, value)
+		})
 	})
 }
 

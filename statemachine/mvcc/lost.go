@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/conclavehq/conclave/internal/keys"
@@ -43,11 +44,11 @@ func refuseLost(revision, next int64) *logv1.Refusal {
 	}
 }
 
-// Since walks all records of a namespace, in key order, as they would be after a compaction to
-// a revision that is not compacted yet.
+// Since walks all records of a namespace, in key order, as they would be after a finished
+// compaction to a revision, which must not be below the compacted one.
 func Since(r Reader, ns keys.Namespace, revision int64, visit func(key, value []byte) bool) {
 	compacted, prefix := compactedKey(ns), keys.NamespacePrefix(ns)
-	going := true
+	sweep, going := sweepKey(ns), true
 	r.Walk(prefix, compacted, func(key, value []byte) bool {
 		going = visit(key, value)
 		return going
@@ -56,7 +57,7 @@ func Since(r Reader, ns keys.Namespace, revision int64, visit func(key, value []
 		return
 	}
 	r.Walk(append(compacted, 0), keys.After(prefix), func(key, value []byte) bool {
-		return gone(key, value, revision) || visit(key, value)
+		return gone(key, value, revision) || bytes.Equal(key, sweep) || visit(key, value)
 	})
 }
 
