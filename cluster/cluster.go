@@ -18,6 +18,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
+	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/internal/system"
 	"github.com/conclavehq/conclave/cluster/transport"
 )
@@ -42,6 +43,7 @@ type Cluster struct {
 	client     *peers.Client
 	peers      *peers.Pool
 	disk       *diskspace.Monitor
+	memory     *statelimit.Monitor
 	router     *router.Router
 	leadership *leadership.Transfers
 	members    *membership.Controller
@@ -90,7 +92,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		return err
 	}
 	c.port.Serve(peerport.Node{
-		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Leadership: c.leadership,
+		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Memory: c.memory, Router: c.router, Leadership: c.leadership,
 		Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs,
 	})
 	if err := c.guard.Err(); err != nil {
@@ -99,7 +101,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
 		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
 	c.cfg.Clock.join(c.replicas)
-	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run)
+	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.memory.Run)
 	return nil
 }
 

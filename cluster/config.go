@@ -116,6 +116,13 @@ type Config struct {
 	MaxQueuedOps   int
 	MaxQueuedBytes int
 
+	// RaftMemory sizes the buffers of the Raft engine. The zero value has the largest sizes.
+	RaftMemory RaftMemory
+
+	// StateMemory is how many bytes of state this node may keep in memory. If any node has more,
+	// the cluster rejects writes that add to it. Zero means no limit.
+	StateMemory int64
+
 	// Clock is one that tests can move; nil is the machine's.
 	Clock *Clock
 

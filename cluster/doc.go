@@ -13,6 +13,7 @@
 //	catalog       the cached node and namespace tables
 //	peers         clients for the other nodes
 //	diskspace     free space, quota, write admission
+//	statelimit    in-memory state against its limit, write admission
 //	router        commands to their leader, queries to a replica
 //	leadership    leadership transfers
 //	membership    adding, removing and replacing members

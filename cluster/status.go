@@ -17,6 +17,9 @@ type Status struct {
 	// NoSpace lists the nodes whose disks are nearly full, as far as this node knows.
 	// While there are any, the cluster rejects writes that make its state larger.
 	NoSpace []string
+	// NoMemory lists the nodes whose in-memory state is at its limit. While there are any, the
+	// cluster rejects writes that add to that state.
+	NoMemory []string
 	// Successor is the ID of a cluster that was made of this one, as if its quorum was lost;
 	// 0 if none is known.
 	Successor uint64
@@ -29,9 +32,12 @@ func (c *Cluster) Status() Status {
 		Name: c.id.Name, ClusterID: c.id.ClusterID, ReplicaID: c.id.ReplicaID, Version: c.cfg.Version,
 		Shards: c.peers.LocalShards(), Members: c.catalog.Nodes(), Unstarted: c.catalog.Unstarted(),
 		Conflicts: c.registrar.Conflicts(), Successor: c.registrar.Successor(),
-		NoSpace: c.disk.Alarms(), KeyHistory: c.disk.KeyHistory(),
+		NoSpace: c.disk.Alarms(), NoMemory: c.memory.Alarms(), KeyHistory: c.disk.KeyHistory(),
 	}
 }
+
+// StateMemory returns the size of the records that this node's replicas must keep in memory.
+func (c *Cluster) StateMemory() int64 { return c.replicas.StateMemory() }
 
 // IsLearner reports whether the node itself is a learner.
 func (s Status) IsLearner() bool {

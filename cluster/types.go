@@ -62,6 +62,10 @@ type (
 	// MachineConfig is the configuration of a replica's machine.
 	MachineConfig = replica.MachineConfig
 
+	// MemoryError is the ErrNoSpace that names a node at its memory limit.
+	MemoryError = api.MemoryError
+	// RaftMemory has the buffer sizes of the Raft engine.
+	RaftMemory = replica.Memory
 	// DiskRoom is the space on this node's disk.
 	DiskRoom = diskspace.Usage
 	// KeyHistory is the disk space of the keys and of their history.

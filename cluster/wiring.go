@@ -17,6 +17,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
+	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/internal/system"
 	"github.com/conclavehq/conclave/cluster/transport"
 )
@@ -31,14 +32,17 @@ func (c *Cluster) assemble() {
 		Dir: cfg.dir(), Identity: c.id, PeerURL: cfg.AdvertisePeerURL, NewMachine: cfg.NewMachine,
 		Tick: cfg.Tick, HeartbeatTicks: cfg.HeartbeatTicks, ElectionTicks: cfg.ElectionTicks,
 		SnapshotEntries: cfg.SnapshotEntries, CompactionOverhead: cfg.CompactionOverhead, SnapshotBytes: cfg.SnapshotBytes,
-		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes,
+		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory,
 		Mux: c.port.Mux(), Now: cfg.Clock.Now, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
 	})
 	c.catalog = cfg.newCatalog(c.id, c.replicas)
 	c.client = peers.NewClient(cfg.network(), c.catalog, cfg.ClusterToken)
 	c.peers = peers.NewPool(c.life.running, c.client, c.replicas)
-	c.disk = diskspace.New(cfg.diskspace(stopping), c.replicas, c.catalog, c.peers)
-	c.router = router.New(stopping, c.replicas, c.catalog, c.peers, c.disk)
+	c.memory = statelimit.New(statelimit.Options{Name: cfg.Name, Limit: cfg.StateMemory, Used: c.replicas.StateMemory, Log: cfg.Log})
+	disk := cfg.diskspace(stopping)
+	disk.OnStatus = c.memory.Hear
+	c.disk = diskspace.New(disk, c.replicas, c.catalog, c.peers)
+	c.router = router.New(stopping, c.replicas, c.catalog, c.peers, statelimit.Gate{Memory: c.memory, Disk: c.disk})
 	c.leadership = leadership.New(c.replicas, c.catalog, c.peers)
 	c.members = membership.New(membership.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Router: c.router, Leadership: c.leadership,

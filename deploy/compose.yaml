@@ -13,6 +13,8 @@ x-node: &node
   image: conclave
   command: [conclave, server]
   restart: unless-stopped
+  # The node sizes its buffers from this limit; see "Sizing" in docs/operations.md.
+  deploy: {resources: {limits: {memory: 512M}}}
 
 services:
   n1:

@@ -111,8 +111,9 @@ spec:
             - {name: peer, containerPort: 7401}
             - {name: metrics, containerPort: 7403}
             - {name: etcd, containerPort: 2379}
+          # The node sizes its buffers from the limit; see "Sizing" in docs/operations.md.
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
+            requests: {cpu: 500m, memory: 2Gi}
             limits: {memory: 2Gi}
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}

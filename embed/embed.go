@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/memory"
 	"github.com/conclavehq/conclave/node"
 )
 
@@ -41,6 +43,10 @@ type Config struct {
 	ClusterToken string
 	// ClientTLS is for ClientURL and EtcdURL, PeerTLS for PeerURL, if they are https.
 	ClientTLS, PeerTLS TLS
+	// MemoryLimit is how many bytes of memory the node may use, at least 128 MiB. It sizes the
+	// node's buffers and limits its in-memory state, but does not change the program's garbage
+	// collector. Default: GOMEMLIMIT, else the limit of the cgroup, else modest buffers and no limit.
+	MemoryLimit int64
 	// Logger receives the node's log. If it is nil, only a message that ends the process is
 	// logged, to slog.Default.
 	Logger *slog.Logger
@@ -109,6 +115,9 @@ func options(ctx context.Context, cfg Config) (node.Options, error) {
 	if cfg.Dir == "" {
 		return node.Options{}, errors.New("Config.Dir is empty: specify a data directory")
 	}
+	if cfg.MemoryLimit != 0 && cfg.MemoryLimit < memory.MinLimit {
+		return node.Options{}, fmt.Errorf("Config.MemoryLimit is %d bytes: must be at least %d MiB, or 0", cfg.MemoryLimit, memory.MinLimit>>20)
+	}
 	clients, clientURL, err := listen(ctx, "Config.ClientURL", cfg.ClientURL)
 	if err != nil {
 		return node.Options{}, err
@@ -124,6 +133,9 @@ func options(ctx context.Context, cfg Config) (node.Options, error) {
 	settings.ListenPeerURLs = peerURL
 	settings.InitialCluster = cfg.InitialCluster
 	setTLS(&settings.TLS, cfg.ClientTLS, cfg.PeerTLS)
+	if cfg.MemoryLimit != 0 {
+		settings.MemoryLimit = strconv.FormatInt(cfg.MemoryLimit, 10)
+	}
 	if cfg.Name != "" {
 		settings.Name = cfg.Name
 	}

@@ -1,19 +1,14 @@
 package node
 
 import (
-	"fmt"
 	"slices"
 	"time"
-
-	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/secure"
 	"github.com/conclavehq/conclave/internal/version"
 	"github.com/conclavehq/conclave/node/internal/connlimit"
-	"github.com/conclavehq/conclave/statemachine"
-	"github.com/conclavehq/conclave/statemachine/store"
 )
 
 // clusterConfig converts the settings for the cluster.
@@ -50,7 +45,6 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		DataShards:       settings.DataShards,
 		Version:          version.Version,
 		Clock:            opts.Clock,
-		NewMachine:       newMachine(n.cache, recentBytes/(opts.Settings.DataShards+1), opts.Log),
 		SnapshotEntries:  settings.SnapshotCount,
 
 		CompactionOverhead: settings.SnapshotCatchupEntries,
@@ -68,6 +62,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 	for _, m := range members {
 		cfg.InitialCluster = append(cfg.InitialCluster, cluster.Peer{Name: m.Name, URL: m.URL})
 	}
+	n.buffers.configure(&cfg)
 	setRaftTime(&cfg, settings)
 	setBootstrap(&cfg, opts)
 	return cfg, nil
@@ -106,31 +101,4 @@ func advertisedEtcd(urls, clients []string) []string {
 		urls = slices.DeleteFunc(urls, func(u string) bool { return !config.Remote(u) })
 	}
 	return urls
-}
-
-// newMachine makes replicas that share a cache. A failed write or fsync, or damaged
-// data, ends the process at once (promise S3): even a graceful stop would build on data
-// that may be missing.
-func newMachine(cache *store.Cache, recent int, log zerolog.Logger) func(cluster.MachineConfig) cluster.Machine {
-	return func(c cluster.MachineConfig) cluster.Machine {
-		return statemachine.New(statemachine.Config{
-			Shard:     c.Shard,
-			Replica:   c.Replica,
-			Dir:       c.Dir,
-			Existing:  c.Existing,
-			SyncEvery: c.SyncEvery,
-			SyncBytes: c.SyncBytes,
-			Results:   c.Results,
-			Log:       c.Log,
-			Store: store.Options{
-				Cache:       cache,
-				RecentBytes: recent,
-				Log:         c.Log,
-				Fatal: func(reason string) {
-					log.Fatal().Uint64("shard", c.Shard).Str("dir", c.Dir).
-						Msg(fmt.Sprintf("the state on disk is unreliable: %s; exiting", reason))
-				},
-			},
-		})
-	}
 }

@@ -43,6 +43,7 @@ func (p *etcdPort) open(n *Node, opts Options) (err error) {
 		Log:       opts.Log,
 
 		ProgressEvery: opts.Settings.WatchProgressNotifyInterval,
+		Limits:        n.buffers.etcdLimits(),
 		Tuning:        tuning(&opts.Settings.Etcd),
 		Scratch:       func(bytes int64) (string, error) { return space.make(n, bytes) },
 		Size:          func() (total, deleted int64) { return n.cluster.StateBytes(), n.cluster.DeletedBytes() },

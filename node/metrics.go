@@ -33,6 +33,7 @@ func newRegistry(n *Node) *prometheus.Registry {
 			Name: "conclave_client_connections_refused_total", Help: "Client connections rejected at the connection limit.",
 		}, func() float64 { return float64(d.Rejected()) }),
 	)
+	registerMemory(registry, n)
 	return registry
 }
 
@@ -68,6 +69,8 @@ var (
 		"Minimum free disk space in bytes (--min-free-space).", nil, nil)
 	noSpaceDesc = prometheus.NewDesc("conclave_no_space",
 		"1 for each node that is low on disk space; the cluster rejects writes that grow its state.", []string{"member"}, nil)
+	noMemoryDesc = prometheus.NewDesc("conclave_no_memory",
+		"1 for each node whose in-memory state is at its limit; the cluster rejects writes that add to it.", []string{"member"}, nil)
 	keysDesc = prometheus.NewDesc("conclave_keys_bytes",
 		"Size of all keys on this node's disk.", nil, nil)
 	historyDesc = prometheus.NewDesc("conclave_history_bytes",
@@ -80,7 +83,7 @@ var (
 
 // Describe sends the descriptions of all metrics.
 func (m shardMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{appliedDesc, termDesc, leadsDesc, hasLeaderDesc, diskFreeDesc, diskLeastDesc, noSpaceDesc, successorDesc, conflictsDesc, keysDesc, historyDesc} {
+	for _, desc := range []*prometheus.Desc{appliedDesc, termDesc, leadsDesc, hasLeaderDesc, diskFreeDesc, diskLeastDesc, noSpaceDesc, noMemoryDesc, successorDesc, conflictsDesc, keysDesc, historyDesc} {
 		descs <- desc
 	}
 }
@@ -99,6 +102,8 @@ func (m shardMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for _, node := range status.Members {
 		short := slices.Contains(status.NoSpace, node.GetName())
 		metrics <- prometheus.MustNewConstMetric(noSpaceDesc, prometheus.GaugeValue, truth(short), node.GetName())
+		full := slices.Contains(status.NoMemory, node.GetName())
+		metrics <- prometheus.MustNewConstMetric(noMemoryDesc, prometheus.GaugeValue, truth(full), node.GetName())
 	}
 	for _, s := range status.Shards {
 		shard := strconv.FormatUint(s.Shard, 10)

@@ -23,15 +23,9 @@ import (
 	"github.com/conclavehq/conclave/node/internal/connlimit"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
-	"github.com/conclavehq/conclave/statemachine/store"
 )
 
 const (
-	// cacheBytes is the maximum size of the block cache that all shards share.
-	cacheBytes = store.DefaultCacheBytes
-	// recentBytes is how much recently used records all shards together may keep in
-	// memory.
-	recentBytes = 3 * store.DefaultRecentBytes
 	// stopTimeout bounds a graceful stop. After that, everything is closed.
 	stopTimeout = 10 * time.Second
 	// drainTimeout is how long calls in progress may take to end.
@@ -68,7 +62,7 @@ type Node struct {
 	limiter *connlimit.Limiter
 	debug   debugPort
 	monitor monitorPort
-	cache   *store.Cache
+	buffers *buffers
 	// secure is the TLS of the ports for clients, nil without.
 	secure *secure.Port
 	// handshakes logs those that failed.
@@ -99,15 +93,18 @@ func Start(ctx context.Context, opts Options) (*Node, error) {
 		log:     opts.Log,
 		failed:  make(chan error, 1),
 		limiter: connlimit.New(most, throttled(opts.Log)),
-		cache:   store.NewCache(cacheBytes),
+		buffers: &buffers{budget: opts.Settings.Memory(), log: opts.Log},
 
 		handshakes: throttled(opts.Log),
 		asEtcd:     opts.Settings.AsEtcd,
 		ready:      make(chan struct{}),
 	}
+	for _, warning := range n.buffers.budget.Limit.Warnings {
+		n.log.Warn().Msg(warning)
+	}
 	clients, err := n.start(ctx, opts)
 	if err != nil {
-		n.cache.Unref()
+		n.buffers.close()
 		return nil, err
 	}
 	n.serve(clients)
@@ -153,6 +150,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	if err != nil {
 		return clients, err
 	}
+	n.buffers.logBudget()
 	n.follow(opts, settings.Dir, settings.Secure)
 	if err := n.etcd.open(n, opts); err != nil {
 		return clients, errors.Join(err, n.cluster.Stop(ctx))
@@ -175,6 +173,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Metrics:  metricsHandler(registry),
 		Also:     n.etcd.mount,
 		Problems: n.problems,
+		Limits:   n.buffers.nativeLimits(),
 		Probes:   rpc.Probes{Read: n.probeRead, Corrupt: n.damaged.Load, UnreadyLearner: n.asEtcd},
 
 		AnsweredHosts: opts.Settings.AnsweredHosts(),

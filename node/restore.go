@@ -8,7 +8,6 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/statemachine/store"
 )
 
 // Restore makes the data directory of a node of a new cluster from a backup of a whole
@@ -27,20 +26,20 @@ func Offline(settings config.Server, log zerolog.Logger, prepare func(cluster.Co
 	if err != nil {
 		return err
 	}
-	cache := store.NewCache(cacheBytes)
-	defer cache.Unref()
+	buffers := &buffers{budget: settings.Memory(), log: log}
+	defer buffers.close()
 	cfg := cluster.Config{
 		Name:             settings.Name,
 		Dir:              dir,
 		AdvertisePeerURL: settings.InitialAdvertisePeerURLs,
 		ClusterToken:     settings.InitialClusterToken,
-		NewMachine:       newMachine(cache, 0, log),
 		Fatal:            func(error) {}, // no node runs
 		Log:              log,
 	}
 	for _, m := range members {
 		cfg.InitialCluster = append(cfg.InitialCluster, cluster.Peer{Name: m.Name, URL: m.URL})
 	}
+	buffers.configure(&cfg)
 	setRaftTime(&cfg, settings)
 	return prepare(cfg)
 }

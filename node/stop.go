@@ -37,7 +37,7 @@ func (n *Node) stop(ctx context.Context) error {
 	n.etcd.api.Close()
 	n.rights.close()
 	n.serving.Wait()
-	n.cache.Unref()
+	n.buffers.close()
 	return err
 }
 

@@ -177,10 +177,11 @@ var (
 )
 
 // ErrNoSpace is returned when a node's disk is too full for a request that would
-// grow the state or delete much at once. Deleted data takes room until it is
-// compacted, so delete in parts and compact after each. The request had no
-// effect. Calls are not retried, because making room may take an operator;
-// RetryAfter is how long to wait before trying again.
+// grow the state or delete much at once, or when a node is at its memory limit and
+// the request would add jobs, locks, sessions or leased keys. The message says which.
+// Deleted data takes room until it is compacted, so delete in parts and compact after
+// each. The request had no effect. Calls are not retried, because making room may take
+// an operator; RetryAfter is how long to wait before trying again.
 var ErrNoSpace = newSentinel("a node is low on disk space", reasonNoSpace)
 
 // Cluster and connection errors. Calls that can be repeated safely retry all but

@@ -44,6 +44,8 @@ type Config struct {
 	// FeedBuffer is how many events a subscription may have pending. Zero means
 	// feed.DefaultBuffer.
 	FeedBuffer int
+	// FeedBytes limits the size of those events. Zero means 16 MiB.
+	FeedBytes int
 
 	// Results, if not nil, is called by Update after the commit, once per entry, with
 	// the results of its commands in order. It must not block. The batch ID is that of

@@ -53,7 +53,7 @@ func New(config Config) *Machine {
 	return &Machine{
 		config:   config,
 		dir:      directory{path: config.Dir, existing: config.Existing},
-		feed:     feed.New(config.FeedBuffer),
+		feed:     feed.NewSized(config.FeedBuffer, config.FeedBytes),
 		due:      newDueTable(),
 		leaseDue: newDueTable(),
 		wakes:    newDueTable(),

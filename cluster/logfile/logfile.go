@@ -18,7 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/vfs"
 )
 
-// BufferBytes is how much of the log one file has, and one table in memory.
+// BufferBytes is the most that one file has of the log, and one table in memory.
 const BufferBytes = 32 << 20
 
 // fileBytes is the initial size of a file: what Pebble reserves for it, a tenth more

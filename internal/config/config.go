@@ -92,6 +92,10 @@ type Server struct {
 	// least 256 MiB and at most 1 GiB, and never more than a quarter.
 	MinFreeSpace string `flag:"min-free-space"`
 
+	// MemoryLimit is how much memory the node may use: a number of bytes ("512MiB"), or "auto"
+	// for GOMEMLIMIT, else the limit of the cgroup, else none.
+	MemoryLimit string `flag:"memory-limit"`
+
 	// QuotaBackendBytes bounds the state on a node's disk: with more, the cluster refuses
 	// writes that grow it. Default: no bound but the disk's.
 	QuotaBackendBytes int64 `flag:"quota-backend-bytes"`
@@ -154,6 +158,7 @@ func Default() Server {
 		HeartbeatInterval:   60,
 		ElectionTimeout:     600,
 		SnapshotCount:       20_000,
+		MemoryLimit:         "auto",
 		MinFreeSpace:        "auto",
 
 		WatchProgressNotifyInterval: 10 * time.Minute,

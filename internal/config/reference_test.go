@@ -23,7 +23,7 @@ var flagGroups = []struct{ title, flags string }{
 	{"Discovery", `discovery-srv discovery-srv-name discovery-endpoints discovery-token discovery-user discovery-password
 		discovery-cacert discovery-cert discovery-key discovery-insecure-transport discovery-insecure-skip-tls-verify discovery`},
 	{"Raft timeouts and log compaction", "heartbeat-interval election-timeout snapshot-count snapshot-catchup-entries"},
-	{"Disk space, history compaction and corruption checks", `min-free-space quota-backend-bytes auto-compaction-mode
+	{"Memory, disk space, history compaction and corruption checks", `min-free-space memory-limit quota-backend-bytes auto-compaction-mode
 		auto-compaction-retention corrupt-check-time compact-hash-check-time`},
 	{"Client TLS and mTLS", `cert-file key-file trusted-ca-file client-cert-auth client-crl-file client-cert-allowed-cn
 		client-cert-allowed-hostname auto-tls`},

@@ -158,6 +158,9 @@ func (s *Server) checkNumbers() error {
 	if err := s.Etcd.check(); err != nil {
 		return err
 	}
+	if _, err := memoryLimit(s.MemoryLimit); err != nil {
+		return err
+	}
 	_, err := leastRoom(s.MinFreeSpace)
 	return err
 }

@@ -22,7 +22,8 @@ var clusterOrder = []struct {
 	{"catalog", "api datadir replica"},
 	{"peers", "api datadir replica catalog"},
 	{"diskspace", "api datadir replica catalog peers"},
-	{"router", "api replica catalog peers diskspace"},
+	{"statelimit", "api replica diskspace"},
+	{"router", "api replica catalog peers statelimit"},
 	{"leadership", "api replica catalog peers"},
 	{"membership", "api replica catalog peers router leadership"},
 	{"registration", "api datadir replica catalog peers router"},
@@ -30,7 +31,7 @@ var clusterOrder = []struct {
 	{"recovery", "api datadir replica catalog peers"},
 	{"backups", "api replica catalog diskspace router system recovery"},
 	{"bootstrap", "api datadir catalog peers"},
-	{"peerport", "api replica catalog peers diskspace router leadership registration recovery bootstrap"},
+	{"peerport", "api replica catalog peers diskspace statelimit router leadership registration recovery bootstrap"},
 }
 
 func TestClusterImportOrder(t *testing.T) {

@@ -106,8 +106,11 @@ func From(err error) *Error {
 		f.Info.RetryAfter = durationpb.New(overloadPause)
 		return f
 	case errors.Is(err, cluster.ErrNoSpace):
-		f := New(conclavev1.ErrorReason_ERROR_REASON_NO_SPACE,
-			"the request had no effect, because a node is low on disk space or over its quota; compact, delete in batches (deleted data uses space until it is compacted), or free disk space: `conclave endpoint status` names the node")
+		cause := "a node is low on disk space or over its quota; compact, delete in batches (deleted data uses space until it is compacted), or free disk space: `conclave endpoint status` names the node"
+		if full, ok := errors.AsType[*cluster.MemoryError](err); ok {
+			cause = full.Error()
+		}
+		f := New(conclavev1.ErrorReason_ERROR_REASON_NO_SPACE, "the request had no effect, because %s", cause)
 		f.Info.RetryAfter = durationpb.New(noSpacePause)
 		return f
 	case errors.Is(err, cluster.ErrTooLarge):

@@ -132,6 +132,10 @@ func (s *Server) explain(ctx context.Context, err error) error {
 	case errors.Is(err, cluster.ErrOverloaded):
 		return rpctypes.ErrGRPCRequestTooManyRequests
 	case errors.Is(err, cluster.ErrNoSpace):
+		if full, ok := errors.AsType[*cluster.MemoryError](err); ok {
+			// etcd's text alone would send the operator to compact and defragment.
+			return status.Errorf(codes.ResourceExhausted, "%s: %s", rpctypes.ErrNoSpace, full)
+		}
 		return rpctypes.ErrGRPCNoSpace
 	case errors.Is(err, cluster.ErrTooLarge):
 		return rpctypes.ErrGRPCRequestTooLarge

@@ -57,11 +57,15 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	for _, alarm := range m.alarms() {
 		res.Errors = append(res.Errors, alarm.String())
 	}
+	for _, node := range m.cluster.Status().NoMemory {
+		res.Errors = append(res.Errors, (&cluster.MemoryError{Node: node}).Error())
+	}
 	return res, nil
 }
 
-// Alarm lists the nodes that are low on disk or over their quota. Such an alarm ends by itself
-// when its cause does, and cannot be raised. Disarming it defragments the affected nodes at once.
+// Alarm lists the nodes that are low on disk or memory, or over their quota. Such an alarm ends by
+// itself when its cause does, and cannot be raised. Disarming it defragments the nodes
+// that lack disk space.
 // There is no alarm for a damaged store, which stops its node.
 func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if req.GetAction() == pb.AlarmRequest_ACTIVATE && req.GetAlarm() != pb.AlarmType_NONE {
@@ -112,7 +116,7 @@ func (s *Server) alarms() []*pb.AlarmMember {
 	now := s.cluster.Status()
 	var alarms []*pb.AlarmMember
 	for _, node := range now.Members {
-		if slices.Contains(now.NoSpace, node.GetName()) {
+		if slices.Contains(now.NoSpace, node.GetName()) || slices.Contains(now.NoMemory, node.GetName()) {
 			alarms = append(alarms, &pb.AlarmMember{MemberID: cluster.MemberID(now.ClusterID, node.GetReplicaId()), Alarm: pb.AlarmType_NOSPACE})
 		}
 	}

@@ -119,7 +119,11 @@ func (s *Server) explain(ctx context.Context, err error) *fault {
 	case errors.Is(err, cluster.ErrOverloaded):
 		return fail(codeRaftInternal, "etcdserver: too many requests", 0)
 	case errors.Is(err, cluster.ErrNoSpace):
-		return fail(codeRaftInternal, "etcdserver: mvcc: database space exceeded", 0)
+		cause := "etcdserver: mvcc: database space exceeded"
+		if full, ok := errors.AsType[*cluster.MemoryError](err); ok {
+			cause += ": " + full.Error()
+		}
+		return fail(codeRaftInternal, cause, 0)
 	case errors.Is(err, cluster.ErrTooLarge):
 		return fail(codeRaftInternal, "etcdserver: request is too large", 0)
 	case errors.Is(err, cluster.ErrOutcomeUnknown), errors.Is(err, cluster.ErrNoLeader),

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -10,7 +11,7 @@ import (
 // DefaultBuffer is how many events a subscription may have pending.
 const DefaultBuffer = 4096
 
-// maxPendingBytes is how many bytes of events a subscription may have pending.
+// maxPendingBytes is how many bytes of events a subscription may have pending by default.
 const maxPendingBytes = 16 << 20
 
 // Progress is the revision that a namespace has reached.
@@ -24,7 +25,7 @@ type Progress struct {
 
 // Feed distributes the committed events of one shard. Use New to create one.
 type Feed struct {
-	buffer int
+	buffer, bufferBytes int
 
 	mu struct {
 		sync.Mutex
@@ -53,11 +54,14 @@ type topic struct {
 
 // New returns a feed whose subscriptions have up to buffer pending events each; 0 means
 // DefaultBuffer.
-func New(buffer int) *Feed {
+func New(buffer int) *Feed { return NewSized(buffer, 0) }
+
+// NewSized is New with a limit on the size of a subscription's pending events; 0 means 16 MiB.
+func NewSized(buffer, bytes int) *Feed {
 	if buffer <= 0 {
 		buffer = DefaultBuffer
 	}
-	f := &Feed{buffer: buffer}
+	f := &Feed{buffer: buffer, bufferBytes: cmp.Or(bytes, maxPendingBytes)}
 	f.mu.revisions = map[uint32]int64{}
 	f.mu.topics = map[Filter]*topic{}
 	f.mu.ranges = map[uint32]*ranges{}

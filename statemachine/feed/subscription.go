@@ -152,7 +152,7 @@ func (s *Subscription) deliver(c chunk) {
 	}
 	// An empty buffer accepts a publication of any size. Otherwise its subscriber could
 	// never catch up.
-	full := s.mu.count+len(c.events) > s.feed.buffer || s.mu.bytes+c.bytes > maxPendingBytes
+	full := s.mu.count+len(c.events) > s.feed.buffer || s.mu.bytes+c.bytes > s.feed.bufferBytes
 	if s.mu.count > 0 && full || !s.budget.Reserve(1, c.bytes) {
 		s.interruptLocked(ErrLagging, c.events[0].GetRevision()-1)
 		return

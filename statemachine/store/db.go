@@ -45,6 +45,8 @@ type DB struct {
 	aside    uint32
 	// hotRecords is the size of hot after the last commit, for metrics.
 	hotRecords atomic.Int64
+	// hotBytes estimates the memory that hot takes.
+	hotBytes atomic.Int64
 
 	// syncing is held while commits are made durable. unsynced is false if all of them
 	// are.
@@ -141,7 +143,9 @@ func (d *DB) loadHot() error {
 			return errors.Join(err, iter.Close())
 		}
 		name := string(key)
-		d.hot.Load(name, &hotRecord{key: name, value: clone(value)})
+		value = clone(value)
+		d.hot.Load(name, &hotRecord{key: name, value: value})
+		d.hotBytes.Add(hotSize(name, value))
 		valid = iter.Next()
 	}
 	d.hotRecords.Store(int64(d.hot.Len()))

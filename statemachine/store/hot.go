@@ -48,6 +48,7 @@ func (b *Batch) setHot(record *hotRecord, value []byte, persist bool) {
 
 // replaceHot changes a record's value, and adds it to the map or removes it if needed.
 func (b *Batch) replaceHot(record *hotRecord, value []byte) {
+	b.db.hotBytes.Add(hotSize(record.key, value) - hotSize(record.key, record.value))
 	switch {
 	case value == nil:
 		b.db.hot.Delete(record.key)

@@ -12,7 +12,7 @@ import (
 )
 
 // DefaultMemTableBytes is the default size of a memtable. A table starts small and
-// grows to this size, and up to four exist while the disk is behind. With 16 MiB,
+// grows to this size, and up to three exist while the disk is behind. With 16 MiB,
 // flushing and compacting are a third of the cost of a small write. After a crash, the
 // content of the memtables is replayed.
 const DefaultMemTableBytes = 64 << 20
@@ -82,7 +82,7 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 		// The Raft log has every commit until Sync has made it durable here.
 		DisableWAL:                  true,
 		MemTableSize:                memTable,
-		MemTableStopWritesThreshold: 4,
+		MemTableStopWritesThreshold: 3,
 		MaxManifestFileSize:         maxManifestBytes,
 		// Compactions of several shards share few cores with apply.
 		CompactionConcurrencyRange: func() (lower, upper int) { return 1, 1 },

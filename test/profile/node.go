@@ -38,7 +38,9 @@ func (n *Node) URL(port Port) string { return n.urls[port] }
 
 // Start starts a node that is not running. It does not wait; WaitReady does.
 func (n *Node) Start() error {
-	process, err := launch.Start(exec.Command(n.Binary, n.args...))
+	cmd := exec.Command(n.Binary, n.args...)
+	cmd.Env = append(launch.Environment(), "GOMEMLIMIT="+MemoryLimit)
+	process, err := launch.Start(cmd)
 	if err != nil {
 		return fmt.Errorf("starting %s: %w", n.Name, err)
 	}

@@ -1,7 +1,7 @@
 // Package profile defines the production profile, in which tests run Conclave the way
 // it is deployed: the static binary, three nodes, mutual TLS for clients and peers,
 // authentication with the smallest role for each task, password logins whose tokens
-// expire within seconds, auto-compaction, and clients on both ports.
+// expire within seconds, auto-compaction, a memory limit, and clients on both ports.
 //
 // [Profile], [Task] and [User] are the definition, for nodes on any network. [Cluster]
 // runs it on loopback.
@@ -32,6 +32,9 @@ const (
 	TokenTTL = 3 * time.Second
 	// Retention is how much history auto-compaction keeps, and how often it runs.
 	Retention = 20 * time.Second
+	// MemoryLimit is the limit of each node of a [Cluster]. It is set as GOMEMLIMIT, because the
+	// releases do not have --memory-limit.
+	MemoryLimit = "512MiB"
 
 	// validity is how long certificates are valid before and after their creation. It
 	// exceeds the sum of the wall-clock jumps in a fault run.

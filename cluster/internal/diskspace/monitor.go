@@ -32,6 +32,8 @@ type Options struct {
 	Quota int64
 	// HistoryBounded is set if the key history is compacted regularly.
 	HistoryBounded bool
+	// OnStatus receives each status that WatchPeer gets, so that one poll serves other components too.
+	OnStatus func(node string, status *peerv1.StatusResponse)
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context
 	Log      zerolog.Logger

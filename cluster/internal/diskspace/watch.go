@@ -139,6 +139,7 @@ func (m *Monitor) poll(ctx context.Context, p *peers.Peer) error {
 	if err != nil {
 		return err
 	}
+	m.opts.OnStatus(p.Name(), answer)
 	m.ledger.setSpare(p.Name(), answer.SpareBytes, time.Now())
 	m.setShort(p.Name(), answer.GetNoSpace(), reportLasts)
 	return nil

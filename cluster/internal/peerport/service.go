@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
+	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/leader"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
@@ -22,6 +23,7 @@ type Node struct {
 	Replicas   *replica.Host
 	Catalog    *catalog.Catalog
 	Disk       *diskspace.Monitor
+	Memory     *statelimit.Monitor
 	Router     *router.Router
 	Leadership *leadership.Transfers
 	Registrar  *registration.Registrar
@@ -64,6 +66,7 @@ func (s service) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1
 	if err := s.node.Disk.ServeStatus(ctx, req, response); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
+	response.MemoryPressure = s.node.Memory.Pressure()
 	for _, r := range s.node.Replicas.All() {
 		info, _ := r.Leadership()
 		response.Shards = append(response.Shards, &peerv1.ShardStatus{

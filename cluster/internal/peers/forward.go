@@ -270,6 +270,9 @@ func decodeOutcome(outcome *peerv1.Outcome) (*logv1.Result, error) {
 	case peerv1.Outcome_STATUS_OVERLOADED:
 		return nil, api.ErrOverloaded
 	case peerv1.Outcome_STATUS_NO_SPACE:
+		if node := outcome.GetMemoryNode(); node != "" {
+			return nil, &api.MemoryError{Node: node}
+		}
 		return nil, api.ErrNoSpace
 	default:
 		return nil, api.ErrOutcomeUnknown

@@ -33,7 +33,7 @@ const readBytes = 8 << 20
 func openSurvivor(opts *Options, id *datadir.Identity, shard uint64) (*survivor, error) {
 	r := &survivor{shard: shard, Machine: opts.NewMachine(replica.MachineConfig{
 		Shard: shard, Replica: id.ReplicaID, Dir: opts.Dir.State(shard, id.ReplicaID), Existing: true,
-		Results: func(uint64, []*logv1.Result) {}, Log: opts.Log,
+		Results: func(uint64, []*logv1.Result) {}, DataShards: len(id.DataShards), Log: opts.Log,
 	})}
 	if _, err := r.Machine.Open(make(chan struct{})); err != nil {
 		return nil, fmt.Errorf("cannot open the state of shard %d: %w", shard, err)

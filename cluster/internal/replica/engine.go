@@ -69,3 +69,23 @@ func HostConfig(dir datadir.Dir, id datadir.Identity, peerURL string, tick time.
 		},
 	}
 }
+
+// Memory has the buffer sizes of the Raft engine in bytes. They may change between starts. Zero
+// means the largest size.
+type Memory struct {
+	// LogBuffer is the size of a memtable of the Raft log.
+	LogBuffer int64
+	// Unapplied limits the log entries that a replica keeps in memory. It must exceed the largest entry.
+	Unapplied int64
+	// Queue limits the messages that wait to be sent to a node, or to be handled by a replica.
+	Queue int64
+}
+
+func (m Memory) apply(to *config.NodeHostConfig) {
+	if m.LogBuffer > 0 {
+		to.Expert.LogDB.KVWriteBufferSize = uint64(m.LogBuffer)
+	}
+	if m.Queue > 0 {
+		to.MaxSendQueueSize, to.MaxReceiveQueueSize = uint64(m.Queue), uint64(m.Queue)
+	}
+}

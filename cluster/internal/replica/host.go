@@ -28,6 +28,7 @@ type Options struct {
 	SnapshotEntries, CompactionOverhead uint64
 	SnapshotBytes                       int64
 	MaxQueuedOps, MaxQueuedBytes        int
+	Memory                              Memory
 
 	// Mux is the peer port.
 	Mux *transport.Mux
@@ -97,6 +98,7 @@ func (h *Host) DeleteLeftovers() error {
 func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *transport.Registry) error {
 	nodeHost, err := openHost(h.opts.Dir, func() (*dragonboat.NodeHost, error) {
 		config := HostConfig(h.opts.Dir, h.opts.Identity, h.opts.PeerURL, h.opts.Tick)
+		h.opts.Memory.apply(&config)
 		config.RaftEventListener = leaderEvents{h}
 		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = factory, registry
 		return dragonboat.NewNodeHost(config)

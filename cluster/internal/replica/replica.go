@@ -58,7 +58,7 @@ func newReplica(h *Host, shard uint64) *Replica {
 	})
 	machine := opts.NewMachine(MachineConfig{
 		Shard: shard, Replica: r.id, Dir: opts.Dir.State(shard, r.id), Existing: opts.Identity.Complete,
-		SyncEvery: opts.SnapshotEntries, SyncBytes: opts.SnapshotBytes,
+		SyncEvery: opts.SnapshotEntries, SyncBytes: opts.SnapshotBytes, DataShards: len(opts.Identity.DataShards),
 		Results: func(batchID uint64, results []*logv1.Result) { r.asLeader.Applied(batchID, results) },
 		Log:     r.log,
 	})

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -48,7 +49,7 @@ func (r *Replica) start(ctx context.Context) error {
 				HeartbeatRTT: opts.HeartbeatTicks, ElectionRTT: opts.ElectionTicks,
 				SnapshotEntries: 0, CompactionOverhead: opts.CompactionOverhead, // keepLog compacts the log
 				SnapshotCompressionType: config.Snappy,
-				MaxInMemLogSize:         128 << 20,
+				MaxInMemLogSize:         uint64(cmp.Or(opts.Memory.Unapplied, 128<<20)),
 			})
 	})
 	if err != nil {

@@ -87,7 +87,7 @@ func (r *round) local(ctx context.Context, open []submission) {
 	for i, p := range open {
 		commands[i] = p.command
 	}
-	places, err := r.router.disk.Submit(r.replica, make([]leader.Place, 0, len(open)), commands)
+	places, err := r.router.gate.Submit(r.replica, make([]leader.Place, 0, len(open)), commands)
 	if err != nil {
 		for _, p := range open {
 			r.record(p, api.Outcome{Err: err})

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
-	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 )
 
 // Router routes commands and queries. It is safe for concurrent use.
@@ -15,7 +15,7 @@ type Router struct {
 	replicas *replica.Host
 	catalog  *catalog.Catalog
 	peers    *peers.Pool
-	disk     *diskspace.Monitor
+	gate     statelimit.Gate
 	stopping context.Context
 
 	// draining is closed when other nodes should end their streams of commands, and streams
@@ -25,6 +25,6 @@ type Router struct {
 }
 
 // New returns a router. Its calls return api.ErrStopped once stopping is done.
-func New(stopping context.Context, replicas *replica.Host, known *catalog.Catalog, pool *peers.Pool, disk *diskspace.Monitor) *Router {
-	return &Router{replicas: replicas, catalog: known, peers: pool, disk: disk, stopping: stopping, draining: make(chan struct{})}
+func New(stopping context.Context, replicas *replica.Host, known *catalog.Catalog, pool *peers.Pool, gate statelimit.Gate) *Router {
+	return &Router{replicas: replicas, catalog: known, peers: pool, gate: gate, stopping: stopping, draining: make(chan struct{})}
 }

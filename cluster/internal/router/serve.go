@@ -145,7 +145,7 @@ func (r *Router) submit(parts []part, shard uint64, proposals []*peerv1.Proposal
 	places, err := []leader.Place(nil), leader.ErrNotApplied
 	if shard == api.SystemShard || r.catalog.KnowsFormat() {
 		if local, ok := r.replicas.Replica(shard); ok {
-			places, err = r.disk.Submit(local, nil, commands)
+			places, err = r.gate.Submit(local, nil, commands)
 		}
 	}
 	if err != nil {
@@ -200,6 +200,9 @@ func (p *part) outcomes() []*peerv1.Outcome {
 		outcomes[i] = &peerv1.Outcome{CallId: call, Result: result, Status: outcomeStatus(err)}
 		if err != nil {
 			outcomes[i].Detail = err.Error()
+		}
+		if full, ok := errors.AsType[*api.MemoryError](err); ok {
+			outcomes[i].MemoryNode = full.Node
 		}
 	}
 	return outcomes

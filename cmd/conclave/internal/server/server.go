@@ -83,7 +83,7 @@ func addRun(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 		// Dependencies write to the standard logger.
 		log.SetFlags(0)
 		log.SetOutput(node.StandardLog(logger))
-		keepGCHeadroom()
+		settings.Memory().TuneGC()
 		if settings.ListenDebugURL == "" {
 			// A program that links the profiles samples its allocations, even if it
 			// does not serve them.

@@ -25,7 +25,7 @@ import (
 // newNode holds the flags that describe a node restored from a backup. They have the same names as
 // in the server and in etcdutl.
 type newNode struct {
-	dir, name, cluster, token, peerURL string
+	dir, name, cluster, token, peerURL, memoryLimit string
 }
 
 func (n *newNode) flags(flags *pflag.FlagSet) {
@@ -35,6 +35,7 @@ func (n *newNode) flags(flags *pflag.FlagSet) {
 	flags.StringVar(&n.cluster, "initial-cluster", "", "with --data-dir: all nodes of the new cluster, as NAME=URL,… (default: only this node)")
 	flags.StringVar(&n.token, "initial-cluster-token", d.InitialClusterToken, "with --data-dir: token that identifies the new cluster")
 	flags.StringVar(&n.peerURL, "initial-advertise-peer-urls", "", "with --data-dir: the node's peer URL (default: its URL in --initial-cluster)")
+	flags.StringVar(&n.memoryLimit, "memory-limit", d.MemoryLimit, "with --data-dir: memory that the restore may use, as for the server")
 }
 
 // settings returns the flags as those of a server.
@@ -42,6 +43,7 @@ func (n *newNode) settings() (config.Server, error) {
 	settings := config.Default()
 	settings.DataDir, settings.Name, settings.InitialCluster = n.dir, n.name, n.cluster
 	settings.InitialClusterToken, settings.InitialAdvertisePeerURLs = n.token, n.peerURL
+	settings.MemoryLimit = n.memoryLimit
 	for _, member := range strings.Split(n.cluster, ",") {
 		if name, url, _ := strings.Cut(member, "="); name == n.name && n.peerURL == "" {
 			settings.InitialAdvertisePeerURLs = url
@@ -56,6 +58,7 @@ func restoreAll(ctx context.Context, a *cli.App, path string, n newNode) error {
 	if err != nil {
 		return cli.AsUsage(err)
 	}
+	settings.Memory().TuneGC()
 	file, err := os.Open(path)
 	if err != nil {
 		return err
@@ -89,6 +92,7 @@ func restoreEtcd(ctx context.Context, a *cli.App, path string, n newNode) error 
 	if err != nil {
 		return cli.AsUsage(err)
 	}
+	settings.Memory().TuneGC()
 	failures := fatalLogger(a)
 	log.SetOutput(node.StandardLog(failures))
 	warnings := zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, level zerolog.Level, text string) {

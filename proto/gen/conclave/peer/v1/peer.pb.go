@@ -24,6 +24,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// MemoryPressure compares the state that a node must keep in memory with its limit.
+type MemoryPressure int32
+
+const (
+	// The state is below the limit, or there is no limit.
+	MemoryPressure_MEMORY_PRESSURE_UNSPECIFIED MemoryPressure = 0
+	// Leaders reject commands that grow that state, except new leases.
+	MemoryPressure_MEMORY_PRESSURE_FULL MemoryPressure = 1
+	// Leaders reject new leases, too.
+	MemoryPressure_MEMORY_PRESSURE_CRITICAL MemoryPressure = 2
+)
+
+// Enum value maps for MemoryPressure.
+var (
+	MemoryPressure_name = map[int32]string{
+		0: "MEMORY_PRESSURE_UNSPECIFIED",
+		1: "MEMORY_PRESSURE_FULL",
+		2: "MEMORY_PRESSURE_CRITICAL",
+	}
+	MemoryPressure_value = map[string]int32{
+		"MEMORY_PRESSURE_UNSPECIFIED": 0,
+		"MEMORY_PRESSURE_FULL":        1,
+		"MEMORY_PRESSURE_CRITICAL":    2,
+	}
+)
+
+func (x MemoryPressure) Enum() *MemoryPressure {
+	p := new(MemoryPressure)
+	*p = x
+	return p
+}
+
+func (x MemoryPressure) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MemoryPressure) Descriptor() protoreflect.EnumDescriptor {
+	return file_conclave_peer_v1_peer_proto_enumTypes[0].Descriptor()
+}
+
+func (MemoryPressure) Type() protoreflect.EnumType {
+	return &file_conclave_peer_v1_peer_proto_enumTypes[0]
+}
+
+func (x MemoryPressure) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MemoryPressure.Descriptor instead.
+func (MemoryPressure) EnumDescriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
 type Outcome_Status int32
 
 const (
@@ -35,7 +88,7 @@ const (
 	Outcome_STATUS_OVERLOADED Outcome_Status = 3
 	// Not known whether it was or will be applied.
 	Outcome_STATUS_UNKNOWN Outcome_Status = 4
-	// Certainly not applied: a node's disk has too little room.
+	// Certainly not applied: a node has too little disk space or memory.
 	Outcome_STATUS_NO_SPACE Outcome_Status = 5
 )
 
@@ -70,11 +123,11 @@ func (x Outcome_Status) String() string {
 }
 
 func (Outcome_Status) Descriptor() protoreflect.EnumDescriptor {
-	return file_conclave_peer_v1_peer_proto_enumTypes[0].Descriptor()
+	return file_conclave_peer_v1_peer_proto_enumTypes[1].Descriptor()
 }
 
 func (Outcome_Status) Type() protoreflect.EnumType {
-	return &file_conclave_peer_v1_peer_proto_enumTypes[0]
+	return &file_conclave_peer_v1_peer_proto_enumTypes[1]
 }
 
 func (x Outcome_Status) Number() protoreflect.EnumNumber {
@@ -250,8 +303,10 @@ type Outcome struct {
 	CallId uint64                 `protobuf:"varint,1,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
 	Status Outcome_Status         `protobuf:"varint,2,opt,name=status,proto3,enum=conclave.peer.v1.Outcome_Status" json:"status,omitempty"`
 	// An encoded conclave.log.v1.Result.
-	Result        []byte `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`
-	Detail        string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	Result []byte `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`
+	Detail string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	// With STATUS_NO_SPACE: the node that is at its memory limit, if that is the cause.
+	MemoryNode    string `protobuf:"bytes,5,opt,name=memory_node,json=memoryNode,proto3" json:"memory_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -310,6 +365,13 @@ func (x *Outcome) GetResult() []byte {
 func (x *Outcome) GetDetail() string {
 	if x != nil {
 		return x.Detail
+	}
+	return ""
+}
+
+func (x *Outcome) GetMemoryNode() string {
+	if x != nil {
+		return x.MemoryNode
 	}
 	return ""
 }
@@ -841,9 +903,10 @@ type StatusResponse struct {
 	SnapshotBytes int64 `protobuf:"varint,7,opt,name=snapshot_bytes,json=snapshotBytes,proto3" json:"snapshot_bytes,omitempty"`
 	// Where etcd's clients reach the node on the port for them. Empty if there is none that
 	// other machines could use; then client_urls serve them.
-	EtcdUrls      []string `protobuf:"bytes,8,rep,name=etcd_urls,json=etcdUrls,proto3" json:"etcd_urls,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	EtcdUrls       []string       `protobuf:"bytes,8,rep,name=etcd_urls,json=etcdUrls,proto3" json:"etcd_urls,omitempty"`
+	MemoryPressure MemoryPressure `protobuf:"varint,9,opt,name=memory_pressure,json=memoryPressure,proto3,enum=conclave.peer.v1.MemoryPressure" json:"memory_pressure,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -930,6 +993,13 @@ func (x *StatusResponse) GetEtcdUrls() []string {
 		return x.EtcdUrls
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetMemoryPressure() MemoryPressure {
+	if x != nil {
+		return x.MemoryPressure
+	}
+	return MemoryPressure_MEMORY_PRESSURE_UNSPECIFIED
 }
 
 type ShardStatus struct {
@@ -1109,12 +1179,14 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\acommand\x18\x03 \x01(\fR\acommand\"d\n" +
 	"\x0fProposeResponse\x125\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x19.conclave.peer.v1.OutcomeR\boutcomes\x12\x1a\n" +
-	"\bstopping\x18\x02 \x01(\bR\bstopping\"\x95\x02\n" +
+	"\bstopping\x18\x02 \x01(\bR\bstopping\"\xb6\x02\n" +
 	"\aOutcome\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\x04R\x06callId\x128\n" +
 	"\x06status\x18\x02 \x01(\x0e2 .conclave.peer.v1.Outcome.StatusR\x06status\x12\x16\n" +
 	"\x06result\x18\x03 \x01(\fR\x06result\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail\"\x86\x01\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x1f\n" +
+	"\vmemory_node\x18\x05 \x01(\tR\n" +
+	"memoryNode\"\x86\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x15\n" +
@@ -1173,7 +1245,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xa9\x02\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xf4\x02\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -1184,7 +1256,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\vspare_bytes\x18\x06 \x01(\x03H\x00R\n" +
 	"spareBytes\x88\x01\x01\x12%\n" +
 	"\x0esnapshot_bytes\x18\a \x01(\x03R\rsnapshotBytes\x12\x1b\n" +
-	"\tetcd_urls\x18\b \x03(\tR\betcdUrlsB\x0e\n" +
+	"\tetcd_urls\x18\b \x03(\tR\betcdUrls\x12I\n" +
+	"\x0fmemory_pressure\x18\t \x01(\x0e2 .conclave.peer.v1.MemoryPressureR\x0ememoryPressureB\x0e\n" +
 	"\f_spare_bytes\"\xaa\x01\n" +
 	"\vShardStatus\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12#\n" +
@@ -1195,7 +1268,11 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x15TransferLeaderRequest\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\"\n" +
 	"\rto_replica_id\x18\x02 \x01(\x04R\vtoReplicaId\"\x18\n" +
-	"\x16TransferLeaderResponse2\xad\x03\n" +
+	"\x16TransferLeaderResponse*i\n" +
+	"\x0eMemoryPressure\x12\x1f\n" +
+	"\x1bMEMORY_PRESSURE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14MEMORY_PRESSURE_FULL\x10\x01\x12\x1c\n" +
+	"\x18MEMORY_PRESSURE_CRITICAL\x10\x022\xad\x03\n" +
 	"\vPeerService\x12R\n" +
 	"\aPropose\x12 .conclave.peer.v1.ProposeRequest\x1a!.conclave.peer.v1.ProposeResponse(\x010\x01\x12Q\n" +
 	"\bIdentify\x12!.conclave.peer.v1.IdentifyRequest\x1a\".conclave.peer.v1.IdentifyResponse\x12E\n" +
@@ -1216,47 +1293,49 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_conclave_peer_v1_peer_proto_rawDescData
 }
 
-var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
-	(Outcome_Status)(0),            // 0: conclave.peer.v1.Outcome.Status
-	(*ProposeRequest)(nil),         // 1: conclave.peer.v1.ProposeRequest
-	(*Proposal)(nil),               // 2: conclave.peer.v1.Proposal
-	(*ProposeResponse)(nil),        // 3: conclave.peer.v1.ProposeResponse
-	(*Outcome)(nil),                // 4: conclave.peer.v1.Outcome
-	(*IdentifyRequest)(nil),        // 5: conclave.peer.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),       // 6: conclave.peer.v1.IdentifyResponse
-	(*IdentifiedNode)(nil),         // 7: conclave.peer.v1.IdentifiedNode
-	(*HashRequest)(nil),            // 8: conclave.peer.v1.HashRequest
-	(*HashResponse)(nil),           // 9: conclave.peer.v1.HashResponse
-	(*StatusRequest)(nil),          // 10: conclave.peer.v1.StatusRequest
-	(*StatusResponse)(nil),         // 11: conclave.peer.v1.StatusResponse
-	(*ShardStatus)(nil),            // 12: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 13: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 14: conclave.peer.v1.TransferLeaderResponse
+	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
+	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
+	(*ProposeRequest)(nil),         // 2: conclave.peer.v1.ProposeRequest
+	(*Proposal)(nil),               // 3: conclave.peer.v1.Proposal
+	(*ProposeResponse)(nil),        // 4: conclave.peer.v1.ProposeResponse
+	(*Outcome)(nil),                // 5: conclave.peer.v1.Outcome
+	(*IdentifyRequest)(nil),        // 6: conclave.peer.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),       // 7: conclave.peer.v1.IdentifyResponse
+	(*IdentifiedNode)(nil),         // 8: conclave.peer.v1.IdentifiedNode
+	(*HashRequest)(nil),            // 9: conclave.peer.v1.HashRequest
+	(*HashResponse)(nil),           // 10: conclave.peer.v1.HashResponse
+	(*StatusRequest)(nil),          // 11: conclave.peer.v1.StatusRequest
+	(*StatusResponse)(nil),         // 12: conclave.peer.v1.StatusResponse
+	(*ShardStatus)(nil),            // 13: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 14: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 15: conclave.peer.v1.TransferLeaderResponse
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
-	2,  // 0: conclave.peer.v1.ProposeRequest.proposals:type_name -> conclave.peer.v1.Proposal
-	4,  // 1: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
-	0,  // 2: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
-	7,  // 3: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
-	7,  // 4: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	12, // 5: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
-	1,  // 6: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	5,  // 7: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	8,  // 8: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	10, // 9: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	13, // 10: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	3,  // 11: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	6,  // 12: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	9,  // 13: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	11, // 14: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	14, // 15: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	11, // [11:16] is the sub-list for method output_type
-	6,  // [6:11] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	3,  // 0: conclave.peer.v1.ProposeRequest.proposals:type_name -> conclave.peer.v1.Proposal
+	5,  // 1: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
+	1,  // 2: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
+	8,  // 3: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
+	8,  // 4: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
+	13, // 5: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	0,  // 6: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
+	2,  // 7: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	6,  // 8: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	9,  // 9: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	11, // 10: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	14, // 11: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	4,  // 12: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	7,  // 13: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	10, // 14: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	12, // 15: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	15, // 16: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	12, // [12:17] is the sub-list for method output_type
+	7,  // [7:12] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -1270,7 +1349,7 @@ func file_conclave_peer_v1_peer_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -1,0 +1,81 @@
+package cluster_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// While one node's in-memory state is at its limit, every node rejects what adds to that state and
+// names that node. Everything else continues, and writes resume when the state shrinks.
+func TestMemoryLimit(t *testing.T) {
+	const limit = 64 << 10
+	r := newRig(t, 3, func(c *cluster.Config) {
+		if c.Name == "b" {
+			c.StateMemory = limit
+		}
+	})
+	propose := func(n *node, cmd *logv1.Command) error {
+		cmd.NamespaceId = namespace
+		return second(n.Propose(within(t), shard, cmd))
+	}
+	must := func(cmd *logv1.Command) {
+		t.Helper()
+		if err := propose(r.nodes[0], cmd); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantFull := func(names ...string) {
+		t.Helper()
+		eventually(t, func() error {
+			for _, n := range r.nodes {
+				if got := n.Status().NoMemory; !slices.Equal(got, names) {
+					return fmt.Errorf("%s reports %v", n.config.Name, got)
+				}
+			}
+			return nil
+		})
+	}
+	grant := func(id int64) *logv1.Command {
+		return &logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: id, TtlMs: 600_000}}}
+	}
+	must(grant(7))
+	must(grant(9))
+	leased := &logv1.Txn{}
+	for i := range 100 {
+		put := &logv1.Put{Key: fmt.Appendf(nil, "%01000d", i), LeaseId: 9}
+		leased.Success = append(leased.Success, &logv1.TxnOp{Op: &logv1.TxnOp_Put{Put: put}})
+	}
+	must(&logv1.Command{Body: &logv1.Command_Txn{Txn: leased}})
+	wantFull("b")
+
+	for _, n := range r.nodes {
+		for _, cmd := range []*logv1.Command{grant(10), {Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{}}}} {
+			err := propose(n, cmd)
+			if full, ok := errors.AsType[*cluster.MemoryError](err); !ok || full.Node != "b" || !errors.Is(err, cluster.ErrNoSpace) {
+				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
+			}
+		}
+		for _, cmd := range append(harmless(), putCommand("k", "cold")) {
+			if err := propose(n, cmd); err != nil {
+				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
+			}
+		}
+		n.wantValue("k", "cold", cluster.ReadOptions{})
+	}
+
+	// A node whose stored state exceeds its limit starts.
+	b := r.node("b")
+	b.stop()
+	r.startAll(b)
+	b.wantValue("k", "cold", cluster.ReadOptions{})
+	wantFull("b")
+
+	must(&logv1.Command{Body: &logv1.Command_RevokeLease{RevokeLease: &logv1.RevokeLease{LeaseId: 9}}})
+	wantFull()
+	must(grant(10))
+}

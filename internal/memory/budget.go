@@ -1,0 +1,104 @@
+package memory
+
+// processBytes is what an idle node needs beside its buffers.
+const processBytes = 16 * mib
+
+// Budget divides a limit. All sizes are in bytes. The buffers only grow to their sizes under load.
+type Budget struct {
+	Limit Limit
+
+	// LogBuffer is the size of a memtable of the Raft log, which all shards share. Two exist, and
+	// up to four while the disk is behind.
+	LogBuffer int64
+	// Unapplied limits a shard's log entries in memory. Beyond it, the leader waits for the replica.
+	Unapplied int64
+	// Queue limits each queue between nodes, and the commands that wait for a shard's leader.
+	Queue int64
+	// Requests limits the in-flight requests of each kind, on each API.
+	Requests int64
+	// Calls and Streams limit the number of in-flight requests outside of pipelines, and Pipelined
+	// and Waits the number in pipelines. All but Pipelined have a goroutine each.
+	Calls, Streams, Pipelined, Waits int64
+	// WatchBuffer limits the undelivered events of a watch. Beyond it, the watch reads from disk.
+	WatchBuffer int64
+	// State limits the records that must stay in memory, in all shards. It is 0 without a limit.
+	State int64
+
+	// GCHeadroom is the most garbage that a node with little state collects at once.
+	GCHeadroom int64
+	// Runtime is Go's soft memory limit. It is 0 without a limit.
+	Runtime int64
+
+	// tables and recent are the totals of Storage. They are 0 without a limit.
+	tables, recent int64
+}
+
+// Divide returns the budget for a limit. Without a limit, the buffers are modest, and the other
+// parts have their largest sizes.
+func Divide(limit Limit) Budget {
+	b := Budget{
+		Limit: limit, LogBuffer: 8 * mib, Unapplied: 128 * mib, Queue: 64 * mib, Requests: 256 * mib,
+		Calls: 32 << 10, Streams: 50_000, Pipelined: 256 << 10, Waits: 256 << 10, WatchBuffer: 16 * mib, GCHeadroom: 48 * mib,
+	}
+	if limit.Bytes == 0 {
+		return b
+	}
+	total := max(limit.Bytes, MinLimit)
+	share := func(divisor, least, most int64) int64 { return min(max(total/divisor, least), most) }
+	b.tables = share(4, 0, 4096*mib)
+	b.recent = share(16, 0, 256*mib)
+	b.LogBuffer = share(64, 4*mib, 32*mib)
+	b.Unapplied = share(4, 32*mib, b.Unapplied) // more than the largest entry
+	b.Queue = share(16, 0, b.Queue)
+	b.Requests = share(16, 0, b.Requests)
+	b.Calls = share(64*kib, 0, b.Calls)
+	b.Streams = share(64*kib, 0, b.Streams)
+	b.Waits = share(64*kib, 0, b.Waits)
+	b.Pipelined = share(8*kib, 0, b.Pipelined)
+	b.WatchBuffer = share(128, 0, b.WatchBuffer)
+	b.GCHeadroom = share(4, 0, 256*mib)
+
+	// The rest is for what the runtime does not count, and for overshoot of its soft limit.
+	usable := total / 100 * 85
+	// The state exists twice while a snapshot replaces it. At other times, the second half is left
+	// to garbage and to the queues, which are seldom full at once.
+	b.State = (usable - processBytes - b.tables - b.recent - 2*b.LogBuffer - b.Requests) / 2
+	b.Runtime = usable
+	if !tablesOnHeap {
+		b.Runtime -= b.tables + 2*b.LogBuffer
+	}
+	return b
+}
+
+// Storage is the part of a budget that depends on the number of shards.
+type Storage struct {
+	// Tables is the size of the block cache that all shards share. Memtables are charged to it, so
+	// what an idle shard does not use caches the blocks of the busy ones.
+	Tables int64
+	// Recent is the size of all caches of recent records.
+	Recent int64
+	// Data has the sizes for each data shard, and System those for the system shard.
+	Data, System Shard
+}
+
+// Shard has the buffer sizes of one replica.
+type Shard struct{ MemTable, Recent int64 }
+
+// memTablesPerShard is how many memtables a busy shard has: one that fills, and one that is written
+// to disk or waits for reuse. A third exists only while the disk is behind.
+const memTablesPerShard = 2
+
+// Storage returns the storage buffers of a node with the given number of data shards.
+func (b Budget) Storage(dataShards int) Storage {
+	n := int64(max(dataShards, 1))
+	s := Storage{Tables: b.tables, Recent: b.recent, System: Shard{MemTable: 512 * kib, Recent: 256 * kib}}
+	if b.Limit.Bytes == 0 {
+		s.Tables, s.Recent = (52+32*n)*mib, (40+4*n)*mib
+	}
+	// An eighth always remains for blocks.
+	s.Data = Shard{
+		MemTable: min((s.Tables*7/8/memTablesPerShard-s.System.MemTable)/n, 64*mib),
+		Recent:   (s.Recent - s.System.Recent) / n,
+	}
+	return s
+}

@@ -1,0 +1,11 @@
+package statemachine
+
+// HotBytes estimates the memory that the hot and derived tables take.
+func (m *Machine) HotBytes() int64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.mu.db == nil {
+		return 0
+	}
+	return m.mu.db.HotBytes()
+}
