@@ -93,7 +93,7 @@ func (b Budget) Storage(dataShards int) Storage {
 	n := int64(max(dataShards, 1))
 	s := Storage{Tables: b.tables, Recent: b.recent, System: Shard{MemTable: 512 * kib, Recent: 256 * kib}}
 	if b.Limit.Bytes == 0 {
-		s.Tables, s.Recent = (52+32*n)*mib, (40+4*n)*mib
+		s.Tables, s.Recent = (64+26*n)*mib, (40+4*n)*mib
 	}
 	// An eighth always remains for blocks.
 	s.Data = Shard{
