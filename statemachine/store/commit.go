@@ -65,9 +65,12 @@ func (b *Batch) empty() bool {
 }
 
 // write adds all changes to a Pebble batch: first the ranges, then the last value of
-// every changed record, table by table. It updates recent before Pebble has the
-// changes. It returns how many bytes it wrote to each cold table.
+// every changed record, table by table. It updates recent and gaps before Pebble has
+// the changes. It returns how many bytes it wrote to each cold table.
 func (b *Batch) write(out *pebble.Batch, commit uint64) (written [len(coldTables)]int64, err error) {
+	gaps := &b.db.gaps
+	gaps.beginCommit(commit)
+	defer gaps.endCommit()
 	for _, r := range b.ranges {
 		if err := out.DeleteRange([]byte(r.from), []byte(r.to), nil); err != nil {
 			return written, err
@@ -75,6 +78,7 @@ func (b *Batch) write(out *pebble.Batch, commit uint64) (written [len(coldTables
 	}
 	for _, record := range b.dirty {
 		b.db.recent.put(record.key, record.value, commit)
+		gaps.write(record.key, record.value)
 		if err := writeRecord(out, record.key, record.value); err != nil {
 			return written, err
 		}
@@ -82,6 +86,7 @@ func (b *Batch) write(out *pebble.Batch, commit uint64) (written [len(coldTables
 	for i := range b.lanes {
 		err := b.lanes[i].each(func(w *write) error {
 			b.db.recent.put(w.key, w.value, commit)
+			gaps.write(w.key, w.value)
 			written[i] += int64(len(w.key) + len(w.value))
 			return writeRecord(out, w.key, w.value)
 		})

@@ -39,6 +39,9 @@ type DB struct {
 	// commit.
 	recent  *recent
 	commits atomic.Uint64
+	gaps    gaps
+	// scanSteps counts the entries that scans have read in Pebble, including dead ones.
+	scanSteps atomic.Int64
 	// underway is the last commit that was inserted aside; nil if there was none. Those with
 	// at least aside records are.
 	underway atomic.Pointer[commitment]

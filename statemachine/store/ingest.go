@@ -20,6 +20,7 @@ const ingestFile = "INGEST"
 // are flushed first, so that what survives a crash is still a prefix of the commits.
 func (b *Batch) ingest(copies []*rangeCopy, commit uint64) error {
 	d := b.db
+	d.gaps.forget(commit)
 	if _, err := d.pebble.AsyncFlush(); err != nil { // runs while the table is written
 		return err
 	}

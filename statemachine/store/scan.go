@@ -3,8 +3,6 @@ package store
 import (
 	"cmp"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/conclavehq/conclave/internal/keys"
 )
 
@@ -63,18 +61,18 @@ func (b *Batch) walkCold(from, to []byte, old, fresh func(key, value []byte) boo
 		b.expand(keyRange{from: view(from), to: cmp.Or(view(to), view(keys.After(from[:keys.HeaderLen])))})
 	}
 	b.fail(b.db.settle())
-	iter, err := b.db.pebble.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+	c, err := b.db.newCursor(b.db.pebble, b.db.commits.Load(), from, to)
 	if err != nil {
 		b.fail(err)
 		return
 	}
-	defer func() { b.fail(iter.Close()) }()
+	defer func() { b.fail(c.close()) }()
 	pending := b.lane(keys.TableOf(from))
 	next := pending.first(view(from), to)
-	for valid := iter.First(); valid || next.found; {
-		if next.found && (!valid || next.key <= view(iter.Key())) {
-			if valid && next.key == view(iter.Key()) {
-				valid = iter.Next()
+	for valid := c.first(); valid || next.found; {
+		if next.found && (!valid || next.key <= view(c.iter.Key())) {
+			if valid && next.key == view(c.iter.Key()) {
+				valid = c.next()
 			}
 			if next.value != nil && !fresh(bytesOf(next.key), next.value) {
 				return
@@ -82,20 +80,20 @@ func (b *Batch) walkCold(from, to []byte, old, fresh func(key, value []byte) boo
 			next = pending.first(next.key+"\x00", to)
 			continue
 		}
-		if !b.rangeDeleted(view(iter.Key())) {
-			value, err := iter.ValueAndErr()
+		if !b.rangeDeleted(view(c.iter.Key())) {
+			value, err := c.iter.ValueAndErr()
 			if err != nil {
 				b.fail(err)
 				return
 			}
 			seen := b.changes
-			if !old(iter.Key(), value) {
+			if !old(c.iter.Key(), value) {
 				return
 			}
 			if b.changes != seen {
-				next = pending.first(string(iter.Key())+"\x00", to)
+				next = pending.first(string(c.iter.Key())+"\x00", to)
 			}
 		}
-		valid = iter.Next()
+		valid = c.next()
 	}
 }

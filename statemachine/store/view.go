@@ -1,10 +1,6 @@
 package store
 
-import (
-	"fmt"
-
-	"github.com/cockroachdb/pebble/v2"
-)
+import "fmt"
 
 // View is the state after one commit, with hot and cold records but not derived ones.
 // One goroutine at a time may use a View, while others apply and commit. It must be
@@ -52,22 +48,22 @@ func (v *View) Scan(from, to []byte, visit func(key, value []byte) bool) {
 // Walk is Scan without copies: keys and values are only valid until visit
 // returns.
 func (v *View) Walk(from, to []byte, visit func(key, value []byte) bool) {
-	iter, err := v.snapshot.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+	c, err := v.db.newCursor(v.snapshot, v.at, from, to)
 	if err != nil {
 		v.fail(fmt.Errorf("store: scan: %w", err))
 		return
 	}
-	for valid := iter.First(); valid; valid = iter.Next() {
-		value, err := iter.ValueAndErr()
+	for valid := c.first(); valid; valid = c.next() {
+		value, err := c.iter.ValueAndErr()
 		if err != nil {
 			v.fail(fmt.Errorf("store: scan: %w", err))
 			break
 		}
-		if !visit(iter.Key(), value) {
+		if !visit(c.iter.Key(), value) {
 			break
 		}
 	}
-	if err := iter.Close(); err != nil {
+	if err := c.close(); err != nil {
 		v.fail(fmt.Errorf("store: scan: %w", err))
 	}
 }
