@@ -29,7 +29,7 @@ type following struct {
 
 // load yields how the keys differ from the known ones. It reports whether to go on.
 func (f *following) load(ctx context.Context) bool {
-	head, err := f.client.Range(ctx, f.prefix, WithPrefix(), CountOnly())
+	head, err := f.client.Range(ctx, f.prefix, WithPrefix(), WithLimit(1), KeysOnly(), withoutCount())
 	if err != nil {
 		return f.failed(err)
 	}

@@ -30,6 +30,7 @@ type Machine struct {
 	hashes   hashes
 	prepared preparedViews
 	ahead    ahead
+	counts   mvcc.Counts
 	// historyEvents is how many events a watcher reads from disk in one go.
 	historyEvents int
 

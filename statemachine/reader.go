@@ -22,6 +22,9 @@ type reader struct {
 	dropped  bool
 	// restored reports whether the namespace is being restored.
 	restored bool
+	// restoration identifies the namespace's last restore, 0 if there was none.
+	restoration uint64
+	counts      *mvcc.Counts
 
 	// ctx is the caller's, and stop is closed when the machine closes. Both stop long
 	// reads.
@@ -39,6 +42,7 @@ func (m *Machine) newReader(ctx context.Context, view *store.View, ns keys.Names
 		view: view, kv: mvcc.Read(view, ns), ns: ns,
 		clock:    recipes.Clock(loadShard(view).GetClockMs() + rec.GetClockAheadMs()),
 		revision: rec.GetRevision(), dropped: rec.GetDropped(), restored: restoring(rec.GetRestoration()),
+		restoration: rec.GetRestoration().GetAttempt(), counts: &m.counts,
 		ctx: ctx, stop: m.hashes.stop,
 	}
 }
@@ -68,7 +72,7 @@ func (r *reader) Current(key []byte) *logv1.KeyValue { return r.kv.Current(key) 
 
 // Range answers a range read.
 func (r *reader) Range(q *logv1.Range) (*logv1.RangeResult, *logv1.Refusal) {
-	return r.kv.Range(q, r.revision)
+	return r.counts.Range(r.kv, r.restoration, q, r.revision)
 }
 
 // Compacted returns the oldest readable revision, -1 if there was no compaction.

@@ -148,6 +148,14 @@ func RangeQuery(req *conclavev1.RangeRequest) *logv1.Range {
 // maxRangeBytes is where the answer of a range is cut.
 const maxRangeBytes = 4 << 20
 
+// RangePage is RangeQuery for a query, which reads no more than the response needs. A
+// command must not have these fields, because older replicas would ignore them.
+func RangePage(req *conclavev1.RangeRequest) *logv1.Range {
+	q := RangeQuery(req)
+	q.Uncounted, q.LimitBytes = req.GetSkipCount(), maxRangeBytes
+	return q
+}
+
 // RangeResponse returns the answer to a range, without values if keysOnly is set.
 func RangeResponse(revision int64, r *logv1.RangeResult, keysOnly bool) *conclavev1.RangeResponse {
 	out := &conclavev1.RangeResponse{Revision: revision, Count: r.GetCount(), More: r.GetMore()}

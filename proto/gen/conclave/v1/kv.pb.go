@@ -766,8 +766,12 @@ type RangeRequest struct {
 	MaxCreateRevision int64      `protobuf:"varint,12,opt,name=max_create_revision,json=maxCreateRevision,proto3" json:"max_create_revision,omitempty"`
 	Serializable      bool       `protobuf:"varint,13,opt,name=serializable,proto3" json:"serializable,omitempty"`
 	MinRevision       int64      `protobuf:"varint,14,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The caller does not need the count, so a page costs no more than its keys.
+	// The count of the response is then unspecified. Ignored with count_only and
+	// in a transaction.
+	SkipCount     bool `protobuf:"varint,15,opt,name=skip_count,json=skipCount,proto3" json:"skip_count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RangeRequest) Reset() {
@@ -896,6 +900,13 @@ func (x *RangeRequest) GetMinRevision() int64 {
 		return x.MinRevision
 	}
 	return 0
+}
+
+func (x *RangeRequest) GetSkipCount() bool {
+	if x != nil {
+		return x.SkipCount
+	}
+	return false
 }
 
 type RangeResponse struct {
@@ -1835,7 +1846,7 @@ const file_conclave_v1_kv_proto_rawDesc = "" +
 	"\x06prefix\x18\x02 \x01(\bH\x00R\x06prefix\x12\x12\n" +
 	"\x03end\x18\x03 \x01(\tH\x00R\x03end\x12\x1b\n" +
 	"\bfrom_key\x18\x04 \x01(\bH\x00R\afromKeyB\b\n" +
-	"\x06extent\"\xad\x04\n" +
+	"\x06extent\"\xcc\x04\n" +
 	"\fRangeRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12%\n" +
 	"\x04span\x18\x02 \x01(\v2\x11.conclave.v1.SpanR\x04span\x12\x14\n" +
@@ -1854,7 +1865,9 @@ const file_conclave_v1_kv_proto_rawDesc = "" +
 	"\x13min_create_revision\x18\v \x01(\x03R\x11minCreateRevision\x12.\n" +
 	"\x13max_create_revision\x18\f \x01(\x03R\x11maxCreateRevision\x12\"\n" +
 	"\fserializable\x18\r \x01(\bR\fserializable\x12!\n" +
-	"\fmin_revision\x18\x0e \x01(\x03R\vminRevision\"~\n" +
+	"\fmin_revision\x18\x0e \x01(\x03R\vminRevision\x12\x1d\n" +
+	"\n" +
+	"skip_count\x18\x0f \x01(\bR\tskipCount\"~\n" +
 	"\rRangeResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12'\n" +
 	"\x03kvs\x18\x02 \x03(\v2\x15.conclave.v1.KeyValueR\x03kvs\x12\x14\n" +

@@ -165,6 +165,7 @@ func (m *Range) CloneVT() *Range {
 	r.MinCreateRevision = m.MinCreateRevision
 	r.MaxCreateRevision = m.MaxCreateRevision
 	r.Uncounted = m.Uncounted
+	r.LimitBytes = m.LimitBytes
 	if rhs := m.Key; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -854,6 +855,9 @@ func (this *Range) EqualVT(that *Range) bool {
 		return false
 	}
 	if this.Uncounted != that.Uncounted {
+		return false
+	}
+	if this.LimitBytes != that.LimitBytes {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -2115,6 +2119,11 @@ func (m *Range) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LimitBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LimitBytes))
+		i--
+		dAtA[i] = 0x70
 	}
 	if m.Uncounted {
 		i--
@@ -3413,6 +3422,9 @@ func (m *Range) SizeVT() (n int) {
 	}
 	if m.Uncounted {
 		n += 2
+	}
+	if m.LimitBytes != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LimitBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4961,6 +4973,25 @@ func (m *Range) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Uncounted = bool(v != 0)
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LimitBytes", wireType)
+			}
+			m.LimitBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LimitBytes |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -8234,6 +8265,25 @@ func (m *Range) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Uncounted = bool(v != 0)
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LimitBytes", wireType)
+			}
+			m.LimitBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LimitBytes |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
