@@ -17,6 +17,9 @@ var ErrNoInstance = errors.New("conclave: no instance of the service is serving"
 // avoidFor is how long an unreachable instance is used only if there is no other one.
 const avoidFor = 5 * time.Second
 
+// maxDraws is how many random instances are tried before all of them are examined.
+const maxDraws = 16
+
 // Balancer spreads calls over the instances of a service that serve, by their weights. It
 // follows them until the client is closed. Set its fields before the first call.
 type Balancer struct {
@@ -33,7 +36,7 @@ type Balancer struct {
 	known   chan struct{} // closed when there is a first list or error
 
 	mu        sync.Mutex // protects the following
-	instances []Instance
+	instances instancePool
 	err       error                // why there has been no list yet
 	avoided   map[string]time.Time // until when, by address
 	conns     map[*instanceConn]struct{}
@@ -79,13 +82,18 @@ func (b *Balancer) choose(eligible func(*Instance) bool) (Instance, error) {
 	if b.err != nil {
 		return Instance{}, b.err
 	}
+	now := time.Now()
+	for range maxDraws {
+		if i := b.instances.draw(); i != nil && eligible(i) && !now.Before(b.avoided[i.Address]) {
+			return *i, nil
+		}
+	}
 	var (
 		chosen      *Instance
 		best, total int
-		now         = time.Now()
 	)
-	for n := range b.instances {
-		i := &b.instances[n]
+	for n := range b.instances.all {
+		i := &b.instances.all[n]
 		if !usable(i) || !eligible(i) {
 			continue
 		}
@@ -121,7 +129,7 @@ func (b *Balancer) follow() {
 	ctx, first := b.client.ctx, sync.OnceFunc(func() { close(b.known) })
 	listed := false
 	for failures := (backoff{}); ctx.Err() == nil; pause.For(ctx, failures.next(0)) {
-		for update, err := range b.client.WatchInstances(ctx, b.service) {
+		for update, err := range b.client.instanceChanges(ctx, b.service) {
 			if ctx.Err() != nil {
 				return
 			}
@@ -143,9 +151,10 @@ func (b *Balancer) follow() {
 	}
 }
 
-// apply takes a new list. b.mu is held.
+// apply takes the changes of an update. b.mu is held.
 func (b *Balancer) apply(update InstancesUpdate) {
-	b.instances, b.err = update.Instances, nil
+	b.instances.apply(update)
+	b.err = nil
 	if update.Snapshot {
 		clear(b.avoided)
 	}
@@ -153,7 +162,7 @@ func (b *Balancer) apply(update InstancesUpdate) {
 		delete(b.avoided, change.Instance.Address) // it may have been restarted
 	}
 	if len(b.conns) > 0 {
-		conditions := conditionsOf(update)
+		conditions := conditionsOf(&b.instances, update.Changes)
 		for conn := range b.conns {
 			conn.setCondition(conditions)
 		}

@@ -88,7 +88,7 @@ func (b *Balancer) reached(address string) {
 func (b *Balancer) avoid(address string, cause error) {
 	b.mu.Lock()
 	_, known := b.avoided[address]
-	if slices.ContainsFunc(b.instances, func(i Instance) bool { return i.Address == address }) {
+	if _, listed := b.instances.conditionAt(address); listed {
 		b.avoided[address] = time.Now().Add(avoidFor)
 	}
 	b.mu.Unlock()

@@ -59,30 +59,36 @@ const (
 
 // conditions is what an update says about the instances of a service.
 type conditions struct {
-	// byAddress has the listed instances, and those that the update removes on purpose.
-	byAddress map[string]condition
+	listed *instancePool
+	// removed has the addresses of the instances that the update removes on purpose.
+	removed map[string]bool
 	// missing applies to any other instance. It may be healthy, so its connections are given up
 	// only if there is an alternative.
 	missing condition
 }
 
-func conditionsOf(update InstancesUpdate) conditions {
-	all := conditions{byAddress: make(map[string]condition), missing: conditionUsable}
-	for _, change := range update.Changes {
+func conditionsOf(listed *instancePool, changes []InstanceChange) conditions {
+	all := conditions{listed: listed, removed: make(map[string]bool), missing: conditionUsable}
+	for _, change := range changes {
 		if change.Removed && change.Cause != "session expired" {
-			all.byAddress[change.Instance.Address] = conditionLeaving
+			all.removed[change.Instance.Address] = true
 		}
 	}
-	for _, i := range update.Instances {
-		now := conditionLeaving
-		if usable(&i) {
-			now, all.missing = conditionUsable, conditionLeaving
-		} else if i.Status == InstanceDown {
-			now = conditionFailed
-		}
-		all.byAddress[i.Address] = max(all.byAddress[i.Address], now)
+	if listed.hasUsable() {
+		all.missing = conditionLeaving
 	}
 	return all
+}
+
+// conditionOf returns the condition of a listed instance.
+func conditionOf(i *Instance) condition {
+	switch {
+	case usable(i):
+		return conditionUsable
+	case i.Status == InstanceDown:
+		return conditionFailed
+	}
+	return conditionLeaving
 }
 
 // requestLine matches the start of an HTTP/1 request.
@@ -124,7 +130,7 @@ func (c *instanceConn) attach(conn net.Conn, address string) {
 	if unused != nil {
 		_ = unused.Close() // it is idle
 	}
-	c.setCondition(conditionsOf(InstancesUpdate{Instances: b.instances})) // it may have changed while dialing
+	c.setCondition(conditionsOf(&b.instances, nil)) // it may have changed while dialing
 }
 
 func (c *instanceConn) setCondition(all conditions) {
@@ -133,7 +139,7 @@ func (c *instanceConn) setCondition(all conditions) {
 	if c.condition == conditionUsable {
 		c.since = time.Now()
 	}
-	if now, known := all.byAddress[c.address]; known {
+	if now, listed := all.listed.conditionAt(c.address); listed || all.removed[c.address] {
 		c.condition, c.missing = now, false
 	} else if c.missing || c.condition == conditionUsable {
 		c.condition, c.missing = all.missing, true

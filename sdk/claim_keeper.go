@@ -20,7 +20,7 @@ type claimKeeper struct {
 	requests claimRequests
 
 	mu      sync.Mutex // protects the fields below
-	due     map[*Job]time.Time
+	due     claimSchedule
 	wake    chan struct{} // holds a token after a claim was added
 	running bool
 }
@@ -28,11 +28,10 @@ type claimKeeper struct {
 func (k *claimKeeper) add(j *Job) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.due == nil {
-		k.due = make(map[*Job]time.Time)
+	if k.wake == nil {
 		k.wake = make(chan struct{}, 1)
 	}
-	k.due[j] = time.Now().Add(j.extendIn())
+	k.due.set(j, time.Now().Add(j.extendIn()))
 	if !k.running {
 		k.running = k.session.start(k.run)
 		return
@@ -46,7 +45,7 @@ func (k *claimKeeper) add(j *Job) {
 func (k *claimKeeper) remove(j *Job) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	delete(k.due, j)
+	k.due.remove(j)
 }
 
 func (k *claimKeeper) run() {
@@ -73,14 +72,9 @@ func (k *claimKeeper) run() {
 func (k *claimKeeper) next() (time.Duration, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	var first time.Time
-	for _, due := range k.due {
-		if first.IsZero() || due.Before(first) {
-			first = due
-		}
-	}
-	k.running = !first.IsZero()
-	return time.Until(first), k.running
+	j, due := k.due.first()
+	k.running = j != nil
+	return time.Until(due), k.running
 }
 
 // dueJobs returns the jobs whose claims are due or nearly so. They are soon due
@@ -89,11 +83,14 @@ func (k *claimKeeper) dueJobs() []*Job {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var jobs []*Job
-	for j, due := range k.due {
-		if time.Until(due) <= j.claimFor/30 {
-			jobs = append(jobs, j)
-			k.due[j] = time.Now().Add(j.claimFor / 10)
+	now := time.Now()
+	for range k.due.Len() {
+		j, due := k.due.first()
+		if due.Sub(now) > j.claimFor/30 {
+			break
 		}
+		jobs = append(jobs, j)
+		k.due.set(j, now.Add(j.claimFor/10))
 	}
 	return jobs
 }
@@ -102,7 +99,7 @@ func (k *claimKeeper) dueJobs() []*Job {
 func (k *claimKeeper) jobs() []*Job {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return slices.Collect(maps.Keys(k.due))
+	return slices.Collect(maps.Keys(k.due.index))
 }
 
 // extendAll extends claims, and logs the failures.
@@ -123,8 +120,8 @@ func (k *claimKeeper) extendNow(ctx context.Context, j *Job) error {
 	err := j.extend(ctx, "")
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if _, open := k.due[j]; open && err == nil {
-		k.due[j] = time.Now().Add(j.extendIn())
+	if _, open := k.due.index[j]; open && err == nil {
+		k.due.set(j, time.Now().Add(j.extendIn()))
 	}
 	return err
 }

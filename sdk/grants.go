@@ -58,7 +58,15 @@ func (b belief) proto() *conclavev1.Grant {
 type grants struct {
 	mu   sync.Mutex // protects the fields below
 	open map[grantKey][]*grant
-	lost []lostGrant // oldest first
+	// named counts the keys in open by their resource.
+	named map[grantName]int
+	lost  []lostGrant // oldest first
+}
+
+// grantName identifies the resource of a grant.
+type grantName struct {
+	kind conclavev1.Lost_Kind
+	name string
 }
 
 type lostGrant struct {
@@ -76,11 +84,32 @@ func (g *grants) add(parent context.Context, key grantKey, ask func()) *grant {
 		cancel(g.lost[i].cause)
 		return added
 	}
+	g.list(added)
+	return added
+}
+
+// list puts a grant on the list of open ones.
+func (g *grants) list(added *grant) {
 	if g.open == nil {
-		g.open = make(map[grantKey][]*grant)
+		g.open, g.named = make(map[grantKey][]*grant), make(map[grantName]int)
+	}
+	key := added.key
+	if len(g.open[key]) == 0 {
+		g.named[grantName{key.kind, key.name}]++
 	}
 	g.open[key] = append(g.open[key], added)
-	return added
+}
+
+// unlist takes all grants with a key off the list of open ones.
+func (g *grants) unlist(key grantKey) {
+	if len(g.open[key]) == 0 {
+		return
+	}
+	delete(g.open, key)
+	name := grantName{key.kind, key.name}
+	if g.named[name]--; g.named[name] == 0 {
+		delete(g.named, name)
+	}
 }
 
 // keyOf returns the current key of a grant.
@@ -106,7 +135,7 @@ func (g *grants) rename(of *grant, key grantKey) bool {
 		of.cancel(g.lost[i].cause)
 		return true
 	}
-	g.open[key] = append(g.open[key], of)
+	g.list(of)
 	return true
 }
 
@@ -114,7 +143,7 @@ func (g *grants) rename(of *grant, key grantKey) bool {
 func (g *grants) drop(gone *grant) {
 	rest := slices.DeleteFunc(g.open[gone.key], func(other *grant) bool { return other == gone })
 	if len(rest) == 0 {
-		delete(g.open, gone.key)
+		g.unlist(gone.key)
 	} else {
 		g.open[gone.key] = rest
 	}
@@ -135,7 +164,7 @@ func (g *grants) lose(key grantKey, cause error) {
 	for _, lost := range g.open[key] {
 		lost.cancel(cause)
 	}
-	delete(g.open, key)
+	g.unlist(key)
 	if len(g.lost) == lostMemory {
 		g.lost = slices.Delete(g.lost, 0, 1)
 	}
@@ -146,12 +175,7 @@ func (g *grants) lose(key grantKey, cause error) {
 func (g *grants) has(kind conclavev1.Lost_Kind, name string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for key := range g.open {
-		if key.kind == kind && key.name == name {
-			return true
-		}
-	}
-	return false
+	return g.named[grantName{kind, name}] > 0
 }
 
 // beliefs returns all open grants.
