@@ -142,6 +142,9 @@ func queueStats(r Reader, queue string, rec *storagev1.QueueRecord) *queryv1.Que
 		NackedTotal:    rec.GetNackedTotal(),
 		ExpiredTotal:   rec.GetExpiredTotal(),
 	}
+	if stats.Ready == 0 {
+		return stats
+	}
 	prefix := readyPrefix(r, queue)
 	r.Scan(prefix, keys.After(prefix), func(_, readySince []byte) bool {
 		stats.OldestReadyMs = max(int64(r.Clock())-columnI64(readySince), 0)

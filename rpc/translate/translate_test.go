@@ -173,3 +173,15 @@ func TestPermissions(t *testing.T) {
 		}
 	}
 }
+
+// Replicas of older versions would ignore the limit of bytes in a command.
+func TestOnlyQueriesSkipTheCountAndLimitBytes(t *testing.T) {
+	req := &conclavev1.RangeRequest{Span: &conclavev1.Span{Key: "k"}, SkipCount: true}
+	if q := RangePage(req); !q.GetUncounted() || q.GetLimitBytes() != maxRangeBytes {
+		t.Errorf("the query is %v", q)
+	}
+	txn := TxnCommand(&conclavev1.TxnRequest{Success: []*conclavev1.TxnOp{{Op: &conclavev1.TxnOp_Range{Range: req}}}})
+	if q := txn.GetSuccess()[0].GetRange(); q.GetUncounted() || q.GetLimitBytes() != 0 {
+		t.Errorf("the operation is %v", q)
+	}
+}
