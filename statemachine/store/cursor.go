@@ -17,7 +17,9 @@ type cursor struct {
 	hasAhead bool
 	// steps is the cost of all moves so far, and seeks the number of gaps skipped.
 	steps, seeks int
-	found        gapList
+	// seekFor is the number of coming moves that seek instead of stepping.
+	seekFor int
+	found   gapList
 }
 
 // newCursor returns a cursor over [from, to) of the state of a commit.
@@ -40,6 +42,10 @@ func (c *cursor) next() bool {
 	c.rest = append(append(c.rest[:0], c.iter.Key()...), 0)
 	if c.atGap(view(c.rest)) { // Next would first step over the replaced values of the key
 		return c.arrive(pebble.IterAtLimit)
+	}
+	if c.seekFor > 0 {
+		c.seekFor--
+		return c.arrive(c.iter.SeekGEWithLimit(c.rest, c.limit()))
 	}
 	return c.arrive(c.iter.NextWithLimit(c.limit()))
 }
@@ -66,8 +72,13 @@ func (c *cursor) arrive(state pebble.IterValidityState) bool {
 	}
 	before := c.steps
 	c.steps = int(c.iter.Stats().InternalStats.PointCount) + c.seeks*seekSteps
-	if steps := c.steps - before; steps >= gapSteps && view(c.rest) < view(end) {
-		c.found.add(gap{from: string(c.rest), to: string(end), steps: steps})
+	if steps := c.steps - before; steps >= gapSteps {
+		if view(c.rest) < view(end) {
+			c.found.add(gap{from: string(c.rest), to: string(end), steps: steps})
+		}
+		// The next keys may have as many replaced values, which a seek skips. If they do not,
+		// the seeks cost less than this move did.
+		c.seekFor = steps / (2 * seekSteps)
 	}
 	return state == pebble.IterValid
 }

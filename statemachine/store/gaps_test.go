@@ -95,6 +95,27 @@ func TestScansSkipDeletedRecords(t *testing.T) {
 	}
 }
 
+func TestScansSkipReplacedValues(t *testing.T) {
+	const records = 2 * maxGaps
+	cost := func(versions int) int64 {
+		db := openMem(t)
+		for range versions {
+			batch := db.NewBatch()
+			for i := range records {
+				batch.Set(coldKey(i), nil)
+			}
+			commit(t, batch)
+		}
+		if found := keysIn(openView(t, db), coldKey(0), coldKey(records)); len(found) != records {
+			t.Fatalf("found %d of %d records", len(found), records)
+		}
+		return db.scanSteps.Load()
+	}
+	if small, large := cost(10), cost(100); large > 2*small {
+		t.Errorf("a scan takes %d steps, and %d after ten times as many writes", small, large)
+	}
+}
+
 // Views of old commits, too, report and use gaps.
 func TestGapsNeverHideRecords(t *testing.T) {
 	const size = 600
