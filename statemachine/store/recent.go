@@ -4,7 +4,6 @@ import (
 	"hash/maphash"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/conclavehq/conclave/internal/keys"
@@ -30,30 +29,24 @@ const newest = math.MaxUint64
 // Pebble's snapshot. So whatever a view finds here is also in its snapshot, and it
 // finds nothing newer than that number here.
 type recent struct {
-	seed maphash.Seed
-	// room is the size of each of the two generations of a shard.
-	room   int
+	seed   maphash.Seed
 	shards [recentShards]recentShard
 }
 
-// recentShard has two generations. When the young one is full, it replaces the old one.
 type recentShard struct {
-	mu         sync.Mutex // protects what follows
-	young, old map[string]recentRecord
-	bytes      int
+	mu      sync.Mutex // protects what follows
+	records ring
 	// written is the last commit that changed a record of the shard, kept or not.
 	written uint64
 }
 
-// recentRecord is a record's value since a commit; nil means that there is no record.
-type recentRecord struct {
-	value []byte
-	since uint64
-}
-
 // newRecent returns a cache for the given number of bytes.
 func newRecent(bytes int) *recent {
-	return &recent{seed: maphash.MakeSeed(), room: bytes / recentShards / 2}
+	r := &recent{seed: maphash.MakeSeed()}
+	for i := range r.shards {
+		r.shards[i].records.segmentBytes = min(bytes/recentShards/ringSegments, maxSegmentBytes)
+	}
+	return r
 }
 
 // keptInRecent reports whether records of a key's table are cached. Others are not read
@@ -63,28 +56,20 @@ func keptInRecent(key string) bool {
 	return table == keys.Latest || table == keys.Meta
 }
 
-func (r *recent) shard(key string) *recentShard {
-	return &r.shards[maphash.String(r.seed, key)%recentShards]
+// shard returns the shard of a key, and the key's hash within it.
+func (r *recent) shard(key string) (*recentShard, uint32) {
+	hash := maphash.String(r.seed, key)
+	return &r.shards[hash%recentShards], uint32(hash >> 32)
 }
-
-// recordBytes is the overhead of a record in addition to its key and value.
-const recordBytes = 96
-
-func (r recentRecord) size(key string) int { return len(key) + len(r.value) + recordBytes }
 
 // get returns a record as of a commit, if that is known. A known nil means that there
 // is no record.
 func (r *recent) get(key string, at uint64) (value []byte, known bool) {
-	s := r.shard(key)
+	s, hash := r.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	record, known := s.young[key]
-	if !known {
-		if record, known = s.old[key]; known {
-			s.add(strings.Clone(key), record, r.room) // the caller may change key
-		}
-	}
-	return record.value, known && record.since <= at
+	value, since, known := s.records.get(hash, key)
+	return value, known && since <= at
 }
 
 // put adds a record that the next commit writes.
@@ -92,20 +77,20 @@ func (r *recent) put(key string, value []byte, commit uint64) {
 	if !keptInRecent(key) {
 		return
 	}
-	s := r.shard(key)
+	s, hash := r.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written = commit
-	s.add(key, recentRecord{value: value, since: commit}, r.room)
+	s.records.set(hash, key, value, commit)
 }
 
 // offer adds a record read as of a commit, unless there may be a newer version.
 func (r *recent) offer(key string, value []byte, at uint64) {
-	s := r.shard(key)
+	s, hash := r.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.written <= at {
-		s.add(key, recentRecord{value: value, since: at}, r.room)
+		s.records.set(hash, key, value, at)
 	}
 }
 
@@ -118,27 +103,10 @@ func (r *recent) forget(ranges []keyRange, commit uint64) {
 	for i := range r.shards {
 		s := &r.shards[i]
 		s.mu.Lock()
-		s.young, s.old, s.bytes, s.written = nil, nil, 0, commit
+		s.records.clear()
+		s.written = commit
 		s.mu.Unlock()
 	}
-}
-
-// add keeps a record instead of what was there.
-func (s *recentShard) add(key string, record recentRecord, room int) {
-	delete(s.old, key)
-	if before, ok := s.young[key]; ok {
-		s.bytes -= before.size(key)
-		delete(s.young, key)
-	}
-	size := record.size(key)
-	if size > room/4 {
-		return
-	}
-	if s.young == nil || s.bytes+size > room {
-		s.old, s.young, s.bytes = s.young, make(map[string]recentRecord), 0
-	}
-	s.bytes += size
-	s.young[key] = record
 }
 
 // hasKept reports whether a range may have records of cached tables.

@@ -10,7 +10,7 @@ import (
 	"github.com/conclavehq/conclave/internal/keys"
 )
 
-// testRoom is the size of a generation of a shard.
+// testRoom is half the size of a shard.
 const testRoom = 1 << 20
 
 var everything = []keyRange{{from: string(keys.Prefix(1, keys.Meta)), to: string(keys.Prefix(2, keys.Meta))}}
@@ -50,8 +50,8 @@ func TestRecent(t *testing.T) {
 		t.Error("nothing is forgotten")
 	}
 	for i := range r.shards {
-		if s := &r.shards[i]; s.bytes > testRoom || len(s.young)+len(s.old) > 12 {
-			t.Errorf("shard %d has %d bytes, %d and %d records", i, s.bytes, len(s.young), len(s.old))
+		if s := &r.shards[i].records; ringBytes(s) > 2*testRoom || len(s.index) > 12 {
+			t.Errorf("shard %d has %d bytes and %d records", i, ringBytes(s), len(s.index))
 		}
 	}
 	revisions := keys.Prefix(1, keys.Revisions)

@@ -34,7 +34,7 @@ func (v *View) Get(key []byte) []byte {
 	value, err := get(v.snapshot, key)
 	v.fail(err)
 	if kept && err == nil {
-		v.db.recent.offer(string(key), value, v.at)
+		v.db.recent.offer(view(key), value, v.at)
 	}
 	return value
 }
