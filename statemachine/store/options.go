@@ -23,6 +23,20 @@ const DefaultMemTableBytes = 64 << 20
 // not, and reading them from files is half the cost of a put.
 const DefaultCacheBytes = 256 << 20
 
+// blockBytes is the size of a data block. Pebble's 4 KiB make four times as many objects for the
+// garbage collector to mark, and an index that is four times as large.
+const blockBytes = 16 << 10
+
+// The shape of the tree. A write changes keys all over the history, so each compaction of level 0
+// rewrites the level below it. Pebble's defaults do that after every second flush, which takes
+// more CPU time than the flushes when memtables are small.
+const (
+	level0Threshold     = 12 // six flushes
+	level0StopThreshold = 3 * level0Threshold
+	level0FileBytes     = 8 << 20
+	baseLevelBytes      = 256 << 20
+)
+
 // indexBlockBytes is the largest size of an index block.
 const indexBlockBytes = 256 << 10
 
@@ -84,6 +98,9 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 		MemTableSize:                memTable,
 		MemTableStopWritesThreshold: 3,
 		MaxManifestFileSize:         maxManifestBytes,
+		L0CompactionThreshold:       level0Threshold,
+		L0StopWritesThreshold:       level0StopThreshold,
+		LBaseMaxBytes:               baseLevelBytes,
 		// Compactions of several shards share few cores with apply.
 		CompactionConcurrencyRange: func() (lower, upper int) { return 1, 1 },
 		Logger:                     logger,
@@ -101,6 +118,8 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 	for i := range opts.Levels {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 		opts.Levels[i].IndexBlockSize = indexBlockBytes
+		opts.Levels[i].BlockSize = blockBytes
 	}
+	opts.TargetFileSizes[0] = level0FileBytes
 	return opts, logger, checks
 }

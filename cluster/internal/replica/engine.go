@@ -20,6 +20,13 @@ const (
 	logDBShards = 1
 )
 
+// The shape of the Raft log's tree. Each flush has entries of all shards, so each compaction of
+// level 0 rewrites the level below it. By default, that level holds the whole log.
+const (
+	logBaseLevelBytes = 16 << 20
+	logFileBytes      = 2 << 20
+)
+
 // openHost opens the Raft log in a data directory. Dragonboat reports damaged files by an
 // error or a panic; openHost returns an error for both.
 func openHost(dir datadir.Dir, open func() (*dragonboat.NodeHost, error)) (raft *dragonboat.NodeHost, err error) {
@@ -52,6 +59,7 @@ func HostConfig(dir datadir.Dir, id datadir.Identity, peerURL string, tick time.
 	logDB := config.GetTinyMemLogDBConfig()
 	logDB.Shards = logDBShards
 	logDB.KVWriteBufferSize = logfile.BufferBytes
+	logDB.KVMaxBytesForLevelBase, logDB.KVTargetFileSizeBase = logBaseLevelBytes, logFileBytes
 	return config.NodeHostConfig{
 		DeploymentID:        id.ClusterID,
 		NodeHostID:          datadir.NodeHostID(id.ClusterID, id.Name, id.Generation),
