@@ -66,6 +66,8 @@ type BulkDeleter interface {
 	Tx
 	// DropKeys is DeleteKeys, but only returns the number of keys.
 	DropKeys(key, rangeEnd []byte) int64
+	// DropEach deletes keys, which must ascend, and returns how many existed.
+	DropEach(keys [][]byte) int64
 	// KeysExceed reports whether the keys and values in a range have more than limit bytes.
 	KeysExceed(key, rangeEnd []byte, limit int) bool
 }
@@ -95,10 +97,17 @@ func DeleteRange(tx Tx, cmd *logv1.DeleteRange) (*logv1.DeleteRangeResult, *logv
 const manyKeys = 1000
 
 // deleteAttached deletes the keys of a lease in key order, and returns their number. If there are many
-// and no other key lies between them, one range delete does that without holding their values.
+// and no other key lies between them, it uses one range delete, which is faster.
 func deleteAttached(tx Tx, leaseID int64) (deleted int64) {
 	attached := attachedKeys(tx, leaseID)
-	if bulk, ok := tx.(BulkDeleter); ok && len(attached) >= manyKeys {
+	bulk, ok := tx.(BulkDeleter)
+	if !ok {
+		for _, key := range attached {
+			deleted += int64(len(tx.DeleteKeys(key, nil)))
+		}
+		return deleted
+	}
+	if len(attached) >= manyKeys {
 		from, to := attached[0], slices.Concat(attached[len(attached)-1], []byte{0})
 		between, refusal := tx.Range(&logv1.Range{Key: from, RangeEnd: to, Limit: int64(len(attached)), KeysOnly: true, Uncounted: true})
 		foreign := func(kv *logv1.KeyValue) bool { return kv.GetLeaseId() != leaseID }
@@ -106,10 +115,7 @@ func deleteAttached(tx Tx, leaseID int64) (deleted int64) {
 			return bulk.DropKeys(from, to)
 		}
 	}
-	for _, key := range attached {
-		deleted += int64(len(tx.DeleteKeys(key, nil)))
-	}
-	return deleted
+	return bulk.DropEach(attached)
 }
 
 // GetRange answers a range read.

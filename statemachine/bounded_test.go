@@ -190,6 +190,46 @@ func TestLeaseWithManyKeys(t *testing.T) {
 	same(t, "records", plain.dump(), adjacent.dump())
 }
 
+// The large keys of a lease are streamed also if other keys lie between them. The records and events
+// are those of single deletes.
+func TestLeaseWithScatteredKeys(t *testing.T) {
+	const keys, size = 60, streamBytes / 20
+	name := func(i int) string { return fmt.Sprint("k", 100+i) }
+	leased := func(i int) *logv1.Command {
+		command := put(name(i), strings.Repeat("v", size))
+		command.GetPut().LeaseId = 1
+		return command
+	}
+	streamed, plain := open(t, t.TempDir()), open(t, t.TempDir())
+	var singly []*logv1.TxnOp
+	var want []string
+	for _, r := range []*replica{streamed, plain} {
+		r.must(grantLease(1, 60_000))
+		for i := range keys {
+			r.must(leased(i), put(name(i)+"x", "between"))
+		}
+	}
+	head := streamed.kvRevision()
+	for i := range keys {
+		singly = append(singly, &logv1.TxnOp{Op: &logv1.TxnOp_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: []byte(name(i))}}})
+		want = append(want, fmt.Sprint(head+3, " -", name(i)))
+	}
+	watcher := watchAll(t, streamed, head+3)
+	last := streamed.Subscribe(feed.KV(1, []byte(name(keys-1)), nil))
+	defer last.Close()
+	revoke := &logv1.Command{NamespaceId: 1, Body: &logv1.Command_RevokeLease{RevokeLease: &logv1.RevokeLease{LeaseId: 1}}}
+	// The same commit changes keys of the range before and after.
+	results := streamed.must(leased(40), put(name(41)+"x", "before"), revoke, put(name(50), "after"))
+	plain.must(leased(40), put(name(41)+"x", "before"),
+		&logv1.Command{NamespaceId: 1, Body: &logv1.Command_Txn{Txn: &logv1.Txn{Success: singly}}}, revoke, put(name(50), "after"))
+	same(t, "released", int64(keys), results[2].GetRevokeLease().GetReleased())
+	same(t, "records", plain.dump(), streamed.dump())
+	same(t, "events", want, told(t, watcher, keys)[:keys])
+	if events, err := last.Next(t.Context()); !errors.Is(err, feed.ErrLagging) {
+		t.Errorf("the delete was not streamed: %v, %v", events, err)
+	}
+}
+
 // A defragmentation waits for a compaction, also in a restored namespace whose clock is behind the shard's.
 func TestReclaimAwaitsTheSweepOfARestoredNamespace(t *testing.T) {
 	const versions = 3000
@@ -230,4 +270,25 @@ func TestBackupDuringCompaction(t *testing.T) {
 	r.must(expire())
 	same(t, "compacting", false, r.compacting())
 	same(t, "records", backups(), during)
+}
+
+// A replica that catches up gets many entries at once. It commits in between, so that it does not hold
+// all of their changes in memory.
+func TestLargeUpdateCommitsInParts(t *testing.T) {
+	r := open(t, t.TempDir())
+	log := []dbsm.Entry{claim(1, 1, 10)}
+	for index := uint64(2); index < 18; index++ {
+		log = append(log, batch(index, 1, 10, put(fmt.Sprint("k", index), strings.Repeat("v", 1<<20))))
+	}
+	commits := map[uint64]int{} // entries by the index at which their commit ended
+	r.config.Results = func(uint64, []*logv1.Result) { commits[r.Applied()]++ }
+	r.update(log...)
+	for index, entries := range commits {
+		if entries > 5 {
+			t.Errorf("the commit at %d has %d entries", index, entries)
+		}
+	}
+	if len(commits) == 0 || r.get("k17") == "" {
+		t.Errorf("commits: %v", commits)
+	}
 }

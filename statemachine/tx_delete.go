@@ -1,6 +1,8 @@
 package statemachine
 
 import (
+	"slices"
+
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -26,10 +28,32 @@ func (t *tx) DropKeys(key, rangeEnd []byte) int64 {
 		t.emitKV(event)
 	}
 	if events == nil {
-		t.number += uint32(deleted)
-		t.ns.omitted = append(t.ns.omitted, feed.KV(uint32(t.ns.id), key, rangeEnd))
+		t.omit(deleted, key, rangeEnd)
 	}
 	return deleted
+}
+
+// DropEach deletes keys, which must ascend, with bounded memory for their values. Past streamBytes
+// it has no events, as for DropKeys.
+func (t *tx) DropEach(keys [][]byte) (deleted int64) {
+	for size := 0; len(keys) > 0 && size <= streamBytes; keys = keys[1:] {
+		for _, previous := range t.DeleteKeys(keys[0], nil) {
+			size += previous.SizeVT()
+			deleted++
+		}
+	}
+	if len(keys) == 0 {
+		return deleted
+	}
+	streamed := t.kv.DeleteEach(t.pendingRevision(), t.number, keys)
+	t.omit(streamed, keys[0], slices.Concat(keys[len(keys)-1], []byte{0}))
+	return deleted + streamed
+}
+
+// omit accounts for deletes in a range that have no events.
+func (t *tx) omit(deleted int64, key, rangeEnd []byte) {
+	t.number += uint32(deleted)
+	t.ns.omitted = append(t.ns.omitted, feed.KV(uint32(t.ns.id), key, rangeEnd))
 }
 
 // KeysExceed reports whether the keys and values in a range have more than limit bytes.

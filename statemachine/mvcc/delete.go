@@ -17,8 +17,12 @@ const deleteOverhead = 256
 // store.Batch.CopyRange.
 type Copier interface {
 	Writer
-	CopyRange(from, to, targetFrom, targetTo []byte, convert func(index int, key, value []byte) (_, _ []byte))
+	CopyRange(from, to, targetFrom, targetTo []byte, convert converter)
+	CopyRecords(only [][]byte, targetFrom, targetTo []byte, convert converter)
 }
+
+// converter turns a record of a copy's source into one of its target.
+type converter = func(index int, key, value []byte) (_, _ []byte)
 
 // Delete deletes one key, or the keys in [key, rangeEnd), at a revision and returns the
 // events in key order. number is the number of earlier events of the revision. The
@@ -68,24 +72,56 @@ func (kv KV) stream(w Copier, revision int64, number uint32, sp span) (deleted i
 		return true
 	})
 
+	kv.copyEnded(revision, number, uint32(deleted), sp, func(targetFrom, targetTo []byte, convert converter) {
+		w.CopyRange(from, to, targetFrom, targetTo, convert)
+	})
+	w.DeleteRange(from, to)
+	return deleted
+}
+
+// DeleteEach deletes keys, which must ascend, without holding their values in memory, and returns how
+// many existed. The Writer must be a Copier. The stored records are the same as if Delete were called
+// for each key.
+func (kv KV) DeleteEach(revision int64, number uint32, all [][]byte) (deleted int64) {
+	w, stored := kv.w.(Copier), make([][]byte, 0, len(all))
+	for _, key := range all {
+		at := latestKey(kv.ns, key)
+		if record := w.Get(at); record != nil {
+			kv.detach(mustEnd(revision, key, record).lease, key)
+			stored = append(stored, at)
+		}
+	}
+	if len(stored) == 0 {
+		return 0
+	}
+	sp := spanOf(all[0], append(bytes.Clone(all[len(all)-1]), 0))
+	kv.copyEnded(revision, number, uint32(len(stored)), sp, func(targetFrom, targetTo []byte, convert converter) {
+		w.CopyRecords(stored, targetFrom, targetTo, convert)
+	})
+	for _, at := range stored {
+		w.Delete(at)
+	}
+	return int64(len(stored))
+}
+
+// copyEnded writes the history and the changes of deleted keys, by copying their current versions.
+func (kv KV) copyEnded(revision int64, number, deleted uint32, sp span, copyTo func(from, to []byte, convert converter)) {
 	ns := kv.ns
 	var buffer []byte // a converted record is valid until the next one
 	historyFrom, historyTo := sp.history(ns)
-	w.CopyRange(from, to, historyFrom, historyTo, func(_ int, at, record []byte) (_, _ []byte) {
+	copyTo(historyFrom, historyTo, func(_ int, at, record []byte) (_, _ []byte) {
 		buffer = keys.Escaped(keys.AppendPrefix(buffer[:0], ns, keys.History), at[keys.HeaderLen:])
 		buffer = keys.NewestFirst(buffer, mustLatest(record).mod)
 		size := len(buffer)
 		buffer = append(binary.AppendUvarint(append(buffer, formatV1), uint64(revision)), record[1:]...)
 		return buffer[:size], buffer[size:]
 	})
-	first, end := revisionKey(ns, revision, number), revisionKey(ns, revision, number+uint32(deleted))
-	w.CopyRange(from, to, first, end, func(index int, at, record []byte) (_, _ []byte) {
+	first, end := revisionKey(ns, revision, number), revisionKey(ns, revision, number+deleted)
+	copyTo(first, end, func(index int, at, record []byte) (_, _ []byte) {
 		c := change{kind: queryv1.KVEvent_TYPE_DELETE, previous: mustLatest(record).mod, key: at[keys.HeaderLen:]}
 		place := revisionKeyWith(ns, revision, number+uint32(index), len(c.key))
 		return place, c.encode(place)
 	})
-	w.DeleteRange(from, to)
-	return deleted
 }
 
 // found is a live key and its record.

@@ -31,7 +31,9 @@ type Batch struct {
 	undo []undo
 	// changes increases with every change, so that scans detect them.
 	changes uint64
-	err     error
+	// coldBytes is the size of the changes of cold records, including those rolled back.
+	coldBytes int
+	err       error
 }
 
 // keptChanges is the number of changes up to which a batch keeps its memory for the
@@ -145,6 +147,13 @@ func (b *Batch) Err() error { return b.err }
 // Len returns the number of changes, without those rolled back.
 func (b *Batch) Len() int { return len(b.undo) }
 
+// fullBytes is the size from which a batch gains nothing by growing.
+const fullBytes = 4 << 20
+
+// Full reports whether the caller should commit as soon as it can, to bound the batch's memory. A
+// batch with a copy is full, because further commands might read the copy into memory.
+func (b *Batch) Full() bool { return b.coldBytes >= fullBytes || len(b.copies) > 0 }
+
 // lane returns the changes of a cold table.
 func (b *Batch) lane(table keys.Table) *lane { return &b.lanes[laneOf(table)] }
 
@@ -152,6 +161,7 @@ func (b *Batch) lane(table keys.Table) *lane { return &b.lanes[laneOf(table)] }
 func (b *Batch) setCold(table keys.Table, key string, value []byte) {
 	i := laneOf(table)
 	b.lanes[i].add(key, value)
+	b.coldBytes += len(key) + len(value)
 	b.pushUndo(undo{kind: undoCold, lane: uint8(i)})
 }
 

@@ -16,6 +16,8 @@ import (
 type rangeCopy struct {
 	source, target keyRange
 	convert        func(index int, key, value []byte) (_, _ []byte)
+	// only restricts the source to these keys, unless it is nil.
+	only [][]byte
 	// pending has the changes of the source, in key order, and deleted the ranges of the batch.
 	pending []coldRecord
 	deleted []keyRange
@@ -35,16 +37,27 @@ type rangeCopy struct {
 // It must return ascending keys in [targetFrom, targetTo). Its results need only be valid until
 // its next call.
 func (b *Batch) CopyRange(from, to, targetFrom, targetTo []byte, convert func(index int, key, value []byte) (_, _ []byte)) {
-	c := &rangeCopy{
-		source: keyRange{string(from), string(to)}, target: keyRange{string(targetFrom), string(targetTo)},
-		convert: convert, lane: b.lane(keys.TableOf(targetFrom)), deleted: slices.Clone(b.ranges),
-	}
+	b.addCopy(&rangeCopy{
+		source: keyRange{string(from), string(to)}, target: keyRange{string(targetFrom), string(targetTo)}, convert: convert,
+	})
+}
+
+// CopyRecords is CopyRange for the records with the given keys, which must ascend. It keeps the slice.
+func (b *Batch) CopyRecords(only [][]byte, targetFrom, targetTo []byte, convert func(index int, key, value []byte) (_, _ []byte)) {
+	b.addCopy(&rangeCopy{
+		source: keyRange{string(only[0]), string(only[len(only)-1]) + "\x00"}, only: only,
+		target: keyRange{string(targetFrom), string(targetTo)}, convert: convert,
+	})
+}
+
+func (b *Batch) addCopy(c *rangeCopy) {
 	if keptInRecent(c.target.from) {
-		panic(fmt.Sprintf("store: the target %x of a copy is cached", targetFrom))
+		panic(fmt.Sprintf("store: the target %x of a copy is cached", c.target.from))
 	}
+	c.lane, c.deleted = b.lane(keys.TableOf(bytesOf(c.target.from))), slices.Clone(b.ranges)
 	b.expand(c.source)
 	b.expand(c.target) // so that the targets of pending copies are disjoint
-	source := b.lane(keys.TableOf(from))
+	source := b.lane(keys.TableOf(bytesOf(c.source.from)))
 	for _, key := range source.keysIn(c.source) {
 		value, _ := source.get(key)
 		c.pending = append(c.pending, coldRecord{key: key, value: value})
@@ -78,7 +91,14 @@ func (c *rangeCopy) each(db *pebble.DB, visit func(key, value []byte) error) (er
 	}
 	defer func() { err = errors.Join(err, iter.Close()) }()
 
-	index, changed := 0, len(c.lane.writes) > c.since
+	index, changed, only := 0, len(c.lane.writes) > c.since, c.only
+	// skips reports whether a key of the source is left out. The keys must ascend.
+	skips := func(key []byte) bool {
+		for len(only) > 0 && bytes.Compare(only[0], key) < 0 {
+			only = only[1:]
+		}
+		return c.only != nil && (len(only) == 0 || !bytes.Equal(only[0], key))
+	}
 	emit := func(key, value []byte) error {
 		key, value = c.convert(index, key, value)
 		index++
@@ -93,10 +113,14 @@ func (c *rangeCopy) each(db *pebble.DB, visit func(key, value []byte) error) (er
 			if valid && bytes.Equal(bytesOf(pending[0].key), iter.Key()) {
 				valid = iter.Next()
 			}
-			if pending[0].value != nil {
+			if pending[0].value != nil && !skips(bytesOf(pending[0].key)) {
 				err = emit(bytesOf(pending[0].key), pending[0].value)
 			}
 			pending = pending[1:]
+			continue
+		}
+		if skips(iter.Key()) {
+			valid = len(only) > 0 && iter.SeekGE(only[0])
 			continue
 		}
 		if !inAny(c.deleted, view(iter.Key())) {

@@ -115,10 +115,22 @@ func (h *harness) copyRange() {
 	convert := func(index int, key, value []byte) (_, _ []byte) {
 		return at(target, key[keys.HeaderLen]), fmt.Appendf(nil, "copy %d.%d of %s", step, index, value)
 	}
-	h.batch.CopyRange(at(source, first), at(source, end), at(target, first), at(target, end), convert)
-	for n, index := first, 0; n < end; n++ {
-		if value, found := h.next[string(at(source, n))]; found {
-			key, value := convert(index, at(source, n), []byte(value))
+	var only [][]byte
+	whole := h.rng.IntN(2) == 0
+	for n := first; n < end; n++ {
+		if whole || n == first || h.rng.IntN(2) == 0 {
+			only = append(only, at(source, n))
+		}
+	}
+	if whole {
+		h.batch.CopyRange(at(source, first), at(source, end), at(target, first), at(target, end), convert)
+	} else {
+		h.batch.CopyRecords(only, at(target, first), at(target, end), convert)
+	}
+	index := 0
+	for _, from := range only {
+		if value, found := h.next[string(from)]; found {
+			key, value := convert(index, from, []byte(value))
 			h.next[string(key)] = string(value)
 			index++
 		}
