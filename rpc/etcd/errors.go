@@ -132,10 +132,7 @@ func (s *Server) explain(ctx context.Context, err error) error {
 	case errors.Is(err, cluster.ErrOverloaded):
 		return rpctypes.ErrGRPCRequestTooManyRequests
 	case errors.Is(err, cluster.ErrNoSpace):
-		if full, ok := errors.AsType[*cluster.MemoryError](err); ok {
-			// etcd's text alone would send the operator to compact and defragment.
-			return status.Errorf(codes.ResourceExhausted, "%s: %s", rpctypes.ErrNoSpace, full)
-		}
+		// Clients match the exact text, also at the memory limit. The endpoint status has the cause.
 		return rpctypes.ErrGRPCNoSpace
 	case errors.Is(err, cluster.ErrTooLarge):
 		return rpctypes.ErrGRPCRequestTooLarge
