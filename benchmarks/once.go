@@ -35,6 +35,10 @@ func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System
 	if !s.keep {
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	}
+	var flags []string
+	if sys.Name() == (system.Conclave{}).Name() {
+		flags = w.Flags
+	}
 	if w.EtcdClient && sys == (system.Conclave{}) {
 		sys = system.ConclaveAsEtcd{}
 	}
@@ -44,7 +48,7 @@ func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System
 			return r, err
 		}
 	}
-	cluster, err := system.Start(ctx, sys, program, dir, w.Nodes, w.Profiled)
+	cluster, err := system.Start(ctx, sys, program, dir, w.Nodes, w.Profiled, flags...)
 	if err != nil {
 		return r, err
 	}

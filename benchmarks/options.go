@@ -19,7 +19,7 @@ type options struct {
 	quick            bool
 	sessions, growth bool
 	backup, peers    bool
-	bounds           bool
+	bounds, scaling  bool
 	list, render     bool
 	tls, users       bool
 
@@ -46,6 +46,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.growth, "growth", false, "only the growth to many keys: one pair; needs 20 GB of disk")
 	f.BoolVar(&o.backup, "backup", false, "only the backup and restore of many keys and jobs: three pairs; needs 5 GB of disk")
 	f.BoolVar(&o.bounds, "bounds", false, "only the memory and stalls of large operations: three pairs")
+	f.BoolVar(&o.scaling, "scaling", false, "only the cost of operations at two sizes: three runs")
 	f.BoolVar(&o.peers, "peers", false, "only the comparison with the installed Redis and PostgreSQL, and with Curator on ZooKeeper")
 	f.BoolVar(&o.tls, "tls", false, "compare each system with itself over TLS, in put-256 unless -workloads says otherwise; nothing is kept")
 	f.BoolVar(&o.users, "users", false, "the same with users and 1,000 roles instead of TLS")
@@ -96,7 +97,7 @@ func (o *options) fill(given map[string]bool) {
 		standard("pairs", func() { o.pairs = 3 })
 		standard("count", func() { o.count = 1_000_000 })
 	}
-	if o.bounds {
+	if o.bounds || o.scaling {
 		standard("pairs", func() { o.pairs = 3 })
 	}
 	if o.quick {
@@ -112,7 +113,7 @@ func (o *options) check(rest []string) error {
 	case len(rest) > 0:
 		return fmt.Errorf("unexpected argument %q", rest[0])
 	case o.modes() > 1:
-		return errors.New("give one of -sessions, -growth, -backup, -bounds and -peers: each takes long")
+		return errors.New("give one of -sessions, -growth, -backup, -bounds, -scaling and -peers: each takes long")
 	case o.tls && o.users:
 		return errors.New("give -tls or -users")
 	case o.pairs < 1 || o.clients < 1:
@@ -127,7 +128,7 @@ func (o *options) check(rest []string) error {
 
 // modes counts the flags that choose a mode.
 func (o *options) modes() (n int) {
-	for _, given := range []bool{o.sessions, o.growth, o.backup, o.bounds, o.peers} {
+	for _, given := range []bool{o.sessions, o.growth, o.backup, o.bounds, o.scaling, o.peers} {
 		if given {
 			n++
 		}
@@ -147,6 +148,8 @@ func (o *options) chosen() ([]workload.Workload, error) {
 		mode = "backup"
 	case o.bounds:
 		mode = "bounds"
+	case o.scaling:
+		mode = "scaling"
 	case o.peers:
 		mode = "peers"
 	}

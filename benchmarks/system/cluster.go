@@ -22,12 +22,14 @@ type Cluster struct {
 	running []*process
 	// profiled says that the nodes serve profiles.
 	profiled bool
+	flags    []string
 }
 
 // Start makes a new cluster with its data in an empty directory, and returns
-// when every node serves. LiveHeap works on a profiled cluster only.
-func Start(ctx context.Context, s System, program, dir string, nodes int, profiled bool) (*Cluster, error) {
-	c := &Cluster{system: s, program: program, profiled: profiled}
+// when every node serves. LiveHeap works on a profiled cluster only. The flags follow the
+// system's arguments.
+func Start(ctx context.Context, s System, program, dir string, nodes int, profiled bool, flags ...string) (*Cluster, error) {
+	c := &Cluster{system: s, program: program, profiled: profiled, flags: flags}
 	urls := launch.URLs(3 * nodes)
 	for i := range nodes {
 		name := fmt.Sprintf("n%d", i+1)
@@ -70,6 +72,19 @@ func (c *Cluster) Restart(ctx context.Context) (time.Duration, error) {
 	return time.Since(began), err
 }
 
+// Reset replaces the cluster with an empty one at the same endpoints.
+func (c *Cluster) Reset(ctx context.Context) error {
+	if err := c.Stop(); err != nil {
+		return err
+	}
+	for _, n := range c.nodes {
+		if err := os.RemoveAll(n.Dir); err != nil {
+			return err
+		}
+	}
+	return c.start(ctx)
+}
+
 // Stop ends all nodes. It fails when one had to be killed.
 func (c *Cluster) Stop() error {
 	var failures []error
@@ -95,7 +110,7 @@ func (c *Cluster) start(ctx context.Context) error {
 				return err
 			}
 		}
-		arguments := c.system.Arguments(n, c.nodes)
+		arguments := append(c.system.Arguments(n, c.nodes), c.flags...)
 		if c.profiled {
 			profiles, _ := c.system.Profiles(n)
 			arguments = append(arguments, profiles...)

@@ -2,6 +2,13 @@
 
 package system
 
-import "os/exec"
+import (
+	"errors"
+	"os/exec"
+	"time"
+)
 
 func endWithParent(*exec.Cmd) {}
+
+// ProcessCPU needs Linux.
+func ProcessCPU(int) (time.Duration, error) { return 0, errors.ErrUnsupported }

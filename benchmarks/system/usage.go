@@ -41,6 +41,18 @@ func (c *Cluster) Usage() (Usage, error) {
 	return sum, nil
 }
 
+// CPU returns the processor time of the servers. Unlike Usage, it is exact to a microsecond.
+func (c *Cluster) CPU() (sum time.Duration, err error) {
+	for _, p := range c.running {
+		cpu, err := ProcessCPU(p.cmd.Process.Pid)
+		if err != nil {
+			return 0, err
+		}
+		sum += cpu
+	}
+	return sum, nil
+}
+
 // Anonymous returns the anonymous resident memory of the servers, which a memory limit cannot reclaim.
 func (c *Cluster) Anonymous() (bytes int64, err error) {
 	for _, p := range c.running {

@@ -4,24 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/conclavehq/conclave/benchmarks/measure"
 	"github.com/conclavehq/conclave/benchmarks/system"
+	conclave "github.com/conclavehq/conclave/sdk"
 )
-
-// sampleEvery is the time between two readings of the servers' anonymous memory, and between two
-// puts of the client that observes stalls.
-const sampleEvery = 5 * time.Millisecond
 
 var (
 	longestWait = extra("longest_put_ms", "longest put of another client", "ms")
 	anonPeak    = extra("anon_peak_mib", "peak anonymous memory", "MiB")
 	anonGrowth  = extra("anon_growth_mib", "growth of anonymous memory", "MiB")
+	resident    = Figure{"peak resident memory", "MiB", func(r measure.Result) float64 { return r.Memory }}
 )
 
 // bounds are large operations and their effect on memory and on other clients.
@@ -35,20 +29,57 @@ func bounds() []Workload {
 		Goals: []Goal{ratioUpTo(longestWait, 1), ratioUpTo(anonGrowth, 1)},
 		Note:  "A session with a TTL of 10 s must survive.",
 	}, {
-		Name: "bounds-overwrite", Title: "write 30,000 keys of 1 KiB five times",
-		Run:   func(ctx context.Context, b *Bench) error { return runOverwrite(ctx, b, 30_000, 1<<10, 5) },
-		Goals: []Goal{atMost(anonPeak, 250)},
-		Note:  "64 callers, with a compaction after each round.",
+		Name: "bounds-rebalance", Title: "500 members join a group of 500", Alone: true,
+		Run:   func(ctx context.Context, b *Bench) error { return observeScenario(ctx, b, rebalance, 1000) },
+		Goals: []Goal{atMost(longestWait, 100)},
+		Note:  "4,000 partitions. It ends when each member works on four.",
 	}, {
-		Name: "bounds-values", Title: "write 50,000 keys of 3 kB",
+		Name: "bounds-chain", Title: "lock at the end of a chain of 1,000 waits", Alone: true,
+		Run:   func(ctx context.Context, b *Bench) error { return observeScenario(ctx, b, chain, 1000) },
+		Goals: []Goal{atMost(longestWait, 100)},
+	}, overwrite(0), overwrite(256), overwrite(512), shards(0), shards(256), {
+		Name: "bounds-steady", Title: "3 nodes: 500 puts a second", Nodes: 3, EtcdClient: true, Run: runSteady,
+		Goals: []Goal{ratioUpTo(resident, 2), shown(anonPeak)},
+		Note:  "For 10 s. Memory is the sum over the nodes.",
+	}, {
+		Name: "bounds-values", Title: "3 nodes: write 50,000 keys of 3 kB", Nodes: 3, EtcdClient: true,
 		Run:   func(ctx context.Context, b *Bench) error { return runOverwrite(ctx, b, 50_000, 3000, 1) },
-		Goals: []Goal{ratioUpTo(anonPeak, 1)},
-		Note:  "64 callers.",
+		Goals: []Goal{ratioUpTo(resident, 1), shown(anonPeak)},
+		Note:  "64 callers. Memory is the sum over the nodes.",
 	}}
 	for i := range all {
-		all[i].Mode, all[i].Nodes = "bounds", 1
+		all[i].Mode, all[i].Nodes = "bounds", max(all[i].Nodes, 1)
 	}
 	return all
+}
+
+// limited gives a workload a memory limit in MiB, and the goal to stay within it. A limit of 0 leaves
+// the default, for which the goal is unlimited MiB.
+func limited(w Workload, limit, unlimited int) Workload {
+	if limit == 0 {
+		w.Goals = []Goal{atMost(anonPeak, float64(unlimited))}
+		return w
+	}
+	w.Name, w.Title = fmt.Sprint(w.Name, "-", limit), fmt.Sprintf("%s, limit of %d MiB", w.Title, limit)
+	w.Flags = append(w.Flags, fmt.Sprintf("--memory-limit=%dMiB", limit))
+	w.Goals, w.Alone, w.Note = []Goal{atMost(anonPeak, float64(limit))}, true, ""
+	return w
+}
+
+func overwrite(limit int) Workload {
+	return limited(Workload{
+		Name: "bounds-overwrite", Title: "write 30,000 keys of 1 KiB five times", EtcdClient: true,
+		Run:  func(ctx context.Context, b *Bench) error { return runOverwrite(ctx, b, 30_000, 1<<10, 5) },
+		Note: "64 callers, with a compaction after each round.",
+	}, limit, 250)
+}
+
+func shards(limit int) Workload {
+	return limited(Workload{
+		Name: "bounds-shards", Title: "write 760 MiB to 16 shards", Alone: true, Run: runShards,
+		Flags: []string{fmt.Sprint("--data-shards=", busyShards)},
+		Note:  "64 callers, values of 4 KiB.",
+	}, limit, 1024)
 }
 
 func runCompact(ctx context.Context, b *Bench) error {
@@ -94,21 +125,11 @@ func runDelete(ctx context.Context, b *Bench) error {
 func runOverwrite(ctx context.Context, b *Bench, keys, size, rounds int) error {
 	return b.observe(ctx, func(bulk system.Bulk) error {
 		for range rounds {
-			var next atomic.Int64
-			group, round := errgroup.WithContext(ctx)
-			for caller := range 64 {
-				client, in := b.Client(caller), newInput(caller)
-				group.Go(func() error {
-					for i := int(next.Add(1)); i <= keys; i = int(next.Add(1)) {
-						at := in.IntN(len(text) - size)
-						if _, err := client.Put(round, key(i), text[at:at+size]); err != nil {
-							return err
-						}
-					}
-					return nil
-				})
-			}
-			if err := group.Wait(); err != nil {
+			err := parallel(ctx, keys, func(ctx context.Context, i int) error {
+				_, err := b.Client(i).Put(ctx, key(i), valueOf(size))
+				return err
+			})
+			if err != nil {
 				return err
 			}
 			if err := compactAll(ctx, b, bulk); err != nil {
@@ -119,6 +140,57 @@ func runOverwrite(ctx context.Context, b *Bench, keys, size, rounds int) error {
 	})
 }
 
+func runSteady(ctx context.Context, b *Bench) error {
+	const puts, every = 5000, 2 * time.Millisecond
+	return b.observe(ctx, func(system.Bulk) error {
+		tick := time.NewTicker(every)
+		defer tick.Stop()
+		return parallel(ctx, puts, func(ctx context.Context, i int) error {
+			<-tick.C
+			_, err := b.Client(i).Put(ctx, key(i), valueOf(valueSize))
+			return err
+		})
+	})
+}
+
+const busyShards = 16
+
+func runShards(ctx context.Context, b *Bench) error {
+	const size = 4 << 10
+	return withStage(ctx, b, func(s *stage) error {
+		var clients []*conclave.Client
+		for i := range busyShards { // each goes to the shard with the fewest namespaces
+			name := fmt.Sprint("n", i)
+			if _, err := s.CreateNamespace(ctx, name); err != nil {
+				return err
+			}
+			c, err := conclave.Dial(ctx, b.Cluster.Endpoints(), conclave.WithNamespace(name))
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			clients = append(clients, c)
+		}
+		return b.observe(ctx, func(system.Bulk) error {
+			return parallel(ctx, 760<<20/size, func(ctx context.Context, i int) error {
+				_, err := clients[i%busyShards].Put(ctx, key(i), valueOf(size))
+				return err
+			})
+		})
+	})
+}
+
+// observeScenario observes the operation of a scenario.
+func observeScenario(ctx context.Context, b *Bench, prepare scenario, size int) error {
+	return withStage(ctx, b, func(s *stage) error {
+		operation, err := prepare(s, size)
+		if err != nil {
+			return err
+		}
+		return b.observe(ctx, func(system.Bulk) error { return operation() })
+	})
+}
+
 // compactAll compacts the history up to the current revision.
 func compactAll(ctx context.Context, b *Bench, bulk system.Bulk) error {
 	revision, err := b.Client(0).Put(ctx, "head", "")
@@ -126,55 +198,4 @@ func compactAll(ctx context.Context, b *Bench, bulk system.Bulk) error {
 		return err
 	}
 	return bulk.Compact(ctx, revision)
-}
-
-// observe runs an operation, and records its duration and CPU time, the servers' anonymous memory,
-// and the longest that a put waited meanwhile.
-func (b *Bench) observe(ctx context.Context, operation func(system.Bulk) error) error {
-	bulk, ok := b.Client(0).(system.Bulk)
-	if !ok {
-		return errors.New("this system has no bulk operations")
-	}
-	before, err1 := b.Cluster.Anonymous()
-	usage, err2 := b.Cluster.Usage()
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-	peak, longest := before, time.Duration(0)
-	samplers := []func() error{
-		func() error {
-			now, err := b.Cluster.Anonymous()
-			peak = max(peak, now)
-			return err
-		},
-		func() error {
-			began := time.Now()
-			_, err := b.Client(1).Put(ctx, "observer", strings.Repeat("v", valueSize))
-			longest = max(longest, time.Since(began))
-			return err
-		},
-	}
-	done, failed := make(chan struct{}), make([]error, len(samplers))
-	var sampling sync.WaitGroup
-	for i, sample := range samplers {
-		sampling.Go(func() {
-			for failed[i] = sample(); failed[i] == nil; failed[i] = sample() {
-				select {
-				case <-time.After(sampleEvery):
-				case <-done:
-					return
-				}
-			}
-		})
-	}
-	began := time.Now()
-	err := operation(bulk)
-	b.Extra["seconds"] = time.Since(began).Seconds()
-	close(done)
-	sampling.Wait()
-	after, err2 := b.Cluster.Usage()
-	b.Extra["cpu_seconds"] = (after.CPU - usage.CPU).Seconds()
-	b.Extra["longest_put_ms"] = longest.Seconds() * 1000
-	b.Extra["anon_peak_mib"], b.Extra["anon_growth_mib"] = mib(peak), mib(peak-before)
-	return errors.Join(err, err2, errors.Join(failed...))
 }

@@ -5,7 +5,8 @@ func All() []Workload {
 	var all []Workload
 	for _, some := range [][]Workload{
 		puts(1), gets(), mixed(), transactions(), mutexes(), elections(), queues(), recipes(), leases(), watches(),
-		puts(3), etcdClients(), peers(), bounds(), {physical(), idle(), growth(), backup(), manySessions()},
+		puts(3), etcdClients(), peers(), bounds(), scaling(),
+		{physical(), idle(), growth(), backup(), manySessions()},
 	} {
 		all = append(all, some...)
 	}

@@ -33,6 +33,10 @@ type Workload struct {
 	// Peer is the system that Conclave stands beside; empty: etcd. If its client is not a Go
 	// program, Recipe is what that goes through.
 	Peer, Recipe string
+	// Alone says that only Conclave is measured, because no peer has the operation.
+	Alone bool
+	// Flags are added to those of Conclave's servers.
+	Flags []string
 	// EtcdClient says that both systems are called with etcd's own client.
 	EtcdClient bool
 	// Goals are what was promised.
@@ -48,7 +52,12 @@ type Workload struct {
 }
 
 // Beside names the system that Conclave stands beside.
-func (w Workload) Beside() string { return cmp.Or(w.Peer, system.Etcd{}.Name()) }
+func (w Workload) Beside() string {
+	if w.Alone {
+		return "–"
+	}
+	return cmp.Or(w.Peer, system.Etcd{}.Name())
+}
 
 // Bench is what a workload runs on: a fresh cluster, clients and a window.
 type Bench struct {
