@@ -5,7 +5,7 @@ SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help build packages image run fuzz generate bench clean ci ci-full
+.PHONY: help build packages image run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
 .PHONY: test-hostile test-harness test-packages compat faults-ci faults race race-build
 .PHONY: lint lint-windows check-generated check-breaking
@@ -21,6 +21,9 @@ CONCURRENT := ./cluster/... ./rpc/... ./sdk/... ./statemachine/...
 
 # How long each fuzz target runs.
 FUZZTIME ?= 10m
+
+# How long the soak test runs.
+SOAKTIME ?= 45m
 
 # What runs of clusters leave behind, on a real disk: a tmpfs can lose no power.
 FAULTS_OUT ?= runs
@@ -77,7 +80,7 @@ run: ## Start a single node that keeps its data in ./default.conclave
 LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 TESTED  = $(eval TESTED := $(LIST))$(TESTED)
 PRODUCT = $(filter-out ./test/%,$(TESTED))
-HARNESS = $(filter ./test/faults% ./test/fuzz,$(TESTED))
+HARNESS = $(filter ./test/faults% ./test/fuzz ./test/soak,$(TESTED))
 SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/process ./test/hostile,$(TESTED))
 
 # Packages that link a server and have few fast tests are not worth building for `make test`.
@@ -119,7 +122,7 @@ test-process: build
 test-hostile: build
 	$(TEST) ./test/hostile
 
-test-harness: build ## Test the fault harness, the fuzz runner and the benchmarks; needs root
+test-harness: build ## Test the fault harness, the fuzz runner, the soak and the benchmarks; needs root
 	$(TEST) -p=2 $(HARNESS)
 	cd benchmarks && $(TEST) ./...
 
@@ -127,6 +130,9 @@ test-packages: ## Install the packages and run the image for this platform; need
 	cd deploy && $(TEST) ./...
 	$(MAKE) --no-print-directory packages PLATFORMS="linux/$$(go env GOARCH)"
 	deploy/check
+
+soak: build ## Run a mixed load in the production profile for SOAKTIME (45m), and check for leaks
+	$(TEST) -timeout=0 -v ./test/soak -duration=$(SOAKTIME)
 
 fuzz: ## Run each fuzz target for FUZZTIME (10m)
 	go run ./test/fuzz -time $(FUZZTIME) $(ARGS)

@@ -92,9 +92,9 @@ func (c *Cluster) start(cfg Config) (err error) {
 		if err != nil {
 			return err
 		}
-		n := &Node{Name: name, Binary: cfg.Binary, urls: map[Port]string{ClientPort: freeURL(), EtcdPort: freeURL()}}
+		n := &Node{Name: name, Dir: filepath.Join(c.dir, name), Binary: cfg.Binary, urls: map[Port]string{ClientPort: freeURL(), EtcdPort: freeURL()}}
 		n.args = slices.Concat([]string{
-			"server", "--name", name, "--data-dir", filepath.Join(c.dir, name), "--log-format", "json",
+			"server", "--name", name, "--data-dir", n.Dir, "--log-format", "json",
 			"--listen-client-urls", n.URL(ClientPort), "--listen-etcd-urls", n.URL(EtcdPort),
 			"--listen-peer-urls", peerURL, "--initial-cluster", strings.Join(members, ","),
 		}, flags, cfg.Flags)

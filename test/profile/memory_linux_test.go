@@ -4,8 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"os"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -13,18 +11,6 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/testtier"
 )
-
-// anonymousBytes returns the anonymous resident memory of a process.
-func anonymousBytes(pid int) (int64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	_, rest, _ := strings.Cut(string(status), "RssAnon:")
-	var kib int64
-	_, err = fmt.Sscan(rest, &kib)
-	return kib << 10, err
-}
 
 // Nodes stay within the smallest memory limit while more than that is written.
 func TestNodesStayWithinMemoryLimit(t *testing.T) {
@@ -38,7 +24,7 @@ func TestNodesStayWithinMemoryLimit(t *testing.T) {
 		sampling.Go(func() {
 			var peak int64
 			for pause.For(ctx, 10*time.Millisecond) {
-				bytes, err := anonymousBytes(n.PID())
+				bytes, err := n.AnonymousBytes()
 				if err != nil {
 					t.Errorf("%s: %v", n.Name, err)
 					return

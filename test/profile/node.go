@@ -24,6 +24,8 @@ func Ports() []Port { return []Port{ClientPort, EtcdPort} }
 // one goroutine at a time may start and stop it.
 type Node struct {
 	Name string
+	// Dir is the data directory.
+	Dir string
 	// Binary is the program that the next start runs.
 	Binary string
 	// Process is the most recent process.
@@ -39,7 +41,7 @@ func (n *Node) URL(port Port) string { return n.urls[port] }
 // Start starts a node that is not running. It does not wait; WaitReady does.
 func (n *Node) Start() error {
 	cmd := exec.Command(n.Binary, n.args...)
-	cmd.Env = append(launch.Environment(), "GOMEMLIMIT="+MemoryLimit)
+	cmd.Env = append(launch.Environment(), MemoryEnv())
 	process, err := launch.Start(cmd)
 	if err != nil {
 		return fmt.Errorf("starting %s: %w", n.Name, err)
@@ -48,16 +50,21 @@ func (n *Node) Start() error {
 	return nil
 }
 
+// Stop stops a running node gracefully.
+func (n *Node) Stop() error {
+	code, err := n.End(syscall.SIGTERM)
+	if err == nil && code != 0 {
+		err = fmt.Errorf("%s exited with code %d:\n%s", n.Name, code, n.Tail())
+	}
+	return err
+}
+
 // Restart stops the node gracefully if it is running, starts it, and waits until it is
 // ready, which requires a quorum.
 func (n *Node) Restart() error {
 	if n.Runs() {
-		code, err := n.End(syscall.SIGTERM)
-		if err != nil {
+		if err := n.Stop(); err != nil {
 			return err
-		}
-		if code != 0 {
-			return fmt.Errorf("%s exited with code %d:\n%s", n.Name, code, n.Tail())
 		}
 	}
 	if err := n.Start(); err != nil {

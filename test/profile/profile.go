@@ -32,9 +32,6 @@ const (
 	TokenTTL = 3 * time.Second
 	// Retention is how much history auto-compaction keeps, and how often it runs.
 	Retention = 20 * time.Second
-	// MemoryLimit is the limit of each node of a [Cluster]. It is set as GOMEMLIMIT, because the
-	// releases do not have --memory-limit.
-	MemoryLimit = "512MiB"
 
 	// validity is how long certificates are valid before and after their creation. It
 	// exceeds the sum of the wall-clock jumps in a fault run.

@@ -101,6 +101,9 @@ func (h *hosted) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 func (h *hosted) RecoverFromSnapshot(in io.Reader, stop <-chan struct{}) error {
 	err := h.Machine.RecoverFromSnapshot(in, stop)
 	h.replica.asLeader.Abandon()
+	if err == nil {
+		h.replica.log.Info().Uint64("index", h.Applied()).Msg("replaced the state with a snapshot from the leader")
+	}
 	return err
 }
 

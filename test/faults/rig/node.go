@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/test/faults/disk"
 	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/profile"
 )
 
 // patience bounds what a node of a loaded machine may take to start or to end.
@@ -178,7 +179,11 @@ func (n *Node) command() *exec.Cmd {
 		"--initial-cluster", n.members,
 		"--log-format", "json")
 	cmd.Args = append(cmd.Args, n.extra...)
-	cmd.Env = append(launch.Environment(), n.env...)
+	cmd.Env = launch.Environment()
+	if n.cluster.profile != nil {
+		cmd.Env = append(cmd.Env, profile.MemoryEnv())
+	}
+	cmd.Env = append(cmd.Env, n.env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	return cmd
 }
