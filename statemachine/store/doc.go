@@ -22,7 +22,7 @@
 // Commit writes the final value of every changed record, so undoing a part of a batch
 // (Mark, Rollback) leaves no trace in Pebble. A large commit is inserted into Pebble while
 // the apply goroutine goes on; who needs it there waits (aside.go). Recently used records
-// of tables that are read record by record are cached in memory (recent.go). A commit that
+// of tables that are read record by record are cached in memory (recent.go, ring.go). A commit that
 // copies a large range is streamed into a file instead (copy.go, ingest.go). Scans skip
 // spans in which an earlier scan found only deleted records (gaps.go).
 //
