@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/rs/zerolog"
@@ -45,6 +46,8 @@ func (l *logger) Fatalf(format string, args ...any) {
 // listener ends the process if background work fails. Pebble would retry a failed flush
 // forever, but failed writes must not be retried (promise S3).
 func (l *logger) listener() *pebble.EventListener {
+	// Small memtables stall often and briefly. Pebble reports stalls under its mutex.
+	stalls, logged := &zerolog.BurstSampler{Burst: 1, Period: time.Minute}, false
 	listener := &pebble.EventListener{
 		BackgroundError: func(err error) {
 			if errors.Is(err, pebble.ErrCancelledCompaction) || errors.Is(err, pebble.ErrClosed) {
@@ -62,9 +65,15 @@ func (l *logger) listener() *pebble.EventListener {
 		CompactionEnd:   func(pebble.CompactionInfo) { l.manifestMoved.Store(true) },
 		ManifestCreated: func(pebble.ManifestCreateInfo) { l.manifestMoved.Store(true) },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			l.log.Warn().Msgf("writes are stalled: %s", info.Reason)
+			if logged = stalls.Sample(zerolog.WarnLevel); logged {
+				l.log.Warn().Msgf("writes are stalled: %s", info.Reason)
+			}
 		},
-		WriteStallEnd: func() { l.log.Info().Msg("writes resume") },
+		WriteStallEnd: func() {
+			if logged {
+				l.log.Info().Msg("writes resume")
+			}
+		},
 	}
 	listener.EnsureDefaults(nil)
 	return listener
