@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/procedures"
 	"github.com/conclavehq/conclave/rights"
 )
 
@@ -70,12 +71,20 @@ type Config struct {
 type Limits struct {
 	// Unanswered calls over pipelines.
 	Calls int64
-	// Unary calls not over a pipeline, including those that wait.
+	// Unary calls not over a pipeline, including those that wait. As many renewals and releases
+	// are allowed in addition.
 	Unary int64
 	// Waits over pipelines: calls that wait in line or for changes.
 	Waits int64
 	// Bytes of requests, for each of these three.
 	Bytes int64
+}
+
+// holderCalls keep or release what a session holds. They have their own limit, because waiters could
+// otherwise cost the holder its session, or block the release that they wait for.
+var holderCalls = []string{
+	procedures.RenewLease.Path, procedures.RevokeLease.Path, procedures.ReleaseMutex.Path, procedures.ReleaseLocks.Path,
+	procedures.Resign.Path, procedures.ExtendClaim.Path, procedures.AckJob.Path, procedures.NackJob.Path,
 }
 
 func (l Limits) orDefaults() Limits {

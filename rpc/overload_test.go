@@ -196,6 +196,7 @@ func TestUnaryCallsAreBounded(t *testing.T) {
 			t.Fatal("nothing is refused while two polls wait")
 		}
 	}
+	s.refused("LeaseService/RenewLease", `{"lease_id":"1"}`, "not_found", "LEASE_NOT_FOUND") // not OVERLOADED
 	p := s.upgraded()
 	p.send(put(1, "k"))
 	p.ok(1, &conclavev1.PutResponse{})

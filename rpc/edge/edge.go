@@ -3,6 +3,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 type Edge struct {
 	draining context.Context
 	unary    *budget.Budget
+	// separate has the budgets that replace unary, by procedure.
+	separate map[string]*budget.Budget
 	metrics  *metrics
 	log      zerolog.Logger
 }
@@ -30,6 +33,17 @@ var _ connect.Interceptor = (*Edge)(nil)
 // unary calls over Connect. registry may be nil.
 func New(draining context.Context, unary *budget.Budget, registry prometheus.Registerer, log zerolog.Logger) *Edge {
 	return &Edge{draining: draining, unary: unary, metrics: newMetrics(registry), log: log}
+}
+
+// Separate counts the unary calls of some procedures against a budget of their own. It must be
+// called before the edge is used.
+func (e *Edge) Separate(own *budget.Budget, procedures ...string) {
+	if e.separate == nil {
+		e.separate = make(map[string]*budget.Budget)
+	}
+	for _, procedure := range procedures {
+		e.separate[procedure] = own
+	}
 }
 
 // WrapUnary wraps unary calls.
@@ -44,10 +58,11 @@ func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if message, ok := req.Any().(proto.Message); ok {
 			size = proto.Size(message)
 		}
-		if !e.unary.Reserve(1, size) {
+		calls := cmp.Or(e.separate[procedure], e.unary)
+		if !calls.Reserve(1, size) {
 			return nil, cluster.ErrOverloaded
 		}
-		defer e.unary.Release(1, size)
+		defer calls.Release(1, size)
 		ctx, done := inTime(ctx)
 		defer done()
 		return next(ctx, req)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
@@ -20,19 +21,23 @@ type Limits struct {
 	Waits int64
 	// Bytes of requests, for each of these two.
 	Bytes int64
-	// Streams of watches, lease keep-alives, observers and snapshots.
+	// Streams of watches, observers and snapshots, and as many of lease keep-alives.
 	Streams int64
+	// RangeBytes limits the keys and values in the response to one Range, which is in memory twice.
+	// Zero means no limit.
+	RangeBytes int64
 }
 
 // inProgress counts the calls, waits and streams of all clients.
-type inProgress struct{ calls, waits, streams *budget.Budget }
+type inProgress struct{ calls, waits, streams, keepAlives *budget.Budget }
 
 func newInProgress(l Limits) inProgress {
 	bytes := cmp.Or(l.Bytes, 256<<20)
 	return inProgress{
-		calls:   budget.New(cmp.Or(l.Calls, 32<<10), bytes),
-		waits:   budget.New(cmp.Or(l.Waits, 50_000), bytes),
-		streams: budget.New(cmp.Or(l.Streams, 50_000), math.MaxInt64),
+		calls:      budget.New(cmp.Or(l.Calls, 32<<10), bytes),
+		waits:      budget.New(cmp.Or(l.Waits, 50_000), bytes),
+		streams:    budget.New(cmp.Or(l.Streams, 50_000), math.MaxInt64),
+		keepAlives: budget.New(cmp.Or(l.Streams, 50_000), math.MaxInt64),
 	}
 }
 
@@ -54,8 +59,14 @@ func (p *inProgress) call(method string, req any) (done func(), err error) {
 	return take(p.calls, size)
 }
 
-// stream counts a stream until done is called.
-func (p *inProgress) stream() (done func(), err error) { return take(p.streams, 0) }
+// stream counts a stream until done is called. Keep-alives count separately, so that watches cannot
+// cost a client its leases.
+func (p *inProgress) stream(method string) (done func(), err error) {
+	if method == pb.Lease_LeaseKeepAlive_FullMethodName {
+		return take(p.keepAlives, 0)
+	}
+	return take(p.streams, 0)
+}
 
 func take(from *budget.Budget, size int) (done func(), err error) {
 	if !from.Reserve(1, size) {

@@ -41,13 +41,15 @@ func TestLimits(t *testing.T) {
 	waits[0]()
 	wantRefused(p.call(campaign, large)) // who waits holds its request
 	waits[0] = wantTaken(p.call(lock, small))
-	stream := wantTaken(p.stream())
-	wantRefused(p.stream())
+	stream := wantTaken(p.stream(pb.Watch_Watch_FullMethodName))
+	wantRefused(p.stream(pb.Watch_Watch_FullMethodName))
+	keepAlive := wantTaken(p.stream(pb.Lease_LeaseKeepAlive_FullMethodName))
+	wantRefused(p.stream(pb.Lease_LeaseKeepAlive_FullMethodName))
 
-	for _, done := range append(waits, first, second, third, stream) {
+	for _, done := range append(waits, first, second, third, stream, keepAlive) {
 		done()
 	}
-	for what, used := range map[string]*budget.Budget{"calls": p.calls, "waits": p.waits, "streams": p.streams} {
+	for what, used := range map[string]*budget.Budget{"calls": p.calls, "waits": p.waits, "streams": p.streams, "keep-alives": p.keepAlives} {
 		if open, bytes := used.Used(); open != 0 || bytes != 0 {
 			t.Errorf("%d %s with %d bytes are left", open, what, bytes)
 		}

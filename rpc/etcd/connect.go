@@ -130,7 +130,7 @@ func (e connectEdge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 // WrapStreamingHandler admits a stream and translates its error.
 func (e connectEdge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		done, err := e.server.open.stream()
+		done, err := e.server.open.stream(conn.Spec().Procedure)
 		if err != nil {
 			return connectError(err)
 		}
