@@ -63,6 +63,8 @@ func rejects(p pressure, encoded []byte) bool {
 		return growsMemory(body.Txn)
 	case *logv1.Command_GrantLease:
 		return p >= critical // workers need new sessions to drain the queues
+	case *logv1.Command_UpdateInstance:
+		return len(body.UpdateInstance.GetMetadata()) > 0 // an instance must be able to drain or report a failure
 	case *logv1.Command_RestoreNamespace:
 		return !body.RestoreNamespace.GetAbandon()
 	case *logv1.Command_CreateNamespace:

@@ -60,6 +60,8 @@ func TestRejects(t *testing.T) {
 		{&logv1.Command{Body: &logv1.Command_RestoreNamespace{RestoreNamespace: &logv1.RestoreNamespace{}}}, full},
 		{&logv1.Command{Body: &logv1.Command_RestoreNamespace{RestoreNamespace: &logv1.RestoreNamespace{Abandon: true}}}, none},
 		{&logv1.Command{Body: &logv1.Command_CreateNamespace{CreateNamespace: &logv1.CreateNamespace{Name: "default"}}}, none},
+		{&logv1.Command{Body: &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{Status: logv1.InstanceStatus_INSTANCE_STATUS_DRAINING}}}, none},
+		{&logv1.Command{Body: &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{Metadata: map[string]string{"k": "v"}}}}, full},
 		{txn(put(0), ack), none},
 		{txn(put(0), put(1)), full},
 		{txn(&logv1.TxnOp{Op: &logv1.TxnOp_Enqueue{Enqueue: &logv1.Enqueue{}}}), full},
