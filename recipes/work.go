@@ -13,6 +13,8 @@ const (
 	stepWork = 1000
 	// recordsPerUnit is how many records a rule reads or deletes in bulk for one unit.
 	recordsPerUnit = 16
+	// valueBytesPerUnit is how many bytes of values a rule deletes for one unit.
+	valueBytesPerUnit = 8 << 10
 )
 
 // ownedWork returns the work of releasing what a session owns. It stops counting above stepWork.
@@ -51,8 +53,8 @@ func barrierWork(r Reader, name string) int {
 // leaseWork returns the work of ending a lease. It stops counting above stepWork.
 func leaseWork(r Reader, leaseID int64) int {
 	work := ownedWork(r, leaseID)
-	scanAttached(r, leaseID, func([]byte) bool {
-		work++
+	scanAttached(r, leaseID, func(key []byte) bool {
+		work += 1 + len(r.Current(key).GetValue())/valueBytesPerUnit
 		return work <= stepWork
 	})
 	return max(work, 1)
