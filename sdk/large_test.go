@@ -81,3 +81,39 @@ func TestLargeGroupRebalances(t *testing.T) {
 		}
 	}
 }
+
+// Promise D4: a revision that the node reads in parts arrives once and in order.
+func TestWatchOfLargeRevision(t *testing.T) {
+	const txns, each = 45, 100
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	c := alone(t)
+	key := func(i int) string { return fmt.Sprintf("k%05d", i) }
+	var last conclave.Revision
+	for i := range txns {
+		var puts []conclave.Op
+		for j := range each {
+			puts = append(puts, conclave.OpPut(key(i*each+j), "v"))
+		}
+		res, err := c.Txn().Then(puts...).Commit(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		last = res.Revision
+	}
+	if _, err := c.Delete(ctx, "k", conclave.WithPrefix()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Put(ctx, key(txns*each), "after"); err != nil {
+		t.Fatal(err)
+	}
+	seen := 0
+	for event, err := range c.Watch(ctx, "k", conclave.WithPrefix(), conclave.FromRevision(last+1)) {
+		if err != nil || event.KV.Key != key(seen) || (event.Type == conclave.EventPut) != (seen == txns*each) {
+			t.Fatalf("event %d: %+v, %v", seen, event, err)
+		}
+		if seen++; seen > txns*each {
+			break
+		}
+	}
+}

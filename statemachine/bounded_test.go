@@ -292,3 +292,77 @@ func TestLargeUpdateCommitsInParts(t *testing.T) {
 		t.Errorf("commits: %v", commits)
 	}
 }
+
+// One ExpireTimers holds the values that it deletes in memory, so their size counts as work.
+func TestExpiryOfLargeValuesTakesSteps(t *testing.T) {
+	const leases, size = 20, 1 << 20
+	r := open(t, t.TempDir())
+	for id := int64(1); id <= leases; id++ {
+		command := put(fmt.Sprint("k", id), strings.Repeat("v", size))
+		command.GetPut().LeaseId = id
+		r.must(grantLease(id, 60_000), command)
+	}
+	r.update(claim(r.Applied()+1, r.Epoch()+1, r.Clock()+120_000))
+	for _, want := range []int{8, 8, 4} {
+		same(t, "expired leases", want, len(r.must(expire())[0].GetExpireTimers().GetExpiredLeaseIds()))
+	}
+}
+
+// A watcher that accepts parts gets the same events as any other, a bounded number at a time. Only
+// the last part of a revision completes it, also if the filter leaves nothing of the revision's end.
+func TestWatchReadsLargeRevisionsInParts(t *testing.T) {
+	const keys = 25
+	r := open(t, t.TempDir())
+	r.historyEvents = 2
+	first := r.kvRevision() + 1
+	ops := []*logv1.TxnOp{{Op: &logv1.TxnOp_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: []byte("a"), RangeEnd: []byte("b")}}}}
+	for i := range keys {
+		r.must(put(fmt.Sprint("a", i), "v"))
+		ops = append(ops, &logv1.TxnOp{Op: &logv1.TxnOp_Put{Put: &logv1.Put{Key: fmt.Append(nil, "b", i)}}})
+	}
+	r.must(&logv1.Command{NamespaceId: 1, Body: &logv1.Command_Txn{Txn: &logv1.Txn{Success: ops}}}, put("c", "v"))
+	for _, req := range []feed.WatchRequest{
+		{Key: []byte{0}, RangeEnd: []byte{0}}, {Key: []byte{0}, RangeEnd: []byte{0}, NoPut: true},
+		{Key: []byte{0}, RangeEnd: []byte{0}, NoDelete: true}, {Key: []byte("a1"), RangeEnd: []byte("a3")},
+	} {
+		req.Namespace, req.StartRevision = 1, first
+		read := func(inParts bool) (events []string, most int) {
+			w, err := r.Watch(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer w.Close()
+			if inParts {
+				w.AcceptParts()
+			}
+			for complete := int64(0); ; {
+				batch, caughtUp, err := w.CatchUp()
+				if err == nil {
+					err = w.Parts(batch, func(part feed.WatchBatch) error {
+						for _, event := range part.Events {
+							revision := event.GetKv().GetModRevision()
+							if revision <= complete || part.Partial != (revision > part.Revision) {
+								t.Errorf("revision %d after %d in a part up to %d, partial: %v", revision, complete, part.Revision, part.Partial)
+							}
+							events = append(events, fmt.Sprintf("%d %v %s", revision, event.GetType(), event.GetKv().GetKey()))
+						}
+						batch, complete, most = part, part.Revision, max(most, len(part.Events))
+						return nil
+					})
+				}
+				if err != nil || batch.Partial {
+					t.Fatalf("the last part is partial: %v, %v", batch.Partial, err)
+				}
+				if caughtUp {
+					return events, most
+				}
+			}
+		}
+		want, whole := read(false)
+		got, most := read(true)
+		same(t, "events", want, got)
+		if limit := (splitFactor + 1) * r.historyEvents; most > limit || whole <= limit {
+			t.Errorf("up to %d events at once, and %d without parts", most, whole)
+		}
+	}
+}

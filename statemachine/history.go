@@ -13,12 +13,13 @@ import (
 
 // The limits of one part of the history: events, bytes in them, and changes of other
 // keys that are read on the way, as a multiple of the events. The last revision is
-// always read whole. The limit on other keys lets a goroutine that serves many watchers
-// take turns.
+// read whole, unless it exceeds splitFactor times these limits and the watcher accepts parts.
+// The limit on other keys lets a goroutine that serves many watchers take turns.
 const (
 	defaultHistoryEvents = 1000
 	historyBytes         = 1 << 20
 	historyPassed        = 5
+	splitFactor          = 2
 )
 
 // Watch watches keys on this replica.
@@ -32,7 +33,7 @@ type history struct {
 	machine *Machine
 }
 
-var _ feed.History = history{}
+var _ feed.PartHistory = history{}
 
 // Head returns a namespace's revision.
 func (h history) Head(namespace uint32) (int64, error) {
@@ -45,6 +46,15 @@ func (h history) Head(namespace uint32) (int64, error) {
 
 // Changes reads the next part of a namespace's history.
 func (h history) Changes(req feed.WatchRequest, from int64) (feed.Changes, error) {
+	return h.read(req, from, 0, false)
+}
+
+// ChangesInParts is Changes, but splits a large revision.
+func (h history) ChangesInParts(req feed.WatchRequest, from int64, number uint32) (feed.Changes, error) {
+	return h.read(req, from, number, true)
+}
+
+func (h history) read(req feed.WatchRequest, from int64, number uint32, split bool) (feed.Changes, error) {
 	view, head, err := h.open(req.Namespace)
 	if err != nil {
 		return feed.Changes{}, err
@@ -56,24 +66,41 @@ func (h history) Changes(req feed.WatchRequest, from int64) (feed.Changes, error
 		return part, nil
 	}
 	size, passed, last := 0, 0, from
+	earlier, earlierSize := 0, 0 // the events before the revision last
 	// reach is called before the changes of a revision are read. It returns false if
 	// the part is full.
 	reach := func(revision int64) bool {
 		enough := len(part.Events) >= h.machine.historyEvents || size >= historyBytes ||
-			passed >= historyPassed*h.machine.historyEvents
-		if revision != last && enough {
+			passed >= historyPassed*h.machine.historyEvents || number > 0
+		if revision == last {
+			return true
+		}
+		if enough {
 			part.Through = last
 			return false
 		}
-		last = revision
+		last, earlier, earlierSize = revision, len(part.Events), size
 		return true
 	}
 	query := mvcc.Changes{
-		From: from, To: head, Key: req.Key, RangeEnd: req.RangeEnd, Previous: req.PrevKV,
+		From: from, Number: number, To: head, Key: req.Key, RangeEnd: req.RangeEnd, Previous: req.PrevKV,
 		Passed: func(revision int64) bool {
 			passed++
 			return reach(revision)
 		},
+	}
+	if split {
+		query.Before = func(revision int64, next uint32) bool {
+			if revision != last || len(part.Events)-earlier < splitFactor*h.machine.historyEvents && size-earlierSize < splitFactor*historyBytes {
+				return true
+			}
+			if part.Through = revision - 1; earlier > 0 {
+				part.Events = part.Events[:earlier] // the large revision begins the next part
+			} else {
+				part.Rest = next
+			}
+			return false
+		}
 	}
 	refusal := mvcc.Read(view, keys.Namespace(req.Namespace)).History(query,
 		func(revision int64, event *queryv1.KVEvent) bool {

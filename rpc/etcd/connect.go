@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/wire"
 )
@@ -58,7 +59,8 @@ func call[Req, Res any](mux *http.ServeMux, options []connect.HandlerOption, pat
 func converse[Req, Res any](mux *http.ServeMux, options []connect.HandlerOption, path string,
 	serve func(grpc.BidiStreamingServer[Req, Res]) error) {
 	mux.Handle(path, connect.NewBidiStreamHandler(path, func(ctx context.Context, stream *connect.BidiStream[Req, Res]) error {
-		return serve(conversation[Req, Res]{headless: headless{ctx}, stream: stream})
+		json := strings.Contains(strings.ToLower(stream.RequestHeader().Get("Content-Type")), "json")
+		return serve(conversation[Req, Res]{headless: headless{ctx}, stream: stream, json: json})
 	}, options...))
 }
 
@@ -74,9 +76,17 @@ func tell[Req, Res any](mux *http.ServeMux, options []connect.HandlerOption, pat
 type conversation[Req, Res any] struct {
 	headless
 	stream *connect.BidiStream[Req, Res]
+	json   bool
 }
 
-func (c conversation[Req, Res]) Send(res *Res) error { return c.stream.Send(res) }
+func (c conversation[Req, Res]) Send(res *Res) error {
+	if m, ok := any(res).(proto.Message); ok && c.json {
+		if err := decodeUnknown(m); err != nil {
+			return err
+		}
+	}
+	return c.stream.Send(res)
+}
 
 func (c conversation[Req, Res]) Recv() (*Req, error) {
 	req, err := c.stream.Receive()

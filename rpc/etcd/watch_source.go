@@ -50,6 +50,7 @@ func (w *watchStream) begin(kind watchKind, start int64) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+	src.watcher.AcceptParts()
 	w.sources[src] = struct{}{}
 	return src, nil
 }
@@ -68,13 +69,22 @@ func (w *watchStream) serve(src *source) error {
 		return nil
 	}
 	batch, more, err := src.watcher.Poll()
-	if err != nil {
-		return w.fail(src, err)
+	var encoded [][]byte
+	if err == nil && batch.Partial {
+		encoded, err = encodeParts(src.watcher, batch)
 	}
-	if err := w.deliver(src, batch); err != nil {
+	switch {
+	case err != nil:
+		return w.fail(src, err)
+	case batch.Partial:
+		err = w.deliverEncoded(src, batch.Revision+1, encoded)
+	default:
+		err = w.deliver(src, batch)
+	}
+	if err != nil {
 		return err
 	}
-	if len(batch.Events) > 0 {
+	if len(batch.Events) > 0 || len(encoded) > 0 {
 		w.told = max(w.told, src.watcher.Seen())
 	}
 	if more {

@@ -63,6 +63,7 @@ func (c *cohort) follow() (err error) {
 // read sends the watcher's changes to the watches.
 func (c *cohort) read(ctx context.Context, namespace uint32, watcher *feed.Watcher) error {
 	c.watcher = watcher
+	watcher.AcceptParts()
 	c.pipe.mu.Lock()
 	c.start.id = namespace
 	c.pipe.mu.Unlock()
@@ -102,6 +103,9 @@ func (c *cohort) next(ctx context.Context) (joined bool, err error) {
 			return false, c.tell(ctx, feed.WatchBatch{Revision: c.watcher.Progress()})
 		}
 	}
+	if batch.Partial {
+		return false, c.tellParts(ctx, batch)
+	}
 	for len(batch.Events) > 0 {
 		var page feed.WatchBatch
 		page, batch = batch.Page()
@@ -125,6 +129,20 @@ func (c *cohort) tell(ctx context.Context, page feed.WatchBatch) error {
 		}
 		return c.send(ctx, ids, encoded)
 	}
+	return c.pack(ctx, ids, page)
+}
+
+// tellParts adds a large revision to the newsbox as it is read. All parts have the same recipients.
+func (c *cohort) tellParts(ctx context.Context, first feed.WatchBatch) error {
+	ids := c.recipients(first.Revision + 1)
+	if len(ids) == 0 {
+		return errDeserted
+	}
+	return c.watcher.Parts(first, func(part feed.WatchBatch) error { return c.pack(ctx, ids, part) })
+}
+
+// pack sends changes in as many messages as they need.
+func (c *cohort) pack(ctx context.Context, ids []uint64, page feed.WatchBatch) error {
 	return Pack(page, func(m *conclavev1.WatchResponse) error {
 		encoded, err := wire.Append(nil, m)
 		if err != nil {

@@ -16,7 +16,7 @@ import (
 func (w *Watcher) Poll() (batch WatchBatch, more bool, err error) {
 	if !w.following {
 		events, err := w.step(context.Background())
-		return WatchBatch{Events: events, Revision: w.seen}, true, err
+		return w.batch(events), true, err
 	}
 	pending, ok, err := w.sub.Poll()
 	switch {

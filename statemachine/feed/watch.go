@@ -51,6 +51,9 @@ type WatchBatch struct {
 	Events []*queryv1.KVEvent
 	// Revision is the revision up to which the watcher has everything.
 	Revision int64
+	// Partial reports whether Events are only a part of the revision after Revision. See
+	// Watcher.AcceptParts.
+	Partial bool
 }
 
 // History reads committed changes from disk.
@@ -69,6 +72,9 @@ type Changes struct {
 	// Through is the last revision that the part covers and Head the
 	// namespace's revision when it was read.
 	Through, Head int64
+	// Rest is set if Events are a part of the revision after Through. It is the number of the
+	// first change of that revision that was not read.
+	Rest uint32
 }
 
 // Watcher delivers the changes of keys in order, each once, without gaps,
@@ -97,6 +103,9 @@ type Watcher struct {
 	following  bool
 	// stash was taken from the subscription by Progress.
 	stash *Batch
+	// parts is set by AcceptParts, and rest is Changes.Rest of the last read.
+	parts PartHistory
+	rest  uint32
 }
 
 // Watch begins a watch.
@@ -132,7 +141,7 @@ func (w *Watcher) Next(ctx context.Context) (WatchBatch, error) {
 			return WatchBatch{}, err
 		}
 		if len(events) > 0 {
-			return WatchBatch{Events: events, Revision: w.seen}, nil
+			return w.batch(events), nil
 		}
 	}
 }
@@ -146,7 +155,7 @@ func (w *Watcher) CatchUp() (batch WatchBatch, caughtUp bool, err error) {
 			return WatchBatch{}, false, err
 		}
 		if len(events) > 0 {
-			return WatchBatch{Events: events, Revision: w.seen}, false, nil
+			return w.batch(events), false, nil
 		}
 	}
 	return WatchBatch{Revision: w.seen}, w.next <= w.seen+1, nil
@@ -179,7 +188,17 @@ func (w *Watcher) step(ctx context.Context) ([]*queryv1.KVEvent, error) {
 	if w.following {
 		return w.follow(ctx)
 	}
-	part, err := w.history.Changes(w.request, w.next)
+	return w.read()
+}
+
+// batch returns the batch for the events that were read last.
+func (w *Watcher) batch(events []*queryv1.KVEvent) WatchBatch {
+	return WatchBatch{Events: events, Revision: w.seen, Partial: w.rest > 0}
+}
+
+// read reads the next part from the disk.
+func (w *Watcher) read() ([]*queryv1.KVEvent, error) {
+	part, err := w.changes()
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +208,7 @@ func (w *Watcher) step(ctx context.Context) ([]*queryv1.KVEvent, error) {
 		}
 	}
 	w.advance(part.Through)
-	w.following = part.Through >= part.Head
+	w.following, w.rest = part.Through >= part.Head, part.Rest
 	return w.wanted(part.Events), nil
 }
 

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/conclavehq/conclave/internal/keys"
@@ -13,6 +14,8 @@ import (
 type Changes struct {
 	// From and To are the first and the last revision.
 	From, To int64
+	// Number skips the changes of the revision From before the one with that number.
+	Number uint32
 	// Key and RangeEnd are as in a range read.
 	Key, RangeEnd []byte
 	// Previous adds the previous versions.
@@ -20,6 +23,9 @@ type Changes struct {
 	// Passed, if set, is called with the revision of each change of another key that is
 	// read on the way. If it returns false, the reading ends.
 	Passed func(revision int64) bool
+	// Before, if set, is called before a change in a range of keys is read. If it returns false,
+	// the reading ends.
+	Before func(revision int64, number uint32) bool
 }
 
 // History calls visit for the changes in the order in which they were made, until it
@@ -43,17 +49,20 @@ func (s Snapshot) History(q Changes, visit func(revision int64, event *queryv1.K
 	if sp.single && q.From > first && s.historyOfKey(q, visit) {
 		return nil
 	}
-	from, to := revisionKey(s.ns, max(q.From, 0), 0), revisionKey(s.ns, q.To+1, 0)
+	from, to := revisionKey(s.ns, max(q.From, 0), q.Number), revisionKey(s.ns, q.To+1, 0)
 	if bytes.Compare(from, to) >= 0 {
 		return nil
 	}
 	compacted := s.Compacted()
 	s.r.Walk(from, to, func(at, record []byte) bool {
 		c := mustChange(record)
-		revision, _, err := keys.ReadU64(at[keys.HeaderLen:])
+		revision, rest, err := keys.ReadU64(at[keys.HeaderLen:])
 		check(err)
 		if !sp.contains(c.key) {
 			return q.Passed == nil || q.Passed(int64(revision))
+		}
+		if q.Before != nil && !q.Before(int64(revision), binary.BigEndian.Uint32(rest)) {
+			return false
 		}
 		c.key = bytes.Clone(c.key)
 		event := s.event(int64(revision), c, q.Previous && int64(revision) > compacted)
