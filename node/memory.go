@@ -42,7 +42,9 @@ func (b *buffers) nativeLimits() rpc.Limits {
 }
 
 func (b *buffers) etcdLimits() etcd.Limits {
-	return etcd.Limits{Calls: b.budget.Calls, Waits: b.budget.Streams, Streams: b.budget.Streams, Bytes: b.budget.Requests}
+	return etcd.Limits{
+		Calls: b.budget.Calls, Waits: b.budget.Streams, Streams: b.budget.Streams, Bytes: b.budget.Requests, RangeBytes: b.budget.Range,
+	}
 }
 
 // newMachine makes a replica that shares the cache. A failed write or fsync, or damaged

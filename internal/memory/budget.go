@@ -21,6 +21,8 @@ type Budget struct {
 	Calls, Streams, Pipelined, Waits int64
 	// WatchBuffer limits the undelivered events of a watch. Beyond it, the watch reads from disk.
 	WatchBuffer int64
+	// Range limits the response to an etcd range, which has no pages of its own. It is 0 without a limit.
+	Range int64
 	// State limits the records that must stay in memory, in all shards. It is 0 without a limit.
 	State int64
 
@@ -56,6 +58,7 @@ func Divide(limit Limit) Budget {
 	b.Waits = share(64*kib, 0, b.Waits)
 	b.Pipelined = share(8*kib, 0, b.Pipelined)
 	b.WatchBuffer = share(128, 0, b.WatchBuffer)
+	b.Range = total / 5
 	b.GCHeadroom = share(4, 0, 256*mib)
 
 	// The rest is for what the runtime does not count, and for overshoot of its soft limit.

@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -28,9 +29,16 @@ func (s kvServer) Range(ctx context.Context, req *pb.RangeRequest) (*pb.RangeRes
 	if err := checkRange(req); err != nil {
 		return nil, err
 	}
-	where, answer, err := s.ask(ctx, req.GetSerializable(), &queryv1.Query{Body: &queryv1.Query_Range{Range: rangeQuery(req)}})
+	read := rangeQuery(req)
+	read.LimitBytes = s.config.Limits.RangeBytes
+	where, answer, err := s.ask(ctx, req.GetSerializable(), &queryv1.Query{Body: &queryv1.Query_Range{Range: read}})
 	if err != nil {
 		return nil, err
+	}
+	if result := answer.GetRange(); result.GetMore() && int64(len(result.GetKvs())) != read.GetLimit() {
+		return nil, status.Errorf(codes.ResourceExhausted,
+			"the response exceeds %d MiB, the most that this node's memory limit allows: read the range in pages with a limit, or raise --memory-limit",
+			read.GetLimitBytes()>>20)
 	}
 	out := rangeResponse(req, answer.GetRange())
 	out.Header = s.header(where.Shard, answer.GetRevision())
