@@ -366,3 +366,33 @@ func TestWatchReadsLargeRevisionsInParts(t *testing.T) {
 		}
 	}
 }
+
+// One entry of small commands can replace many large values. Past a size, they are streamed, with the
+// records and events of separate entries.
+func TestEntryThatReplacesLargeValues(t *testing.T) {
+	const keys = 48
+	streamed, plain := open(t, t.TempDir()), open(t, t.TempDir())
+	name := func(i int) string { return fmt.Sprint("k", 100+i) }
+	var commands []*logv1.Command
+	for i := range keys {
+		for _, r := range []*replica{streamed, plain} {
+			r.must(put(name(i), strings.Repeat(fmt.Sprint(i%10), 512<<10)))
+		}
+		commands = append(commands, []*logv1.Command{put(name(i), "small"), deleteKey(name(i), ""), deleteKey(name(i), name(i)+"z")}[i%3])
+	}
+	commands = append(commands, put(name(keys-3), "again"), put(name(keys-2), "again"))
+	head := streamed.kvRevision()
+	watcher, last := watchAll(t, streamed, head+1), streamed.Subscribe(feed.KV(1, []byte(name(keys-3)), nil))
+	defer last.Close()
+	streamed.must(commands...)
+	for _, command := range commands {
+		plain.must(command)
+	}
+	same(t, "records", fmt.Sprint(plain.recordsOf()), fmt.Sprint(streamed.recordsOf()))
+	same(t, "events", told(t, watchAll(t, plain, head+1), len(commands)), told(t, watcher, len(commands)))
+	if events, err := last.Next(t.Context()); !errors.Is(err, feed.ErrLagging) {
+		t.Errorf("the put was not streamed: %v, %v", events, err)
+	}
+	// Only a streamed commit is durable without a Sync.
+	same(t, "the last put after a crash", "again", open(t, copied(t, streamed)).get(name(keys-2)))
+}

@@ -200,8 +200,14 @@ func (t *tx) CompactTo(rev recipes.Revision) int64 { return t.kv.Compact(int64(r
 
 // emitKV emits the event of a changed key, if the namespace is watched.
 func (t *tx) emitKV(event *queryv1.KVEvent) {
-	t.number++
-	if t.ns.watched {
+	switch {
+	case !t.ns.watched:
+		t.number++
+	case len(event.GetPrevious().GetValue()) >= mvcc.LargeBytes && t.batch.Overfull():
+		key := event.GetKv().GetKey() // the event would keep the value in memory
+		t.omit(1, key, slices.Concat(key, []byte{0}))
+	default:
+		t.number++
 		t.Emit(&queryv1.Event{Body: &queryv1.Event_Kv{Kv: event}})
 	}
 }

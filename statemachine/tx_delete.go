@@ -5,6 +5,7 @@ import (
 
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/statemachine/feed"
+	"github.com/conclavehq/conclave/statemachine/mvcc"
 )
 
 // streamBytes is the size from which a range delete does not hold its keys in memory. It affects
@@ -19,7 +20,11 @@ var (
 // DropKeys is DeleteKeys with bounded memory. A large delete has no events, so the watchers of
 // its range read this commit from the history.
 func (t *tx) DropKeys(key, rangeEnd []byte) int64 {
-	events, deleted := t.kv.DeleteLarge(t.pendingRevision(), t.number, key, rangeEnd, streamBytes)
+	limit := streamBytes
+	if t.batch.Overfull() {
+		limit = mvcc.LargeBytes
+	}
+	events, deleted := t.kv.DeleteLarge(t.pendingRevision(), t.number, key, rangeEnd, limit)
 	if deleted == 0 {
 		return 0
 	}
@@ -50,9 +55,9 @@ func (t *tx) DropEach(keys [][]byte) (deleted int64) {
 	return deleted + streamed
 }
 
-// omit accounts for deletes in a range that have no events.
-func (t *tx) omit(deleted int64, key, rangeEnd []byte) {
-	t.number += uint32(deleted)
+// omit accounts for changes in a range that have no events. rangeEnd must not be empty.
+func (t *tx) omit(changes int64, key, rangeEnd []byte) {
+	t.number += uint32(changes)
 	t.ns.omitted = append(t.ns.omitted, feed.KV(uint32(t.ns.id), key, rangeEnd))
 }
 

@@ -19,7 +19,12 @@ type Copier interface {
 	Writer
 	CopyRange(from, to, targetFrom, targetTo []byte, convert converter)
 	CopyRecords(only [][]byte, targetFrom, targetTo []byte, convert converter)
+	Overfull() bool
 }
+
+// LargeBytes is the size from which a value is copied into the history without being held in memory,
+// once the Copier is overfull. A log entry of many small commands can replace any amount of data.
+const LargeBytes = 16 << 10
 
 // converter turns a record of a copy's source into one of its target.
 type converter = func(index int, key, value []byte) (_, _ []byte)

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/conclavehq/conclave/internal/keys"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -67,9 +68,19 @@ func (kv KV) write(number uint32, key []byte, next version, counted, wanted bool
 	return event
 }
 
-// end moves the current version of a key to the history and returns it.
+// end moves the current version of a key to the history and returns it. The caller then replaces or
+// deletes that version.
 func (kv KV) end(revision int64, key, record []byte) version {
 	old := mustEnd(revision, key, record)
+	if len(record) >= LargeBytes {
+		if w, ok := kv.w.(Copier); ok && w.Overfull() {
+			at := slices.Clip(historyKey(kv.ns, key, old.mod))
+			w.CopyRecords([][]byte{latestKey(kv.ns, key)}, at, append(at, 0), func(_ int, _, record []byte) (_, _ []byte) {
+				return at, encodeEnded(at, revision, record)
+			})
+			return old
+		}
+	}
 	at := historyKeyWith(kv.ns, key, old.mod, len(record))
 	kv.w.Set(at, encodeEnded(at, revision, record))
 	return old

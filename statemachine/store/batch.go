@@ -154,6 +154,10 @@ const fullBytes = 4 << 20
 // batch with a copy is full, because further commands might read the copy into memory.
 func (b *Batch) Full() bool { return b.coldBytes >= fullBytes || len(b.copies) > 0 }
 
+// Overfull reports whether the caller, which cannot commit yet, should write large records with
+// CopyRecords or CopyRange.
+func (b *Batch) Overfull() bool { return b.coldBytes >= 4*fullBytes }
+
 // lane returns the changes of a cold table.
 func (b *Batch) lane(table keys.Table) *lane { return &b.lanes[laneOf(table)] }
 
