@@ -41,7 +41,7 @@ func (c *Cluster) Usage() (Usage, error) {
 	return sum, nil
 }
 
-// CPU returns the processor time of the servers. Unlike Usage, it is exact to a microsecond.
+// CPU returns the CPU time of the servers. Unlike Usage, it is exact to a microsecond.
 func (c *Cluster) CPU() (sum time.Duration, err error) {
 	for _, p := range c.running {
 		cpu, err := ProcessCPU(p.cmd.Process.Pid)

@@ -33,7 +33,7 @@ type page struct {
 	kvs         []*logv1.KeyValue
 	keys, bytes int
 	keysOnly    bool
-	// more reports whether a key had no room.
+	// more reports whether a key exceeded a limit.
 	more bool
 }
 
