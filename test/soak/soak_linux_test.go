@@ -71,9 +71,7 @@ func TestSoak(t *testing.T) {
 		t.Error("want at least once")
 	}
 	s.compareHashes()
-	for i, n := range s.Nodes {
-		checkUsage(t, n.Name, all[i], *duration >= trendsFrom)
-	}
+	s.checkUsage(all)
 }
 
 // holdLocks takes locks in sessions with the default TTL, which must last until the end.

@@ -16,19 +16,17 @@ import (
 // usage has a reading of each resource.
 type usage [len(resources)]float64
 
-// resources are what must stay flat. slack is the growth that is noise even from a small value.
-var resources = [...]struct {
-	name  string
-	slack float64
-}{{"MiB of memory", 0}, {"MiB on disk", 64}, {"goroutines", 50}, {"descriptors", 20}}
+// resources are what must stay flat.
+var resources = [...]string{"MiB of memory", "MiB on disk", "goroutines", "descriptors"}
 
-// growth is how much the peak of the last third of a run may exceed that of the middle third.
-const growth = 1.1
+// growth is how much the cluster's mean use in the last third of a run may exceed that in the middle
+// third. The nodes are added up because clients and leaders move between them.
+const growth = 1.05
 
 func (u usage) String() string {
 	var parts []string
-	for i, r := range resources {
-		parts = append(parts, fmt.Sprintf("%.0f %s", u[i], r.name))
+	for i, name := range resources {
+		parts = append(parts, fmt.Sprintf("%.0f %s", u[i], name))
 	}
 	return "{" + strings.Join(parts, ", ") + "}"
 }
@@ -49,37 +47,55 @@ func last(nodes [][]usage) (latest []usage) {
 	return latest
 }
 
+// mean returns the mean use of all nodes together in a third of the run, counted from 0.
+func mean(nodes [][]usage, third int) (sum usage) {
+	for _, readings := range nodes {
+		part := readings[third*len(readings)/3 : (third+1)*len(readings)/3]
+		for _, u := range part {
+			for i := range u {
+				sum[i] += u[i] / float64(len(part))
+			}
+		}
+	}
+	return sum
+}
+
 // grown returns the resources that are not flat.
-func grown(readings []usage) (names []string) {
-	third := len(readings) / 3
-	middle, end := peak(readings[third:2*third]), peak(readings[2*third:])
-	for i, r := range resources {
-		if end[i] > max(middle[i]*growth, middle[i]+r.slack) {
-			names = append(names, r.name)
+func grown(nodes [][]usage) (names []string) {
+	middle, end := mean(nodes, 1), mean(nodes, 2)
+	for i, name := range resources {
+		if end[i] > middle[i]*growth {
+			names = append(names, name)
 		}
 	}
 	return names
 }
 
-func checkUsage(t *testing.T, node string, readings []usage, trends bool) {
-	third := len(readings) / 3
-	t.Logf("%s, peaks of each third: %v, %v, %v", node, peak(readings[:third]), peak(readings[third:2*third]), peak(readings[2*third:]))
-	if memory := peak(readings)[0]; memory == 0 || memory > profile.MemoryLimit>>20 {
-		t.Errorf("%s used %.0f MiB of memory; the limit is %d", node, memory, profile.MemoryLimit>>20)
+func (s *soak) checkUsage(nodes [][]usage) {
+	for i, n := range s.Nodes {
+		most := peak(nodes[i])
+		if s.t.Logf("%s, peaks: %v", n.Name, most); most[0] == 0 || most[0] > profile.MemoryLimit>>20 {
+			s.t.Errorf("%s used %.0f MiB of memory; the limit is %d", n.Name, most[0], profile.MemoryLimit>>20)
+		}
 	}
-	if names := grown(readings); trends && len(names) > 0 {
-		t.Errorf("%s uses ever more %s", node, strings.Join(names, " and "))
+	s.t.Logf("all nodes, means of each third: %v, %v, %v", mean(nodes, 0), mean(nodes, 1), mean(nodes, 2))
+	if names := grown(nodes); *duration >= trendsFrom && len(names) > 0 {
+		s.t.Errorf("these keep growing: %s", strings.Join(names, ", "))
 	}
 }
 
+// A leak on one node is found. A sawtooth and clients that move to another node are no leak.
 func TestGrown(t *testing.T) {
-	var sawtooth, leak []usage
+	var sawtooth, left, joined, leak []usage
 	for i := range 90 {
-		sawtooth = append(sawtooth, usage{200, float64(100 + 50*(i%10)), 500, 60})
-		leak = append(leak, usage{200, 100, float64(500 + 3*i), 60})
+		moved := float64(200 * (i / 70))
+		sawtooth = append(sawtooth, usage{130, float64(100 + 50*(i%10)), 500, 60})
+		left, joined = append(left, usage{130, 100, 700 - moved, 60}), append(joined, usage{130, 100, 400 + moved, 60})
+		leak = append(leak, usage{float64(100 + i), 100, 500, 60})
 	}
-	if flat, leaking := grown(sawtooth), grown(leak); len(flat) != 0 || fmt.Sprint(leaking) != "[goroutines]" {
-		t.Errorf("a sawtooth grows in %v, and a leak in %v", flat, leaking)
+	flat, leaking := grown([][]usage{sawtooth, left, joined}), grown([][]usage{leak, left, joined})
+	if len(flat) != 0 || fmt.Sprint(leaking) != "[MiB of memory]" {
+		t.Errorf("a flat run grows in %v, and a leak in %v", flat, leaking)
 	}
 }
 
