@@ -150,6 +150,7 @@ func TestLostNodesComeBack(t *testing.T) {
 	r := newRig(t, 3)
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	a.put("k", "before")
+	c.wantValue("k", "before", cluster.ReadOptions{}) // the quorum of the put need not include c
 	c.config.ForceNewCluster = true
 	c.stop()
 	if err := c.try(); err == nil || !strings.Contains(err.Error(), "a, b can be reached") {
