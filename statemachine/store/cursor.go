@@ -24,6 +24,9 @@ type cursor struct {
 
 // newCursor returns a cursor over [from, to) of the state of a commit.
 func (d *DB) newCursor(r pebble.Reader, at uint64, from, to []byte) (cursor, error) {
+	if len(from) == 0 {
+		from = []byte{0} // below all keys; with the race detector, Pebble panics on a seek to an empty one
+	}
 	iter, err := r.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	return cursor{db: d, iter: iter, at: at, to: to, rest: append(make([]byte, 0, len(from)+32), from...)}, err
 }
