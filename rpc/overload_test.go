@@ -18,11 +18,19 @@ import (
 
 // What the clients of the test send, each as fast as it can: 400 MiB in all.
 const (
-	floodClients  = 24
-	floodMessages = 64
-	floodCalls    = 16
-	floodBytes    = 16 << 10
+	floodClients = 24
+	floodCalls   = 16
+	floodBytes   = 16 << 10
 )
+
+// floodMessages returns the number of messages per client. The race detector, which -short comes with,
+// is so slow on the full flood that accepted calls reach their timeout.
+func floodMessages() int {
+	if testing.Short() {
+		return 8
+	}
+	return 64
+}
 
 // flood is what became of calls.
 type flood struct {
@@ -135,7 +143,7 @@ func (f *flood) run(stream line, client int) {
 	var mu sync.Mutex
 	sent := make(map[uint64]time.Time)
 	go func() {
-		for message := range floodMessages {
+		for message := range floodMessages() {
 			var calls []*conclavev1.Call
 			mu.Lock()
 			for i := range floodCalls {
@@ -151,11 +159,11 @@ func (f *flood) run(stream line, client int) {
 			}
 		}
 	}()
-	for answered := 0; answered < floodMessages*floodCalls; {
+	for answered := 0; answered < floodMessages()*floodCalls; {
 		response, err := stream.Receive()
 		if err != nil {
 			f.mu.Lock()
-			f.lost += floodMessages*floodCalls - answered
+			f.lost += floodMessages()*floodCalls - answered
 			f.mu.Unlock()
 			return
 		}
