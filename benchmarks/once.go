@@ -48,7 +48,15 @@ func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System
 			return r, err
 		}
 	}
-	cluster, err := system.Start(ctx, sys, program, dir, w.Nodes, w.Profiled, flags...)
+	if w.Production {
+		if err := system.Certify(dir); err != nil {
+			return r, err
+		}
+		sys = system.Production{Secured: system.Secured{System: sys, Dir: dir}}
+	}
+	cluster, err := system.Start(ctx, sys, program, dir, system.Layout{
+		Nodes: w.Nodes, Profiled: w.Profiled, RoundTrip: w.RoundTrip, Flags: flags,
+	})
 	if err != nil {
 		return r, err
 	}

@@ -20,6 +20,7 @@ type options struct {
 	sessions, growth bool
 	backup, peers    bool
 	bounds, scaling  bool
+	network          bool
 	list, render     bool
 	tls, users       bool
 
@@ -47,6 +48,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.backup, "backup", false, "only the backup and restore of many keys and jobs: three pairs; needs 5 GB of disk")
 	f.BoolVar(&o.bounds, "bounds", false, "only the memory and stalls of large operations: three pairs")
 	f.BoolVar(&o.scaling, "scaling", false, "only the cost of operations at two sizes: three runs")
+	f.BoolVar(&o.network, "network", false, "only three nodes with a network between them, failover and Kubernetes: three pairs")
 	f.BoolVar(&o.peers, "peers", false, "only the comparison with the installed Redis and PostgreSQL, and with Curator on ZooKeeper")
 	f.BoolVar(&o.tls, "tls", false, "compare each system with itself over TLS, in put-256 unless -workloads says otherwise; nothing is kept")
 	f.BoolVar(&o.users, "users", false, "the same with users and 1,000 roles instead of TLS")
@@ -97,8 +99,12 @@ func (o *options) fill(given map[string]bool) {
 		standard("pairs", func() { o.pairs = 3 })
 		standard("count", func() { o.count = 1_000_000 })
 	}
-	if o.bounds || o.scaling {
+	if o.bounds || o.scaling || o.network {
 		standard("pairs", func() { o.pairs = 3 })
+	}
+	if o.network {
+		standard("duration", func() { o.duration = 4 * time.Second })
+		standard("warmup", func() { o.warmup = time.Second })
 	}
 	if o.quick {
 		standard("pairs", func() { o.pairs = 1 })
@@ -113,7 +119,7 @@ func (o *options) check(rest []string) error {
 	case len(rest) > 0:
 		return fmt.Errorf("unexpected argument %q", rest[0])
 	case o.modes() > 1:
-		return errors.New("give one of -sessions, -growth, -backup, -bounds, -scaling and -peers: each takes long")
+		return errors.New("give one of -sessions, -growth, -backup, -bounds, -scaling, -network and -peers: each takes long")
 	case o.tls && o.users:
 		return errors.New("give -tls or -users")
 	case o.pairs < 1 || o.clients < 1:
@@ -128,7 +134,7 @@ func (o *options) check(rest []string) error {
 
 // modes counts the flags that choose a mode.
 func (o *options) modes() (n int) {
-	for _, given := range []bool{o.sessions, o.growth, o.backup, o.bounds, o.scaling, o.peers} {
+	for _, given := range []bool{o.sessions, o.growth, o.backup, o.bounds, o.scaling, o.network, o.peers} {
 		if given {
 			n++
 		}
@@ -150,6 +156,8 @@ func (o *options) chosen() ([]workload.Workload, error) {
 		mode = "bounds"
 	case o.scaling:
 		mode = "scaling"
+	case o.network:
+		mode = "network"
 	case o.peers:
 		mode = "peers"
 	}

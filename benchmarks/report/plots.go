@@ -9,16 +9,17 @@ import (
 	"github.com/conclavehq/conclave/benchmarks/workload"
 )
 
-// plots are what is drawn against the number of callers.
+// plots are what is drawn against the load.
 var plots = []struct {
-	file, title, series, unit string
-	figures                   []workload.Figure
+	file, title, series, x, unit string
+	figures                      []workload.Figure
 }{
-	{"put-throughput.svg", "Durable puts per second", "put", "puts/s", []workload.Figure{workload.Rate}},
-	{"put-latency.svg", "Latency of a durable put (dashed: p99)", "put", "ms", []workload.Figure{workload.P50, workload.P99}},
-	{"put-3-nodes-throughput.svg", "Durable puts per second, three nodes", "put, 3 nodes", "puts/s", []workload.Figure{workload.Rate}},
-	{"put-3-nodes-latency.svg", "Latency of a durable put, three nodes (dashed: p99)", "put, 3 nodes", "ms", []workload.Figure{workload.P50, workload.P99}},
-	{"get-throughput.svg", "Linearizable gets per second", "get", "gets/s", []workload.Figure{workload.Rate}},
+	{"load-latency.svg", "Latency of a put, three nodes 2 ms apart (dashed: p99)", "load", "puts/s", "ms", []workload.Figure{workload.P50, workload.P99}},
+	{"put-throughput.svg", "Durable puts per second", "put", "callers", "puts/s", []workload.Figure{workload.Rate}},
+	{"put-latency.svg", "Latency of a durable put (dashed: p99)", "put", "callers", "ms", []workload.Figure{workload.P50, workload.P99}},
+	{"put-3-nodes-throughput.svg", "Durable puts per second, three nodes", "put, 3 nodes", "callers", "puts/s", []workload.Figure{workload.Rate}},
+	{"put-3-nodes-latency.svg", "Latency of a durable put, three nodes (dashed: p99)", "put, 3 nodes", "callers", "ms", []workload.Figure{workload.P50, workload.P99}},
+	{"get-throughput.svg", "Linearizable gets per second", "get", "callers", "gets/s", []workload.Figure{workload.Rate}},
 }
 
 const ratiosFile = "ratios.svg"
@@ -30,7 +31,7 @@ func (b *Book) plots(workloads []workload.Workload) map[string]string {
 	measured := b.measured()
 	drawn := make(map[string]string)
 	for _, p := range plots {
-		chart := Chart{Title: p.title, X: "callers", Y: p.unit}
+		chart := Chart{Title: p.title, X: p.x, Y: p.unit}
 		for i, figure := range p.figures {
 			for _, name := range []string{ours, theirs} {
 				line := Line2D{Name: name, Color: colors[name], Dashed: i > 0}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/test/launch"
@@ -20,26 +21,38 @@ type Cluster struct {
 	program string
 	nodes   []Node
 	running []*process
-	// profiled says that the nodes serve profiles.
-	profiled bool
-	flags    []string
+	proxies []*delayProxy
+	layout  Layout
+}
+
+// Layout describes a cluster.
+type Layout struct {
+	Nodes int
+	// Profiled makes the nodes serve profiles, which LiveHeap needs.
+	Profiled bool
+	// RoundTrip is added to the traffic between nodes, by a proxy in front of each peer port.
+	RoundTrip time.Duration
+	// Flags follow the system's arguments.
+	Flags []string
 }
 
 // Start makes a new cluster with its data in an empty directory, and returns
-// when every node serves. LiveHeap works on a profiled cluster only. The flags follow the
-// system's arguments.
-func Start(ctx context.Context, s System, program, dir string, nodes int, profiled bool, flags ...string) (*Cluster, error) {
-	c := &Cluster{system: s, program: program, profiled: profiled, flags: flags}
-	urls := launch.URLs(3 * nodes)
-	for i := range nodes {
+// when every node serves.
+func Start(ctx context.Context, s System, program, dir string, layout Layout) (*Cluster, error) {
+	c := &Cluster{system: s, program: program, layout: layout}
+	urls := launch.URLs(4 * layout.Nodes)
+	for i := range layout.Nodes {
 		name := fmt.Sprintf("n%d", i+1)
 		c.nodes = append(c.nodes, Node{
 			Name:      name,
 			Dir:       filepath.Join(dir, name),
-			ClientURL: urls[3*i],
-			PeerURL:   urls[3*i+1],
-			DebugURL:  urls[3*i+2],
+			ClientURL: urls[4*i],
+			PeerURL:   urls[4*i+1],
+			DebugURL:  urls[4*i+2],
 		})
+		if c.nodes[i].PeerListenURL = c.nodes[i].PeerURL; layout.RoundTrip > 0 {
+			c.nodes[i].PeerListenURL = urls[4*i+3]
+		}
 	}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(err, c.Stop())
@@ -94,7 +107,10 @@ func (c *Cluster) Stop() error {
 	for _, p := range c.running {
 		failures = append(failures, p.wait())
 	}
-	c.running = nil
+	for _, p := range c.proxies {
+		p.close()
+	}
+	c.running, c.proxies = nil, nil
 	return errors.Join(failures...)
 }
 
@@ -102,20 +118,14 @@ func (c *Cluster) start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
 	for _, n := range c.nodes {
-		if err := os.MkdirAll(filepath.Dir(n.Dir), 0o700); err != nil {
-			return err
-		}
-		if s, ok := c.system.(interface{ Prepare(self Node) error }); ok {
-			if err := s.Prepare(n); err != nil {
+		if n.PeerListenURL != n.PeerURL {
+			proxy, err := startDelayProxy(hostOf(n.PeerURL), hostOf(n.PeerListenURL), c.layout.RoundTrip/2)
+			if err != nil {
 				return err
 			}
+			c.proxies = append(c.proxies, proxy)
 		}
-		arguments := append(c.system.Arguments(n, c.nodes), c.flags...)
-		if c.profiled {
-			profiles, _ := c.system.Profiles(n)
-			arguments = append(arguments, profiles...)
-		}
-		p, err := start(n.Name, n.Dir+".log", c.program, arguments...)
+		p, err := c.startNode(n)
 		if err != nil {
 			return err
 		}
@@ -127,6 +137,25 @@ func (c *Cluster) start(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func hostOf(url string) string { return strings.TrimPrefix(url, "http://") }
+
+func (c *Cluster) startNode(n Node) (*process, error) {
+	if err := os.MkdirAll(filepath.Dir(n.Dir), 0o700); err != nil {
+		return nil, err
+	}
+	if s, ok := c.system.(interface{ Prepare(self Node) error }); ok {
+		if err := s.Prepare(n); err != nil {
+			return nil, err
+		}
+	}
+	arguments := append(c.system.Arguments(n, c.nodes), c.layout.Flags...)
+	if c.layout.Profiled {
+		profiles, _ := c.system.Profiles(n)
+		arguments = append(arguments, profiles...)
+	}
+	return start(n.Name, n.Dir+".log", c.program, arguments...)
 }
 
 func (c *Cluster) awaitReady(ctx context.Context, p *process, n Node) error {

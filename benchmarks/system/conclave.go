@@ -51,12 +51,8 @@ func (s Conclave) Ready(ctx context.Context, endpoint string) error {
 }
 
 // Dial makes a client with its default settings.
-func (Conclave) Dial(ctx context.Context, endpoints []string) (Client, error) {
-	c, err := conclave.Dial(ctx, endpoints)
-	if err != nil {
-		return nil, err
-	}
-	return conclaveClient{c}, nil
+func (s Conclave) Dial(ctx context.Context, endpoints []string) (Client, error) {
+	return access{}.dial(ctx, s, endpoints)
 }
 
 type conclaveClient struct{ c *conclave.Client }

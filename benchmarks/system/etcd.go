@@ -7,13 +7,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/version"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	recipe "go.etcd.io/etcd/client/v3/experimental/recipes"
-	"go.uber.org/zap"
 )
 
 // Etcd is etcd with its client/v3 and that client's recipes.
@@ -30,7 +28,6 @@ func (Etcd) Version() string { return version.Version }
 // Arguments are etcd's defaults, but for room for ten million keys and silence.
 func (Etcd) Arguments(self Node, all []Node) []string {
 	return append(sharedArguments(self, all),
-		"--initial-advertise-peer-urls="+self.PeerURL,
 		"--quota-backend-bytes=17179869184",
 		"--logger=zap", "--log-outputs=stderr")
 }
@@ -67,15 +64,7 @@ func (e Etcd) Ready(ctx context.Context, endpoint string) error {
 
 // Dial makes a client with its default settings.
 func (Etcd) Dial(_ context.Context, endpoints []string) (Client, error) {
-	c, err := clientv3.New(clientv3.Config{
-		Endpoints:   endpoints,
-		DialTimeout: 5 * time.Second,
-		Logger:      zap.NewNop(),
-	})
-	if err != nil {
-		return nil, err
-	}
-	return etcdClient{c}, nil
+	return access{}.dialEtcd(endpoints)
 }
 
 var (
@@ -186,7 +175,8 @@ func sharedArguments(self Node, all []Node) []string {
 		"--data-dir=" + self.Dir,
 		"--listen-client-urls=" + self.ClientURL,
 		"--advertise-client-urls=" + self.ClientURL,
-		"--listen-peer-urls=" + self.PeerURL,
+		"--listen-peer-urls=" + self.PeerListenURL,
+		"--initial-advertise-peer-urls=" + self.PeerURL,
 		"--initial-cluster=" + strings.Join(members, ","),
 		fmt.Sprintf("--heartbeat-interval=%d", 100),
 		fmt.Sprintf("--election-timeout=%d", 1000),

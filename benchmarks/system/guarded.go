@@ -6,19 +6,16 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
-
-	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 // Guarded is a system with users. The load comes from one that has all of the roles.
 type Guarded struct{ System }
 
 const (
-	roles    = 1000
-	loadUser = "load"
-	password = "load"
+	manyRoles = 1000
+	loadUser  = "load"
+	password  = "load"
 )
 
 // Name tells it from the system without users.
@@ -27,46 +24,28 @@ func (g Guarded) Name() string { return g.System.Name() + "-users" }
 // Ready adds the users, and reads as one of them.
 func (g Guarded) Ready(ctx context.Context, endpoint string) error {
 	if err := g.System.Ready(ctx, endpoint); err == nil {
-		if err := g.enable(endpoint); err != nil {
+		admin, err := access{}.dialEtcd([]string{endpoint})
+		if err != nil {
+			return err
+		}
+		defer admin.Close()
+		if err := enableUsers(admin, manyRoles); err != nil {
 			return err
 		}
 	}
-	c, err := g.Dial(ctx, []string{endpoint})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	_, err = c.Put(ctx, "ready", "")
-	return err
+	return putReady(ctx, g, endpoint)
 }
 
 // Dial makes a client that logs in.
 func (g Guarded) Dial(ctx context.Context, endpoints []string) (Client, error) {
-	if g.System == (Etcd{}) {
-		c, err := clientv3.New(clientv3.Config{
-			Endpoints: endpoints, DialTimeout: 5 * time.Second, Username: loadUser, Password: password, Logger: zap.NewNop(),
-		})
-		if err != nil {
-			return nil, err
-		}
-		return etcdClient{c}, nil
-	}
-	c, err := conclave.Dial(ctx, endpoints, conclave.WithUser(loadUser, password))
-	if err != nil {
-		return nil, err
-	}
-	return conclaveClient{c}, nil
+	return access{user: loadUser, password: password}.dial(ctx, g.System, endpoints)
 }
 
-// enable adds users and roles through etcd's API, which both systems have.
-func (g Guarded) enable(endpoint string) error {
+// enableUsers adds users and roles through etcd's API, which both systems have.
+func enableUsers(admin etcdClient, roles int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second, Logger: zap.NewNop()})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+	c := admin.c
 	for _, user := range []string{"root", loadUser} {
 		if _, err := c.UserAdd(ctx, user, password); err != nil {
 			return err
@@ -96,6 +75,6 @@ func (g Guarded) enable(endpoint string) error {
 	if _, err := c.RoleGrantPermission(ctx, "role0000", "\x00", "\x00", clientv3.PermissionType(clientv3.PermReadWrite)); err != nil {
 		return err
 	}
-	_, err = c.AuthEnable(ctx)
+	_, err := c.AuthEnable(ctx)
 	return err
 }

@@ -15,7 +15,7 @@ import (
 // full garbage collection and is asked right after. What it allocates while it
 // collects counts, because no collector can tell that from what is needed.
 func (c *Cluster) LiveHeap(ctx context.Context) (int64, error) {
-	if !c.profiled {
+	if !c.layout.Profiled {
 		return 0, errors.New("the cluster does not serve profiles")
 	}
 	var sum int64

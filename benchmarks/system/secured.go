@@ -7,12 +7,8 @@ import (
 	"strings"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
-
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/secure"
-	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 // Secured is a system with TLS on all ports, between nodes as well, and certificates on both
@@ -56,10 +52,7 @@ func (s Secured) file(name string) string { return filepath.Join(s.Dir, name) }
 
 // Arguments are those without TLS, with https URLs and certificates.
 func (s Secured) Arguments(self Node, all []Node) []string {
-	arguments := s.System.Arguments(self, all)
-	for i, a := range arguments {
-		arguments[i] = strings.ReplaceAll(a, "http://", "https://")
-	}
+	arguments := withHTTPS(s.System.Arguments(self, all))
 	for _, port := range []string{"--", "--peer-"} {
 		arguments = append(arguments, port+"cert-file="+s.file(self.Name+".pem"), port+"key-file="+s.file(self.Name+"-key.pem"),
 			port+"trusted-ca-file="+s.file("ca.pem"), port+"client-cert-auth")
@@ -67,8 +60,11 @@ func (s Secured) Arguments(self Node, all []Node) []string {
 	return arguments
 }
 
-// Ready reads linearizably.
-func (s Secured) Ready(ctx context.Context, endpoint string) error {
+// Ready writes a key.
+func (s Secured) Ready(ctx context.Context, endpoint string) error { return putReady(ctx, s, endpoint) }
+
+// putReady writes a key through one node.
+func putReady(ctx context.Context, s System, endpoint string) error {
 	c, err := s.Dial(ctx, []string{endpoint})
 	if err != nil {
 		return err
@@ -80,25 +76,22 @@ func (s Secured) Ready(ctx context.Context, endpoint string) error {
 
 // Dial makes a client with its default settings and a certificate.
 func (s Secured) Dial(ctx context.Context, endpoints []string) (Client, error) {
-	secured := strings.Split(strings.ReplaceAll(strings.Join(endpoints, ","), "http://", "https://"), ",")
-	cfg, err := secure.ForClient(secure.Files{CA: s.file("ca.pem"), Cert: s.file("load.pem"), Key: s.file("load-key.pem")}, secure.Files{})
+	cfg, err := s.clientTLS()
 	if err != nil {
 		return nil, err
 	}
-	if s.System == (Etcd{}) {
-		return s.dialEtcd(secured, cfg)
-	}
-	c, err := conclave.Dial(ctx, secured, conclave.WithTLS(cfg))
-	if err != nil {
-		return nil, err
-	}
-	return conclaveClient{c}, nil
+	return access{tls: cfg}.dial(ctx, s.System, withHTTPS(endpoints))
 }
 
-func (s Secured) dialEtcd(endpoints []string, cfg *tls.Config) (Client, error) {
-	c, err := clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: 5 * time.Second, TLS: cfg, Logger: zap.NewNop()})
-	if err != nil {
-		return nil, err
+func (s Secured) clientTLS() (*tls.Config, error) {
+	return secure.ForClient(secure.Files{CA: s.file("ca.pem"), Cert: s.file("load.pem"), Key: s.file("load-key.pem")}, secure.Files{})
+}
+
+// withHTTPS replaces the scheme of all URLs.
+func withHTTPS(texts []string) []string {
+	secured := make([]string, len(texts))
+	for i, text := range texts {
+		secured[i] = strings.ReplaceAll(text, "http://", "https://")
 	}
-	return etcdClient{c}, nil
+	return secured
 }

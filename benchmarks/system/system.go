@@ -93,6 +93,8 @@ type Release func(ctx context.Context) error
 // Node is one process of a cluster. All nodes are on this machine.
 type Node struct {
 	Name, Dir string
-	// ClientURL and PeerURL are where it listens, and DebugURL where it may.
+	// ClientURL and PeerURL are where it is reached, and DebugURL where it may be.
 	ClientURL, PeerURL, DebugURL string
+	// PeerListenURL differs from PeerURL if a proxy is in between.
+	PeerListenURL string
 }

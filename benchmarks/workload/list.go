@@ -4,7 +4,7 @@ package workload
 func All() []Workload {
 	var all []Workload
 	for _, some := range [][]Workload{
-		puts(1), gets(), mixed(), transactions(), mutexes(), elections(), queues(), recipes(), leases(), watches(),
+		network(), puts(1), gets(), mixed(), transactions(), mutexes(), elections(), queues(), recipes(), leases(), watches(),
 		puts(3), etcdClients(), peers(), bounds(), scaling(),
 		{physical(), idle(), growth(), backup(), manySessions()},
 	} {

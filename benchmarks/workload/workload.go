@@ -28,6 +28,9 @@ type Workload struct {
 	Callers int
 	// Nodes is the size of the cluster.
 	Nodes int
+	// RoundTrip is the delay between nodes, and Production enables TLS and authentication.
+	RoundTrip  time.Duration
+	Production bool
 	// Profiled says that the nodes serve profiles, which Cluster.LiveHeap needs.
 	Profiled bool
 	// Peer is the system that Conclave stands beside; empty: etcd. If its client is not a Go

@@ -1,0 +1,107 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/conclavehq/conclave/benchmarks/measure"
+	"github.com/conclavehq/conclave/benchmarks/system"
+)
+
+const (
+	objects      = 50_000
+	objectBytes  = 3000
+	objectPrefix = "/registry/pods/"
+	listPage     = 500
+	// readRepeats is how often each read is timed; the median counts.
+	readRepeats = 3
+)
+
+func kubernetes() Workload {
+	return Workload{
+		Name: "kubernetes", Title: "0 ms: Kubernetes, 50,000 objects of 3 kB", EtcdClient: true, Run: runKubernetes,
+		Goals: []Goal{
+			ratioUpTo(extra("create_ms", "create", "ms"), 0.7),
+			ratioUpTo(extra("update_ms", "update", "ms"), 0.7),
+			ratioUpTo(extra("list_ms", "list in pages of 500", "ms"), 0.5),
+			ratioUpTo(extra("list_during_writes_ms", "list during writes", "ms"), 0.5),
+			ratioUpTo(extra("keys_ms", "list keys only", "ms"), 1),
+			ratioUpTo(extra("count_ms", "count", "ms"), 1.5),
+			ratioUpTo(resident, 1),
+		},
+		Note: "64 callers create the objects by compare-and-put, in random key order, and update half of them. Both figures are " +
+			"elapsed time per object. Each read is the median of three, first the counts and last the lists. " +
+			"During the last lists, 500 objects a second are updated. Memory is the sum over the nodes.",
+	}
+}
+
+// objectKey returns the key of an object. Consecutive objects are far apart.
+func objectKey(i int) string {
+	hash := xxhash.Sum64String(key(i))
+	return fmt.Sprintf("%snamespace-%02d/pod-%016x", objectPrefix, hash%50, hash)
+}
+
+func runKubernetes(ctx context.Context, b *Bench) error {
+	client, ok := b.Client(0).(system.Objects)
+	if !ok {
+		return errors.New("this workload needs etcd's client")
+	}
+	revisions := make([]int64, objects)
+	store := func(ctx context.Context, i int) (err error) {
+		revisions[i], err = client.Store(ctx, objectKey(i), valueOf(objectBytes), revisions[i])
+		return err
+	}
+	for _, phase := range []struct {
+		name  string
+		count int
+	}{{"create", objects}, {"update", objects / 2}} {
+		before, err1 := b.Cluster.CPU()
+		began := time.Now()
+		err2 := parallel(ctx, phase.count, store)
+		b.Extra[phase.name+"_ms"] = time.Since(began).Seconds() * 1000 / float64(phase.count)
+		after, err3 := b.Cluster.CPU()
+		b.Extra[phase.name+"_cpu_ms"] = (after - before).Seconds() * 1000 / float64(phase.count)
+		if err := errors.Join(err1, err2, err3); err != nil {
+			return err
+		}
+	}
+	if _, err := b.settle(ctx); err != nil {
+		return err
+	}
+	list := func(ctx context.Context, prefix string) (int, error) {
+		keys, bytes, err := client.List(ctx, prefix, listPage)
+		if err == nil && bytes != keys*objectBytes {
+			err = fmt.Errorf("%d objects have %d bytes", keys, bytes)
+		}
+		return keys, err
+	}
+	err := errors.Join(
+		b.timeRead(ctx, "count_ms", client.CountKeys), b.timeRead(ctx, "keys_ms", client.ListKeys), b.timeRead(ctx, "list_ms", list))
+	if err != nil {
+		return err
+	}
+	defer inBackground(ctx, usualRate, func(n int) { b.Fail(store(ctx, objects-1-n%objects)) })()
+	return b.timeRead(ctx, "list_during_writes_ms", list)
+}
+
+// timeRead records how long a read of all objects takes.
+func (b *Bench) timeRead(ctx context.Context, figure string, read func(context.Context, string) (int, error)) error {
+	var times []float64
+	for range readRepeats {
+		began := time.Now()
+		n, err := read(ctx, objectPrefix)
+		if err == nil && n != objects {
+			err = fmt.Errorf("found %d of %d objects", n, objects)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", figure, err)
+		}
+		times = append(times, time.Since(began).Seconds()*1000)
+	}
+	b.Extra[figure] = measure.Median(times)
+	return nil
+}

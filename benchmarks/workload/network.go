@@ -1,0 +1,148 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/conclavehq/conclave/benchmarks/system"
+)
+
+const (
+	// usualRate is the number of requests per second of the latency workloads.
+	usualRate = 500
+	// networkKeys is how many keys they read and write.
+	networkKeys = 1000
+)
+
+// network has the workloads of a cluster as it is deployed: three nodes with a network between them.
+func network() []Workload {
+	var all []Workload
+	for _, rtt := range []int{0, 2, 20} {
+		for _, op := range []string{"put", "get"} {
+			for _, at := range []string{"leader", "follower"} {
+				all = append(all, latency(op, at, rtt, true), latency(op, at, rtt, false))
+			}
+		}
+	}
+	for _, op := range []string{"put", "get"} {
+		w := latency(op, "leader", 2, true)
+		w.Name, w.Title, w.Production = w.Name+"-tls-auth", w.Title+", TLS and authentication", true
+		all = append(all, w)
+	}
+	for _, rate := range []int{250, 1000, 2000, 4000} {
+		all = append(all, Workload{
+			Name: fmt.Sprint("load-", rate), Title: fmt.Sprintf("2 ms: %s puts a second, etcd's client", grouped(rate)),
+			Counted: "put", Series: "load", Callers: rate, RoundTrip: 2 * time.Millisecond, EtcdClient: true,
+			Goals: []Goal{shown(P50), shown(P99)},
+			Run:   func(ctx context.Context, b *Bench) error { return runLatency(ctx, b, "put", "leader", rate) },
+		})
+	}
+	all = append(all, saturated(), handOff(2), handOff(20), manyClients(), kubernetes())
+	all = append(all, failovers()...)
+	for i := range all {
+		all[i].Mode, all[i].Nodes = "network", max(all[i].Nodes, 3)
+	}
+	return all
+}
+
+// latency is an open loop of puts or gets at one node, with a round trip of rtt milliseconds.
+func latency(op, at string, rtt int, etcdClient bool) Workload {
+	client, through := "sdk", "SDK"
+	if etcdClient {
+		client, through = "etcd", "etcd's client"
+	}
+	w := Workload{
+		Name:    fmt.Sprintf("%dms-%s-%s-%s", rtt, op, at, client),
+		Title:   fmt.Sprintf("%d ms: %s at the %s, %s", rtt, op, at, through),
+		Counted: op, RoundTrip: time.Duration(rtt) * time.Millisecond, EtcdClient: etcdClient,
+		Run: func(ctx context.Context, b *Bench) error { return runLatency(ctx, b, op, at, usualRate) },
+	}
+	switch {
+	case rtt == 0:
+		w.Goals = []Goal{shown(P50), shown(P99)}
+	case op == "put":
+		w.Goals = []Goal{ratioUpTo(P50, 1.05), ratioUpTo(P99, 1.1)}
+	default:
+		w.Goals = []Goal{ratioUpTo(P50, 0.75), shown(P99)}
+	}
+	return w
+}
+
+func runLatency(ctx context.Context, b *Bench, op, at string, rate int) error {
+	if err := load(ctx, b, 0, networkKeys); err != nil {
+		return err
+	}
+	return b.at(ctx, at, func() error {
+		b.openLoop(ctx, float64(rate), func(number int) error {
+			if op == "get" {
+				return read(ctx, b.Client(0), key(number%networkKeys))
+			}
+			_, err := b.Client(0).Put(ctx, key(number%networkKeys), valueOf(valueSize))
+			return err
+		})
+		return nil
+	})
+}
+
+// at runs a function with a client that knows only the leader, or only a follower.
+func (b *Bench) at(ctx context.Context, role string, run func() error) error {
+	node, err := b.Cluster.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	if role == "follower" {
+		node = (node + 1) % len(b.Cluster.Endpoints())
+	}
+	client, err := b.Cluster.DialNode(ctx, node)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	b.Clients = []system.Client{client}
+	return run()
+}
+
+// saturated shows whether entries still grow when CPU is the limit despite the network.
+func saturated() Workload {
+	return Workload{
+		Name: "2ms-put-256", Title: "2 ms: put, 256 callers", Counted: "put", RoundTrip: 2 * time.Millisecond,
+		Goals: []Goal{shown(Rate)},
+		Run: func(ctx context.Context, b *Bench) error {
+			return b.at(ctx, "leader", func() error { return put(ctx, b, 256, keySpace) })
+		},
+	}
+}
+
+func handOff(rtt int) Workload {
+	return Workload{
+		Name: fmt.Sprintf("%dms-mutex", rtt), Title: fmt.Sprintf("%d ms: one contended mutex, 8 callers", rtt),
+		Counted: "hand-off", RoundTrip: time.Duration(rtt) * time.Millisecond, Goals: []Goal{ratioUpTo(P50, 0.5)},
+		Run: func(ctx context.Context, b *Bench) error {
+			return b.at(ctx, "leader", func() error {
+				return b.handOver(ctx, 8, func(ctx context.Context, s system.Session) (system.Release, error) {
+					return s.Lock(ctx, "contended")
+				})
+			})
+		},
+	}
+}
+
+func manyClients() Workload {
+	const clients = 500
+	return Workload{
+		Name: "clients-500", Title: "0 ms: put, 500 clients with one caller each", Counted: "put",
+		Goals: []Goal{ratioOf(Rate, 2.5)},
+		Run: func(ctx context.Context, b *Bench) error {
+			for len(b.Clients) < clients {
+				client, err := b.Cluster.Dial(ctx)
+				if err != nil {
+					return err
+				}
+				defer client.Close()
+				b.Clients = append(b.Clients, client)
+			}
+			return put(ctx, b, clients, keySpace)
+		},
+	}
+}
