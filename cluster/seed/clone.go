@@ -32,7 +32,7 @@ func cloneEntry(e fs.DirEntry, from, to string) error {
 	if e.IsDir() {
 		return Clone(from, to)
 	}
-	if filepath.Ext(from) == ".sst" && os.Link(from, to) == nil {
+	if ext := filepath.Ext(from); (ext == ".sst" || ext == ".blob") && os.Link(from, to) == nil {
 		return nil
 	}
 	in, err := os.Open(from)

@@ -78,7 +78,7 @@ type Storage struct {
 	// Tables is the size of the block cache that all shards share. Memtables are charged to it, so
 	// what an idle shard does not use caches the blocks of the busy ones.
 	Tables int64
-	// Recent is the size of all caches of recent records.
+	// Recent is the size of all caches of recent records, and of the metadata of large ones.
 	Recent int64
 	// Data has the sizes for each data shard, and System those for the system shard.
 	Data, System Shard
@@ -96,7 +96,7 @@ func (b Budget) Storage(dataShards int) Storage {
 	n := int64(max(dataShards, 1))
 	s := Storage{Tables: b.tables, Recent: b.recent, System: Shard{MemTable: 512 * kib, Recent: 256 * kib}}
 	if b.Limit.Bytes == 0 {
-		s.Tables, s.Recent = (64+26*n)*mib, (40+4*n)*mib
+		s.Tables, s.Recent = (64+26*n)*mib, (53+5*n)*mib
 	}
 	// An eighth always remains for blocks.
 	s.Data = Shard{

@@ -12,23 +12,22 @@ func keyValue(kv *logv1.KeyValue) *mvccpb.KeyValue {
 	if kv == nil {
 		return nil
 	}
-	return &mvccpb.KeyValue{
-		Key:            kv.GetKey(),
-		CreateRevision: kv.GetCreateRevision(),
-		ModRevision:    kv.GetModRevision(),
-		Version:        kv.GetVersion(),
-		Value:          kv.GetValue(),
-		Lease:          kv.GetLeaseId(),
-	}
+	return translateKey(new(mvccpb.KeyValue), kv)
+}
+
+func translateKey(out *mvccpb.KeyValue, kv *logv1.KeyValue) *mvccpb.KeyValue {
+	out.Key, out.Value = kv.GetKey(), kv.GetValue()
+	out.CreateRevision, out.ModRevision, out.Version, out.Lease = kv.GetCreateRevision(), kv.GetModRevision(), kv.GetVersion(), kv.GetLeaseId()
+	return out
 }
 
 func keyValues(kvs []*logv1.KeyValue) []*mvccpb.KeyValue {
 	if len(kvs) == 0 {
 		return nil
 	}
-	out := make([]*mvccpb.KeyValue, len(kvs))
+	out, all := make([]*mvccpb.KeyValue, len(kvs)), make([]mvccpb.KeyValue, len(kvs))
 	for i, kv := range kvs {
-		out[i] = keyValue(kv)
+		out[i] = translateKey(&all[i], kv)
 	}
 	return out
 }

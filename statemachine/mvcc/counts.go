@@ -59,13 +59,7 @@ func (c *Counts) Range(s Snapshot, restoration uint64, q *logv1.Range, current i
 	if l.revision <= 0 {
 		l.revision = current
 	}
-	between := func(from, end []byte) (n int64) {
-		s.walkAt(spanOf(from, end), l.revision, l.revision == current, func([]byte, version) bool {
-			n++
-			return true
-		})
-		return n
-	}
+	between := func(from, end []byte) int64 { return s.countAt(spanOf(from, end), l.revision, l.revision == current) }
 	// An import changes the keys of the revision before the first watchable one.
 	constant := l.revision >= s.Watchable()
 	switch earlier, ok := c.before(l, q.GetKey()); {

@@ -23,6 +23,9 @@ func (s Snapshot) Export(q *queryv1.ExportKeys, current int64) (*queryv1.ExportK
 	if at <= 0 {
 		at = current
 	}
+	if q.GetKeysOnly() {
+		s = s.withoutValues()
+	}
 	p := newPage(q)
 	s.walkAt(spanOf(q.GetKey(), q.GetRangeEnd()), at, at == current, p.add)
 	return &queryv1.ExportKeysResult{Kvs: p.kvs, More: p.more, Revision: at}, nil

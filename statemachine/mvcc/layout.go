@@ -42,14 +42,15 @@ func (v version) appendTo(dst []byte) []byte {
 
 // keyValue returns the version as a message, which keeps key and value.
 func (v version) keyValue(key []byte) *logv1.KeyValue {
-	return &logv1.KeyValue{
-		Key:            key,
-		CreateRevision: v.create,
-		ModRevision:    v.mod,
-		Version:        v.number,
-		Value:          v.value,
-		LeaseId:        v.lease,
-	}
+	kv := new(logv1.KeyValue)
+	v.fill(kv, key)
+	return kv
+}
+
+// fill is keyValue for an empty message.
+func (v version) fill(kv *logv1.KeyValue, key []byte) {
+	kv.Key, kv.Value = key, v.value
+	kv.CreateRevision, kv.ModRevision, kv.Version, kv.LeaseId = v.create, v.mod, v.number, v.lease
 }
 
 // fields decodes the fields of a record, and keeps the first error in err.

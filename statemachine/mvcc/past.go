@@ -36,7 +36,26 @@ func (s Snapshot) walkAt(sp span, at int64, present bool, visit func(key []byte,
 // walkLatest walks the current versions in a span.
 func (s Snapshot) walkLatest(sp span, visit func(key []byte, v version) bool) {
 	from, to := sp.latest(s.ns)
-	s.r.Walk(from, to, func(key, record []byte) bool { return visit(key[keys.HeaderLen:], mustLatest(record)) })
+	decode := func(key, record []byte) bool { return visit(key[keys.HeaderLen:], mustLatest(record)) }
+	if s.skimmer != nil {
+		s.skimmer.WalkHeads(from, to, decode)
+		return
+	}
+	s.r.Walk(from, to, decode)
+}
+
+// countAt returns the number of keys in a span at a revision; present is as for walkAt.
+func (s Snapshot) countAt(sp span, at int64, present bool) (n int64) {
+	s = s.withoutValues()
+	// Before the first watchable revision, an import may have written keys of later ones.
+	if s.skimmer != nil && present && !sp.single && !sp.empty() && at >= s.Watchable() {
+		return s.skimmer.Count(sp.latest(s.ns))
+	}
+	s.walkAt(sp, at, present, func([]byte, version) bool {
+		n++
+		return true
+	})
+	return n
 }
 
 // walkPast merges the current versions with the ended ones. Neither walk runs ahead of the

@@ -16,8 +16,15 @@ func (s Snapshot) Range(q *logv1.Range, current int64) (*logv1.RangeResult, *log
 	if at <= 0 {
 		at = current
 	}
+	sp := spanOf(q.GetKey(), q.GetRangeEnd())
+	if q.GetCountOnly() {
+		return &logv1.RangeResult{Count: s.countAt(sp, at, at == current), Revision: current}, nil
+	}
+	if !needsValues(q) {
+		s = s.withoutValues()
+	}
 	sel := newSelection(q)
-	s.walkAt(spanOf(q.GetKey(), q.GetRangeEnd()), at, at == current, sel.add)
+	s.walkAt(sp, at, at == current, sel.add)
 	kvs, more := sel.result()
 	return &logv1.RangeResult{Kvs: kvs, Count: sel.count, More: more, Revision: current}, nil
 }

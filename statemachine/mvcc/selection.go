@@ -21,6 +21,9 @@ type selection struct {
 	bytes int64 // of kvs, as the query's limit counts them
 	// full is set when no later key can be in the result.
 	full bool
+	// slab and keys are allocated for the next results.
+	slab []logv1.KeyValue
+	keys []byte
 }
 
 func newSelection(q *logv1.Range) *selection {
@@ -43,16 +46,15 @@ func inKeyOrder(q *logv1.Range) bool {
 func (sel *selection) add(key []byte, v version) bool {
 	q := sel.q
 	sel.count++
-	if sel.full || q.GetCountOnly() ||
+	if sel.full ||
 		!inBounds(v.mod, q.GetMinModRevision(), q.GetMaxModRevision()) ||
 		!inBounds(v.create, q.GetMinCreateRevision(), q.GetMaxCreateRevision()) {
 		return true
 	}
-	if q.GetKeysOnly() && q.GetSortTarget() != logv1.SortTarget_SORT_TARGET_VALUE {
+	if !needsValues(q) {
 		v.value = nil
 	}
-	v.value = bytes.Clone(v.value)
-	kv := v.keyValue(bytes.Clone(key))
+	kv := sel.keep(key, v)
 	sel.kvs, sel.bytes = append(sel.kvs, kv), sel.bytes+sel.size(kv)
 	switch {
 	case sel.compare == nil && !sel.descend:
@@ -61,6 +63,34 @@ func (sel *selection) add(key []byte, v version) bool {
 		sel.trim()
 	}
 	return !sel.full || !q.GetUncounted()
+}
+
+// needsValues reports whether a query returns values or sorts by them.
+func needsValues(q *logv1.Range) bool {
+	return !q.GetKeysOnly() || q.GetSortTarget() == logv1.SortTarget_SORT_TARGET_VALUE
+}
+
+// slabKeys is the most keys of a result that share their allocations.
+const slabKeys = 128
+
+// keep returns a copy of a version. The keys of a long result in key order share allocations, because
+// none of them is dropped.
+func (sel *selection) keep(key []byte, v version) *logv1.KeyValue {
+	v.value = bytes.Clone(v.value)
+	if sel.compare != nil || sel.descend || len(sel.kvs) < slabKeys/8 {
+		return v.keyValue(bytes.Clone(key))
+	}
+	n := min(len(sel.kvs), slabKeys)
+	if len(sel.slab) == 0 {
+		sel.slab = make([]logv1.KeyValue, n)
+	}
+	if cap(sel.keys) < len(key) {
+		sel.keys = make([]byte, max(len(key), n*min(len(key), 128)))
+	}
+	kv := &sel.slab[0]
+	key, sel.keys, sel.slab = append(sel.keys[:0:len(key)], key...), sel.keys[len(key):], sel.slab[1:]
+	v.fill(kv, key)
+	return kv
 }
 
 // inBounds reports whether low ≤ n ≤ high, where a bound of 0 means none.

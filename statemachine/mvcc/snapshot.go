@@ -21,11 +21,28 @@ type Reader interface {
 	Err() error
 }
 
+// Skimmer is a Reader that can skip large values, such as a store.View.
+type Skimmer interface {
+	Reader
+	// WalkHeads is Walk, but it may cut a record of keys.Latest short within the user's value.
+	WalkHeads(from, to []byte, visit func(key, head []byte) bool)
+	// Count returns the number of records in [from, to).
+	Count(from, to []byte) int64
+}
+
 // Snapshot reads the keys of a namespace. Its methods panic if a record does not
 // decode, because the state is damaged.
 type Snapshot struct {
 	r  Reader
 	ns keys.Namespace
+	// skimmer is set if the values of current versions are not needed, and r can skip them.
+	skimmer Skimmer
+}
+
+// withoutValues returns a snapshot whose walks may yield truncated values.
+func (s Snapshot) withoutValues() Snapshot {
+	s.skimmer, _ = s.r.(Skimmer)
+	return s
 }
 
 // Read returns the keys of a namespace in r.

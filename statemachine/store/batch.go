@@ -170,6 +170,9 @@ func (b *Batch) setCold(table keys.Table, key string, value []byte) {
 }
 
 func (b *Batch) fail(err error) {
+	if err != nil {
+		b.db.checkDamage(err)
+	}
 	if b.err == nil {
 		b.err = err
 	}

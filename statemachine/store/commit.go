@@ -77,7 +77,7 @@ func (b *Batch) write(out *pebble.Batch, commit uint64) (written [len(coldTables
 		}
 	}
 	for _, record := range b.dirty {
-		b.db.recent.put(record.key, record.value, commit)
+		b.db.remember(record.key, record.value, commit)
 		gaps.write(record.key, record.value)
 		if err := writeRecord(out, record.key, record.value); err != nil {
 			return written, err
@@ -85,7 +85,7 @@ func (b *Batch) write(out *pebble.Batch, commit uint64) (written [len(coldTables
 	}
 	for i := range b.lanes {
 		err := b.lanes[i].each(func(w *write) error {
-			b.db.recent.put(w.key, w.value, commit)
+			b.db.remember(w.key, w.value, commit)
 			gaps.write(w.key, w.value)
 			written[i] += int64(len(w.key) + len(w.value))
 			return writeRecord(out, w.key, w.value)

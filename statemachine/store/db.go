@@ -35,9 +35,10 @@ type DB struct {
 	// hot has all records of hot and derived tables. It belongs to the apply goroutine.
 	hot   btree.Map[string, *hotRecord]
 	batch *Batch
-	// recent has recently written and read records; commits is the number of the last
+	// recent has recently written and read records, and heads the first bytes of large ones; commits is the number of the last
 	// commit.
 	recent  *recent
+	heads   *heads
 	commits atomic.Uint64
 	gaps    gaps
 	// scanSteps counts the entries that scans have read in Pebble, including dead ones.
@@ -84,10 +85,12 @@ func Open(dir string, opts Options) (*DB, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("store: open %s: %w", dir, err), disk.Close())
 	}
+	log.opened.Store(true)
+	cached := cmp.Or(opts.RecentBytes, DefaultRecentBytes)
 	d := &DB{
 		pebble: db, log: log, disk: disk, witness: w,
 		aside:  cmp.Or(opts.aside, asideRecords),
-		recent: newRecent(cmp.Or(opts.RecentBytes, DefaultRecentBytes)),
+		recent: newRecent(cached - cached/headsPart), heads: newHeads(cached / headsPart),
 	}
 	po.EnsureDefaults()
 	d.tables = po.MakeWriterOptions(0, db.TableFormat())
@@ -153,6 +156,12 @@ func (d *DB) loadHot() error {
 	}
 	d.hotRecords.Store(int64(d.hot.Len()))
 	return errors.Join(iter.Error(), iter.Close())
+}
+
+// remember passes a record that the next commit writes to the caches.
+func (d *DB) remember(key string, value []byte, commit uint64) {
+	d.recent.put(key, value, commit)
+	d.heads.put(key, value, commit)
 }
 
 // noBytes is the value of all empty records, so that it is not nil.

@@ -61,7 +61,7 @@ func (b *Batch) writeTable(table *sstable.Writer, copies []*rangeCopy, commit ui
 	}
 	records := b.sortedRecords()
 	for _, record := range records {
-		b.db.recent.put(record.key, record.value, commit)
+		b.db.remember(record.key, record.value, commit)
 	}
 	writeNext := func() error {
 		record := records[0]

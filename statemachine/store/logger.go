@@ -17,6 +17,8 @@ type logger struct {
 	fatal func(string)
 	// manifestMoved is set when files may have been added to or removed from the DB.
 	manifestMoved atomic.Bool
+	// opened is set when Pebble has opened the DB.
+	opened atomic.Bool
 	// memory counts the bytes that flushes have yet to write.
 	memory unwritten
 }

@@ -120,6 +120,7 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 		opts.Levels[i].IndexBlockSize = indexBlockBytes
 		opts.Levels[i].BlockSize = blockBytes
 	}
+	opts.Experimental.ValueSeparationPolicy = separation(&logger.opened)
 	opts.TargetFileSizes[0] = level0FileBytes
 	return opts, logger, checks
 }

@@ -13,6 +13,9 @@ import (
 // default.
 const DefaultRecentBytes = 32 << 20
 
+// headsPart is the divisor of those bytes that gives the size of the cache of heads.
+const headsPart = 4
+
 const recentShards = 16
 
 // newest is later than every commit.

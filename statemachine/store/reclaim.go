@@ -19,7 +19,8 @@ func (d *DB) PendingBytes() int64 {
 // Reclaim frees the disk space of deleted records, and returns how much that is. The files go one
 // after the other, some later. Compactions also free it, but only as more is written. Reclaim
 // compacts table by table, so that no step needs space for more than a few. It does nothing if
-// DeletedBytes is below least; of large values among small ones, that finds only a part.
+// DeletedBytes is below least; of large values among small ones, that finds only a part. It also
+// separates the large values that earlier versions stored with their keys.
 func (d *DB) Reclaim(ctx context.Context, least int64) (freed int64, err error) {
 	if err := d.acquire(); err != nil {
 		return 0, err
@@ -33,6 +34,9 @@ func (d *DB) Reclaim(ctx context.Context, least int64) (freed int64, err error) 
 		return 0, nil
 	}
 	before = max(before, d.tableBytes()) // a compaction may follow the flush at once
+	if err := d.markInlineValues(); err != nil {
+		return 0, fmt.Errorf("store: reclaim: %w", err)
+	}
 	bounds, err := d.bounds()
 	if err != nil {
 		return 0, fmt.Errorf("store: reclaim: %w", err)
@@ -48,8 +52,11 @@ func (d *DB) Reclaim(ctx context.Context, least int64) (freed int64, err error) 
 	return max(0, before-d.tableBytes()), nil
 }
 
-// tableBytes returns the size of the tables in use, without those that are being deleted.
-func (d *DB) tableBytes() int64 { return int64(d.pebble.Metrics().Table.Local.LiveSize) }
+// tableBytes returns the size of the tables and blob files in use, without those that are being deleted.
+func (d *DB) tableBytes() int64 {
+	m := d.pebble.Metrics()
+	return int64(m.Table.Local.LiveSize + m.BlobFiles.LiveSize)
+}
 
 // DeletedBytes estimates how much of the files are deleted records. New files count after a
 // moment.

@@ -20,6 +20,8 @@ type ring struct {
 	segments [ringSegments]segment
 	// head is the segment to which records are added.
 	head int
+	// dropped is the last commit of any record that was evicted or too large to keep.
+	dropped uint64
 }
 
 type segment struct {
@@ -59,8 +61,11 @@ func (s slot) value() []byte {
 	if s[slotFlags]&slotAbsent != 0 {
 		return nil
 	}
-	return append([]byte{}, s[slotKey+s.field(slotKeyLen):][:s.field(slotValueLen)]...)
+	return append([]byte{}, s.bytes()...)
 }
+
+// bytes returns the value in place.
+func (s slot) bytes() []byte { return s[slotKey+s.field(slotKeyLen):][:s.field(slotValueLen)] }
 
 func (s slot) setValue(value []byte, since uint64, flags byte) {
 	if value == nil {
@@ -89,13 +94,22 @@ func (r *ring) find(hash uint32) slot {
 	return r.segments[at%ringSegments].slot(int(at / ringSegments))
 }
 
-// get returns a copy of a record's value, and the commit since which it is valid.
-func (r *ring) get(hash uint32, key string) (value []byte, since uint64, known bool) {
+// use returns the slot of a key and marks it as used, or returns nil.
+func (r *ring) use(hash uint32, key string) slot {
 	s := r.find(hash)
 	if s == nil || !s.hasKey(key) {
-		return nil, 0, false
+		return nil
 	}
 	s[slotFlags] |= slotUsed
+	return s
+}
+
+// get returns a copy of a record's value, and the commit since which it is valid.
+func (r *ring) get(hash uint32, key string) (value []byte, since uint64, known bool) {
+	s := r.use(hash, key)
+	if s == nil {
+		return nil, 0, false
+	}
 	return s.value(), s.since(), true
 }
 
@@ -108,10 +122,11 @@ func (r *ring) set(hash uint32, key string, value []byte, since uint64) {
 			return
 		}
 		s[slotFlags] = slotDead
-		delete(r.index, hash)
+		r.drop(s)
 	}
 	size = (size + 7) &^ 7 // leaves space for a slightly longer version
 	if size+indexBytes > r.segmentBytes {
+		r.dropped = max(r.dropped, since)
 		return
 	}
 	for r.segments[r.head].bytes()+size+indexBytes > r.segmentBytes {
@@ -164,11 +179,17 @@ func (r *ring) evict() {
 			kept += len(s)
 			head.records++
 		case s[slotFlags]&slotDead == 0:
-			delete(r.index, s.hash())
+			r.drop(s)
 		}
 		offset += len(s)
 	}
 	head.data = head.data[:kept]
+}
+
+// drop removes a slot from the index.
+func (r *ring) drop(s slot) {
+	r.dropped = max(r.dropped, s.since())
+	delete(r.index, s.hash())
 }
 
 // clear removes all records and releases their memory.

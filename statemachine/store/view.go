@@ -1,6 +1,10 @@
 package store
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+)
 
 // View is the state after one commit, with hot and cold records but not derived ones.
 // One goroutine at a time may use a View, while others apply and commit. It must be
@@ -48,13 +52,45 @@ func (v *View) Scan(from, to []byte, visit func(key, value []byte) bool) {
 // Walk is Scan without copies: keys and values are only valid until visit
 // returns.
 func (v *View) Walk(from, to []byte, visit func(key, value []byte) bool) {
+	v.walk(from, to, (*pebble.Iterator).ValueAndErr, visit)
+}
+
+// WalkHeads is Walk, but it may cut values to HeadBytes, which saves reading them.
+func (v *View) WalkHeads(from, to []byte, visit func(key, head []byte) bool) {
+	var head [HeadBytes]byte
+	v.walk(from, to, func(iter *pebble.Iterator) ([]byte, error) {
+		lazy, key := iter.LazyValue(), view(iter.Key())
+		if lazy.Fetcher == nil || !keptInHeads(key, lazy.Len()) {
+			return iter.ValueAndErr()
+		}
+		if v.db.heads.get(&head, key, v.at) {
+			return head[:], nil
+		}
+		value, err := iter.ValueAndErr()
+		if err == nil {
+			v.db.heads.offer(key, value, v.at)
+		}
+		return value, err
+	}, visit)
+}
+
+// Count returns the number of records in [from, to), without reading large values.
+func (v *View) Count(from, to []byte) (n int64) {
+	v.walk(from, to, func(*pebble.Iterator) ([]byte, error) { return nil, nil }, func(_, _ []byte) bool {
+		n++
+		return true
+	})
+	return n
+}
+
+func (v *View) walk(from, to []byte, valueOf func(*pebble.Iterator) ([]byte, error), visit func(key, value []byte) bool) {
 	c, err := v.db.newCursor(v.snapshot, v.at, from, to)
 	if err != nil {
 		v.fail(fmt.Errorf("store: scan: %w", err))
 		return
 	}
 	for valid := c.first(); valid; valid = c.next() {
-		value, err := c.iter.ValueAndErr()
+		value, err := valueOf(c.iter)
 		if err != nil {
 			v.fail(fmt.Errorf("store: scan: %w", err))
 			break
@@ -87,6 +123,9 @@ func (v *View) Close() error {
 }
 
 func (v *View) fail(err error) {
+	if err != nil {
+		v.db.checkDamage(err)
+	}
 	if v.err == nil {
 		v.err = err
 	}

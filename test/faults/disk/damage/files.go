@@ -38,7 +38,7 @@ var patterns = map[Kind][]string{
 	RaftTable:     {"raft/*/*/logdb-*/*.sst"},
 	RaftManifest:  {"raft/*/*/logdb-*/MANIFEST-*", "raft/*/*/logdb-*/CURRENT"},
 	Snapshot:      {"raft/*/*/snapshot-part-*/*/*/*"},
-	StateTable:    {"sm/*/db-*/*.sst"},
+	StateTable:    {"sm/*/db-*/*.sst", "sm/*/db-*/*.blob"},
 	StateManifest: {"sm/*/db-*/MANIFEST-*", "sm/*/db-*/WITNESS"},
 	StatePointer:  {"sm/*/CURRENT", "sm/*.applied"},
 	Identity:      {"identity", "raft/dragonboat.ds"},

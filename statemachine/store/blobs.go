@@ -1,0 +1,61 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// separateBytes is the size from which Pebble keeps a value in a blob file, apart from its key. A scan
+// that does not ask for such a value does not read it.
+const separateBytes = 1 << 10
+
+// separation returns Pebble's policy for blob files. Once opened is set, every compaction writes new
+// ones, so that each belongs to one table: values stay in key order, and a deleted one is freed with its
+// key. Pebble rejects that depth only when it opens a DB.
+func separation(opened *atomic.Bool) func() pebble.ValueSeparationPolicy {
+	return func() pebble.ValueSeparationPolicy {
+		policy := pebble.ValueSeparationPolicy{
+			Enabled: true, MinimumSize: separateBytes, MaxBlobReferenceDepth: 1,
+			RewriteMinimumAge: time.Minute, TargetGarbageRatio: 0.2,
+		}
+		if opened.Load() {
+			policy.MaxBlobReferenceDepth = 0
+		}
+		return policy
+	}
+}
+
+// checkDamage ends the process if a read failed because a file is damaged or missing. Pebble reports
+// that by itself for tables, but not for blob files.
+func (d *DB) checkDamage(err error) {
+	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) {
+		d.log.Fatalf("damaged data: %v", err)
+	}
+}
+
+// markInlineValues makes the next compaction rewrite the tables whose values are large on average but not
+// separated, as earlier versions wrote them. A manual compaction skips a table that nothing overlaps. The
+// store has no range keys, so deleting them changes no record.
+func (d *DB) markInlineValues() error {
+	levels, err := d.pebble.SSTables(pebble.WithProperties())
+	if err != nil {
+		return err
+	}
+	for _, tables := range levels {
+		for _, table := range tables {
+			p, first := table.Properties, table.Smallest.UserKey
+			if p.NumValuesInBlobFiles > 0 || p.RawValueSize < p.NumEntries*separateBytes/2 {
+				continue
+			}
+			if err := d.pebble.RangeKeyDelete(first, append(first[:len(first):len(first)], 0), pebble.NoSync); err != nil {
+				return err
+			}
+			d.unsynced.Store(true)
+		}
+	}
+	return nil
+}
