@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/failover"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
 	"github.com/conclavehq/conclave/cluster/internal/membership"
 	"github.com/conclavehq/conclave/cluster/internal/peerport"
@@ -46,6 +47,7 @@ type Cluster struct {
 	memory     *statelimit.Monitor
 	router     *router.Router
 	leadership *leadership.Transfers
+	failover   *failover.Monitor
 	members    *membership.Controller
 	registrar  *registration.Registrar
 	tables     *system.Tables
@@ -93,7 +95,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	}
 	c.port.Serve(peerport.Node{
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Memory: c.memory, Router: c.router, Leadership: c.leadership,
-		Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs,
+		Failover: c.failover, Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs,
 	})
 	if err := c.guard.Err(); err != nil {
 		return err
@@ -101,7 +103,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
 		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
 	c.cfg.Clock.join(c.replicas)
-	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.memory.Run)
+	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.memory.Run, c.failover.Run)
 	return nil
 }
 

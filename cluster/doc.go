@@ -16,6 +16,7 @@
 //	statelimit    in-memory state against its limit, write admission
 //	router        commands to their leader, queries to a replica
 //	leadership    leadership transfers
+//	failover      early elections after a leader's process has ended
 //	membership    adding, removing and replacing members
 //	registration  this node's registration, probes and conflicts
 //	system        namespaces and permissions

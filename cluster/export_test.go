@@ -1,6 +1,10 @@
 package cluster
 
-import "context"
+import (
+	"context"
+
+	"github.com/conclavehq/conclave/cluster/leader"
+)
 
 // RemoveOwnReplica removes this node's replica from the system shard. A leader is certain to apply
 // that; a follower may never learn that it was committed.
@@ -11,4 +15,16 @@ func RemoveOwnReplica(ctx context.Context, c *Cluster) error {
 		return err
 	}
 	return own.Remove(ctx, members, own.ID())
+}
+
+// LeaderOf returns the batcher of a shard.
+func LeaderOf(c *Cluster, shard uint64) *leader.Leader {
+	r, _ := c.replicas.Replica(shard)
+	return r.Leader()
+}
+
+// RequestTransfer asks Raft for a leadership transfer without holding back proposals.
+func RequestTransfer(c *Cluster, shard uint64, to *Cluster) error {
+	r, _ := c.replicas.Replica(shard)
+	return r.TransferLeadership(to.id.ReplicaID)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/failover"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
 	"github.com/conclavehq/conclave/cluster/internal/membership"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
@@ -44,9 +45,14 @@ func (c *Cluster) assemble() {
 	c.disk = diskspace.New(disk, c.replicas, c.catalog, c.peers)
 	c.router = router.New(stopping, c.replicas, c.catalog, c.peers, statelimit.Gate{Memory: c.memory, Disk: c.disk})
 	c.leadership = leadership.New(c.replicas, c.catalog, c.peers)
+	electionTimeout := time.Duration(cfg.ElectionTicks) * cfg.Tick
+	c.failover = failover.New(failover.Options{
+		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Connected: c.port.Mux().Connected,
+		ElectionTimeout: electionTimeout, Log: cfg.Log,
+	})
 	c.members = membership.New(membership.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Router: c.router, Leadership: c.leadership,
-		ElectionTimeout: time.Duration(cfg.ElectionTicks) * cfg.Tick, Stopping: stopping, Log: cfg.Log,
+		ElectionTimeout: electionTimeout, Stopping: stopping, Log: cfg.Log,
 	})
 	c.registrar = registration.New(registration.Options{
 		Dir: cfg.dir(), ClientURLs: cfg.ClientURLs, Version: cfg.Version,
@@ -74,6 +80,7 @@ func (c *Cluster) transportConfig(self transport.Hello, registry *transport.Regi
 		Vouch:                  c.catalog.VerifyNode,
 		Dial:                   func(ctx context.Context, address string) (net.Conn, error) { return c.client.Connect(ctx, address) },
 		OnRefused:              c.registrar.RejectedBy,
+		OnDisconnected:         c.failover.Disconnected,
 		AcceptSnapshot:         c.replicas.Runs,
 		RoomForSnapshot:        func(shard, from uint64) bool { return c.disk.AdmitSnapshot(c.life.running, shard, from) },
 		SnapshotBytesPerSecond: c.cfg.SnapshotBytesPerSecond,

@@ -22,7 +22,17 @@ func (a *applier) admit(e entry.Entry) *logv1.Refusal {
 		return a.stale(epoch)
 	}
 	a.shard.ClockMs = max(a.shard.GetClockMs(), e.Header.GetClockMs())
+	if e.Header.GetFormat() >= entry.ChainedFormat {
+		a.shard.LastBatchId = e.Header.GetBatchId()
+	}
 	return nil
+}
+
+// outOfOrder reports whether a batch of the current epoch must follow another than the last one applied.
+// Then Raft has dropped that one, or this one is a duplicate. It has no effect and no results: the leader
+// proposes it again if necessary.
+func (a *applier) outOfOrder(header *logv1.Header) bool {
+	return header.GetFollows() != 0 && header.GetEpoch() == a.shard.GetEpoch() && header.GetFollows() != a.shard.GetLastBatchId()
 }
 
 // admitLeaderless admits the only command that a node may log before a leader has

@@ -31,6 +31,13 @@ type batch struct {
 	epoch, id uint64
 	taken     bool
 	since     time.Time // when it was taken
+	// follows is the ID of the batch in flight before it, 0 if there was none, and format its command
+	// format. stamp is the log clock of its last proposal, inLog is set while a proposal may be in
+	// the log, and repeated while an earlier one may be too. All belong to the proposing goroutine.
+	follows         uint64
+	format          uint32
+	stamp           int64
+	inLog, repeated bool
 	// opened is when the first command arrived. deadline is the earliest one of the leases that
 	// the first checked commands renew; both belong to the proposing goroutine (renewals.go).
 	opened   time.Time
@@ -59,10 +66,10 @@ func (b *batch) add(command []byte) Place {
 	return Place{batch: b, slot: len(b.commands) - 1}
 }
 
-// encode appends the batch's log entry, with the given log clock and command format, to dst.
-func (b *batch) encode(dst []byte, clock int64, format uint32) []byte {
+// encode appends the batch's log entry to dst.
+func (b *batch) encode(dst []byte) []byte {
 	dst = entry.AppendHeader(dst, &logv1.Header{
-		Epoch: b.epoch, ClockMs: clock, BatchId: b.id, Format: entry.HeaderFormat(format),
+		Epoch: b.epoch, ClockMs: b.stamp, BatchId: b.id, Follows: b.follows, Format: entry.HeaderFormat(b.format),
 		WallMs: time.Now().UnixMilli(), // for people to read; no rule depends on it
 	})
 	for _, command := range b.commands {

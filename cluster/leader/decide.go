@@ -7,7 +7,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// Applied delivers the results of a batch. It must be called for each batch of the
+// Applied delivers the results of a batch. It must be called for each applied batch of the
 // shard, including other nodes', in log order. Unless the next entry waits for the
 // callers of this one, it is proposed before they wake up.
 func (l *Leader) Applied(id uint64, results []*logv1.Result) {
@@ -21,7 +21,7 @@ func (l *Leader) Applied(id uint64, results []*logv1.Result) {
 	if batch != nil {
 		delete(l.mu.undecided, id)
 		l.landedLocked(batch)
-		l.mu.gather.begin(callers(results), l.mu.ops, time.Since(batch.since), l.gathered)
+		l.observeLocked(batch, results)
 	}
 	l.mu.Unlock()
 	if batch != nil {
@@ -32,6 +32,18 @@ func (l *Leader) Applied(id uint64, results []*logv1.Result) {
 			runtime.Gosched()
 		}
 	}
+}
+
+// observeLocked adapts the window and the wait for callers to a batch that was applied.
+func (l *Leader) observeLocked(applied *batch, results []*logv1.Result) {
+	took, back := time.Since(applied.since), 0
+	if !applied.since.IsZero() { // else it is a claim
+		l.mu.window.Observe(took)
+	}
+	if l.mu.window.Size(l.config.RoundTrip()) == 1 {
+		back = callers(results)
+	}
+	l.mu.gather.begin(back, l.mu.ops, took, l.gathered)
 }
 
 // gathered is called when an entry has waited long enough for more commands.

@@ -68,7 +68,7 @@ func (l *Leader) shutLocked() []*batch {
 		batch.taken = true
 	}
 	l.mu.queue, l.mu.ops, l.mu.bytes = nil, 0, 0
-	l.mu.flights = nil
+	l.mu.flights, l.mu.bytesInFlight = nil, 0
 	l.mu.accepting, l.mu.serving = false, false
 	l.mu.gather.wanted = 0
 	return queue
@@ -129,7 +129,8 @@ func (l *Leader) proposeClaim(epoch uint64) (*batch, Proposal) {
 	l.registerLocked(claim, epoch)
 	l.mu.Unlock()
 	// A claim states no format: any binary must find it as the entry's first command.
-	state, err := l.raft.Propose(claim.encode(nil, l.state.Clock(), 0))
+	claim.stamp = l.state.Clock()
+	state, err := l.raft.Propose(claim.encode(nil))
 	if err != nil {
 		l.refuse(claim)
 		return claim, nil

@@ -9,9 +9,12 @@
 // A new leader first commits the claim of its term as the shard's epoch. Commands that
 // arrive meanwhile wait instead of failing.
 //
-// One entry is in flight while the next one fills. A single command is proposed at once, by
-// its caller's goroutine. Under load entries grow, because each waits a little for the callers
-// of the one before; see gather.
+// A command is proposed at once, by its caller's goroutine, if the window admits another entry
+// (package pipelining). Otherwise the next entry fills. While the window is one entry, each also waits
+// a little for the callers of the one before; see gather.
+//
+// An entry names the one in flight before it, and the state machine skips it unless that one was applied
+// last. So entries take effect in the order of their first proposal, and once, whichever Raft drops.
 //
 // A deposed leader still learns the outcome of its entries. Once this node has applied
 // the claim of a later epoch, an earlier entry that is not applied never will be
@@ -27,6 +30,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/internal/pipelining"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -75,6 +79,8 @@ type Config struct {
 	Now func() time.Time
 	// Floor returns the shard's permission floor. Default: 0, as without authentication.
 	Floor func() uint64
+	// RoundTrip returns the network's round trip to a quorum. Default: 0, so one entry is in flight.
+	RoundTrip func() time.Duration
 	// Format returns the newest command format that all nodes know. Default: 1.
 	Format func() uint32
 	// NextLeaseDue returns the log clock of the first lease deadline. Default: none.
@@ -101,6 +107,8 @@ type Leader struct {
 	wake, wallMoved chan struct{}
 	// buffer belongs to the goroutine that set mu.proposing.
 	buffer []byte
+	// retries is the log for proposals that failed, with a rate limit.
+	retries zerolog.Logger
 
 	mu struct {
 		sync.Mutex
@@ -118,14 +126,20 @@ type Leader struct {
 		undecided map[uint64]*batch
 
 		// proposing is set while a goroutine proposes, so that no other one does. While
-		// there is a stalled batch, that goroutine is repair's.
+		// there are stalled batches, that goroutine is repair's. It proposes them again, in order;
+		// stall is why.
 		proposing bool
-		stalled   *stalled
-		// flights are the undecided batches of this epoch that Raft has accepted.
+		stalled   []*batch
+		stall     error
+		// flights are the undecided batches of this epoch that Raft has accepted, in order.
 		// looking is set while repair checks them.
-		flights []flight
-		looking bool
-		gather  gather
+		flights       []flight
+		bytesInFlight int
+		looking       bool
+		gather        gather
+		window        pipelining.Window
+		// turn calls flush when the window's pace admits the next entry.
+		turn *time.Timer
 	}
 }
 
@@ -140,6 +154,9 @@ func New(raft Raft, state State, config Config) *Leader {
 	if config.Format == nil {
 		config.Format = func() uint32 { return 1 }
 	}
+	if config.RoundTrip == nil {
+		config.RoundTrip = func() time.Duration { return 0 }
+	}
 	if config.NextLeaseDue == nil {
 		config.NextLeaseDue = func() (int64, bool) { return 0, false }
 	}
@@ -150,6 +167,7 @@ func New(raft Raft, state State, config Config) *Leader {
 		clock:     newLogClock(),
 		wake:      make(chan struct{}, 1),
 		wallMoved: make(chan struct{}, 1),
+		retries:   config.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 10 * time.Second}),
 	}
 	// IDs must differ from those of other nodes, and from those of earlier processes of
 	// this node, whose entries may be replayed.

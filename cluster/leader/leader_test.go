@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"sync"
 	"testing"
 
@@ -20,12 +21,17 @@ type fakeLog struct {
 	*Leader
 	t        *testing.T
 	proposed chan entry.Entry
-	busy     int // how many proposals are turned away first
+	busy     int  // how many proposals are turned away first
+	dropNext bool // Raft accepts the next proposal and then drops it
 }
 
-func newFakeLog(t *testing.T) *fakeLog {
+func newFakeLog(t *testing.T, change ...func(*Config)) *fakeLog {
 	l := &fakeLog{t: t, proposed: make(chan entry.Entry, 10)}
-	l.Leader = New(l, nil, Config{MaxOps: 3000, MaxBytes: 4 << 20})
+	config := Config{MaxOps: 3000, MaxBytes: 4 << 20}
+	for _, f := range change {
+		f(&config)
+	}
+	l.Leader = New(l, nil, config)
 	l.clock.start(1000)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -51,8 +57,30 @@ func (l *fakeLog) Propose(data []byte) (Proposal, error) {
 		l.t.Error(err)
 	}
 	l.proposed <- e
+	if l.dropNext {
+		l.dropNext = false
+		return newDropped(), nil
+	}
 	return silent{}, nil
 }
+
+// dropped is a proposal that Raft has dropped.
+type dropped chan dragonboat.RequestResult
+
+// newDropped finds the result code, which Dragonboat does not export.
+func newDropped() dropped {
+	var result dragonboat.RequestResult
+	code := reflect.ValueOf(&result).Elem().FieldByName("code")
+	for code = reflect.NewAt(code.Type(), code.Addr().UnsafePointer()).Elem(); !result.Dropped(); {
+		code.SetInt(code.Int() + 1)
+	}
+	results := make(dropped, 1)
+	results <- result
+	return results
+}
+
+func (d dropped) ResultC() chan dragonboat.RequestResult { return d }
+func (dropped) Release()                                 {}
 
 // silent is a proposal without a result.
 type silent struct{}

@@ -1,10 +1,14 @@
 package leader
 
-import "time"
+import (
+	"slices"
+	"time"
 
-// maxInFlight is how many entries of one shard may be proposed but not yet applied.
-// Meanwhile the next batch fills, so entries grow under load.
-const maxInFlight = 1
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+// maxBytesInFlight is the size of the entries in flight from which no further one is proposed.
+const maxBytesInFlight = 4 << 20
 
 // flight is a batch that Raft has accepted.
 type flight struct {
@@ -12,7 +16,7 @@ type flight struct {
 	state Proposal // nil once Raft has reported its result
 }
 
-// flush proposes queued batches while fewer than maxInFlight are in flight. The
+// flush proposes queued batches while the window admits them. The
 // goroutines that submit commands and decide batches call it, because switching to
 // another goroutine costs as much as the rest of the way to Raft. One of them at a time
 // proposes for all.
@@ -28,13 +32,13 @@ func (l *Leader) flush() {
 }
 
 // dequeue takes the oldest batch off the queue for the caller to propose. It returns
-// nil if the queue is empty, the limit in flight is reached, or another goroutine
-// proposes.
+// nil if the queue is empty, the window is full, or another goroutine proposes.
 func (l *Leader) dequeue() *batch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.mu.serving && !l.mu.held && !l.mu.proposing && len(l.mu.flights) < maxInFlight && len(l.mu.queue) > 0 {
-		if len(l.mu.queue) == 1 && l.mu.gather.waits(l.mu.ops) {
+	for l.mu.serving && !l.mu.held && !l.mu.proposing && len(l.mu.queue) > 0 {
+		now := time.Now()
+		if len(l.mu.queue) == 1 && l.mu.gather.waits(l.mu.ops) || !l.admitsLocked(now) {
 			return nil
 		}
 		next := l.mu.queue[0]
@@ -47,7 +51,10 @@ func (l *Leader) dequeue() *batch {
 		l.mu.bytes -= next.bytes
 		if n > 0 {
 			l.registerLocked(next, l.mu.epoch)
-			l.mu.proposing, next.since = true, time.Now()
+			l.mu.proposing, next.since, next.format = true, now, l.config.Format()
+			if last := l.lastFlightLocked(); last != nil {
+				next.follows, next.format = last.id, max(next.format, last.format)
+			}
 			return next
 		}
 		next.decide(nil, ErrNotApplied) // all of its callers gave up
@@ -55,8 +62,33 @@ func (l *Leader) dequeue() *batch {
 	return nil
 }
 
+// admitsLocked reports whether another entry may be proposed now. If it must wait for its turn, a timer
+// calls flush then.
+func (l *Leader) admitsLocked(now time.Time) bool {
+	if last := l.lastFlightLocked(); last != nil && (last.format < entry.ChainedFormat || l.mu.bytesInFlight >= maxBytesInFlight) {
+		return false
+	}
+	ok, wait := l.mu.window.Admit(now, l.config.RoundTrip(), len(l.mu.flights))
+	switch {
+	case wait == 0:
+	case l.mu.turn == nil:
+		l.mu.turn = time.AfterFunc(wait, l.flush)
+	default:
+		l.mu.turn.Reset(wait)
+	}
+	return ok
+}
+
+// lastFlightLocked returns the last batch in flight, nil if there is none.
+func (l *Leader) lastFlightLocked() *batch {
+	if n := len(l.mu.flights); n > 0 {
+		return l.mu.flights[n-1].batch
+	}
+	return nil
+}
+
 func (l *Leader) registerLocked(batch *batch, epoch uint64) {
-	l.mu.nextID++
+	l.mu.nextID = max(l.mu.nextID+1, 1) // 0 means none in a header
 	batch.id, batch.epoch = l.mu.nextID, epoch
 	l.mu.undecided[batch.id] = batch
 }
@@ -66,7 +98,8 @@ func (l *Leader) encode(next *batch) []byte {
 	if cap(l.buffer) > 2*MaxBatchBytes {
 		l.buffer = nil
 	}
-	l.buffer = next.encode(l.buffer[:0], l.stamp(next), l.config.Format())
+	next.stamp = l.stamp(next)
+	l.buffer = next.encode(l.buffer[:0])
 	return l.buffer
 }
 
@@ -87,27 +120,37 @@ func (l *Leader) launched(next *batch, state Proposal, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		l.mu.stalled = &stalled{next, err}
+		l.mu.stalled, l.mu.stall = []*batch{next}, err
 		l.signal()
 		return
 	}
 	l.mu.proposing = false
-	if l.mu.undecided[next.id] == nil || !l.mu.serving || next.epoch != l.mu.epoch {
-		return // it is already decided, or its epoch is over
+	l.tookOffLocked(next, state)
+}
+
+// tookOffLocked adds a batch that Raft has accepted to the flights.
+func (l *Leader) tookOffLocked(next *batch, state Proposal) {
+	next.inLog = true
+	if !l.currentLocked(next) {
+		return
 	}
 	l.mu.flights = append(l.mu.flights, flight{next, state})
+	l.mu.bytesInFlight += next.bytes
 	if !l.mu.looking {
 		l.mu.looking = true
 		l.signal()
 	}
 }
 
+// currentLocked reports whether a batch is undecided and of the epoch that this leader serves.
+func (l *Leader) currentLocked(b *batch) bool {
+	return l.mu.undecided[b.id] != nil && l.mu.serving && b.epoch == l.mu.epoch
+}
+
 // landedLocked removes a batch from the flights.
 func (l *Leader) landedLocked(landed *batch) {
-	for i, f := range l.mu.flights {
-		if f.batch == landed {
-			l.mu.flights = append(l.mu.flights[:i], l.mu.flights[i+1:]...)
-			return
-		}
+	if i := slices.IndexFunc(l.mu.flights, func(f flight) bool { return f.batch == landed }); i >= 0 {
+		l.mu.flights = slices.Delete(l.mu.flights, i, i+1)
+		l.mu.bytesInFlight -= landed.bytes
 	}
 }

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -21,7 +22,11 @@ func (l *Leader) protectRenewals(next *batch, stamp int64) int64 {
 		return stamp // the queued batches are younger
 	}
 	l.mu.Lock()
-	waiting := append([]*batch{next}, l.mu.queue...)
+	waiting := slices.Concat([]*batch{next}, l.mu.stalled, l.mu.queue)
+	var stamped int64 // the clock of the entries in flight
+	if last := l.lastFlightLocked(); last != nil {
+		stamped = last.stamp
+	}
 	unchecked := make([][][]byte, len(waiting))
 	for i, b := range waiting {
 		unchecked[i], b.checked = append(unchecked[i], b.commands[b.checked:]...), len(b.commands)
@@ -39,7 +44,7 @@ func (l *Leader) protectRenewals(next *batch, stamp int64) int64 {
 		}
 		first = min(first, b.deadline)
 	}
-	if limit := max(first-1, l.state.Clock()); limit < stamp {
+	if limit := max(first-1, stamped, l.state.Clock()); limit < stamp {
 		l.clock.rewind(limit)
 		l.config.Log.Warn().Dur("waited", time.Since(next.opened)).Int64("paused_ms", stamp-limit).
 			Msg("the shard stalled past the deadline of a lease whose renewal was waiting; the log clock was paused")

@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -19,20 +20,14 @@ const (
 	lookPause = 50 * time.Millisecond
 )
 
-// stalled is a batch that Raft did not accept, and why.
-type stalled struct {
-	batch *batch
-	cause error
-}
-
 // repair retries batches that Raft did not accept, or dropped later, until ctx is done.
 // No other goroutine has time to wait for that.
 func (l *Leader) repair(ctx context.Context) {
 	timer := time.NewTimer(lookPause)
 	defer timer.Stop()
 	for ctx.Err() == nil {
-		for next := l.nextStalled(); next != nil; next = l.nextStalled() {
-			l.retry(ctx, next)
+		for l.anyStalled() {
+			l.retry(ctx)
 		}
 		l.flush()
 		var look <-chan time.Time
@@ -48,27 +43,27 @@ func (l *Leader) repair(ctx context.Context) {
 	}
 }
 
-// nextStalled returns a batch that must be proposed again, nil if there is none. With a
-// batch, the caller becomes the proposing goroutine.
-func (l *Leader) nextStalled() *stalled {
+// anyStalled reports whether batches must be proposed again. If so, the caller becomes the proposing
+// goroutine. A dropped batch stalls those after it too, because the state machine skips them.
+func (l *Leader) anyStalled() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if next := l.mu.stalled; next != nil {
-		l.mu.stalled = nil
-		return next
-	}
 	if l.mu.proposing {
-		return nil
+		return len(l.mu.stalled) > 0
 	}
 	for i := range l.mu.flights {
-		if f := &l.mu.flights[i]; f.dropped() {
-			next := &stalled{f.batch, dragonboat.ErrShardNotReady}
-			l.landedLocked(f.batch)
-			l.mu.proposing = true
-			return next
+		f := &l.mu.flights[i]
+		if dropped := f.dropped(); dropped || len(l.mu.stalled) > 0 {
+			f.batch.inLog = !dropped || f.batch.repeated
+			l.mu.stalled = append(l.mu.stalled, f.batch)
 		}
 	}
-	return nil
+	for _, b := range l.mu.stalled {
+		b.repeated = b.inLog
+		l.landedLocked(b)
+	}
+	l.mu.proposing, l.mu.stall = len(l.mu.stalled) > 0, dragonboat.ErrShardNotReady
+	return l.mu.proposing
 }
 
 // dropped reports whether Raft dropped the entry. Other results are ignored: the
@@ -88,32 +83,52 @@ func (f *flight) dropped() bool {
 	}
 }
 
-// retry proposes a batch until Raft accepts it, its epoch ends or Raft returns a
-// permanent error.
-func (l *Leader) retry(ctx context.Context, next *stalled) {
-	for l.waitToRetry(ctx, next) {
-		state, err := l.raft.Propose(l.encode(next.batch))
-		if err == nil {
-			l.launched(next.batch, state, nil)
-			return
-		}
-		next.cause = err
-	}
-	l.refuse(next.batch)
+// retry proposes the stalled batches in order, until Raft has accepted all, their epoch ends or Raft
+// returns a permanent error.
+func (l *Leader) retry(ctx context.Context) {
 	l.mu.Lock()
-	l.mu.proposing = false
+	cause := l.mu.stall
 	l.mu.Unlock()
+	for cause != nil {
+		if !errors.Is(cause, dragonboat.ErrSystemBusy) && !errors.Is(cause, dragonboat.ErrShardNotReady) {
+			break
+		}
+		l.retries.Info().Err(cause).Msg("Raft did not accept a log entry; retrying")
+		if !pause.For(ctx, proposePause) {
+			break
+		}
+		cause = l.proposeStalled()
+	}
+	l.mu.Lock()
+	rest := l.mu.stalled
+	l.mu.stalled, l.mu.proposing = nil, false
+	l.mu.Unlock()
+	for _, b := range rest {
+		if !b.inLog { // else the log decides it
+			l.refuse(b)
+		}
+	}
 }
 
-// waitToRetry pauses before a retry. It returns false if retrying is pointless.
-func (l *Leader) waitToRetry(ctx context.Context, next *stalled) bool {
-	if !errors.Is(next.cause, dragonboat.ErrSystemBusy) && !errors.Is(next.cause, dragonboat.ErrShardNotReady) ||
-		!pause.For(ctx, proposePause) {
-		return false
-	}
+// proposeStalled proposes stalled batches until Raft returns an error or their epoch has ended.
+func (l *Leader) proposeStalled() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.undecided[next.batch.id] != nil && l.mu.serving && next.batch.epoch == l.mu.epoch
+	for {
+		l.mu.stalled = slices.DeleteFunc(l.mu.stalled, func(b *batch) bool { return l.mu.undecided[b.id] == nil })
+		if len(l.mu.stalled) == 0 || !l.currentLocked(l.mu.stalled[0]) {
+			return nil
+		}
+		next := l.mu.stalled[0]
+		l.mu.Unlock()
+		state, err := l.raft.Propose(l.encode(next))
+		l.mu.Lock()
+		if err != nil {
+			return err
+		}
+		l.mu.stalled = l.mu.stalled[1:]
+		l.tookOffLocked(next, state)
+	}
 }
 
 // anyInFlight reports whether a batch is in flight, and records whether repair has to

@@ -7,10 +7,11 @@ import (
 
 // Campaign makes this node's replica of a shard campaign without waiting for its election
 // timeout, as a leader does that hands over. It has no effect while no NodeHost runs.
-func (m *Mux) Campaign(shard, replica uint64) {
-	m.mu.Lock()
-	t := m.mu.raft
-	m.mu.Unlock()
+func (m *Mux) Campaign(shard, replica uint64) { m.Succeed(shard, replica, replica, 0) }
+
+// Succeed is Campaign on behalf of the leader of a term. Raft ignores it in a later term.
+func (m *Mux) Succeed(shard, replica, leader, term uint64) {
+	t := m.raft()
 	if t == nil || !t.enter() {
 		return
 	}
@@ -18,6 +19,6 @@ func (m *Mux) Campaign(shard, replica uint64) {
 	t.onBatch(pb.MessageBatch{
 		DeploymentId: t.cfg.Self.ClusterID,
 		BinVer:       raftio.TransportBinVersion,
-		Requests:     []pb.Message{{Type: pb.TimeoutNow, ShardID: shard, From: replica, To: replica}},
+		Requests:     []pb.Message{{Type: pb.TimeoutNow, ShardID: shard, From: leader, To: replica, Term: term}},
 	})
 }

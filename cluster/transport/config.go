@@ -68,6 +68,10 @@ type Config struct {
 	// always has room.
 	RoomForSnapshot func(shardID, from uint64) bool
 
+	// OnDisconnected is called when the last Raft connection from a node has closed, unless this
+	// transport is closing. It must not block. It may be nil.
+	OnDisconnected func(node string)
+
 	// Log receives one line per refused or broken connection, rate-limited.
 	Log zerolog.Logger
 }

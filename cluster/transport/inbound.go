@@ -68,6 +68,7 @@ func (t *Transport) receiveBatch(payload []byte, peer Hello) error {
 	if name, known := t.cfg.Registry.name(batch.SourceAddress); !known || name != peer.Name {
 		batch.SourceAddress = ""
 	}
+	t.mux.trips.received(batch.Requests)
 	t.onBatch(batch)
 	return nil
 }

@@ -31,6 +31,7 @@ type Mux struct {
 	strangers *listener.Pending
 
 	listeners []net.Listener
+	trips     roundTrips
 
 	mu struct {
 		sync.Mutex
@@ -68,6 +69,10 @@ func Listen(cfg MuxConfig, listeners ...net.Listener) (*Mux, error) {
 // HTTP returns the listener for connections other than Raft's. The caller runs an
 // http.Server on it, with its own timeouts.
 func (m *Mux) HTTP() net.Listener { return m.http }
+
+// RoundTrip returns the network's round trip to a quorum as of when this node last led a shard, 0 if it
+// never did.
+func (m *Mux) RoundTrip() time.Duration { return time.Duration(m.trips.quorum.Load()) }
 
 // Close closes the listeners and every connection, HTTP included, and waits for
 // all goroutines of the Mux.

@@ -26,7 +26,7 @@ func (t *Transport) GetConnection(ctx context.Context, target string) (raftio.IC
 	if err != nil {
 		return nil, err
 	}
-	return &messageConn{peerConn: conn, redial: func() (*peerConn, error) { return t.dial(ctx, target) }}, nil
+	return &messageConn{peerConn: conn, trips: &t.mux.trips, redial: func() (*peerConn, error) { return t.dial(ctx, target) }}, nil
 }
 
 // messageConn is a connection that survives a restart of the peer. After a failure,
@@ -35,12 +35,14 @@ func (t *Transport) GetConnection(ctx context.Context, target string) (raftio.IC
 // then get no answers and could commit nothing.
 type messageConn struct {
 	*peerConn
+	trips  *roundTrips
 	redial func() (*peerConn, error)
 }
 
 // SendMessageBatch sends messages, over a new connection if the current one has ended.
 // A batch may arrive twice, which Raft tolerates.
 func (c *messageConn) SendMessageBatch(batch pb.MessageBatch) error {
+	c.trips.sending(batch.Requests)
 	err := c.peerConn.SendMessageBatch(batch)
 	if err == nil {
 		return nil

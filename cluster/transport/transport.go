@@ -130,7 +130,22 @@ func (t *Transport) enroll(name string) bool {
 func (t *Transport) dismiss(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.mu.conns[name]--; t.mu.conns[name] == 0 {
-		delete(t.mu.conns, name)
+	if t.mu.conns[name]--; t.mu.conns[name] > 0 {
+		return
 	}
+	delete(t.mu.conns, name)
+	if t.cfg.OnDisconnected != nil && !t.mu.closed {
+		t.cfg.OnDisconnected(name)
+	}
+}
+
+// Connected reports whether a node has a Raft connection to this one.
+func (m *Mux) Connected(node string) bool {
+	t := m.raft()
+	if t == nil {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.mu.conns[node] > 0
 }

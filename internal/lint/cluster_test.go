@@ -25,13 +25,14 @@ var clusterOrder = []struct {
 	{"statelimit", "api replica diskspace"},
 	{"router", "api replica catalog peers statelimit"},
 	{"leadership", "api replica catalog peers"},
+	{"failover", "replica catalog peers"},
 	{"membership", "api replica catalog peers router leadership"},
 	{"registration", "api datadir replica catalog peers router"},
 	{"system", "api replica catalog router"},
 	{"recovery", "api datadir replica catalog peers"},
 	{"backups", "api replica catalog diskspace router system recovery"},
 	{"bootstrap", "api datadir catalog peers"},
-	{"peerport", "api replica catalog peers diskspace statelimit router leadership registration recovery bootstrap"},
+	{"peerport", "api replica catalog peers diskspace statelimit router leadership failover registration recovery bootstrap"},
 }
 
 func TestClusterImportOrder(t *testing.T) {

@@ -68,6 +68,7 @@ func Listen(opts Options) (*Server, error) {
 	routes := http.NewServeMux()
 	routes.HandleFunc("POST "+recovery.FoundersPath, s.serveFounder)
 	routes.HandleFunc("/"+peerv1connect.PeerServiceName+"/", s.servePeer)
+	routes.HandleFunc("/"+peerv1connect.FailoverServiceName+"/", s.servePeer)
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
@@ -92,7 +93,10 @@ func (s *Server) Mux() *transport.Mux { return s.mux }
 // Serve begins to serve PeerService. The node's catalog must be loaded.
 func (s *Server) Serve(node Node) {
 	h := &handlers{catalog: node.Catalog}
-	_, h.members = peerv1connect.NewPeerServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxMessage))
+	members := http.NewServeMux()
+	members.Handle(peerv1connect.NewPeerServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxMessage)))
+	members.Handle(peerv1connect.NewFailoverServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxUnauthenticatedMessage)))
+	h.members = members
 	_, h.outsiders = peerv1connect.NewPeerServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxUnauthenticatedMessage))
 	s.node.Store(h)
 }
@@ -115,7 +119,7 @@ func (s *Server) serveFounder(w http.ResponseWriter, r *http.Request) {
 	s.opts.Founder.Serve(w, r, transport.Certificate(connOf(r)), members, &s.rejections)
 }
 
-// servePeer serves PeerService to nodes of this cluster. Other nodes may only call Identify, from
+// servePeer serves PeerService and FailoverService to nodes of this cluster. Other nodes may only call Identify, from
 // which they learn that they are in a different cluster.
 func (s *Server) servePeer(w http.ResponseWriter, r *http.Request) {
 	from, cert := peers.CallerOf(r.Header), transport.Certificate(connOf(r))

@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/failover"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
@@ -26,13 +27,14 @@ type Node struct {
 	Memory     *statelimit.Monitor
 	Router     *router.Router
 	Leadership *leadership.Transfers
+	Failover   *failover.Monitor
 	Registrar  *registration.Registrar
 	// Version and EtcdURLs are reported in the node's status.
 	Version  string
 	EtcdURLs []string
 }
 
-// service implements PeerService. Server.servePeer has checked the caller.
+// service implements PeerService and FailoverService. Server.servePeer has checked the caller.
 type service struct{ node Node }
 
 var _ peerv1connect.PeerServiceHandler = service{}
@@ -45,6 +47,11 @@ func (s service) Propose(ctx context.Context, stream *connect.BidiStream[peerv1.
 // Identify implements PeerService.
 func (s service) Identify(ctx context.Context, req *peerv1.IdentifyRequest) (*peerv1.IdentifyResponse, error) {
 	return s.node.Registrar.Identify(ctx, req), nil
+}
+
+// Poll implements FailoverService.
+func (s service) Poll(ctx context.Context, req *peerv1.PollRequest) (*peerv1.PollResponse, error) {
+	return s.node.Failover.Respond(ctx, req.GetLeader()), nil
 }
 
 // Hash implements PeerService.

@@ -33,7 +33,8 @@ type Client struct {
 	id      datadir.Identity
 	// token is the configured cluster token, which may differ from that of the identity.
 	token string
-	http  *http.Client
+	// unpooled opens a new connection for each request.
+	http, unpooled *http.Client
 }
 
 // NewClient returns a client that uses HTTP/2 with and without TLS, so that calls and a stream
@@ -43,25 +44,27 @@ func NewClient(network Network, known *catalog.Catalog, token string) *Client {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
-	c.http = &http.Client{Transport: &introducing{
-		header: http.Header{
-			clusterHeader:     {api.FormatID(c.id.ClusterID)},
-			nodeHeader:        {c.id.Name},
-			incarnationHeader: {api.FormatID(c.id.Incarnation)},
-			peerURLHeader:     {known.PeerURL()},
-		},
-		next: &http.Transport{
+	header := http.Header{
+		clusterHeader:     {api.FormatID(c.id.ClusterID)},
+		nodeHeader:        {c.id.Name},
+		incarnationHeader: {api.FormatID(c.id.Incarnation)},
+		peerURLHeader:     {known.PeerURL()},
+	}
+	newHTTP := func(pooled bool) *http.Client {
+		return &http.Client{Transport: &introducing{header: header, next: &http.Transport{
 			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 				return c.Connect(ctx, addr)
 			},
 			DialTLSContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 				return c.Connect(ctx, "https://"+addr, "h2")
 			},
-			Protocols:       protocols,
-			IdleConnTimeout: time.Minute,
-			HTTP2:           &http.HTTP2Config{SendPingTimeout: PingAfter, PingTimeout: PingTimeout},
-		},
-	}}
+			Protocols:         protocols,
+			DisableKeepAlives: !pooled,
+			IdleConnTimeout:   time.Minute,
+			HTTP2:             &http.HTTP2Config{SendPingTimeout: PingAfter, PingTimeout: PingTimeout},
+		}}}
+	}
+	c.http, c.unpooled = newHTTP(true), newHTTP(false)
 	return c
 }
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/lni/dragonboat/v4"
 
@@ -41,20 +42,40 @@ func (r *Replica) CatchUp(ctx context.Context) error {
 
 // readIndex asks the leader for its commit index and waits until it is applied here. It
 // fails without a leader and right after an election.
-func (r *Replica) readIndex(ctx context.Context, moved <-chan struct{}) bool {
+func (r *Replica) readIndex(ctx context.Context, moved, covered <-chan struct{}) bool {
+	// A new leader drops a follower's request without a response until it has committed an entry.
+	var recheck <-chan time.Time
+	if !r.claimed() {
+		ticker := time.NewTicker(readPause / 2)
+		defer ticker.Stop()
+		recheck = ticker.C
+	}
 	state, err := r.host.raft.readIndex(r.shard)
 	if err != nil {
 		r.reads.over.Store(errors.Is(err, dragonboat.ErrShardNotFound) || errors.Is(err, api.ErrStopped))
 		return false
 	}
-	select {
-	case result := <-state.ResultC():
-		state.Release()
-		return result.Completed()
-	case <-moved: // the old leader may never respond
-	case <-ctx.Done():
+	for {
+		select {
+		case result := <-state.ResultC():
+			state.Release()
+			return result.Completed()
+		case <-recheck:
+			if !r.claimed() {
+				continue
+			}
+		case <-moved: // the old leader may never respond
+		case <-covered:
+		case <-ctx.Done():
+		}
+		return false
 	}
-	return false
+}
+
+// claimed reports whether this replica has applied the claim of the current term's leader.
+func (r *Replica) claimed() bool {
+	known, _ := r.Leadership()
+	return r.machine.Epoch() >= known.Term
 }
 
 // unavailable returns ErrUnavailable if ctx is done, otherwise err.

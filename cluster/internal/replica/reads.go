@@ -2,12 +2,14 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/pipelining"
 )
 
 // readTimeout is how long to wait for a ReadIndex before a retry. A follower that loses
@@ -18,14 +20,13 @@ const readTimeout = 2 * time.Second
 // leader and right after an election.
 const readPause = 10 * time.Millisecond
 
-// reads makes reads linearizable. One ReadIndex is in flight at a time, and reads that
-// arrive meanwhile share the next one, so each is covered by a ReadIndex that began
-// after it. One of the waiting reads runs it for all of them, so a single read changes
-// goroutines only for Raft.
+// reads makes reads linearizable: each is covered by a ReadIndex that began after it. Reads that
+// arrive while the window is full share the next ReadIndex. One of them runs it for all, so a single
+// read changes goroutines only for Raft. Time affects only when a ReadIndex starts.
 type reads struct {
 	// readIndex makes this replica catch up with what was committed when the call
-	// began. It returns false if that failed.
-	readIndex func(ctx context.Context, moved <-chan struct{}) bool
+	// began. It returns false if that failed, or if moved or covered was closed first.
+	readIndex func(ctx context.Context, moved, covered <-chan struct{}) bool
 	// moved is closed when the leader changes.
 	moved func() <-chan struct{}
 	// over is set once this replica does not run any more.
@@ -33,8 +34,14 @@ type reads struct {
 
 	mu struct {
 		sync.Mutex
-		waiting *readGroup
-		asking  bool // a read runs a ReadIndex, or has the baton
+		// waiting is the group that new reads join. flying has the groups that accept no more reads,
+		// oldest first.
+		waiting   *readGroup
+		flying    []*readGroup
+		window    pipelining.Window
+		roundTrip pipelining.RoundTrip
+		// turn starts the waiting group when the window's pace admits it.
+		turn *time.Timer
 	}
 }
 
@@ -42,7 +49,7 @@ type reads struct {
 type readGroup struct {
 	// done is closed when the index is applied here.
 	done chan struct{}
-	// baton holds a token for the read that runs the next ReadIndex.
+	// baton holds a token for the read that runs the group's ReadIndex.
 	baton   chan struct{}
 	members int // guarded by reads.mu; 0 once all have given up
 }
@@ -51,7 +58,7 @@ func newReadGroup() *readGroup {
 	return &readGroup{done: make(chan struct{}), baton: make(chan struct{}, 1)}
 }
 
-func newReads(readIndex func(context.Context, <-chan struct{}) bool, moved func() <-chan struct{}) *reads {
+func newReads(readIndex func(ctx context.Context, moved, covered <-chan struct{}) bool, moved func() <-chan struct{}) *reads {
 	r := &reads{readIndex: readIndex, moved: moved}
 	r.mu.waiting = newReadGroup()
 	return r
@@ -63,71 +70,99 @@ func (r *reads) wait(ctx context.Context) error {
 	r.mu.Lock()
 	group := r.mu.waiting
 	group.members++
-	asks := !r.mu.asking
-	r.mu.asking = true
+	runs := r.launchLocked() != nil
 	r.mu.Unlock()
-	if asks {
-		return r.readIndexFor(ctx, group)
-	}
-	select {
-	case <-group.done:
-		return nil
-	case <-group.baton:
-		return r.readIndexFor(ctx, group)
-	case <-ctx.Done():
-	}
-	r.abandon(group)
-	return api.ErrUnavailable
-}
-
-// readIndexFor runs a ReadIndex for a group, retrying as long as that can help, and then
-// passes the baton to a read that still waits.
-func (r *reads) readIndexFor(ctx context.Context, group *readGroup) error {
-	r.mu.Lock()
-	if group == r.mu.waiting {
-		r.mu.waiting = newReadGroup()
-	}
-	r.mu.Unlock()
-	for ctx.Err() == nil && !r.over.Load() {
-		moved := r.moved()
-		if r.readIndex(ctx, moved) {
-			close(group.done)
-			r.passBaton(nil)
+	if !runs {
+		select {
+		case <-group.done:
 			return nil
+		case <-group.baton:
+			runs = true
+		case <-ctx.Done():
 		}
-		pause.Unless(ctx, moved, readPause)
 	}
-	r.mu.Lock()
-	group.members--
-	r.mu.Unlock()
-	r.passBaton(group)
+	if runs && r.run(ctx, group) {
+		return nil
+	}
+	r.abandon(group, runs)
 	return api.ErrUnavailable
 }
 
-// abandon removes a read that timed out. If the read was just given the baton, it
-// passes it on.
-func (r *reads) abandon(group *readGroup) {
-	r.mu.Lock()
-	group.members--
-	r.mu.Unlock()
-	select {
-	case <-group.baton:
-		r.passBaton(group)
+// launchLocked closes the waiting group and returns it, if it has reads and the window admits it. The
+// caller must run its ReadIndex or pass it the baton.
+func (r *reads) launchLocked() *readGroup {
+	group := r.mu.waiting
+	if group.members == 0 {
+		return nil
+	}
+	ok, wait := r.mu.window.Admit(time.Now(), r.mu.roundTrip.Estimate(), len(r.mu.flying))
+	switch {
+	case ok:
+		r.mu.waiting, r.mu.flying = newReadGroup(), append(r.mu.flying, group)
+		return group
+	case wait == 0:
+	case r.mu.turn == nil:
+		r.mu.turn = time.AfterFunc(wait, func() {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.launchNextLocked()
+		})
 	default:
+		r.mu.turn.Reset(wait)
+	}
+	return nil
+}
+
+// launchNextLocked has a read of the waiting group run its ReadIndex, if the window admits it.
+func (r *reads) launchNextLocked() {
+	if group := r.launchLocked(); group != nil {
+		group.baton <- struct{}{} // a group has only one
 	}
 }
 
-// passBaton has a member of a group run the next ReadIndex, or a member of the waiting
-// group if that group is nil or empty.
-func (r *reads) passBaton(group *readGroup) {
+// run runs a group's ReadIndex, retrying as long as that can help, and reports whether the group is done.
+func (r *reads) run(ctx context.Context, group *readGroup) bool {
+	for ctx.Err() == nil && !r.over.Load() {
+		moved, began := r.moved(), time.Now()
+		if r.readIndex(ctx, moved, group.done) {
+			r.complete(group, began)
+			return true
+		}
+		select {
+		case <-group.done:
+			return true
+		default:
+			pause.Unless(ctx, moved, readPause)
+		}
+	}
+	return false
+}
+
+// complete ends a group whose ReadIndex succeeded, and the older ones: it began after their reads too.
+// Dragonboat does not answer a follower's ReadIndex that a later one has confirmed.
+func (r *reads) complete(group *readGroup, began time.Time) {
+	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if group == nil || group.members == 0 {
-		group = r.mu.waiting
+	r.mu.window.Observe(now.Sub(began))
+	r.mu.roundTrip.Observe(now, now.Sub(began))
+	covered := slices.Index(r.mu.flying, group) + 1
+	for _, g := range r.mu.flying[:covered] {
+		close(g.done)
 	}
-	if group.members == 0 {
-		r.mu.asking = false
-		return
+	r.mu.flying = slices.Delete(r.mu.flying, 0, covered)
+	r.launchNextLocked()
+}
+
+// abandon removes a read that gives up. If it has the baton, another read of its group gets it.
+func (r *reads) abandon(group *readGroup, hasBaton bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch group.members--; {
+	case group.members == 0:
+		r.mu.flying = slices.DeleteFunc(r.mu.flying, func(g *readGroup) bool { return g == group })
+		r.launchNextLocked()
+	case hasBaton:
+		group.baton <- struct{}{}
 	}
-	group.baton <- struct{}{} // there is only one baton
 }

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 )
@@ -15,7 +18,7 @@ import (
 func TestReadsShareAnIndex(t *testing.T) {
 	began, finish := make(chan int, 10), make(chan bool)
 	count := 0
-	r := newReads(func(ctx context.Context, _ <-chan struct{}) bool {
+	r := newReads(func(ctx context.Context, _, _ <-chan struct{}) bool {
 		count++
 		began <- count
 		select {
@@ -62,7 +65,7 @@ func TestReadsShareAnIndex(t *testing.T) {
 // ReadIndex runs if all reads gave up, and the next read starts one again.
 func TestReadGivesUp(t *testing.T) {
 	asked, answer := make(chan struct{}, 10), make(chan bool)
-	r := newReads(func(ctx context.Context, _ <-chan struct{}) bool {
+	r := newReads(func(ctx context.Context, _, _ <-chan struct{}) bool {
 		asked <- struct{}{}
 		select {
 		case ok := <-answer:
@@ -118,4 +121,62 @@ func (r *reads) joined(n int) {
 		}
 		runtime.Gosched()
 	}
+}
+
+// With a network, a read starts its own ReadIndex while others are in flight. Only that one or a later one
+// ends it. Promise D2
+func TestReadIndexesOverlap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := make(chan chan struct{}, 10) // closing what it delivers answers that ReadIndex
+		r := newReads(func(_ context.Context, _, covered <-chan struct{}) bool {
+			answer := make(chan struct{})
+			began <- answer
+			select {
+			case <-answer:
+				return true
+			case <-covered:
+				return false
+			}
+		}, func() <-chan struct{} { return nil })
+		var (
+			ended   atomic.Int32
+			answers []chan struct{}
+		)
+		read := func() {
+			go func() {
+				if err := r.wait(t.Context()); err != nil {
+					t.Error(err)
+				}
+				ended.Add(1)
+			}()
+			synctest.Wait()
+			for len(began) > 0 {
+				answers = append(answers, <-began)
+			}
+		}
+		answer := func(i int, wantEnded int32) {
+			t.Helper()
+			close(answers[i])
+			if synctest.Wait(); ended.Load() != wantEnded {
+				t.Fatalf("%d reads ended after ReadIndex %d, want %d", ended.Load(), i, wantEnded)
+			}
+		}
+		read()
+		<-time.After(20 * time.Millisecond)
+		answer(0, 1)
+
+		for range 8 {
+			read()
+		}
+		if len(answers) != 6 {
+			t.Fatalf("a burst started %d ReadIndex requests, want 5", len(answers)-1)
+		}
+		<-time.After(time.Millisecond) // the last three share one, when its turn has come
+		answers = append(answers, <-began)
+		<-time.After(20 * time.Millisecond)
+		answer(1, 2)
+		answer(4, 5) // the responses to 2 and 3 are lost
+		answer(5, 6)
+		answer(6, 9)
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -65,7 +66,7 @@ func newReplica(h *Host, shard uint64) *Replica {
 	r.machine, r.state = newHosted(machine, r, opts.SnapshotBytes), machine
 	leading := leader.Config{
 		Node: opts.Identity.Name, MaxOps: opts.MaxQueuedOps, MaxBytes: opts.MaxQueuedBytes, Now: opts.Now, Log: r.log,
-		Floor: r.machine.Floor, Format: opts.Format,
+		Floor: r.machine.Floor, Format: opts.Format, RoundTrip: func() time.Duration { return opts.Mux.RoundTrip() },
 	}
 	if m, ok := machine.(leaderMachine); ok {
 		leading.NextLeaseDue, leading.RenewalDeadline, leading.OldSchedules = m.NextLeaseDue, m.RenewalDeadline, m.OldSchedules

@@ -9,7 +9,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// The pause before a retry, which doubles each time. A change of leader ends it early.
+// The pause before a retry, which doubles each time. A change of leader ends and resets it.
 const (
 	minRetryPause = 5 * time.Millisecond
 	maxRetryPause = 200 * time.Millisecond

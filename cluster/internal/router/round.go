@@ -32,11 +32,15 @@ type round struct {
 
 // run makes attempts until all commands are decided.
 func (r *round) run(ctx context.Context) {
+	var tried uint64
 	for wait := minRetryPause; len(r.open) > 0; wait = min(2*wait, maxRetryPause) {
 		leading, moved, err := r.replica.WaitLeader(ctx)
 		if err != nil {
 			r.giveUp(err)
 			return
+		}
+		if leading != tried {
+			tried, wait = leading, minRetryPause
 		}
 		r.attempt(ctx, leading, moved)
 		if len(r.open) == 0 || pause.Unless(ctx, moved, wait) {

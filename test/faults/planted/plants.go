@@ -304,6 +304,16 @@ var All = []Plant{
 		Package: "./test/rights", Test: "TestNativeAPIOnEveryPort",
 	},
 	{
+		Name: "mutant_80", Bug: "a dropped batch is proposed again behind later ones",
+		Fault: "F05", Workloads: "Registers, Counters via etcd", Checker: "a write twice in the log; exactly-once sums",
+		Package: "./statemachine", Test: "TestBatchesKeepTheirOrder",
+	},
+	{
+		Name: "mutant_81", Bug: "a read is answered by a ReadIndex that began before it",
+		Fault: "F11", Workloads: "Registers, Lists", Checker: "revision order in real time; porcupine",
+		Package: "./cluster/internal/replica", Test: "TestReadIndexesOverlap",
+	},
+	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
 		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,

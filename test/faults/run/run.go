@@ -158,6 +158,9 @@ func (r *run) start(ctx context.Context) (err error) {
 	if r.cluster, err = rig.Start(ctx, cfg); err != nil {
 		return err
 	}
+	if err := r.cluster.Network().SetDistance(r.spec.Delay); err != nil {
+		return err
+	}
 	if r.client, err = r.cluster.Dial(ctx, conclave.WithoutPipeline()); err != nil {
 		return err
 	}

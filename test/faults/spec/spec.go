@@ -37,11 +37,16 @@ type Spec struct {
 	// Every and Hold replace those of the fault.
 	Every time.Duration `yaml:"every,omitempty"`
 	Hold  time.Duration `yaml:"hold,omitempty"`
+	// Delay is the one-way delay between nodes, in addition to that of any fault.
+	Delay time.Duration `yaml:"delay,omitempty"`
 	// Flags are added to those of every node.
 	Flags []string `yaml:"flags,omitempty,flow"`
 	// Why is a sentence for the reader, such as what a regression seed once found.
 	Why string `yaml:"why,omitempty"`
 }
+
+// maxDelay keeps a round trip well below the election timeout.
+const maxDelay = 100 * time.Millisecond
 
 // Complete puts the defaults in, or says what is wrong.
 func (s Spec) Complete() (Spec, error) {
@@ -81,6 +86,9 @@ func (s Spec) Check() error {
 		return fmt.Errorf("a seed is 1 at least, and no number of injections and no time is negative: not %d, %d, %v and %v",
 			s.Seed, s.Injections, s.Every, s.Hold)
 	}
+	if s.Delay < 0 || s.Delay > maxDelay {
+		return fmt.Errorf("the delay must be between 0 and %v, not %v", maxDelay, s.Delay)
+	}
 	if s.Profile != Production && s.Profile != Open {
 		return fmt.Errorf("there is no profile %q; use %s or %s", s.Profile, Production, Open)
 	}
@@ -109,6 +117,9 @@ func (s Spec) Command() string {
 	}
 	if s.Hold != 0 {
 		text += fmt.Sprintf(" --hold %v", s.Hold)
+	}
+	if s.Delay != 0 {
+		text += fmt.Sprintf(" --delay %v", s.Delay)
 	}
 	return text
 }

@@ -4,4 +4,5 @@ injections: 30
 duration: 10m
 every: 300ms
 hold: 600ms
+delay: 2ms
 why: each fault once, for make faults-ci

@@ -2,7 +2,10 @@
 
 package link
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
 
 var errSame = errors.New("an endpoint has no way to itself through the network")
 
@@ -31,7 +34,13 @@ func (n *Network) SetAll(rules map[Way]Rule) error {
 	return err
 }
 
-// Clear lets everything pass again, at once also what was delayed.
+// SetDistance clears all rules, and from then on adds a delay to every direction between nodes.
+func (n *Network) SetDistance(delay time.Duration) error {
+	n.distance.Store(int64(delay))
+	return n.Clear()
+}
+
+// Clear lets everything pass again, at once also what a rule has delayed.
 func (n *Network) Clear() error { return n.Set(All, All, Rule{}) }
 
 // Reset ends all TCP connections between two endpoints: both ends read
@@ -87,6 +96,10 @@ func (n *Network) settings(way Way, rule Rule) ([]setting, error) {
 	for i, from := range n.endpoints {
 		for j, to := range n.endpoints {
 			if i != j && (way.From == All || way.From == from.name) && (way.To == All || way.To == to.name) {
+				rule := rule
+				if from.name != Clients && to.name != Clients {
+					rule.Delay += time.Duration(n.distance.Load())
+				}
 				all = append(all, setting{i, j, rule})
 			}
 		}

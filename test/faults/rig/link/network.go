@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -31,6 +32,9 @@ type Network struct {
 	starter   *starter
 	process   *exec.Cmd // the switch
 	exited    chan struct{}
+
+	// distance is added to the delay of every rule between nodes, in nanoseconds.
+	distance atomic.Int64
 
 	mu      sync.Mutex // one request at a time
 	control *net.UnixConn

@@ -136,7 +136,175 @@ func (x Outcome_Status) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome_Status.Descriptor instead.
 func (Outcome_Status) EnumDescriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{3, 0}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{6, 0}
+}
+
+type PollRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the node to check.
+	Leader        string `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollRequest) Reset() {
+	*x = PollRequest{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollRequest) ProtoMessage() {}
+
+func (x *PollRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollRequest.ProtoReflect.Descriptor instead.
+func (*PollRequest) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PollRequest) GetLeader() string {
+	if x != nil {
+		return x.Leader
+	}
+	return ""
+}
+
+type PollResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// There is no Raft connection from the node, and a new connection to it has just failed.
+	Lost bool `protobuf:"varint,1,opt,name=lost,proto3" json:"lost,omitempty"`
+	// If lost is set: the shards for which the responding node knows no other leader.
+	Positions     []*LogPosition `protobuf:"bytes,2,rep,name=positions,proto3" json:"positions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollResponse) Reset() {
+	*x = PollResponse{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollResponse) ProtoMessage() {}
+
+func (x *PollResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollResponse.ProtoReflect.Descriptor instead.
+func (*PollResponse) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PollResponse) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
+func (x *PollResponse) GetPositions() []*LogPosition {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
+// LogPosition is a replica's term and the end of its log.
+type LogPosition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ShardId       uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	LastTerm      uint64                 `protobuf:"varint,3,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
+	LastIndex     uint64                 `protobuf:"varint,4,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogPosition) Reset() {
+	*x = LogPosition{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogPosition) ProtoMessage() {}
+
+func (x *LogPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
+func (*LogPosition) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *LogPosition) GetShardId() uint64 {
+	if x != nil {
+		return x.ShardId
+	}
+	return 0
+}
+
+func (x *LogPosition) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *LogPosition) GetLastTerm() uint64 {
+	if x != nil {
+		return x.LastTerm
+	}
+	return 0
+}
+
+func (x *LogPosition) GetLastIndex() uint64 {
+	if x != nil {
+		return x.LastIndex
+	}
+	return 0
 }
 
 type ProposeRequest struct {
@@ -148,7 +316,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -160,7 +328,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -173,7 +341,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ProposeRequest) GetProposals() []*Proposal {
@@ -195,7 +363,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -207,7 +375,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -220,7 +388,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Proposal) GetCallId() uint64 {
@@ -256,7 +424,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -268,7 +436,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -281,7 +449,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -313,7 +481,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +493,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +506,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Outcome) GetCallId() uint64 {
@@ -392,7 +560,7 @@ type IdentifyRequest struct {
 
 func (x *IdentifyRequest) Reset() {
 	*x = IdentifyRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -404,7 +572,7 @@ func (x *IdentifyRequest) String() string {
 func (*IdentifyRequest) ProtoMessage() {}
 
 func (x *IdentifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -417,7 +585,7 @@ func (x *IdentifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyRequest.ProtoReflect.Descriptor instead.
 func (*IdentifyRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *IdentifyRequest) GetClusterId() uint64 {
@@ -491,7 +659,7 @@ type IdentifyResponse struct {
 
 func (x *IdentifyResponse) Reset() {
 	*x = IdentifyResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -503,7 +671,7 @@ func (x *IdentifyResponse) String() string {
 func (*IdentifyResponse) ProtoMessage() {}
 
 func (x *IdentifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -516,7 +684,7 @@ func (x *IdentifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyResponse.ProtoReflect.Descriptor instead.
 func (*IdentifyResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *IdentifyResponse) GetClusterId() uint64 {
@@ -664,7 +832,7 @@ type IdentifiedNode struct {
 
 func (x *IdentifiedNode) Reset() {
 	*x = IdentifiedNode{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +844,7 @@ func (x *IdentifiedNode) String() string {
 func (*IdentifiedNode) ProtoMessage() {}
 
 func (x *IdentifiedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +857,7 @@ func (x *IdentifiedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifiedNode.ProtoReflect.Descriptor instead.
 func (*IdentifiedNode) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *IdentifiedNode) GetName() string {
@@ -730,7 +898,7 @@ type HashRequest struct {
 
 func (x *HashRequest) Reset() {
 	*x = HashRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +910,7 @@ func (x *HashRequest) String() string {
 func (*HashRequest) ProtoMessage() {}
 
 func (x *HashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +923,7 @@ func (x *HashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashRequest.ProtoReflect.Descriptor instead.
 func (*HashRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *HashRequest) GetShardId() uint64 {
@@ -782,7 +950,7 @@ type HashResponse struct {
 
 func (x *HashResponse) Reset() {
 	*x = HashResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -794,7 +962,7 @@ func (x *HashResponse) String() string {
 func (*HashResponse) ProtoMessage() {}
 
 func (x *HashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -807,7 +975,7 @@ func (x *HashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashResponse.ProtoReflect.Descriptor instead.
 func (*HashResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *HashResponse) GetReady() bool {
@@ -838,7 +1006,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +1018,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +1031,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StatusRequest) GetSnapshotShardId() uint64 {
@@ -911,7 +1079,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +1091,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1104,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -1015,7 +1183,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +1195,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +1208,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ShardStatus) GetShardId() uint64 {
@@ -1088,7 +1256,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1100,7 +1268,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1113,7 +1281,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TransferLeaderRequest) GetShardId() uint64 {
@@ -1138,7 +1306,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1150,7 +1318,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1163,14 +1331,25 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 var File_conclave_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/peer/v1/peer.proto\x12\x10conclave.peer.v1\"J\n" +
+	"\x1bconclave/peer/v1/peer.proto\x12\x10conclave.peer.v1\"%\n" +
+	"\vPollRequest\x12\x16\n" +
+	"\x06leader\x18\x01 \x01(\tR\x06leader\"_\n" +
+	"\fPollResponse\x12\x12\n" +
+	"\x04lost\x18\x01 \x01(\bR\x04lost\x12;\n" +
+	"\tpositions\x18\x02 \x03(\v2\x1d.conclave.peer.v1.LogPositionR\tpositions\"x\n" +
+	"\vLogPosition\x12\x19\n" +
+	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1b\n" +
+	"\tlast_term\x18\x03 \x01(\x04R\blastTerm\x12\x1d\n" +
+	"\n" +
+	"last_index\x18\x04 \x01(\x04R\tlastIndex\"J\n" +
 	"\x0eProposeRequest\x128\n" +
 	"\tproposals\x18\x01 \x03(\v2\x1a.conclave.peer.v1.ProposalR\tproposals\"X\n" +
 	"\bProposal\x12\x17\n" +
@@ -1278,7 +1457,9 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\bIdentify\x12!.conclave.peer.v1.IdentifyRequest\x1a\".conclave.peer.v1.IdentifyResponse\x12E\n" +
 	"\x04Hash\x12\x1d.conclave.peer.v1.HashRequest\x1a\x1e.conclave.peer.v1.HashResponse\x12K\n" +
 	"\x06Status\x12\x1f.conclave.peer.v1.StatusRequest\x1a .conclave.peer.v1.StatusResponse\x12c\n" +
-	"\x0eTransferLeader\x12'.conclave.peer.v1.TransferLeaderRequest\x1a(.conclave.peer.v1.TransferLeaderResponseB\xc5\x01\n" +
+	"\x0eTransferLeader\x12'.conclave.peer.v1.TransferLeaderRequest\x1a(.conclave.peer.v1.TransferLeaderResponse2X\n" +
+	"\x0fFailoverService\x12E\n" +
+	"\x04Poll\x12\x1d.conclave.peer.v1.PollRequest\x1a\x1e.conclave.peer.v1.PollResponseB\xc5\x01\n" +
 	"\x14com.conclave.peer.v1B\tPeerProtoP\x01Z@github.com/conclavehq/conclave/proto/gen/conclave/peer/v1;peerv1\xa2\x02\x03CPX\xaa\x02\x10Conclave.Peer.V1\xca\x02\x10Conclave\\Peer\\V1\xe2\x02\x1cConclave\\Peer\\V1\\GPBMetadata\xea\x02\x12Conclave::Peer::V1b\x06proto3"
 
 var (
@@ -1294,48 +1475,54 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
-	(*ProposeRequest)(nil),         // 2: conclave.peer.v1.ProposeRequest
-	(*Proposal)(nil),               // 3: conclave.peer.v1.Proposal
-	(*ProposeResponse)(nil),        // 4: conclave.peer.v1.ProposeResponse
-	(*Outcome)(nil),                // 5: conclave.peer.v1.Outcome
-	(*IdentifyRequest)(nil),        // 6: conclave.peer.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),       // 7: conclave.peer.v1.IdentifyResponse
-	(*IdentifiedNode)(nil),         // 8: conclave.peer.v1.IdentifiedNode
-	(*HashRequest)(nil),            // 9: conclave.peer.v1.HashRequest
-	(*HashResponse)(nil),           // 10: conclave.peer.v1.HashResponse
-	(*StatusRequest)(nil),          // 11: conclave.peer.v1.StatusRequest
-	(*StatusResponse)(nil),         // 12: conclave.peer.v1.StatusResponse
-	(*ShardStatus)(nil),            // 13: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 14: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 15: conclave.peer.v1.TransferLeaderResponse
+	(*PollRequest)(nil),            // 2: conclave.peer.v1.PollRequest
+	(*PollResponse)(nil),           // 3: conclave.peer.v1.PollResponse
+	(*LogPosition)(nil),            // 4: conclave.peer.v1.LogPosition
+	(*ProposeRequest)(nil),         // 5: conclave.peer.v1.ProposeRequest
+	(*Proposal)(nil),               // 6: conclave.peer.v1.Proposal
+	(*ProposeResponse)(nil),        // 7: conclave.peer.v1.ProposeResponse
+	(*Outcome)(nil),                // 8: conclave.peer.v1.Outcome
+	(*IdentifyRequest)(nil),        // 9: conclave.peer.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),       // 10: conclave.peer.v1.IdentifyResponse
+	(*IdentifiedNode)(nil),         // 11: conclave.peer.v1.IdentifiedNode
+	(*HashRequest)(nil),            // 12: conclave.peer.v1.HashRequest
+	(*HashResponse)(nil),           // 13: conclave.peer.v1.HashResponse
+	(*StatusRequest)(nil),          // 14: conclave.peer.v1.StatusRequest
+	(*StatusResponse)(nil),         // 15: conclave.peer.v1.StatusResponse
+	(*ShardStatus)(nil),            // 16: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 17: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 18: conclave.peer.v1.TransferLeaderResponse
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
-	3,  // 0: conclave.peer.v1.ProposeRequest.proposals:type_name -> conclave.peer.v1.Proposal
-	5,  // 1: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
-	1,  // 2: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
-	8,  // 3: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
-	8,  // 4: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	13, // 5: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
-	0,  // 6: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
-	2,  // 7: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	6,  // 8: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	9,  // 9: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	11, // 10: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	14, // 11: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	4,  // 12: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	7,  // 13: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	10, // 14: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	12, // 15: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	15, // 16: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	12, // [12:17] is the sub-list for method output_type
-	7,  // [7:12] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
+	6,  // 1: conclave.peer.v1.ProposeRequest.proposals:type_name -> conclave.peer.v1.Proposal
+	8,  // 2: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
+	1,  // 3: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
+	11, // 4: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
+	11, // 5: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
+	16, // 6: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	0,  // 7: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
+	5,  // 8: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	9,  // 9: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	12, // 10: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	14, // 11: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	17, // 12: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	2,  // 13: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	7,  // 14: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	10, // 15: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	13, // 16: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	15, // 17: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	18, // 18: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	3,  // 19: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	14, // [14:20] is the sub-list for method output_type
+	8,  // [8:14] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -1343,16 +1530,16 @@ func file_conclave_peer_v1_peer_proto_init() {
 	if File_conclave_peer_v1_peer_proto != nil {
 		return
 	}
-	file_conclave_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   14,
+			NumMessages:   17,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_conclave_peer_v1_peer_proto_goTypes,
 		DependencyIndexes: file_conclave_peer_v1_peer_proto_depIdxs,

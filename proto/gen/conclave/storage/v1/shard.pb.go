@@ -37,7 +37,9 @@ type ShardRecord struct {
 	// Commands that were let in by rights of an older revision are refused.
 	Floor uint64 `protobuf:"varint,5,opt,name=floor,proto3" json:"floor,omitempty"`
 	// Users are off, and every command passes.
-	FloorDown     bool `protobuf:"varint,6,opt,name=floor_down,json=floorDown,proto3" json:"floor_down,omitempty"`
+	FloorDown bool `protobuf:"varint,6,opt,name=floor_down,json=floorDown,proto3" json:"floor_down,omitempty"`
+	// The ID of the last applied batch of command format 10 or later.
+	LastBatchId   uint64 `protobuf:"varint,7,opt,name=last_batch_id,json=lastBatchId,proto3" json:"last_batch_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -112,6 +114,13 @@ func (x *ShardRecord) GetFloorDown() bool {
 		return x.FloorDown
 	}
 	return false
+}
+
+func (x *ShardRecord) GetLastBatchId() uint64 {
+	if x != nil {
+		return x.LastBatchId
+	}
+	return 0
 }
 
 // NamespaceRecord is the head of a namespace's history.
@@ -308,7 +317,7 @@ var File_conclave_storage_v1_shard_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_shard_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/storage/v1/shard.proto\x12\x13conclave.storage.v1\"\xb0\x01\n" +
+	"\x1fconclave/storage/v1/shard.proto\x12\x13conclave.storage.v1\"\xd4\x01\n" +
 	"\vShardRecord\x12#\n" +
 	"\rapplied_index\x18\x01 \x01(\x04R\fappliedIndex\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x03R\aclockMs\x12\x14\n" +
@@ -316,7 +325,8 @@ const file_conclave_storage_v1_shard_proto_rawDesc = "" +
 	"\x06format\x18\x04 \x01(\rR\x06format\x12\x14\n" +
 	"\x05floor\x18\x05 \x01(\x04R\x05floor\x12\x1d\n" +
 	"\n" +
-	"floor_down\x18\x06 \x01(\bR\tfloorDown\"\xb7\x01\n" +
+	"floor_down\x18\x06 \x01(\bR\tfloorDown\x12\"\n" +
+	"\rlast_batch_id\x18\a \x01(\x04R\vlastBatchId\"\xb7\x01\n" +
 	"\x0fNamespaceRecord\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x18\n" +
 	"\adropped\x18\x02 \x01(\bR\adropped\x12$\n" +

@@ -30,6 +30,7 @@ func (m *ShardRecord) CloneVT() *ShardRecord {
 	r.Format = m.Format
 	r.Floor = m.Floor
 	r.FloorDown = m.FloorDown
+	r.LastBatchId = m.LastBatchId
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -120,6 +121,9 @@ func (this *ShardRecord) EqualVT(that *ShardRecord) bool {
 		return false
 	}
 	if this.FloorDown != that.FloorDown {
+		return false
+	}
+	if this.LastBatchId != that.LastBatchId {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -236,6 +240,11 @@ func (m *ShardRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LastBatchId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastBatchId))
+		i--
+		dAtA[i] = 0x38
 	}
 	if m.FloorDown {
 		i--
@@ -453,6 +462,9 @@ func (m *ShardRecord) SizeVT() (n int) {
 	if m.FloorDown {
 		n += 2
 	}
+	if m.LastBatchId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastBatchId))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -659,6 +671,25 @@ func (m *ShardRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.FloorDown = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastBatchId", wireType)
+			}
+			m.LastBatchId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastBatchId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1167,6 +1198,25 @@ func (m *ShardRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.FloorDown = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastBatchId", wireType)
+			}
+			m.LastBatchId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastBatchId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

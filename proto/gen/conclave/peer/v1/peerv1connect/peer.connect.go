@@ -25,6 +25,8 @@ const _ = connect.IsAtLeastVersion1_13_0
 const (
 	// PeerServiceName is the fully-qualified name of the PeerService service.
 	PeerServiceName = "conclave.peer.v1.PeerService"
+	// FailoverServiceName is the fully-qualified name of the FailoverService service.
+	FailoverServiceName = "conclave.peer.v1.FailoverService"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -46,6 +48,8 @@ const (
 	// PeerServiceTransferLeaderProcedure is the fully-qualified name of the PeerService's
 	// TransferLeader RPC.
 	PeerServiceTransferLeaderProcedure = "/conclave.peer.v1.PeerService/TransferLeader"
+	// FailoverServicePollProcedure is the fully-qualified name of the FailoverService's Poll RPC.
+	FailoverServicePollProcedure = "/conclave.peer.v1.FailoverService/Poll"
 )
 
 // PeerServiceClient is a client for the conclave.peer.v1.PeerService service.
@@ -248,4 +252,80 @@ func (UnimplementedPeerServiceHandler) Status(context.Context, *v1.StatusRequest
 
 func (UnimplementedPeerServiceHandler) TransferLeader(context.Context, *v1.TransferLeaderRequest) (*v1.TransferLeaderResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.peer.v1.PeerService.TransferLeader is not implemented"))
+}
+
+// FailoverServiceClient is a client for the conclave.peer.v1.FailoverService service.
+type FailoverServiceClient interface {
+	// Poll makes the node check whether it has lost another node.
+	Poll(context.Context, *v1.PollRequest) (*v1.PollResponse, error)
+}
+
+// NewFailoverServiceClient constructs a client for the conclave.peer.v1.FailoverService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewFailoverServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) FailoverServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	failoverServiceMethods := v1.File_conclave_peer_v1_peer_proto.Services().ByName("FailoverService").Methods()
+	return &failoverServiceClient{
+		poll: connect.NewClient[v1.PollRequest, v1.PollResponse](
+			httpClient,
+			baseURL+FailoverServicePollProcedure,
+			connect.WithSchema(failoverServiceMethods.ByName("Poll")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// failoverServiceClient implements FailoverServiceClient.
+type failoverServiceClient struct {
+	poll *connect.Client[v1.PollRequest, v1.PollResponse]
+}
+
+// Poll calls conclave.peer.v1.FailoverService.Poll.
+func (c *failoverServiceClient) Poll(ctx context.Context, req *v1.PollRequest) (*v1.PollResponse, error) {
+	response, err := c.poll.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// FailoverServiceHandler is an implementation of the conclave.peer.v1.FailoverService service.
+type FailoverServiceHandler interface {
+	// Poll makes the node check whether it has lost another node.
+	Poll(context.Context, *v1.PollRequest) (*v1.PollResponse, error)
+}
+
+// NewFailoverServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewFailoverServiceHandler(svc FailoverServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	failoverServiceMethods := v1.File_conclave_peer_v1_peer_proto.Services().ByName("FailoverService").Methods()
+	failoverServicePollHandler := connect.NewUnaryHandlerSimple(
+		FailoverServicePollProcedure,
+		svc.Poll,
+		connect.WithSchema(failoverServiceMethods.ByName("Poll")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/conclave.peer.v1.FailoverService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case FailoverServicePollProcedure:
+			failoverServicePollHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedFailoverServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedFailoverServiceHandler struct{}
+
+func (UnimplementedFailoverServiceHandler) Poll(context.Context, *v1.PollRequest) (*v1.PollResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.peer.v1.FailoverService.Poll is not implemented"))
 }
