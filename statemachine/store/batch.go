@@ -33,7 +33,9 @@ type Batch struct {
 	changes uint64
 	// coldBytes is the size of the changes of cold records, including those rolled back.
 	coldBytes int
-	err       error
+	// lastRead is the last record that Get read from Pebble. A transaction compares a key and then writes it.
+	lastRead struct{ key, value []byte }
+	err      error
 }
 
 // keptChanges is the number of changes up to which a batch keeps its memory for the
@@ -77,9 +79,13 @@ func (b *Batch) Get(key []byte) []byte {
 	if value, ok := b.db.recent.get(view(key), newest); ok {
 		return value
 	}
+	if bytes.Equal(key, b.lastRead.key) {
+		return b.lastRead.value
+	}
 	b.fail(b.db.settle())
 	value, err := get(b.db.pebble, key)
 	b.fail(err)
+	b.lastRead.key, b.lastRead.value = append(b.lastRead.key[:0], key...), value
 	return value
 }
 

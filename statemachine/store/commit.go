@@ -115,6 +115,7 @@ func (b *Batch) reset() {
 	clear(b.undo)
 	b.dirty, b.ranges, b.undo, b.err = b.dirty[:0], b.ranges[:0], b.undo[:0], nil
 	b.copies, b.expansions, b.coldBytes = nil, nil, 0
+	b.lastRead.key, b.lastRead.value = b.lastRead.key[:0], nil
 	if cap(b.undo) > keptChanges {
 		b.dirty, b.changed, b.undo = nil, nil, nil
 	}
