@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -37,25 +38,26 @@ func (d *DB) checkDamage(err error) {
 	}
 }
 
-// markInlineValues makes the next compaction rewrite the tables whose values are large on average but not
-// separated, as earlier versions wrote them. A manual compaction skips a table that nothing overlaps. The
-// store has no range keys, so deleting them changes no record.
-func (d *DB) markInlineValues() error {
+// inlineTables returns the first keys of the tables whose values are large on average but not separated,
+// as earlier versions wrote them.
+func (d *DB) inlineTables() (map[string]bool, error) {
 	levels, err := d.pebble.SSTables(pebble.WithProperties())
 	if err != nil {
-		return err
+		return nil, err
 	}
+	first := make(map[string]bool)
 	for _, tables := range levels {
 		for _, table := range tables {
-			p, first := table.Properties, table.Smallest.UserKey
-			if p.NumValuesInBlobFiles > 0 || p.RawValueSize < p.NumEntries*separateBytes/2 {
-				continue
+			if p := table.Properties; p.NumValuesInBlobFiles == 0 && p.RawValueSize > p.NumEntries*separateBytes {
+				first[string(table.Smallest.UserKey)] = true
 			}
-			if err := d.pebble.RangeKeyDelete(first, append(first[:len(first):len(first)], 0), pebble.NoSync); err != nil {
-				return err
-			}
-			d.unsynced.Store(true)
 		}
 	}
-	return nil
+	return first, nil
+}
+
+// forceRewrite makes the next manual compaction rewrite the tables with a key, which it would skip if
+// nothing overlapped them. The store has no range keys, so deleting them changes no record.
+func (d *DB) forceRewrite(key []byte) error {
+	return d.pebble.RangeKeyDelete(key, slices.Concat(key, []byte{0}), pebble.NoSync)
 }

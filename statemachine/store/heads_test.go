@@ -61,11 +61,6 @@ func TestCountsAndHeadsReadNoValues(t *testing.T) {
 			t.Errorf("%s read %d blocks; the values have %d", what, blocks, valueBlocks)
 		}
 	}
-	for what, size := range map[string]int64{"DiskBytes": db.DiskBytes(), "StateBytes": db.StateBytes(), "RecordBytes": db.RecordBytes() - db.PendingBytes()} {
-		if size < records*3000 || size > records*3300 {
-			t.Errorf("%s is %d for values of %d bytes", what, size, records*3000)
-		}
-	}
 	check("a count", count, false)
 	check("a walk of heads", walkHeads, false)
 
@@ -76,6 +71,11 @@ func TestCountsAndHeadsReadNoValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
+	for what, size := range map[string]int64{"DiskBytes": db.DiskBytes(), "StateBytes": db.StateBytes(), "RecordBytes": db.RecordBytes() - db.PendingBytes()} {
+		if size < records*3000 || size > records*3300 {
+			t.Errorf("%s is %d for values of %d bytes", what, size, records*3000)
+		}
+	}
 	check("a count after a restart", count, false)
 	check("the first walk of heads after a restart", walkHeads, true)
 	check("the second one", walkHeads, false)

@@ -28,7 +28,8 @@ func (d *DB) Metrics() Metrics {
 	defer d.views.Done()
 	m := d.pebble.Metrics()
 	return Metrics{
-		DiskBytes:           int64(m.DiskSpaceUsage()),
+		// Pebble does not restore the local size of blob files when it opens a DB.
+		DiskBytes:           int64(m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize),
 		HotRecords:          d.hotRecords.Load(),
 		MemTableBytes:       int64(m.MemTable.Size),
 		CacheHits:           m.BlockCache.Hits,

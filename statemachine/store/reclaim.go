@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 )
@@ -19,8 +20,8 @@ func (d *DB) PendingBytes() int64 {
 // Reclaim frees the disk space of deleted records, and returns how much that is. The files go one
 // after the other, some later. Compactions also free it, but only as more is written. Reclaim
 // compacts table by table, so that no step needs space for more than a few. It does nothing if
-// DeletedBytes is below least; of large values among small ones, that finds only a part. It also
-// separates the large values that earlier versions stored with their keys.
+// DeletedBytes is below least; of large values among small ones, that finds only a part. If least
+// is 0, it also separates the large values that earlier versions stored with their keys.
 func (d *DB) Reclaim(ctx context.Context, least int64) (freed int64, err error) {
 	if err := d.acquire(); err != nil {
 		return 0, err
@@ -34,18 +35,22 @@ func (d *DB) Reclaim(ctx context.Context, least int64) (freed int64, err error) 
 		return 0, nil
 	}
 	before = max(before, d.tableBytes()) // a compaction may follow the flush at once
-	if err := d.markInlineValues(); err != nil {
-		return 0, fmt.Errorf("store: reclaim: %w", err)
-	}
+	inline, inlineErr := d.inlineTables()
 	bounds, err := d.bounds()
-	if err != nil {
+	if err := errors.Join(inlineErr, err); err != nil {
 		return 0, fmt.Errorf("store: reclaim: %w", err)
 	}
 	for i := 1; i < len(bounds); i++ {
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}
-		if err := d.pebble.Compact(ctx, bounds[i-1], bounds[i], false); err != nil {
+		if least == 0 && inline[string(bounds[i-1])] {
+			err = d.forceRewrite(bounds[i-1])
+		}
+		if err == nil {
+			err = d.pebble.Compact(ctx, bounds[i-1], bounds[i], false)
+		}
+		if err != nil {
 			return 0, fmt.Errorf("store: reclaim: %w", err)
 		}
 	}
@@ -59,7 +64,7 @@ func (d *DB) tableBytes() int64 {
 }
 
 // DeletedBytes estimates how much of the files are deleted records. New files count after a
-// moment.
+// moment. Of a deleted range, it misses the large values in tables that the range covers only in part.
 func (d *DB) DeletedBytes() int64 {
 	if d.acquire() != nil {
 		return 0
