@@ -38,8 +38,12 @@ func (l *Leader) protectRenewals(next *batch, stamp int64) int64 {
 		// Time that a test has skipped counts as having passed before the arrival.
 		arrived := stamp - time.Since(b.opened).Milliseconds() - 1
 		for _, command := range unchecked[i] {
-			if deadline, ok := l.config.RenewalDeadline(command); ok && arrived < deadline {
+			switch deadline, ok := l.config.RenewalDeadline(command); {
+			case !ok:
+			case arrived < deadline:
 				b.deadline = min(b.deadline, deadline)
+			case stamped != 0: // an entry in flight may have renewed the lease
+				b.deadline = min(b.deadline, stamped+1)
 			}
 		}
 		first = min(first, b.deadline)

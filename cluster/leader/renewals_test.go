@@ -70,3 +70,38 @@ func TestStallDoesNotExpireARenewedLease(t *testing.T) {
 		})
 	}
 }
+
+// Promise T6: a renewal that is late by the applied state may be in time by a renewal in flight.
+func TestStallWithARenewalInFlight(t *testing.T) {
+	const start, deadline, renewal = 8000, 9000, 2
+	synctest.Test(t, func(t *testing.T) {
+		s := &shard{fakeLog: fakeLog{t: t, proposed: make(chan entry.Entry, 10)}}
+		s.Leader = New(s, s, Config{
+			MaxOps: 10, MaxBytes: 8 << 20, NextLeaseDue: s.NextDue,
+			RoundTrip: func() time.Duration { return roundTrip }, Format: func() uint32 { return entry.ChainedFormat },
+			RenewalDeadline: func(command []byte) (int64, bool) {
+				return deadline, string(command) == string(numberedCommand(renewal, 1))
+			},
+		})
+		s.logged.Store(start)
+		s.due.Store(deadline)
+		s.clock.start(start)
+		s.mu.accepting, s.mu.serving = true, true
+		s.mu.window.Observe(roundTrip)
+
+		var flying []entry.Entry
+		for _, size := range []int{maxBytesInFlight / 2, 1, maxBytesInFlight / 2} {
+			if _, err := s.Submit(nil, [][]byte{numberedCommand(renewal, size)}, nil); err != nil {
+				t.Fatal(err)
+			}
+			flying = append(flying, <-s.proposed)
+		}
+		<-time.After(1100 * time.Millisecond)
+		s.must(renewal)
+		<-time.After(1500 * time.Millisecond)
+		s.apply(flying[0])
+		if got := (<-s.proposed).Header.GetClockMs(); got != start {
+			t.Errorf("the second renewal has clock %d, want %d", got, start)
+		}
+	})
+}

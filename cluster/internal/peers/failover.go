@@ -28,7 +28,7 @@ func (p *Peer) Gone(ctx context.Context) bool {
 	response, err := p.client.unpooled.Do(request)
 	if err != nil {
 		failure, ok := errors.AsType[net.Error](err)
-		return ctx.Err() == nil && (!ok || !failure.Timeout())
+		return ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) && (!ok || !failure.Timeout())
 	}
 	_ = response.Body.Close()
 	return response.StatusCode == http.StatusBadGateway || response.StatusCode == http.StatusServiceUnavailable

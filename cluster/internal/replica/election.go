@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/lni/dragonboat/v4"
 )
 
 // LogEnd identifies the last entry of a Raft log.
@@ -11,12 +13,14 @@ type LogEnd struct{ Term, Index uint64 }
 
 // LogEnd returns the end of this replica's log.
 func (r *Replica) LogEnd() (LogEnd, error) {
-	_, last := r.machine.raftLog.GetRange()
-	term, err := r.machine.raftLog.Term(last)
-	if err != nil {
-		return LogEnd{}, fmt.Errorf("cannot read entry %d of shard %d: %w", last, r.shard, err)
-	}
-	return LogEnd{Term: term, Index: last}, nil
+	return withHost(r.host.raft, func(*dragonboat.NodeHost) (LogEnd, error) { // which keeps the log open
+		_, last := r.machine.raftLog.GetRange()
+		term, err := r.machine.raftLog.Term(last)
+		if err != nil {
+			return LogEnd{}, fmt.Errorf("cannot read entry %d of shard %d: %w", last, r.shard, err)
+		}
+		return LogEnd{Term: term, Index: last}, nil
+	})
 }
 
 // Voters returns the IDs of the voting replicas, as far as this replica has applied the log.
