@@ -34,7 +34,10 @@ type reader struct {
 	stopped bool
 }
 
-var _ recipes.Reader = (*reader)(nil)
+var (
+	_ recipes.Reader = (*reader)(nil)
+	_ mvcc.Skimmer   = (*store.View)(nil)
+)
 
 func (m *Machine) newReader(ctx context.Context, view *store.View, ns keys.Namespace) *reader {
 	rec, _ := loadNamespace(view, ns)

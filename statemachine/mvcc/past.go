@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"encoding/binary"
 	"iter"
 	"slices"
 
@@ -67,22 +68,60 @@ func (s Snapshot) walkPast(sp span, at int64, visit func(key []byte, v version) 
 	}
 	next, stop := iter.Pull2(ended)
 	defer stop()
-	endedKey, old, more := next()
+	endedKey, record, more := next()
 	going := true
 	// visitEnded visits the ended versions of the keys before one, or of all keys if it is nil.
 	visitEnded := func(before []byte) {
 		for going && more && (before == nil || bytes.Compare(endedKey, before) < 0) {
-			if going = !old.validAt(at) || visit(endedKey, old.version); going {
-				endedKey, old, more = next()
+			if old, ok := load(record); ok && old.validAt(at) {
+				going = visit(endedKey, old.version)
+			}
+			if going {
+				endedKey, record, more = next()
 			}
 		}
 	}
 	s.walkLatest(sp, func(key []byte, v version) bool {
 		visitEnded(key)
-		going = going && (v.mod > at || visit(key, v))
+		if !going || v.mod > at {
+			return going
+		}
+		for going = visit(key, v); going && more && bytes.Equal(endedKey, key); {
+			endedKey, record, more = next() // it ended before the current version began
+		}
 		return going
 	})
 	visitEnded(nil)
+}
+
+// lazy reads a record of keys.History, until the walk that yielded it goes on. It is nil, or returns
+// nil, if the record is of no use or the read failed.
+type lazy = func() []byte
+
+func load(record lazy) (old life, ok bool) {
+	if record == nil {
+		return old, false
+	}
+	stored := record()
+	if stored == nil {
+		return old, false
+	}
+	old.end, old.version = mustEnded(stored)
+	return old, true
+}
+
+// walkLazily walks records without reading the large values that visit does not ask for.
+func (s Snapshot) walkLazily(from, to []byte, visit func(key []byte, value lazy) bool) {
+	if skimmer, ok := s.r.(Skimmer); ok {
+		skimmer.WalkLazily(from, to, visit)
+		return
+	}
+	var current []byte
+	value := func() []byte { return current }
+	s.r.Walk(from, to, func(key, record []byte) bool {
+		current = record
+		return visit(key, value)
+	})
 }
 
 // validAt reports whether an ended version was valid at a revision.
@@ -90,7 +129,7 @@ func (l life) validAt(revision int64) bool { return l.mod <= revision && revisio
 
 // endedRecently yields the versions in a span that were valid at a revision and have ended, in
 // key order. It does not read older history. ok is false if too much has changed since.
-func (s Snapshot) endedRecently(sp span, at int64) (_ iter.Seq2[[]byte, life], ok bool) {
+func (s Snapshot) endedRecently(sp span, at int64) (_ iter.Seq2[[]byte, lazy], ok bool) {
 	var (
 		first []change // of each key, if it ended a version
 		read  int
@@ -107,13 +146,9 @@ func (s Snapshot) endedRecently(sp span, at int64) (_ iter.Seq2[[]byte, life], o
 		return nil, false
 	}
 	slices.SortFunc(first, func(a, b change) int { return bytes.Compare(a.key, b.key) })
-	return func(yield func([]byte, life) bool) {
+	return func(yield func([]byte, lazy) bool) {
 		for _, c := range first {
-			record := s.r.Get(historyKey(s.ns, c.key, c.previous))
-			if record == nil { // the read failed
-				continue
-			}
-			if end, v := mustEnded(record); !yield(c.key, life{version: v, end: end}) {
+			if !yield(c.key, func() []byte { return s.r.Get(historyKey(s.ns, c.key, c.previous)) }) {
 				return
 			}
 		}
@@ -123,8 +158,8 @@ func (s Snapshot) endedRecently(sp span, at int64) (_ iter.Seq2[[]byte, life], o
 // endedByKey yields ended versions in a span, in key order: at least one of each key that has
 // any, and among them the one that was valid at a revision. It reads a bounded number of the
 // versions of a key.
-func (s Snapshot) endedByKey(sp span, at int64) iter.Seq2[[]byte, life] {
-	return func(yield func([]byte, life) bool) {
+func (s Snapshot) endedByKey(sp span, at int64) iter.Seq2[[]byte, lazy] {
+	return func(yield func([]byte, lazy) bool) {
 		var (
 			key, prefix []byte // of the last record; prefix is that of all its versions
 			found       bool   // the key's newest version up to the revision was read
@@ -132,7 +167,7 @@ func (s Snapshot) endedByKey(sp span, at int64) iter.Seq2[[]byte, life] {
 		for from, to := sp.history(s.ns); from != nil; {
 			var seek []byte
 			steps := 0
-			s.r.Walk(from, to, func(place, record []byte) bool {
+			s.walkLazily(from, to, func(place []byte, record lazy) bool {
 				if prefix == nil || !bytes.HasPrefix(place, prefix) {
 					var rest []byte
 					var err error
@@ -141,9 +176,10 @@ func (s Snapshot) endedByKey(sp span, at int64) iter.Seq2[[]byte, life] {
 					prefix, found, steps = append(prefix[:0], place[:len(place)-len(rest)]...), false, 0
 				}
 				if !found {
-					end, v := mustEnded(record)
-					found = v.mod <= at
-					if (found || steps == 0) && !yield(key, life{version: v, end: end}) {
+					if found = int64(^binary.BigEndian.Uint64(place[len(prefix):])) <= at; !found {
+						record = nil
+					}
+					if (found || steps == 0) && !yield(key, record) {
 						return false
 					}
 				}

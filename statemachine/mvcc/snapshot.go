@@ -26,6 +26,8 @@ type Skimmer interface {
 	Reader
 	// WalkHeads is Walk, but it may cut a record of keys.Latest short within the user's value.
 	WalkHeads(from, to []byte, visit func(key, head []byte) bool)
+	// WalkLazily is Walk, but reads a value only if visit calls value. That returns nil if the read fails.
+	WalkLazily(from, to []byte, visit func(key []byte, value func() []byte) bool)
 	// Count returns the number of records in [from, to).
 	Count(from, to []byte) int64
 }

@@ -52,56 +52,74 @@ func (v *View) Scan(from, to []byte, visit func(key, value []byte) bool) {
 // Walk is Scan without copies: keys and values are only valid until visit
 // returns.
 func (v *View) Walk(from, to []byte, visit func(key, value []byte) bool) {
-	v.walk(from, to, (*pebble.Iterator).ValueAndErr, visit)
+	v.walk(from, to, func(iter *pebble.Iterator) bool {
+		value, ok := v.value(iter)
+		return ok && visit(iter.Key(), value)
+	})
 }
 
 // WalkHeads is Walk, but it may cut values to HeadBytes, which saves reading them.
 func (v *View) WalkHeads(from, to []byte, visit func(key, head []byte) bool) {
 	var head [HeadBytes]byte
-	v.walk(from, to, func(iter *pebble.Iterator) ([]byte, error) {
-		lazy, key := iter.LazyValue(), view(iter.Key())
-		if lazy.Fetcher == nil || !keptInHeads(key, lazy.Len()) {
-			return iter.ValueAndErr()
+	v.walk(from, to, func(iter *pebble.Iterator) bool {
+		lazy, key := iter.LazyValue(), iter.Key()
+		cached := lazy.Fetcher != nil && keptInHeads(view(key), lazy.Len())
+		if cached && v.db.heads.get(&head, view(key), v.at) {
+			return visit(key, head[:])
 		}
-		if v.db.heads.get(&head, key, v.at) {
-			return head[:], nil
+		value, ok := v.value(iter)
+		if ok && cached {
+			v.db.heads.offer(view(key), value, v.at)
 		}
-		value, err := iter.ValueAndErr()
-		if err == nil {
-			v.db.heads.offer(key, value, v.at)
-		}
-		return value, err
-	}, visit)
+		return ok && visit(key, value)
+	})
+}
+
+// WalkLazily is Walk, but reads a value only if visit calls value. That returns nil if the read fails.
+func (v *View) WalkLazily(from, to []byte, visit func(key []byte, value func() []byte) bool) {
+	var current *pebble.Iterator
+	value := func() []byte {
+		read, _ := v.value(current) // Err returns the error
+		return read
+	}
+	v.walk(from, to, func(iter *pebble.Iterator) bool {
+		current = iter
+		return visit(iter.Key(), value)
+	})
 }
 
 // Count returns the number of records in [from, to), without reading large values.
 func (v *View) Count(from, to []byte) (n int64) {
-	v.walk(from, to, func(*pebble.Iterator) ([]byte, error) { return nil, nil }, func(_, _ []byte) bool {
+	v.walk(from, to, func(*pebble.Iterator) bool {
 		n++
 		return true
 	})
 	return n
 }
 
-func (v *View) walk(from, to []byte, valueOf func(*pebble.Iterator) ([]byte, error), visit func(key, value []byte) bool) {
+// walk calls visit at each record in [from, to), until it returns false.
+func (v *View) walk(from, to []byte, visit func(*pebble.Iterator) bool) {
 	c, err := v.db.newCursor(v.snapshot, v.at, from, to)
 	if err != nil {
 		v.fail(fmt.Errorf("store: scan: %w", err))
 		return
 	}
-	for valid := c.first(); valid; valid = c.next() {
-		value, err := valueOf(c.iter)
-		if err != nil {
-			v.fail(fmt.Errorf("store: scan: %w", err))
-			break
-		}
-		if !visit(c.iter.Key(), value) {
-			break
-		}
+	for valid := c.first(); valid && visit(c.iter); {
+		valid = c.next()
 	}
 	if err := c.close(); err != nil {
 		v.fail(fmt.Errorf("store: scan: %w", err))
 	}
+}
+
+// value reads the value at an iterator.
+func (v *View) value(iter *pebble.Iterator) (_ []byte, ok bool) {
+	value, err := iter.ValueAndErr()
+	if err != nil {
+		v.fail(fmt.Errorf("store: scan: %w", err))
+		return nil, false
+	}
+	return value, true
 }
 
 // ScanAll walks all persisted records of all namespaces in key order, for snapshots and
