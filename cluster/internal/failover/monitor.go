@@ -94,8 +94,12 @@ func (m *Monitor) replace(ctx context.Context, node string) {
 	for wait := firstPause; len(shards) > 0; wait = min(2*wait, lastPause) {
 		voters := shards[0].Voters()
 		responses := m.poll(ctx, node, voters)
-		own := responses[shards[0].ID()]
-		if !own.GetLost() || len(responses) < quorum(voters) {
+		if !responses[shards[0].ID()].GetLost() {
+			return
+		}
+		if len(responses) < quorum(voters) {
+			m.opts.Log.Info().Str("leader", node).Msg("lost the leader, and no quorum responds; the election timeout applies")
+			pause.For(ctx, lastPause) // before the poll of another node starts this again
 			return
 		}
 		for _, r := range shards {
@@ -141,7 +145,7 @@ func (m *Monitor) poll(ctx context.Context, leader string, voters []uint64) map[
 		open++
 		asking.Go(func() {
 			if id == self {
-				replies <- reply{id, m.Respond(ctx, leader)}
+				replies <- reply{id, m.check(ctx, leader)}
 				return
 			}
 			response, _ := peer.Poll(ctx, leader) // a node that does not respond does not count

@@ -16,9 +16,19 @@ type statement struct {
 	at       time.Time
 }
 
-// Respond answers a poll: whether this node has lost another, and if so, where its logs end in the shards
-// that have no other leader.
+// Respond answers another node's poll. If this node has lost the leader too, it polls as well: it may be
+// the one that should campaign, although its connection closed long ago.
 func (m *Monitor) Respond(ctx context.Context, leader string) *peerv1.PollResponse {
+	response := m.check(ctx, leader)
+	if response.GetLost() {
+		m.Disconnected(leader)
+	}
+	return response
+}
+
+// check returns whether this node has lost another, and if so, where its logs end in the shards that have
+// no other leader.
+func (m *Monitor) check(ctx context.Context, leader string) *peerv1.PollResponse {
 	peer := m.opts.Peers.Get(leader)
 	if peer == nil || m.opts.Connected(leader) || !peer.Gone(ctx) || m.opts.Connected(leader) {
 		return &peerv1.PollResponse{}

@@ -33,8 +33,7 @@ type Client struct {
 	id      datadir.Identity
 	// token is the configured cluster token, which may differ from that of the identity.
 	token string
-	// unpooled opens a new connection for each request.
-	http, unpooled *http.Client
+	http  *http.Client
 }
 
 // NewClient returns a client that uses HTTP/2 with and without TLS, so that calls and a stream
@@ -44,27 +43,25 @@ func NewClient(network Network, known *catalog.Catalog, token string) *Client {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
-	header := http.Header{
-		clusterHeader:     {api.FormatID(c.id.ClusterID)},
-		nodeHeader:        {c.id.Name},
-		incarnationHeader: {api.FormatID(c.id.Incarnation)},
-		peerURLHeader:     {known.PeerURL()},
-	}
-	newHTTP := func(pooled bool) *http.Client {
-		return &http.Client{Transport: &introducing{header: header, next: &http.Transport{
+	c.http = &http.Client{Transport: &introducing{
+		header: http.Header{
+			clusterHeader:     {api.FormatID(c.id.ClusterID)},
+			nodeHeader:        {c.id.Name},
+			incarnationHeader: {api.FormatID(c.id.Incarnation)},
+			peerURLHeader:     {known.PeerURL()},
+		},
+		next: &http.Transport{
 			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 				return c.Connect(ctx, addr)
 			},
 			DialTLSContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 				return c.Connect(ctx, "https://"+addr, "h2")
 			},
-			Protocols:         protocols,
-			DisableKeepAlives: !pooled,
-			IdleConnTimeout:   time.Minute,
-			HTTP2:             &http.HTTP2Config{SendPingTimeout: PingAfter, PingTimeout: PingTimeout},
-		}}}
-	}
-	c.http, c.unpooled = newHTTP(true), newHTTP(false)
+			Protocols:       protocols,
+			IdleConnTimeout: time.Minute,
+			HTTP2:           &http.HTTP2Config{SendPingTimeout: PingAfter, PingTimeout: PingTimeout},
+		},
+	}}
 	return c
 }
 
