@@ -224,7 +224,7 @@ func (m *Machine) PendingBytes() int64 {
 }
 
 // KeyBytes estimates the size on disk of the current versions of key, or of the keys in
-// [key, rangeEnd). Its cost does not depend on the number of keys.
+// [key, rangeEnd). Its cost is bounded, however many keys there are.
 func (m *Machine) KeyBytes(namespace uint32, key, rangeEnd []byte) int64 {
 	view, err := m.view()
 	if err != nil {
@@ -235,7 +235,7 @@ func (m *Machine) KeyBytes(namespace uint32, key, rangeEnd []byte) int64 {
 	if to == nil {
 		return int64(len(view.Get(from)))
 	}
-	return view.SpanBytes(from, to)
+	return max(view.SpanBytes(from, to), view.SeparatedBytes(from, to))
 }
 
 // Reclaim frees the disk space of deleted records if DeletedBytes is at least least, and returns how

@@ -3,6 +3,8 @@ package store
 import (
 	"bytes"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/conclavehq/conclave/internal/keys"
 )
 
@@ -32,4 +34,25 @@ func (v *View) SpanBytes(from, to []byte) int64 {
 		return d.DiskBytes()
 	}
 	return int64(onDisk) + inMemory
+}
+
+// sampledRecords is how many records SeparatedBytes visits.
+const sampledRecords = 1000
+
+// SeparatedBytes returns the size, before compression, of the values in blob files among the first
+// records of [from, to), without reading them. SpanBytes can miss most of it: for a part of a table,
+// Pebble assumes that all its keys have values of the same size.
+func (v *View) SeparatedBytes(from, to []byte) (size int64) {
+	if bytes.Compare(from, to) >= 0 {
+		return 0
+	}
+	visited := 0
+	v.walk(from, to, func(iter *pebble.Iterator) bool {
+		if lazy := iter.LazyValue(); lazy.Fetcher != nil {
+			size += int64(lazy.Len())
+		}
+		visited++
+		return visited < sampledRecords
+	})
+	return size
 }

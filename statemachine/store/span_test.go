@@ -57,3 +57,33 @@ func TestSpanBytes(t *testing.T) {
 	want(coldKey(100), coldKey(200), 100*size, 100*size)
 	want(coldKey(records), all, size, 2*size)
 }
+
+// Large values count in full when they share a table with many small ones.
+func TestSeparatedBytes(t *testing.T) {
+	db := openMem(t)
+	const small, large, size = 20_000, 2 * sampledRecords, 2 * separateBytes
+	batch := db.NewBatch()
+	for i := range small + large {
+		value := []byte("small")
+		if i < large {
+			value = make([]byte, size)
+		}
+		batch.Set(coldKey(i), value)
+	}
+	commit(t, batch)
+	if err := db.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	view, err := db.View()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer view.Close()
+	for _, c := range []struct{ from, to, want int }{
+		{10, 20, 10}, {large - 5, large + 100, 5}, {large, large + small, 0}, {0, large, sampledRecords}, {20, 10, 0},
+	} {
+		if got := view.SeparatedBytes(coldKey(c.from), coldKey(c.to)); got != int64(c.want*size) {
+			t.Errorf("records %d to %d: %d bytes, want %d", c.from, c.to, got, c.want*size)
+		}
+	}
+}
