@@ -1,9 +1,11 @@
 package etcd
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"net/http"
@@ -77,8 +79,29 @@ func newGateway(native *grpc.Server, mark func(context.Context, *http.Request) m
 func (g gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !edge.Endless(r.URL.Path) { // in an endless body each message is bounded
 		r.Body = http.MaxBytesReader(w, r.Body, g.maxBytes)
+	} else if err := keepBody(w, r); err != nil {
+		http.Error(w, "cannot read the request: "+err.Error(), http.StatusBadRequest)
+		return
 	}
 	g.mux.ServeHTTP(w, r)
+}
+
+// shortBody is the largest body of a stream that is read before its first response.
+const shortBody = 64 << 10
+
+// keepBody prevents the loss of a stream's messages over HTTP/1. To reuse the connection, net/http
+// discards the unread part of a request when the response begins.
+func keepBody(w http.ResponseWriter, r *http.Request) error {
+	if r.ProtoMajor > 1 {
+		return nil
+	}
+	if r.ContentLength < 0 || r.ContentLength > shortBody {
+		w.Header().Set("Connection", "close")
+		return nil
+	}
+	body, err := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	return err
 }
 
 // close ends the connection, after the server.

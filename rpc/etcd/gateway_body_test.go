@@ -6,14 +6,13 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
 )
 
-// endless is a value without an end, and counts how much of it was read.
+// endless is a value without an end.
 type endless struct {
 	began bool
-	bytes atomic.Int64 // the client may go on reading after the answer
+	bytes int
 }
 
 func (e *endless) Read(p []byte) (int, error) {
@@ -22,13 +21,13 @@ func (e *endless) Read(p []byte) (int, error) {
 		e.began = true
 		return copy(p, begin), nil
 	}
-	if e.bytes.Load() > 64<<20 {
+	if e.bytes > 64<<20 {
 		return 0, errors.New("64 MiB were read")
 	}
 	for i := range p {
 		p[i] = 'a'
 	}
-	e.bytes.Add(int64(len(p)))
+	e.bytes += len(p)
 	return len(p), nil
 }
 
@@ -45,12 +44,11 @@ func TestGatewayBodies(t *testing.T) {
 		_ = res.Body.Close()
 		return res.StatusCode
 	}
-	body := &endless{}
-	if code := post(body); code != http.StatusBadRequest {
+	if code := post(&endless{}); code != http.StatusBadRequest {
 		t.Errorf("a body without an end: %d", code)
 	}
-	if sent := body.bytes.Load(); sent > 8<<20 {
-		t.Errorf("%d bytes of it were sent", sent)
+	if read := s.bodyBytes.Load(); read > 4<<20 {
+		t.Errorf("the server read %d bytes of it", read)
 	}
 	const million = 1 << 20
 	if code := post(strings.NewReader(`{"key":"YQ==","value":"` + strings.Repeat("AAAA", million/3) + `"}`)); code != http.StatusOK {
@@ -77,11 +75,17 @@ func TestGatewayStreamsGoOn(t *testing.T) {
 	}
 	const messages = 100
 	message := `{"ID":"7"}` + strings.Repeat(" ", 64<<10) + "\n"
-	if answers := asks(strings.NewReader(strings.Repeat(message, messages))); answers != messages {
-		t.Errorf("%d of %d messages were answered", answers, messages)
+	for framing, body := range map[string]io.Reader{
+		"Content-Length": strings.NewReader(strings.Repeat(message, messages)),
+		"short":          strings.NewReader(strings.Repeat(message[:500]+"\n", messages)),
+		"chunked":        io.MultiReader(strings.NewReader(strings.Repeat(message, messages))),
+	} {
+		if answers := asks(body); answers != messages {
+			t.Errorf("%s: %d of %d messages were answered", framing, answers, messages)
+		}
 	}
-	body := &endless{}
-	if answers := asks(body); answers > 0 || body.bytes.Load() > 8<<20 {
-		t.Errorf("of a message without an end %d bytes were read", body.bytes.Load())
+	s.bodyBytes.Store(0)
+	if answers := asks(&endless{}); answers > 0 || s.bodyBytes.Load() > 4<<20 {
+		t.Errorf("of a message without an end %d bytes were read", s.bodyBytes.Load())
 	}
 }

@@ -3,10 +3,12 @@ package etcd_test
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,6 +49,18 @@ type site struct {
 	api             *etcd.Server
 	end             sync.Once
 	ends            []func()
+	bodyBytes       atomic.Int64 // that the handlers have read from HTTP requests
+}
+
+type countedBody struct {
+	io.ReadCloser
+	bytes *atomic.Int64
+}
+
+func (b countedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.bytes.Add(int64(n))
+	return n, err
 }
 
 // newSites starts nodes named a, b, c … of one cluster.
@@ -129,7 +143,11 @@ func (s *site) serve() {
 	}
 	mux := http.NewServeMux()
 	s.api.Mount(mux)
-	web := rpc.HTTPServer(mux)
+	web := rpc.HTTPServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		counted := *r
+		counted.Body = countedBody{r.Body, &s.bodyBytes}
+		mux.ServeHTTP(w, &counted)
+	}))
 	var serving sync.WaitGroup
 	client, port := listen(s.t), listen(s.t)
 	serving.Go(func() { _ = web.Serve(client) })
