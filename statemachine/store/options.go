@@ -11,7 +11,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// DefaultMemTableBytes is the default size of a memtable. A table starts small and
+// DefaultMemTableBytes is the size of a memtable without a memory budget. A table starts small and
 // grows to this size, and up to three exist while the disk is behind. With 16 MiB,
 // flushing and compacting are a third of the cost of a small write. After a crash, the
 // content of the memtables is replayed.

@@ -49,6 +49,7 @@ func TestSoak(t *testing.T) {
 	snapshots, period := 0, min(*duration/3, 3*time.Minute)
 	for began := time.Now(); time.Since(began) < *duration && !t.Failed(); {
 		for next := time.Now().Add(period - outage); pause.For(ctx, time.Second); {
+			s.checkHeld(held)
 			for i, n := range s.Nodes {
 				all[i] = append(all[i], s.usageOf(n))
 			}
@@ -62,11 +63,7 @@ func TestSoak(t *testing.T) {
 	stop()
 	s.running.Wait()
 
-	for _, hold := range held {
-		if !hold.Held() {
-			t.Errorf("%s was lost: %v", hold.Name(), context.Cause(hold.Context()))
-		}
-	}
+	s.checkHeld(held)
 	if t.Logf("%s caught up by snapshot %d times", follower.Name, snapshots); snapshots == 0 {
 		t.Error("want at least once")
 	}
@@ -87,6 +84,15 @@ func (s *soak) holdLocks() (held []*conclave.Hold) {
 		}
 	}
 	return held
+}
+
+// checkHeld ends the run at the first lost lock, so that the nodes' logs end with its cause.
+func (s *soak) checkHeld(held []*conclave.Hold) {
+	for _, hold := range held {
+		if !hold.Held() {
+			s.t.Fatalf("%s was lost by %s: %v", hold.Name(), time.Now().UTC().Format(time.TimeOnly), context.Cause(hold.Context()))
+		}
+	}
 }
 
 func (s *soak) session(c *conclave.Client) *conclave.Session {
