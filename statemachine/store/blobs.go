@@ -33,9 +33,29 @@ func separation(opened *atomic.Bool) func() pebble.ValueSeparationPolicy {
 // checkDamage ends the process if a read failed because a file is damaged or missing. Pebble reports
 // that by itself for tables, but not for blob files.
 func (d *DB) checkDamage(err error) {
-	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) {
+	if pebble.IsCorruptionError(err) || errors.Is(err, errBlobDamaged) || errors.Is(err, fs.ErrNotExist) {
 		d.log.Fatalf("damaged data: %v", err)
 	}
+}
+
+var errBlobDamaged = errors.New("a blob file is missing, or its footer is damaged")
+
+// catchBlobDamage turns the panic with which Pebble v2.1 reports errBlobDamaged into that error. It must
+// be deferred.
+func catchBlobDamage(err *error) {
+	switch r := recover(); r {
+	case nil:
+	case "unknown metadata type: <nil>":
+		*err = errBlobDamaged
+	default:
+		panic(r)
+	}
+}
+
+// valueAt reads the value at an iterator, which may be in a blob file.
+func valueAt(iter *pebble.Iterator) (_ []byte, err error) {
+	defer catchBlobDamage(&err)
+	return iter.ValueAndErr()
 }
 
 // inlineTables returns the first keys of the tables whose values are large on average but not separated,

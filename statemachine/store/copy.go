@@ -125,7 +125,7 @@ func (c *rangeCopy) each(db *pebble.DB, visit func(key, value []byte) error) (er
 		}
 		if !inAny(c.deleted, view(iter.Key())) {
 			var value []byte
-			if value, err = iter.ValueAndErr(); err == nil {
+			if value, err = valueAt(iter); err == nil {
 				err = emit(iter.Key(), value)
 			}
 		}

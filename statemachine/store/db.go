@@ -94,7 +94,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	}
 	po.EnsureDefaults()
 	d.tables = po.MakeWriterOptions(0, db.TableFormat())
-	err = errors.Join(removeIngestFile(po.FS, dir), w.update())
+	err = errors.Join(removeIngestFile(po.FS, dir), w.update(), log.splits.opened(db))
 	if err == nil {
 		err = d.loadHot()
 	}
@@ -144,7 +144,7 @@ func (d *DB) loadHot() error {
 			valid = iter.SeekGE(keys.After(bytes.Clone(key[:keys.HeaderLen])))
 			continue
 		}
-		value, err := iter.ValueAndErr()
+		value, err := valueAt(iter)
 		if err != nil {
 			return errors.Join(err, iter.Close())
 		}
@@ -176,7 +176,8 @@ func clone(value []byte) []byte {
 }
 
 // get reads a record from Pebble or a snapshot of it; nil if there is none.
-func get(r pebble.Reader, key []byte) ([]byte, error) {
+func get(r pebble.Reader, key []byte) (_ []byte, err error) {
+	defer catchBlobDamage(&err)
 	value, closer, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, nil

@@ -21,6 +21,8 @@ type logger struct {
 	opened atomic.Bool
 	// memory counts the bytes that flushes have yet to write.
 	memory unwritten
+	// splits follows the compactions.
+	splits splits
 }
 
 var _ pebble.Logger = (*logger)(nil)
@@ -64,7 +66,10 @@ func (l *logger) listener() *pebble.EventListener {
 			l.memory.endFlush()
 			l.manifestMoved.Store(true)
 		},
-		CompactionEnd:   func(pebble.CompactionInfo) { l.manifestMoved.Store(true) },
+		CompactionEnd: func(info pebble.CompactionInfo) {
+			l.splits.compacted(info)
+			l.manifestMoved.Store(true)
+		},
 		ManifestCreated: func(pebble.ManifestCreateInfo) { l.manifestMoved.Store(true) },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			if logged = stalls.Sample(zerolog.WarnLevel); logged {

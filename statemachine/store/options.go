@@ -121,6 +121,7 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 		opts.Levels[i].BlockSize = blockBytes
 	}
 	opts.Experimental.ValueSeparationPolicy = separation(&logger.opened)
+	opts.Experimental.SpanPolicyFunc = logger.splits.policy
 	opts.TargetFileSizes[0] = level0FileBytes
 	return opts, logger, checks
 }

@@ -81,7 +81,7 @@ func (b *Batch) walkCold(from, to []byte, old, fresh func(key, value []byte) boo
 			continue
 		}
 		if !b.rangeDeleted(view(c.iter.Key())) {
-			value, err := c.iter.ValueAndErr()
+			value, err := valueAt(c.iter)
 			if err != nil {
 				b.fail(err)
 				return

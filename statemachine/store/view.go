@@ -114,7 +114,7 @@ func (v *View) walk(from, to []byte, visit func(*pebble.Iterator) bool) {
 
 // value reads the value at an iterator.
 func (v *View) value(iter *pebble.Iterator) (_ []byte, ok bool) {
-	value, err := iter.ValueAndErr()
+	value, err := valueAt(iter)
 	if err != nil {
 		v.fail(fmt.Errorf("store: scan: %w", err))
 		return nil, false
