@@ -44,6 +44,10 @@ func TestOldSDKPrograms(t *testing.T) {
 		running := map[string]*launch.Process{}
 		for _, example := range examples {
 			cmd := exec.Command(filepath.Join(dir, example.Name()), "-endpoints", c.urls[0])
+			if example.Name() == "filelock" {
+				// Its default of 1 s does not outlast an fsync while other tests link programs.
+				cmd.Args = append(cmd.Args, "-ttl=3s")
+			}
 			cmd.Dir = t.TempDir()
 			p, err := launch.Start(cmd)
 			if err != nil {
