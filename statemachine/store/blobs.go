@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"slices"
@@ -58,26 +60,49 @@ func valueAt(iter *pebble.Iterator) (_ []byte, err error) {
 	return iter.ValueAndErr()
 }
 
-// inlineTables returns the first keys of the tables whose values are large on average but not separated,
-// as earlier versions wrote them.
-func (d *DB) inlineTables() (map[string]bool, error) {
+// separateInline rewrites the tables that hold large values themselves, as earlier versions wrote them.
+func (d *DB) separateInline(ctx context.Context) error {
 	levels, err := d.pebble.SSTables(pebble.WithProperties())
 	if err != nil {
-		return nil, err
+		return err
 	}
-	first := make(map[string]bool)
-	for _, tables := range levels {
-		for _, table := range tables {
-			if p := table.Properties; p.NumValuesInBlobFiles == 0 && p.RawValueSize > p.NumEntries*separateBytes {
-				first[string(table.Smallest.UserKey)] = true
-			}
+	for _, table := range slices.Concat(levels...) {
+		if p := table.Properties; p.NumValuesInBlobFiles > 0 || p.RawValueSize < separateBytes {
+			continue
+		}
+		from, to := table.Smallest.UserKey, slices.Concat(table.Largest.UserKey, []byte{0})
+		found, err := d.hasInline(from, to)
+		if found {
+			err = d.rewrite(ctx, from, to)
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
 		}
 	}
-	return first, nil
+	return nil
 }
 
-// forceRewrite makes the next manual compaction rewrite the tables with a key, which it would skip if
-// nothing overlapped them. The store has no range keys, so deleting them changes no record.
-func (d *DB) forceRewrite(key []byte) error {
-	return d.pebble.RangeKeyDelete(key, slices.Concat(key, []byte{0}), pebble.NoSync)
+// hasInline reports whether a large value in [from, to) is not in a blob file.
+func (d *DB) hasInline(from, to []byte) (found bool, err error) {
+	iter, err := d.pebble.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+	if err != nil {
+		return false, err
+	}
+	for valid := iter.First(); valid && !found; valid = iter.Next() {
+		value := iter.LazyValue()
+		found = value.Fetcher == nil && value.Len() >= separateBytes
+	}
+	if err := iter.Close(); err != nil {
+		return false, err
+	}
+	return found, nil
+}
+
+// rewrite compacts the table with the bounds [from, to). Pebble would skip it if nothing overlapped it.
+// The store has no range keys, so deleting one changes no record.
+func (d *DB) rewrite(ctx context.Context, from, to []byte) error {
+	if err := d.pebble.RangeKeyDelete(from, slices.Concat(from, []byte{0}), pebble.NoSync); err != nil {
+		return err
+	}
+	return d.pebble.Compact(ctx, from, to, false)
 }

@@ -81,9 +81,34 @@ func TestCountsAndHeadsReadNoValues(t *testing.T) {
 	check("the second one", walkHeads, false)
 }
 
-// Earlier versions kept all values with their keys. Such a store opens, and Reclaim converts it.
+func TestScansCauseNoCompaction(t *testing.T) {
+	const records = 2000
+	db, err := Open("db", Options{FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	compact := func() {
+		if _, err := db.Reclaim(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fillLarge(t, db, records)
+	compact()
+	fillLarge(t, db, records)
+	for range 300 {
+		blocksRead(t, db, func(v *View) { v.Count(coldKey(0), coldKey(records)) })
+	}
+	compact() // waits for one in progress
+	if n := db.pebble.Metrics().Compact.ReadCount; n > 0 {
+		t.Errorf("counts caused %d compactions", n)
+	}
+}
+
+// Earlier versions kept all values with their keys. Such a store opens, and Reclaim converts it, even if
+// most values are small.
 func TestInlineValuesAreSeparated(t *testing.T) {
-	const records, valueBlocks = 2000, 2000 * 3000 / blockBytes
+	const records, valueBlocks = 10_000, 2000 * 3000 / blockBytes
 	disk := vfs.NewMem()
 	options, _, checks := Options{FS: disk}.pebbleOptions()
 	options.Experimental.ValueSeparationPolicy = nil
@@ -93,7 +118,9 @@ func TestInlineValuesAreSeparated(t *testing.T) {
 	}
 	random, values := rand.NewChaCha8([32]byte{2}), make([][]byte, records)
 	for i := range values {
-		values[i] = make([]byte, 3000)
+		if values[i] = make([]byte, 4); i%5 == 4 {
+			values[i] = make([]byte, 3000)
+		}
 		_, _ = random.Read(values[i])
 		if err := old.Set(coldKey(i), values[i], pebble.NoSync); err != nil {
 			t.Fatal(err)

@@ -122,6 +122,9 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 	}
 	opts.Experimental.ValueSeparationPolicy = separation(&logger.opened)
 	opts.Experimental.SpanPolicyFunc = logger.splits.policy
+	// Pebble would compact the tables that scans pass. It counts large values that a scan skips, so
+	// a few counts would rewrite all blob files.
+	opts.Experimental.ReadSamplingMultiplier = -1
 	opts.TargetFileSizes[0] = level0FileBytes
 	return opts, logger, checks
 }

@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 )
@@ -35,22 +34,20 @@ func (d *DB) Reclaim(ctx context.Context, least int64) (freed int64, err error) 
 		return 0, nil
 	}
 	before = max(before, d.tableBytes()) // a compaction may follow the flush at once
-	inline, inlineErr := d.inlineTables()
 	bounds, err := d.bounds()
-	if err := errors.Join(inlineErr, err); err != nil {
+	if err != nil {
 		return 0, fmt.Errorf("store: reclaim: %w", err)
 	}
 	for i := 1; i < len(bounds); i++ {
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}
-		if least == 0 && inline[string(bounds[i-1])] {
-			err = d.forceRewrite(bounds[i-1])
+		if err := d.pebble.Compact(ctx, bounds[i-1], bounds[i], false); err != nil {
+			return 0, fmt.Errorf("store: reclaim: %w", err)
 		}
-		if err == nil {
-			err = d.pebble.Compact(ctx, bounds[i-1], bounds[i], false)
-		}
-		if err != nil {
+	}
+	if least == 0 {
+		if err := d.separateInline(ctx); err != nil {
 			return 0, fmt.Errorf("store: reclaim: %w", err)
 		}
 	}
