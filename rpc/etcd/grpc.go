@@ -45,6 +45,7 @@ func (s *Server) newNative() *grpc.Server {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: t.KeepaliveInterval, Timeout: t.KeepaliveTimeout}),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: t.KeepaliveMinTime}),
+		grpc.ForceServerCodecV2(newCodec()),
 		grpc.WaitForHandlers(true),
 		grpc.UnaryInterceptor(s.unary),
 		grpc.StreamInterceptor(s.stream),
@@ -77,6 +78,9 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	ctx = s.identified(ctx)
 	if err := s.admit(ctx); err != nil {
 		return nil, err
+	}
+	if read, ok := req.(*pb.RangeRequest); ok && encodable(read) {
+		return s.rangeEncoded(ctx, read)
 	}
 	return handler(ctx, req)
 }

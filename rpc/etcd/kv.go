@@ -26,23 +26,29 @@ var _ pb.KVServer = kvServer{}
 
 // Range reads keys at one revision.
 func (s kvServer) Range(ctx context.Context, req *pb.RangeRequest) (*pb.RangeResponse, error) {
+	out, _, err := s.readRange(ctx, req, false)
+	return out, err
+}
+
+// readRange is Range. If encode is set, the keys may be in chunks instead of the response.
+func (s *Server) readRange(ctx context.Context, req *pb.RangeRequest, encode bool) (_ *pb.RangeResponse, chunks [][]byte, err error) {
 	if err := checkRange(req); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	read := rangeQuery(req)
 	read.LimitBytes = s.config.Limits.RangeBytes
-	where, answer, err := s.ask(ctx, req.GetSerializable(), &queryv1.Query{Body: &queryv1.Query_Range{Range: read}})
+	where, answer, err := s.ask(ctx, req.GetSerializable(), &queryv1.Query{EncodeKeys: encode, Body: &queryv1.Query_Range{Range: read}})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if result := answer.GetRange(); result.GetMore() && int64(len(result.GetKvs())) != read.GetLimit() {
-		return nil, status.Errorf(codes.ResourceExhausted,
+	if result := answer.GetRange(); result.GetMore() && int64(len(result.GetKvs()))+answer.GetEncodedCount() != read.GetLimit() {
+		return nil, nil, status.Errorf(codes.ResourceExhausted,
 			"the response exceeds %d MiB, the most that this node's memory limit allows: read the range in pages with a limit, or raise --memory-limit",
 			read.GetLimitBytes()>>20)
 	}
 	out := rangeResponse(req, answer.GetRange())
 	out.Header = s.header(where.Shard, answer.GetRevision())
-	return out, nil
+	return out, answer.GetEncodedKeys(), nil
 }
 
 // Put writes a key.

@@ -7,9 +7,11 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -81,4 +83,33 @@ func TestLargeRevisionAsJSON(t *testing.T) {
 	if deletes := strings.Count(string(response), `"DELETE"`); deletes != keys {
 		t.Errorf("%d deletes in %.200s", deletes, response)
 	}
+}
+
+// Concurrent lists reuse each other's buffers, with and without compression.
+func TestConcurrentLongRanges(t *testing.T) {
+	const keys = 40
+	conn := newSite(t).also(etcd.Config{})
+	value := func(i int) string { return strings.Repeat(fmt.Sprint(i, " "), 4000) }
+	for i := range keys {
+		write(t, conn, fmt.Sprintf("k%02d", i), value(i), 0)
+	}
+	var lists sync.WaitGroup
+	for from := range 8 {
+		lists.Go(func() {
+			compressor := grpc.UseCompressor([]string{"", "gzip"}[from%2])
+			for range 10 {
+				res, err := pb.NewKVClient(conn).Range(within(t), &pb.RangeRequest{Key: fmt.Appendf(nil, "k%02d", from), RangeEnd: []byte("l")}, compressor)
+				if err != nil || len(res.GetKvs()) != keys-from || res.GetHeader().GetRevision() == 0 {
+					t.Errorf("a list from key %d has %d keys and header %v: %v", from, len(res.GetKvs()), res.GetHeader(), err)
+					return
+				}
+				for i, kv := range res.GetKvs() {
+					if string(kv.GetValue()) != value(from+i) {
+						t.Errorf("key %s has the wrong value", kv.GetKey())
+					}
+				}
+			}
+		})
+	}
+	lists.Wait()
 }

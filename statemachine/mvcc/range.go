@@ -23,7 +23,7 @@ func (s Snapshot) Range(q *logv1.Range, current int64) (*logv1.RangeResult, *log
 	if !needsValues(q) {
 		s = s.withoutValues()
 	}
-	sel := newSelection(q)
+	sel := newSelection(q, s.page)
 	s.walkAt(sp, at, at == current, sel.add)
 	kvs, more := sel.result()
 	return &logv1.RangeResult{Kvs: kvs, Count: sel.count, More: more, Revision: current}, nil

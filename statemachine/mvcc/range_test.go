@@ -173,7 +173,7 @@ func TestByteLimitAppliesWhileSelecting(t *testing.T) {
 		{SortTarget: logv1.SortTarget_SORT_TARGET_MOD_REVISION},
 	} {
 		q.LimitBytes = limit
-		sel := newSelection(q)
+		sel := newSelection(q, nil)
 		for i := range count {
 			sel.add(numberedKey(i), version{mod: int64(count - i), value: value})
 			if held := len(sel.kvs) * size; held > 2*limit {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/conclavehq/conclave/internal/kvpage"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -24,11 +25,17 @@ type selection struct {
 	// slab and keys are allocated for the next results.
 	slab []logv1.KeyValue
 	keys []byte
+	// page receives the keys instead of kvs, if it is set.
+	page *kvpage.Page
 }
 
-func newSelection(q *logv1.Range) *selection {
+// newSelection returns an empty selection. It uses page, which may be nil, if no sorting is needed.
+func newSelection(q *logv1.Range, page *kvpage.Page) *selection {
+	if !inKeyOrder(q) {
+		page = nil
+	}
 	return &selection{
-		q: q, compare: comparison(q.GetSortTarget()),
+		q: q, page: page, compare: comparison(q.GetSortTarget()),
 		descend: q.GetSortOrder() == logv1.SortOrder_SORT_ORDER_DESCEND,
 	}
 }
@@ -54,6 +61,10 @@ func (sel *selection) add(key []byte, v version) bool {
 	if !needsValues(q) {
 		v.value = nil
 	}
+	if sel.page != nil {
+		sel.encode(key, v)
+		return !sel.full || !q.GetUncounted()
+	}
 	kv := sel.keep(key, v)
 	sel.kvs, sel.bytes = append(sel.kvs, kv), sel.bytes+sel.size(kv)
 	switch {
@@ -63,6 +74,16 @@ func (sel *selection) add(key []byte, v version) bool {
 		sel.trim()
 	}
 	return !sel.full || !q.GetUncounted()
+}
+
+// encode adds a version to the page, unless that would exceed the limits.
+func (sel *selection) encode(key []byte, v version) {
+	var kv logv1.KeyValue
+	v.fill(&kv, key)
+	sel.bytes += sel.size(&kv)
+	if sel.full = sel.exceeds(sel.page.Keys()+1, sel.bytes); !sel.full {
+		sel.page.Add(&kv)
+	}
 }
 
 // needsValues reports whether a query returns values or sorts by them.
@@ -144,6 +165,9 @@ func (sel *selection) trim() {
 
 // result returns the keys of the result, and whether the limits left out any.
 func (sel *selection) result() (kvs []*logv1.KeyValue, more bool) {
+	if sel.page != nil {
+		return nil, sel.full
+	}
 	if more = sel.arrange(); more {
 		sel.kvs = slices.Delete(sel.kvs, len(sel.kvs)-1, len(sel.kvs))
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/kvpage"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -39,6 +40,15 @@ type Snapshot struct {
 	ns keys.Namespace
 	// skimmer is set if the values of current versions are not needed, and r can skip them.
 	skimmer Skimmer
+	// page is set if Range may encode its keys.
+	page *kvpage.Page
+}
+
+// Encoding returns a snapshot whose Range adds the keys to a page instead of returning them, unless
+// it must sort them.
+func (s Snapshot) Encoding(page *kvpage.Page) Snapshot {
+	s.page = page
+	return s
 }
 
 // withoutValues returns a snapshot whose walks may yield truncated values.

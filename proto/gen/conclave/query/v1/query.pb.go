@@ -89,6 +89,8 @@ func (LostEvent_Kind) EnumDescriptor() ([]byte, []int) {
 type Query struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	NamespaceId uint32                 `protobuf:"varint,1,opt,name=namespace_id,json=namespaceId,proto3" json:"namespace_id,omitempty"`
+	// Allow the keys of a range to be returned in Answer.encoded_keys.
+	EncodeKeys bool `protobuf:"varint,2,opt,name=encode_keys,json=encodeKeys,proto3" json:"encode_keys,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Query_Range
@@ -166,6 +168,13 @@ func (x *Query) GetNamespaceId() uint32 {
 		return x.NamespaceId
 	}
 	return 0
+}
+
+func (x *Query) GetEncodeKeys() bool {
+	if x != nil {
+		return x.EncodeKeys
+	}
+	return false
 }
 
 func (x *Query) GetBody() isQuery_Body {
@@ -711,6 +720,9 @@ type Answer struct {
 	Refusal *v1.Refusal            `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The namespace's revision that the answer shows.
 	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The keys of a range instead of its kvs, as the chunks of a kvpage.Page, and their number.
+	EncodedKeys  [][]byte `protobuf:"bytes,3,rep,name=encoded_keys,json=encodedKeys,proto3" json:"encoded_keys,omitempty"`
+	EncodedCount int64    `protobuf:"varint,4,opt,name=encoded_count,json=encodedCount,proto3" json:"encoded_count,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Answer_Range
@@ -793,6 +805,20 @@ func (x *Answer) GetRefusal() *v1.Refusal {
 func (x *Answer) GetRevision() int64 {
 	if x != nil {
 		return x.Revision
+	}
+	return 0
+}
+
+func (x *Answer) GetEncodedKeys() [][]byte {
+	if x != nil {
+		return x.EncodedKeys
+	}
+	return nil
+}
+
+func (x *Answer) GetEncodedCount() int64 {
+	if x != nil {
+		return x.EncodedCount
 	}
 	return 0
 }
@@ -2089,9 +2115,11 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xf5\x14\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\x96\x15\n" +
 	"\x05Query\x12!\n" +
-	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x128\n" +
+	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
+	"\vencode_keys\x18\x02 \x01(\bR\n" +
+	"encodeKeys\x128\n" +
 	"\x05range\x18\n" +
 	" \x01(\v2\x16.conclave.log.v1.RangeB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\x05range\x12;\n" +
 	"\bread_txn\x18\v \x01(\v2\x14.conclave.log.v1.TxnB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\areadTxn\x12D\n" +
@@ -2141,10 +2169,12 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"\x8a\x14\n" +
+	"\x04body\"\xd2\x14\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x03R\brevision\x124\n" +
+	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
+	"\fencoded_keys\x18\x03 \x03(\fR\vencodedKeys\x12#\n" +
+	"\rencoded_count\x18\x04 \x01(\x03R\fencodedCount\x124\n" +
 	"\x05range\x18\n" +
 	" \x01(\v2\x1c.conclave.log.v1.RangeResultH\x00R\x05range\x127\n" +
 	"\bread_txn\x18\v \x01(\v2\x1a.conclave.log.v1.TxnResultH\x00R\areadTxn\x12@\n" +

@@ -26,6 +26,9 @@ func (m *Query) SizeVT() (n int) {
 	if m.NamespaceId != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.NamespaceId))
 	}
+	if m.EncodeKeys {
+		n += 2
+	}
 	if vtmsg, ok := m.Body.(interface{ SizeVT() int }); ok {
 		n += vtmsg.SizeVT()
 	}
@@ -483,6 +486,15 @@ func (m *Answer) SizeVT() (n int) {
 	}
 	if m.Revision != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Revision))
+	}
+	if len(m.EncodedKeys) > 0 {
+		for _, b := range m.EncodedKeys {
+			l = len(b)
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.EncodedCount != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.EncodedCount))
 	}
 	if vtmsg, ok := m.Body.(interface{ SizeVT() int }); ok {
 		n += vtmsg.SizeVT()
