@@ -13,7 +13,7 @@ const (
 	growthCallers = 256
 
 	// Loading leaves a store work to do. It is over when the servers use less than
-	// settledCores over settleStep; after settlePatience it is measured anyway.
+	// settledCores per node over settleStep; after settlePatience it is measured anyway.
 	settledCores   = 0.05
 	settleStep     = 2 * time.Second
 	settlePatience = 2 * time.Minute
@@ -111,7 +111,7 @@ func (b *Bench) settle(ctx context.Context) (time.Duration, error) {
 		if err != nil {
 			return 0, err
 		}
-		if (now.CPU - before.CPU).Seconds() < settledCores*settleStep.Seconds() {
+		if (now.CPU - before.CPU).Seconds() < settledCores*settleStep.Seconds()*float64(len(b.Cluster.Endpoints())) {
 			break
 		}
 		before = now
