@@ -97,7 +97,7 @@ func (m *Monitor) replace(ctx context.Context, node string) {
 		if !responses[shards[0].ID()].GetLost() {
 			return
 		}
-		if len(responses) < quorum(voters) {
+		if len(responses) < quorum(voters) && ctx.Err() == nil {
 			m.opts.Log.Info().Str("leader", node).Msg("lost the leader, and no quorum responds; the election timeout applies")
 			pause.For(ctx, lastPause) // before the poll of another node starts this again
 			return
