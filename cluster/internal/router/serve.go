@@ -92,7 +92,7 @@ var errInapplicable = errors.New("a forwarded command is malformed, or unknown t
 // cannot apply (promise S4), and whoever reaches the peer port can send one.
 func applicable(encoded []byte) bool {
 	var command logv1.Command
-	if command.UnmarshalVT(encoded) != nil || command.GetBody() == nil {
+	if command.UnmarshalVTUnsafe(encoded) != nil || command.GetBody() == nil {
 		return false
 	}
 	message := command.ProtoReflect()
