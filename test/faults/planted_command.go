@@ -145,7 +145,8 @@ func buildPlanted(ctx context.Context, plant planted.Plant, binary, harness stri
 // run does one run in a process of its own and returns what came of it.
 func (s *search) run(ctx context.Context, harness, binary string, plant planted.Plant, seed uint64, out string) (*report.Result, error) {
 	cmd := exec.CommandContext(ctx, harness, "run", "--binary", binary, "--fault", plant.Fault, "--previous", binary, "--quiet",
-		"--seed", fmt.Sprint(seed), "--duration", s.duration.String(), "--rate", fmt.Sprint(s.rate), "--dir", out)
+		"--seed", fmt.Sprint(seed), "--duration", s.duration.String(), "--rate", fmt.Sprint(s.rate),
+		"--delay", plant.Delay.String(), "--dir", out)
 	text, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {
 		return nil, ctx.Err()

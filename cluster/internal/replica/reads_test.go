@@ -141,14 +141,16 @@ func TestReadIndexesOverlap(t *testing.T) {
 		var (
 			ended   atomic.Int32
 			answers []chan struct{}
+			reading sync.WaitGroup
 		)
+		t.Cleanup(reading.Wait)
 		read := func() {
-			go func() {
+			reading.Go(func() {
 				if err := r.wait(t.Context()); err != nil {
 					t.Error(err)
 				}
 				ended.Add(1)
-			}()
+			})
 			synctest.Wait()
 			for len(began) > 0 {
 				answers = append(answers, <-began)

@@ -11,6 +11,8 @@
 // revision twice. mutant_18 is the silent one of that family.
 package planted
 
+import "time"
+
 // Plant is a bug that can be planted, and what should find it.
 type Plant struct {
 	// Name is that of its patch, and Bug says in a few words what is wrong.
@@ -19,6 +21,8 @@ type Plant struct {
 	// Workloads and Checker where: for people. The table of finds looks for the names
 	// of workloads in it, "all" and "harness" (replicas' hashes) among them.
 	Fault, Workloads, Checker string
+	// Delay is the one-way delay between nodes that the bug needs to show.
+	Delay time.Duration
 	// Package and Test name a test that fails because of the bug.
 	Package, Test string
 	// Control says that it is not one of the bugs that count, but shows that a fault
@@ -305,12 +309,12 @@ var All = []Plant{
 	},
 	{
 		Name: "mutant_80", Bug: "a dropped batch is proposed again behind later ones",
-		Fault: "F05", Workloads: "Registers, Counters via etcd", Checker: "a write twice in the log; exactly-once sums",
+		Fault: "F05", Delay: 10 * time.Millisecond, Workloads: "Registers, Counters via etcd", Checker: "a write twice in the log; exactly-once sums",
 		Package: "./statemachine", Test: "TestBatchesKeepTheirOrder",
 	},
 	{
 		Name: "mutant_81", Bug: "a read is answered by a ReadIndex that began before it",
-		Fault: "F11", Workloads: "Registers, Lists", Checker: "revision order in real time; porcupine",
+		Fault: "F11", Delay: 10 * time.Millisecond, Workloads: "Registers, Lists", Checker: "revision order in real time; porcupine",
 		Package: "./cluster/internal/replica", Test: "TestReadIndexesOverlap",
 	},
 	{
