@@ -20,6 +20,9 @@ func (s Snapshot) Range(q *logv1.Range, current int64) (*logv1.RangeResult, *log
 	if q.GetCountOnly() {
 		return &logv1.RangeResult{Count: s.countAt(sp, at, at == current), Revision: current}, nil
 	}
+	if sp.single && s.page == nil {
+		return s.rangeOfOne(q, at, current), nil
+	}
 	if !needsValues(q) {
 		s = s.withoutValues()
 	}
@@ -27,6 +30,22 @@ func (s Snapshot) Range(q *logv1.Range, current int64) (*logv1.RangeResult, *log
 	s.walkAt(sp, at, at == current, sel.add)
 	kvs, more := sel.result()
 	return &logv1.RangeResult{Kvs: kvs, Count: sel.count, More: more, Revision: current}, nil
+}
+
+// rangeOfOne answers a read of one key. The result shares the query's key and the record's value.
+func (s Snapshot) rangeOfOne(q *logv1.Range, at, current int64) *logv1.RangeResult {
+	result := &logv1.RangeResult{Revision: current}
+	v, ok := s.versionAt(q.GetKey(), at, at == current)
+	if !ok {
+		return result
+	}
+	if q.GetKeysOnly() {
+		v.value = nil
+	}
+	if result.Count = 1; matches(q, v) {
+		result.Kvs = []*logv1.KeyValue{v.keyValue(q.GetKey())}
+	}
+	return result
 }
 
 // Readable refuses a revision that cannot be read, given the current one. 0 and below

@@ -53,9 +53,7 @@ func inKeyOrder(q *logv1.Range) bool {
 func (sel *selection) add(key []byte, v version) bool {
 	q := sel.q
 	sel.count++
-	if sel.full ||
-		!inBounds(v.mod, q.GetMinModRevision(), q.GetMaxModRevision()) ||
-		!inBounds(v.create, q.GetMinCreateRevision(), q.GetMaxCreateRevision()) {
+	if sel.full || !matches(q, v) {
 		return true
 	}
 	if !needsValues(q) {
@@ -112,6 +110,12 @@ func (sel *selection) keep(key []byte, v version) *logv1.KeyValue {
 	key, sel.keys, sel.slab = append(sel.keys[:0:len(key)], key...), sel.keys[len(key):], sel.slab[1:]
 	v.fill(kv, key)
 	return kv
+}
+
+// matches reports whether a version passes a query's filters.
+func matches(q *logv1.Range, v version) bool {
+	return inBounds(v.mod, q.GetMinModRevision(), q.GetMaxModRevision()) &&
+		inBounds(v.create, q.GetMinCreateRevision(), q.GetMaxCreateRevision())
 }
 
 // inBounds reports whether low ≤ n ≤ high, where a bound of 0 means none.
