@@ -45,7 +45,7 @@ var scalingCases = []scalingCase{
 	{name: "semaphore", title: "nested lock of a semaphore whose %s holders wait", prepare: nestedSemaphore, size: 100},
 	{name: "turns", title: "%s waiters take turns at a mutex", prepare: takeTurns, size: 1000},
 	{name: "barrier", title: "%s new sessions enter a barrier", prepare: enterBarrier, size: 100},
-	{name: "readers", title: "%s new sessions take a read lock", prepare: takeReadLocks, size: 100},
+	{name: "readers", title: "%s new sessions take a read lock", prepare: takeReadLocks, size: 1000},
 	{name: "holds", title: "lock in a session with %s holds", prepare: lockWithHolds, size: 5000, calls: 1000, inClient: true},
 	{name: "change", title: "change one of %s instances", prepare: changeInstance, size: 1000, calls: 1000, inClient: true},
 	{name: "pick", title: "pick among %s instances", prepare: pickInstance, size: 1000, calls: 200_000, inClient: true},
