@@ -9,6 +9,7 @@
 //
 //	api           errors and value types
 //	datadir       the data directory and the node's identity
+//	raftdb        the store of the Raft log
 //	replica       Dragonboat, and this node's replicas
 //	catalog       the cached node and namespace tables
 //	peers         clients for the other nodes

@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/raftdb"
 	"github.com/conclavehq/conclave/cluster/transport"
 )
 
@@ -99,7 +100,7 @@ func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *t
 	nodeHost, err := openHost(h.opts.Dir, func() (*dragonboat.NodeHost, error) {
 		config := HostConfig(h.opts.Dir, h.opts.Identity, h.opts.PeerURL, h.opts.Tick)
 		h.opts.Memory.apply(&config)
-		config.RaftEventListener = leaderEvents{h}
+		config.RaftEventListener, config.Expert.LogDBFactory = leaderEvents{h}, raftdb.Factory{}
 		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = factory, registry
 		return dragonboat.NewNodeHost(config)
 	})
