@@ -9,6 +9,7 @@ package raftdb
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -65,7 +66,8 @@ func (s *store) SaveRaftState(updates []pb.Update, workerID uint64) error {
 
 // record notes the state of an update, and reports whether the update must be written at once.
 func (w *worker) record(update *pb.Update) (urgent bool) {
-	urgent = len(update.EntriesToSave) > 0 || !pb.IsEmptySnapshot(update.Snapshot)
+	urgent = len(update.EntriesToSave) > 0 || !pb.IsEmptySnapshot(update.Snapshot) ||
+		slices.ContainsFunc(update.CommittedEntries, changesMembers)
 	if pb.IsEmptyState(update.State) { // unchanged
 		return urgent
 	}
@@ -77,6 +79,10 @@ func (w *worker) record(update *pb.Update) (urgent bool) {
 	w.latest[replica], w.deferred[replica] = update.State, true
 	return urgent || !known || last.Term != update.Term || last.Vote != update.Vote
 }
+
+// changesMembers reports whether an entry is a membership change, whose commit cannot wait. A replica
+// that forgot it would wait for the vote of a member that has already left.
+func changesMembers(entry pb.Entry) bool { return entry.Type == pb.ConfigChangeEntry }
 
 // write writes updates and the deferred states atomically.
 func (s *store) write(w *worker, workerID uint64, updates []pb.Update) error {
@@ -103,12 +109,27 @@ func (s *store) flush() (err error) {
 }
 
 // SaveSnapshots first writes the commit indexes: Dragonboat does not open a log in which one precedes
-// the snapshot.
+// the snapshot. Entries are applied before their update arrives here, so a snapshot may be ahead of it.
 func (s *store) SaveSnapshots(updates []pb.Update) error {
+	for i := range s.workers {
+		for _, update := range updates {
+			s.workers[i].raise(raftio.GetNodeInfo(update.ShardID, update.ReplicaID), update.Snapshot.Index)
+		}
+	}
 	if err := s.flush(); err != nil {
 		return err
 	}
 	return s.ILogDB.SaveSnapshots(updates)
+}
+
+// raise records that an entry is committed, if the replica is one of this worker's.
+func (w *worker) raise(replica raftio.NodeInfo, commit uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if state, ok := w.latest[replica]; ok && state.Commit < commit {
+		state.Commit = commit
+		w.latest[replica], w.deferred[replica] = state, true
+	}
 }
 
 // RemoveNodeData removes all data of a stopped replica, including a deferred state.

@@ -55,6 +55,8 @@ func TestOnlyCommitIndexesAreDeferred(t *testing.T) {
 		save := func(updates ...pb.Update) func() error { return func() error { return s.SaveRaftState(updates, 2) } }
 		tickAfter := func(wait time.Duration) func() error { return func() error { <-time.After(wait); return save()() } }
 		snapshot := []pb.Update{{ShardID: 1, ReplicaID: 1, Snapshot: pb.Snapshot{Index: 7}}}
+		removal := state(2, 3, 5)
+		removal.CommittedEntries = []pb.Entry{{Index: 5, Type: pb.ConfigChangeEntry}}
 		for _, step := range []struct {
 			name   string
 			do     func() error
@@ -71,8 +73,9 @@ func TestOnlyCommitIndexesAreDeferred(t *testing.T) {
 			{"an early tick", tickAfter(commitDelay / 2), 0, state(2, 3, 2)},
 			{"another commit index", save(state(2, 3, 4)), 0, state(2, 3, 2)},
 			{"a tick after the delay", tickAfter(commitDelay / 2), 1, state(2, 3, 4)},
-			{"a commit index", save(state(2, 3, 7)), 0, state(2, 3, 4)},
-			{"a local snapshot", func() error { return s.SaveSnapshots(snapshot) }, 1, state(2, 3, 7)},
+			{"the commit of a membership change", save(removal), 1, state(2, 3, 5)},
+			{"a commit index", save(state(2, 3, 6)), 0, state(2, 3, 5)},
+			{"a local snapshot ahead of it", func() error { return s.SaveSnapshots(snapshot) }, 1, state(2, 3, 7)},
 			{"a commit index", save(state(2, 3, 8)), 0, state(2, 3, 7)},
 			{"a received snapshot", save(snapshot...), 1, state(2, 3, 8)},
 			{"a commit index", save(state(2, 3, 9)), 0, state(2, 3, 8)},
