@@ -144,7 +144,7 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"cluster/internal/replica", "cluster/internal/recovery", "cluster/leader", "cluster/logfile", "cluster/seed", "cluster/transport", "statemachine"},
+		except: []string{"cluster/internal/raftdb", "cluster/internal/replica", "cluster/internal/recovery", "cluster/leader", "cluster/logfile", "cluster/seed", "cluster/transport", "statemachine"},
 		not:    dragonboat,
 		why:    "only the packages that run Raft or write its files, and statemachine (which Raft calls), depend on Dragonboat; others use replica.Host",
 	},
