@@ -21,6 +21,16 @@ const (
 	lastPause  = 32 * time.Millisecond
 )
 
+// leastPatience is the least time that a candidate waits for votes before it campaigns again.
+const leastPatience = 100 * time.Millisecond
+
+// campaign is an election that this node has started.
+type campaign struct {
+	// term is the one before the election.
+	term  uint64
+	began time.Time
+}
+
 // Options configures a Monitor.
 type Options struct {
 	Replicas *replica.Host
@@ -91,9 +101,11 @@ func (m *Monitor) replace(ctx context.Context, node string) {
 		known, _ := r.Leadership()
 		return leader == 0 || known.Leader != leader || !slices.Contains(r.Voters(), r.ID())
 	})
+	campaigns := make(map[uint64]campaign) // by shard
 	for wait := firstPause; len(shards) > 0; wait = min(2*wait, lastPause) {
-		voters := shards[0].Voters()
+		voters, began := shards[0].Voters(), time.Now()
 		responses := m.poll(ctx, node, voters)
+		patience := leastPatience + 2*time.Since(began)
 		if !responses[shards[0].ID()].GetLost() {
 			return
 		}
@@ -104,9 +116,13 @@ func (m *Monitor) replace(ctx context.Context, node string) {
 		}
 		for _, r := range shards {
 			term, ok := successor(r.Shard(), r.ID(), r.Voters(), responses)
-			if ok && leaderless(r, leader) {
+			if !ok || !leaderless(r, leader) {
+				continue
+			}
+			if term, ok = campaigns[r.Shard()].next(term, time.Now(), patience); ok {
 				m.opts.Log.Info().Str("leader", node).Uint64("shard", r.Shard()).Uint64("term", term).
 					Msg("a quorum has lost the leader; starting an election")
+				campaigns[r.Shard()] = campaign{term: term, began: time.Now()}
 				r.Succeed(leader, term)
 			}
 		}
@@ -116,6 +132,16 @@ func (m *Monitor) replace(ctx context.Context, node string) {
 		}
 		shards = slices.DeleteFunc(shards, func(r *replica.Replica) bool { return !leaderless(r, leader) })
 	}
+}
+
+// next returns the term after which the successor in a term campaigns now, if it should. With more than
+// three voters, two nodes that missed each other's responses can split the vote. Raft lets only a follower
+// campaign at once, so a candidate must first move to a later term.
+func (c campaign) next(term uint64, now time.Time, patience time.Duration) (uint64, bool) {
+	if c.began.IsZero() || term != c.term+1 { // not a candidate
+		return term, true
+	}
+	return term + 1, now.Sub(c.began) >= patience
 }
 
 // leaderless reports whether a replica knows no leader other than a former one.

@@ -3,6 +3,7 @@ package failover
 import (
 	"slices"
 	"testing"
+	"time"
 
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
@@ -42,6 +43,26 @@ func TestSuccessor(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v campaign, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestCandidateCampaignsAgain(t *testing.T) {
+	began := time.Unix(100, 0)
+	for name, test := range map[string]struct {
+		last  campaign
+		term  uint64
+		after time.Duration
+		want  uint64 // 0: not now
+	}{
+		"first":                {campaign{}, 1, 0, 1},
+		"ignored by Raft":      {campaign{5, began}, 5, 0, 5},
+		"votes may still come": {campaign{5, began}, 6, leastPatience - 1, 0},
+		"split vote":           {campaign{5, began}, 6, leastPatience, 7},
+		"another's later term": {campaign{5, began}, 8, 0, 8},
+	} {
+		if term, ok := test.last.next(test.term, began.Add(test.after), leastPatience); ok != (test.want != 0) || ok && term != test.want {
+			t.Errorf("%s: term %d, %t; want %d", name, term, ok, test.want)
 		}
 	}
 }

@@ -30,6 +30,6 @@ func (r *Replica) Voters() []uint64 {
 }
 
 // Succeed makes this replica campaign at once, as if a leader had handed over to it. That skips the
-// pre-vote. It has no effect unless the replica is a follower in the term and has applied all entries
-// that it knows to be committed.
+// pre-vote. It has no effect unless the replica is a follower in the term, or in an earlier term, and has
+// applied all entries that it knows to be committed.
 func (r *Replica) Succeed(leader, term uint64) { r.host.opts.Mux.Succeed(r.shard, r.id, leader, term) }
