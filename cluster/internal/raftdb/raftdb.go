@@ -3,8 +3,8 @@
 // Dragonboat syncs every change of a replica's term, vote or commit index, and handles no message
 // meanwhile. So each entry costs every replica two fsyncs, and the next entry waits for the second.
 // Raft needs only the term, the vote and the entries to be durable: a replica learns the commit index
-// from the leader again. This package writes a commit index with the next entry, or after a short delay.
-// The files are the same as without it.
+// from the leader again. This package writes a commit index with the next entry or after a short delay,
+// unless it commits a membership change. The files are the same as without it.
 package raftdb
 
 import (
