@@ -28,3 +28,10 @@ func RequestTransfer(c *Cluster, shard uint64, to *Cluster) error {
 	r, _ := c.replicas.Replica(shard)
 	return r.TransferLeadership(to.id.ReplicaID)
 }
+
+// Campaign makes a follower campaign without a pre-vote.
+func Campaign(c *Cluster, shard uint64) {
+	r, _ := c.replicas.Replica(shard)
+	known, _ := r.Leadership()
+	r.Succeed(known.Leader, known.Term)
+}

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -78,6 +79,33 @@ func TestEarlyElection(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// An election that fails leaves all replicas without a leader. The best one still campaigns early.
+func TestEarlyElectionAfterFailedElection(t *testing.T) {
+	t.Parallel()
+	network := newLinks(0)
+	r := newRig(t, 3, withLongTimeout, network.configure)
+	leader, behind, ahead := r.nodes[0], r.nodes[1], r.nodes[2]
+	r.leadAll(leader)
+	network.set(refusing, ways(r.nodes[:1], r.nodes[1:2])...)
+	leader.put("k", "last")
+	eventually(t, func() error {
+		cluster.Campaign(behind.Cluster, shard) // skipped while entries are unapplied
+		for _, s := range ahead.Status().Shards {
+			if s.Shard == shard && s.Leader == "" {
+				return nil
+			}
+		}
+		return errors.New("the follower that lacks an entry has not deposed the leader")
+	})
+
+	began := time.Now()
+	leader.kill()
+	behind.wantValue("k", "last", cluster.ReadOptions{})
+	if took := time.Since(began); took > longTimeout*3/4 {
+		t.Errorf("the failover took %v with an election timeout of %v", took, longTimeout)
 	}
 }
 

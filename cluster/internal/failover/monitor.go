@@ -21,14 +21,11 @@ const (
 	lastPause  = 32 * time.Millisecond
 )
 
-// leastPatience is the least time that a candidate waits for votes before it campaigns again.
-const leastPatience = 100 * time.Millisecond
-
-// campaign is an election that this node has started.
-type campaign struct {
-	// term is the one before the election.
-	term  uint64
-	began time.Time
+// trigger is a reason to check whether a node is gone.
+type trigger struct {
+	node string
+	// repeats is set for another node's poll, which is sent again if it has no effect.
+	repeats bool
 }
 
 // Options configures a Monitor.
@@ -44,8 +41,8 @@ type Options struct {
 
 // Monitor starts elections in the shards of a node that is gone. It is safe for concurrent use.
 type Monitor struct {
-	opts         Options
-	disconnected chan string
+	opts     Options
+	triggers chan trigger
 
 	mu     sync.Mutex // protects stated
 	stated map[uint64]statement
@@ -53,13 +50,15 @@ type Monitor struct {
 
 // New returns a monitor that does nothing before Run.
 func New(opts Options) *Monitor {
-	return &Monitor{opts: opts, disconnected: make(chan string, 16), stated: make(map[uint64]statement)}
+	return &Monitor{opts: opts, triggers: make(chan trigger, 16), stated: make(map[uint64]statement)}
 }
 
 // Disconnected reports that the last Raft connection from a node has closed. It does not block.
-func (m *Monitor) Disconnected(node string) {
+func (m *Monitor) Disconnected(node string) { m.trigger(trigger{node: node}) }
+
+func (m *Monitor) trigger(t trigger) {
 	select {
-	case m.disconnected <- node:
+	case m.triggers <- t:
 	default: // the election timeout remains
 	}
 }
@@ -68,23 +67,32 @@ func (m *Monitor) Disconnected(node string) {
 func (m *Monitor) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
-	ended, active := make(chan string), make(map[string]bool)
+	// again has the nodes that are being checked, and whether a connection has closed since that began.
+	ended, again := make(chan string), make(map[string]bool)
+	start := func(node string) {
+		again[node] = false
+		work.Go(func() {
+			m.replace(ctx, node)
+			select {
+			case ended <- node:
+			case <-ctx.Done():
+			}
+		})
+	}
 	for {
 		select {
-		case node := <-m.disconnected:
-			if active[node] {
-				continue
+		case t := <-m.triggers:
+			if _, active := again[t.node]; !active {
+				start(t.node)
+			} else if !t.repeats {
+				again[t.node] = true
 			}
-			active[node] = true
-			work.Go(func() {
-				m.replace(ctx, node)
-				select {
-				case ended <- node:
-				case <-ctx.Done():
-				}
-			})
 		case node := <-ended:
-			delete(active, node)
+			if again[node] {
+				start(node)
+			} else {
+				delete(again, node)
+			}
 		case <-ctx.Done():
 			return
 		}
@@ -92,20 +100,20 @@ func (m *Monitor) Run(ctx context.Context) {
 }
 
 // replace polls the other nodes until the shards that a node led have new leaders. It gives up if the
-// node responds, if no quorum does, or after half an election timeout.
+// node responds, if no quorum does, or after an election timeout.
 func (m *Monitor) replace(ctx context.Context, node string) {
-	ctx, cancel := context.WithTimeout(ctx, m.opts.ElectionTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, m.opts.ElectionTimeout)
 	defer cancel()
 	leader := m.opts.Catalog.Node(node).GetReplicaId()
-	shards := slices.DeleteFunc(slices.Clone(m.opts.Replicas.All()), func(r *replica.Replica) bool {
-		known, _ := r.Leadership()
-		return leader == 0 || known.Leader != leader || !slices.Contains(r.Voters(), r.ID())
-	})
-	campaigns := make(map[uint64]campaign) // by shard
-	for wait := firstPause; len(shards) > 0; wait = min(2*wait, lastPause) {
+	elections := make(map[uint64]election) // by shard
+	for wait := firstPause; ; wait = min(2*wait, lastPause) {
+		shards := m.orphans(leader)
+		if len(shards) == 0 {
+			return
+		}
 		voters, began := shards[0].Voters(), time.Now()
 		responses := m.poll(ctx, node, voters)
-		patience := leastPatience + 2*time.Since(began)
+		roundTrip := time.Since(began)
 		if !responses[shards[0].ID()].GetLost() {
 			return
 		}
@@ -115,14 +123,16 @@ func (m *Monitor) replace(ctx context.Context, node string) {
 			return
 		}
 		for _, r := range shards {
-			term, ok := successor(r.Shard(), r.ID(), r.Voters(), responses)
+			own, latest, ok := successor(r.Shard(), r.ID(), r.Voters(), responses)
 			if !ok || !leaderless(r, leader) {
 				continue
 			}
-			if term, ok = campaigns[r.Shard()].next(term, time.Now(), patience); ok {
+			e := elections[r.Shard()].observe(latest, time.Now())
+			elections[r.Shard()] = e
+			known, _ := r.Leadership()
+			if term, due := e.due(own, known.Leader == leader && known.Term == latest, roundTrip, time.Now()); due {
 				m.opts.Log.Info().Str("leader", node).Uint64("shard", r.Shard()).Uint64("term", term).
 					Msg("a quorum has lost the leader; starting an election")
-				campaigns[r.Shard()] = campaign{term: term, began: time.Now()}
 				r.Succeed(leader, term)
 			}
 		}
@@ -130,18 +140,17 @@ func (m *Monitor) replace(ctx context.Context, node string) {
 			m.opts.Log.Info().Str("leader", node).Msg("lost the leader, and no other was elected early; the election timeout applies")
 			return
 		}
-		shards = slices.DeleteFunc(shards, func(r *replica.Replica) bool { return !leaderless(r, leader) })
 	}
 }
 
-// next returns the term after which the successor in a term campaigns now, if it should. With more than
-// three voters, two nodes that missed each other's responses can split the vote. Raft lets only a follower
-// campaign at once, so a candidate must first move to a later term.
-func (c campaign) next(term uint64, now time.Time, patience time.Duration) (uint64, bool) {
-	if c.began.IsZero() || term != c.term+1 { // not a candidate
-		return term, true
-	}
-	return term + 1, now.Sub(c.began) >= patience
+// orphans returns this node's voting replicas that follow a leader, or have known none for less than an
+// election timeout: an election that fails leaves all replicas without a leader.
+func (m *Monitor) orphans(leader uint64) []*replica.Replica {
+	return slices.DeleteFunc(slices.Clone(m.opts.Replicas.All()), func(r *replica.Replica) bool {
+		known, _ := r.Leadership()
+		orphan := known.Leader == leader || known.Leader == 0 && time.Since(r.LeaderLost()) < m.opts.ElectionTimeout
+		return leader == 0 || !orphan || !slices.Contains(r.Voters(), r.ID())
+	})
 }
 
 // leaderless reports whether a replica knows no leader other than a former one.

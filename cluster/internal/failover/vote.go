@@ -21,7 +21,7 @@ type statement struct {
 func (m *Monitor) Respond(ctx context.Context, leader string) *peerv1.PollResponse {
 	response := m.check(ctx, leader)
 	if response.GetLost() {
-		m.Disconnected(leader)
+		m.trigger(trigger{node: leader, repeats: true})
 	}
 	return response
 }
@@ -67,10 +67,10 @@ func (m *Monitor) position(r *replica.Replica) (*peerv1.LogPosition, error) {
 	return position, nil
 }
 
-// successor reports whether a replica should campaign in a shard, and in which term it is. That takes a
-// quorum of voters in the same term that have lost the leader, none of which has a more complete log.
+// successor reports whether a replica is the one to campaign in a shard, with its position and the latest
+// term. That takes a quorum of voters that have lost the leader, none of which has a more complete log.
 // The lowest replica ID breaks a tie.
-func successor(shard, self uint64, voters []uint64, responses map[uint64]*peerv1.PollResponse) (term uint64, ok bool) {
+func successor(shard, self uint64, voters []uint64, responses map[uint64]*peerv1.PollResponse) (own *peerv1.LogPosition, latest uint64, ok bool) {
 	positionOf := func(id uint64) *peerv1.LogPosition {
 		positions := responses[id].GetPositions()
 		if i := slices.IndexFunc(positions, func(p *peerv1.LogPosition) bool { return p.GetShardId() == shard }); i >= 0 {
@@ -80,22 +80,20 @@ func successor(shard, self uint64, voters []uint64, responses map[uint64]*peerv1
 	}
 	own, lost := positionOf(self), 0
 	if own == nil {
-		return 0, false
+		return nil, 0, false
 	}
 	for _, id := range voters {
 		other := positionOf(id)
-		switch {
-		case other == nil || other.GetTerm() < own.GetTerm():
+		if other == nil {
 			continue
-		case other.GetTerm() > own.GetTerm():
-			return 0, false // an election is under way
 		}
 		if cmp.Or(cmp.Compare(other.GetLastTerm(), own.GetLastTerm()), cmp.Compare(other.GetLastIndex(), own.GetLastIndex()), cmp.Compare(self, id)) > 0 {
-			return 0, false
+			return nil, 0, false
 		}
+		latest = max(latest, other.GetTerm())
 		lost++
 	}
-	return own.GetTerm(), lost >= quorum(voters)
+	return own, latest, lost >= quorum(voters)
 }
 
 func quorum(voters []uint64) int { return len(voters)/2 + 1 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/lni/dragonboat/v4"
 )
@@ -27,6 +28,13 @@ func (r *Replica) LogEnd() (LogEnd, error) {
 func (r *Replica) Voters() []uint64 {
 	replicas, _ := r.voters()
 	return slices.Collect(maps.Keys(replicas))
+}
+
+// LeaderLost returns when this replica last went from knowing a leader to knowing none, or the zero time.
+func (r *Replica) LeaderLost() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.lost
 }
 
 // Succeed makes this replica campaign at once, as if a leader had handed over to it. That skips the

@@ -38,6 +38,8 @@ type Replica struct {
 	mu struct {
 		sync.Mutex
 		leader Leadership
+		// lost is when leader last changed from a replica to none.
+		lost time.Time
 		// elections counts the terms with a leader that this replica has seen.
 		elections uint64
 		// moved is closed, and replaced, whenever leader changes.
@@ -101,6 +103,9 @@ func (r *Replica) leaderUpdated(info Leadership) {
 	defer r.mu.Unlock()
 	if info.Leader != 0 && info.Term != r.mu.leader.Term {
 		r.mu.elections++
+	}
+	if info.Leader == 0 && r.mu.leader.Leader != 0 {
+		r.mu.lost = time.Now()
 	}
 	r.mu.leader = info
 	close(r.mu.moved)
