@@ -4,8 +4,26 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"time"
 )
+
+// renewal is one attempt to renew a lease.
+type renewal interface {
+	// send returns when the service has responded. It may run beside that of other attempts.
+	send(ctx context.Context) error
+	// overdue reports that send takes long, so that the next attempt goes to another node.
+	overdue()
+	// finish completes a successful attempt after all others have ended, and returns the lease's TTL.
+	finish() (time.Duration, error)
+}
+
+// attempt is a renewal that the keeper has begun.
+type attempt struct {
+	renewal
+	sent stamp
+	err  error // of send
+}
 
 // keeper renews one lease until its deadline passes or the service reports that
 // the lease is gone. It does no networking itself.
@@ -13,16 +31,16 @@ type keeper struct {
 	deadline *deadline
 	ttl      time.Duration
 	log      *slog.Logger
-	// renew makes one attempt to renew the lease and returns its TTL.
-	renew func(ctx context.Context) (time.Duration, error)
+	prepare  func() renewal
+	failures backoff
 	// hurry triggers a renewal now, when it is doubtful that the lease exists.
 	hurry chan struct{}
 	// renewed is closed after the first renewal.
 	renewed chan struct{}
 }
 
-func newKeeper(d *deadline, ttl time.Duration, log *slog.Logger, renew func(context.Context) (time.Duration, error)) *keeper {
-	return &keeper{deadline: d, ttl: ttl, log: log, renew: renew, hurry: make(chan struct{}, 1), renewed: make(chan struct{})}
+func newKeeper(d *deadline, ttl time.Duration, log *slog.Logger, prepare func() renewal) *keeper {
+	return &keeper{deadline: d, ttl: ttl, log: log, prepare: prepare, hurry: make(chan struct{}, 1), renewed: make(chan struct{})}
 }
 
 // check triggers a renewal to find out whether the lease exists.
@@ -33,13 +51,11 @@ func (k *keeper) check() {
 	}
 }
 
-// run renews the lease a third of the TTL after it sent the last successful renewal. After a
-// failure it retries quickly, to find a node that answers in the remaining two thirds. It
-// ends with ctx, the deadline's context.
+// run renews the lease a third of the TTL after it sent the last successful renewal. It ends with ctx,
+// the deadline's context.
 func (k *keeper) run(ctx context.Context) {
 	timer := time.NewTimer(k.interval())
 	defer timer.Stop()
-	failures := backoff{}
 	for first := true; ; {
 		select {
 		case <-ctx.Done():
@@ -47,32 +63,85 @@ func (k *keeper) run(ctx context.Context) {
 		case <-timer.C:
 		case <-k.hurry:
 		}
-		// If this process was stopped, a renewal may still succeed after others
-		// have learned of the expiry, so check the clock first.
-		if k.deadline.passed() {
+		a := k.renew(ctx)
+		if a == nil {
 			return
 		}
-		sent := k.deadline.now()
-		ttl, err := k.once(ctx)
+		ttl, err := a.finish()
 		switch {
 		case err == nil:
-			failures.reset()
+			k.failures.reset()
 			k.ttl = ttl
-			if !k.deadline.extend(sent, ttl) {
+			if !k.deadline.extend(a.sent, ttl) {
 				return
 			}
 			if first {
 				close(k.renewed)
 				first = false
 			}
-			timer.Reset(k.interval() - time.Since(sent.monotonic)) // the timer's own clock; see suspendWatch
+			timer.Reset(k.interval() - time.Since(a.sent.monotonic)) // the timer's own clock; see suspendWatch
 		case ctx.Err() != nil, k.endIfGone(err):
 			return
 		default:
-			k.log.Warn("session: a renewal failed", "error", err, "left", k.deadline.left())
-			timer.Reset(min(failures.next(1), k.ttl/10))
+			timer.Reset(k.failed(err))
 		}
 	}
+}
+
+// renew makes attempts until one succeeds, and returns it, or nil if the session has ended. The next
+// attempt follows quickly after a failure, and after a fifth of the TTL without a response. The earlier
+// one then remains open, because the cluster may be slow rather than the node silent.
+func (k *keeper) renew(ctx context.Context) *attempt {
+	var open sync.WaitGroup
+	defer open.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended, next := make(chan *attempt), time.NewTimer(0)
+	defer next.Stop()
+	var awaited *attempt // the latest one, until it ends
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-next.C:
+			// If this process was stopped, a renewal may still succeed after others
+			// have learned of the expiry, so check the clock first.
+			if k.deadline.passed() {
+				return nil
+			}
+			if awaited != nil {
+				k.log.Warn("session: a renewal has no response yet", "left", k.deadline.left())
+				awaited.overdue()
+			}
+			a := &attempt{sent: k.deadline.now()} // before the grants are listed
+			a.renewal, awaited = k.prepare(), a
+			open.Go(func() {
+				a.err = a.send(ctx)
+				select {
+				case ended <- a:
+				case <-ctx.Done():
+				}
+			})
+			next.Reset(max(k.ttl/5, 20*time.Millisecond))
+		case a := <-ended:
+			if a.err == nil {
+				return a
+			}
+			if ctx.Err() != nil || k.endIfGone(a.err) {
+				return nil
+			}
+			if delay := k.failed(a.err); a == awaited {
+				awaited = nil
+				next.Reset(delay)
+			}
+		}
+	}
+}
+
+// failed logs an error and returns the pause before the next attempt.
+func (k *keeper) failed(err error) time.Duration {
+	k.log.Warn("session: a renewal failed", "error", err, "left", k.deadline.left())
+	return min(k.failures.next(1), k.ttl/10)
 }
 
 // endIfGone ends the session if err says that its lease no longer exists, and reports whether it
@@ -83,13 +152,6 @@ func (k *keeper) endIfGone(err error) bool {
 		k.deadline.stop(&Error{Reason: reasonSessionLost, Message: "the server has ended the session", cause: err})
 	}
 	return gone
-}
-
-// once limits an attempt so that several fit before hold-until.
-func (k *keeper) once(ctx context.Context) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, max(k.ttl/5, 20*time.Millisecond))
-	defer cancel()
-	return k.renew(ctx)
 }
 
 // interval returns the time to the next renewal, randomized to spread the

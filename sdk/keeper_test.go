@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/pause"
 )
 
 // fakeLease is the service's side of a keeper. It answers each renewal with the
@@ -14,14 +16,22 @@ import (
 type fakeLease struct {
 	ttl    time.Duration
 	answer func(ctx context.Context) error
+	// confirming is how long it takes to confirm the grants after a response.
+	confirming time.Duration
 
 	acked             atomic.Pointer[time.Time] // when the last acknowledged renewal was sent
-	asked             int
+	asked, overdues   int
 	longest, shortest time.Duration // between two renewals
 	last              time.Time
 }
 
-func (l *fakeLease) renew(ctx context.Context) (time.Duration, error) {
+// fakeRenewal is an attempt to renew a fakeLease.
+type fakeRenewal struct {
+	*fakeLease
+	sent time.Time
+}
+
+func (l *fakeLease) renew() renewal {
 	sent := time.Now()
 	if l.asked++; l.asked > 1 {
 		l.longest = max(l.longest, sent.Sub(l.last))
@@ -30,11 +40,16 @@ func (l *fakeLease) renew(ctx context.Context) (time.Duration, error) {
 		l.shortest = time.Hour
 	}
 	l.last = sent
-	if err := l.answer(ctx); err != nil {
-		return 0, err
-	}
-	l.acked.Store(&sent)
-	return l.ttl, nil
+	return fakeRenewal{l, sent}
+}
+
+func (r fakeRenewal) send(ctx context.Context) error { return r.answer(ctx) }
+func (r fakeRenewal) overdue()                       { r.overdues++ }
+
+func (r fakeRenewal) finish() (time.Duration, error) {
+	<-time.After(r.confirming)
+	r.acked.Store(&r.sent)
+	return r.ttl, nil
 }
 
 // keep runs a keeper until its lease ends, and returns the time that took.
@@ -133,6 +148,29 @@ func TestKeeperBridgesAFailover(t *testing.T) {
 	})
 }
 
+// On a slow disk, every commit may take longer than the keeper waits for one node.
+func TestKeeperOutlastsSlowCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		over := time.Now().Add(time.Minute)
+		l := &fakeLease{ttl: 10 * time.Second}
+		l.answer = func(ctx context.Context) error {
+			switch {
+			case !pause.For(ctx, 4*time.Second):
+				return unreachable
+			case time.Now().After(over):
+				return &Error{Reason: reasonLeaseNotFound}
+			}
+			return nil
+		}
+		if ended, cause := keep(t, l); ended.Before(over) || !isReason(cause, reasonSessionLost) {
+			t.Errorf("it ended %v early because of %v", over.Sub(ended), cause)
+		}
+		if l.overdues == 0 || l.asked > 50 {
+			t.Errorf("%d attempts, of which %d were overdue", l.asked, l.overdues)
+		}
+	})
+}
+
 func TestKeeperHurries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &fakeLease{ttl: time.Hour, answer: func(context.Context) error { return &Error{Reason: reasonLeaseNotFound} }}
@@ -151,7 +189,7 @@ func TestKeeperHurries(t *testing.T) {
 // Promise R7: the time that it takes to confirm many grants does not delay the next renewal.
 func TestKeeperCountsTheIntervalFromTheSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &fakeLease{ttl: 10 * time.Second}
+		l := &fakeLease{ttl: 10 * time.Second, confirming: 3 * time.Second}
 		last, renewals := time.Now(), 0
 		l.answer = func(context.Context) error {
 			if gap := time.Since(last); gap > l.ttl/3 {
@@ -160,11 +198,10 @@ func TestKeeperCountsTheIntervalFromTheSend(t *testing.T) {
 			if last, renewals = time.Now(), renewals+1; renewals == 10 {
 				return &Error{Reason: reasonLeaseNotFound}
 			}
-			<-time.After(3 * time.Second)
 			return nil
 		}
-		if _, cause := keep(t, l); !isReason(cause, reasonSessionLost) {
-			t.Errorf("cause %v", cause)
+		if _, cause := keep(t, l); !isReason(cause, reasonSessionLost) || l.overdues > 0 {
+			t.Errorf("cause %v, %d overdue attempts", cause, l.overdues)
 		}
 	})
 }

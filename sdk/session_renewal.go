@@ -1,0 +1,64 @@
+package conclave
+
+import (
+	"context"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/procedures"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+)
+
+// sessionRenewal is one attempt to renew a session's lease and confirm its grants.
+type sessionRenewal struct {
+	session  *Session
+	at       *node
+	asked    []belief
+	response *conclavev1.RenewLeaseResponse
+}
+
+func (s *Session) newRenewal() renewal {
+	s.renewals.begin()
+	return &sessionRenewal{session: s, at: s.client.endpoints.pick(), asked: s.grants.beliefs()}
+}
+
+func (r *sessionRenewal) send(ctx context.Context) (err error) {
+	check := each(r.asked[:min(len(r.asked), maxChecked)], belief.proto)
+	r.response, err = r.session.client.renewOnce(ctx, r.at, r.session.id, check)
+	return err
+}
+
+func (r *sessionRenewal) overdue() { r.session.client.endpoints.failOver(r.at) }
+
+// finish ends the session if another cluster has responded. That one may have its lease, and yet have
+// given what it holds to others: it was made from an older state.
+func (r *sessionRenewal) finish() (time.Duration, error) {
+	s, renewed := r.session, r.response
+	s.renewals.acknowledged(Revision(renewed.GetRevision()))
+	if s.cluster == 0 {
+		s.cluster = renewed.GetClusterId()
+	}
+	if renewed.GetClusterId() != 0 && renewed.GetClusterId() != s.cluster {
+		s.client.lapsed.add(s.id, s.card)
+		return 0, &Error{Reason: reasonLeaseNotFound, Message: "the cluster in which the session was opened has been replaced by another one"}
+	}
+	return renewed.GetTtl().AsDuration(), s.confirmRenewal(r.asked, renewed.GetChecked())
+}
+
+// renewOnce makes one attempt to renew a lease. It shares the stream of the waits,
+// where it does not queue behind calls.
+func (c *Client) renewOnce(ctx context.Context, at *node, id LeaseID, check []*conclavev1.Grant) (*conclavev1.RenewLeaseResponse, error) {
+	res, err := callNode(ctx, c, at, at.long.Services, reattach, procedures.RenewLease, false, &conclavev1.RenewLeaseRequest{
+		Namespace: c.namespaceAddress(),
+		LeaseId:   int64(id),
+		Check:     check,
+	})
+	if err != nil {
+		e := fromWire(err)
+		if ctx.Err() == nil && e.retryable() && e.retryOtherNode() {
+			c.endpoints.failOver(at)
+		}
+		return nil, e
+	}
+	c.answered()
+	return res, nil
+}
