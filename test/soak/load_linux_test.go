@@ -29,14 +29,18 @@ func (s *soak) startLoads() {
 // every repeats a step with a pause until the run ends. Any error fails the test.
 func (s *soak) every(name string, interval time.Duration, step func(i int) error) {
 	s.running.Go(func() {
-		i := 0
+		i, longest, at := 0, time.Duration(0), time.Time{}
 		for ; pause.For(s.ctx, interval); i++ {
+			began := time.Now()
 			if err := step(i); err != nil && s.ctx.Err() == nil {
 				s.t.Errorf("%s: %v", name, err)
 				return
 			}
+			if took := time.Since(began); took > longest {
+				longest, at = took, began
+			}
 		}
-		s.t.Logf("%s: %d times", name, i)
+		s.t.Logf("%s: %d times, the longest for %s from %s", name, i, longest.Round(time.Millisecond), at.UTC().Format(time.TimeOnly))
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -74,7 +75,7 @@ func TestSoak(t *testing.T) {
 // holdLocks takes locks in sessions with the default TTL, which must last until the end.
 func (s *soak) holdLocks() (held []*conclave.Hold) {
 	for _, port := range profile.Ports() {
-		c := s.Client(s.t, port, profile.Lock)
+		c := s.loggingClient(port, profile.Lock)
 		for range 100 {
 			hold, err := s.session(c).Mutex(fmt.Sprint("held/", len(held))).Lock(s.ctx)
 			if err != nil {
@@ -84,6 +85,21 @@ func (s *soak) holdLocks() (held []*conclave.Hold) {
 		}
 	}
 	return held
+}
+
+// loggingClient returns a client whose warnings, such as failed renewals, go to the test's log.
+func (s *soak) loggingClient(port profile.Port, tasks ...profile.Task) *conclave.Client {
+	user, err := s.User(s.ctx, tasks...)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	log := slog.New(slog.NewTextHandler(s.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+	c, err := s.Dial(s.ctx, port, user, conclave.WithLogger(log.With("port", port)))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { _ = c.Close() }) // the test may have failed with a node stopped
+	return c
 }
 
 // checkHeld ends the run at the first lost lock, so that the nodes' logs end with its cause.
