@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -128,16 +129,21 @@ func (m *Monitor) replace(ctx context.Context, node string) {
 				continue
 			}
 			e := elections[r.Shard()].observe(latest, time.Now())
-			elections[r.Shard()] = e
 			known, _ := r.Leadership()
 			if term, due := e.due(own, known.Leader == leader && known.Term == latest, roundTrip, time.Now()); due {
-				m.opts.Log.Info().Str("leader", node).Uint64("shard", r.Shard()).Uint64("term", term).
-					Msg("a quorum has lost the leader; starting an election")
+				if !e.logged {
+					m.opts.Log.Info().Str("leader", node).Uint64("shard", r.Shard()).Uint64("term", term).
+						Msg("a quorum has lost the leader; starting an election")
+				}
+				e.logged = true
 				r.Succeed(leader, term)
 			}
+			elections[r.Shard()] = e
 		}
 		if !pause.For(ctx, wait) {
-			m.opts.Log.Info().Str("leader", node).Msg("lost the leader, and no other was elected early; the election timeout applies")
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				m.opts.Log.Info().Str("leader", node).Msg("lost the leader, and no other was elected early; the election timeout applies")
+			}
 			return
 		}
 	}
