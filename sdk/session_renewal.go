@@ -21,7 +21,11 @@ func (s *Session) newRenewal() renewal {
 	return &sessionRenewal{session: s, at: s.client.endpoints.pick(), asked: s.grants.beliefs()}
 }
 
+// send has hold-until as its deadline. A node without a leader would otherwise keep the request, and
+// later renew the lease of a session that has been given up.
 func (r *sessionRenewal) send(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.session.deadline.left())
+	defer cancel()
 	check := each(r.asked[:min(len(r.asked), maxChecked)], belief.proto)
 	r.response, err = r.session.client.renewOnce(ctx, r.at, r.session.id, check)
 	return err

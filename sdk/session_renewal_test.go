@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"path"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,8 +17,13 @@ func TestSessionOutlastsSlowRenewals(t *testing.T) {
 	renewsAfter := func(delay time.Duration) http.Handler {
 		node := (&fakeNode{}).handler()
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if path.Base(r.URL.Path) == "RenewLease" && !pause.For(r.Context(), delay) {
-				broken()
+			if path.Base(r.URL.Path) == "RenewLease" {
+				if ms, _ := strconv.ParseInt(r.Header.Get("Connect-Timeout-Ms"), 10, 64); ms == 0 || ms > ttlDefault.Milliseconds() {
+					t.Errorf("a node may keep a renewal for %d ms", ms)
+				}
+				if !pause.For(r.Context(), delay) {
+					broken()
+				}
 			}
 			node.ServeHTTP(w, r)
 		})
