@@ -47,7 +47,7 @@ func wallClock(ctx context.Context, s *Scene) error {
 	if err := s.moveHands(ctx, hands); err != nil {
 		return err
 	}
-	return s.revive(ctx, s.free()...)
+	return s.reviveFree(ctx)
 }
 
 // hand takes hold of a node's clock: nil when another injection has the node.

@@ -167,6 +167,7 @@ func soup(ctx context.Context, s *Scene) error {
 	outcomes := make(chan outcome, len(kinds))
 	for _, kind := range kinds {
 		part := *s
+		part.concurrent = true
 		part.Rand = rand.New(rand.NewPCG(s.Rand.Uint64(), s.Rand.Uint64()))
 		go func() {
 			err := kind(ctx, &part)
@@ -181,5 +182,8 @@ func soup(ctx context.Context, s *Scene) error {
 			failed = fmt.Errorf("in the soup: %w", o.err)
 		}
 	}
-	return failed
+	if failed != nil {
+		return failed
+	}
+	return s.reviveFree(ctx)
 }

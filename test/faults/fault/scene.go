@@ -38,6 +38,8 @@ type Scene struct {
 
 	target string
 	parts  int // injections of the scenes that this one is made of
+	// concurrent is set for a scene that is such a part.
+	concurrent bool
 }
 
 // errNothing says that there was nobody to do harm to at the moment.
@@ -173,6 +175,15 @@ func (s *Scene) revive(ctx context.Context, nodes ...*rig.Node) error {
 		}
 	}
 	return nil
+}
+
+// reviveFree revives the nodes that no injection has taken. A concurrent scene leaves that to the one
+// that it is part of, because another part may take and kill a node at any moment.
+func (s *Scene) reviveFree(ctx context.Context) error {
+	if s.concurrent {
+		return nil
+	}
+	return s.revive(ctx, s.free()...)
 }
 
 func ended(n *rig.Node) bool {
