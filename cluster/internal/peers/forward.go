@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"errors"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -202,6 +203,7 @@ func (f *forwarder) send(ctx context.Context, stream *peerStream, greeted, parti
 
 // next returns a message with queued commands, nil if there are none.
 func (f *forwarder) next() *peerv1.ProposeRequest {
+	runtime.Gosched() // on a busy node, callers that are ready add their commands first
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	request := &peerv1.ProposeRequest{}

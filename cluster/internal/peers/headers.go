@@ -5,10 +5,12 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"connectrpc.com/connect"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )
 
 // The headers that identify the sending node.
@@ -86,6 +88,9 @@ func (t *introducing) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	for name, values := range t.header {
 		r.Header[name] = values
+	}
+	if r.Body != nil && strings.HasSuffix(r.URL.Path, peerv1connect.PeerServiceProposeProcedure) {
+		r.Body = &wholeMessages{ReadCloser: r.Body}
 	}
 	return t.next.RoundTrip(r)
 }
