@@ -85,7 +85,7 @@ func (s conclaveClient) Swap(ctx context.Context, key, other, value string, revi
 		return 0, err
 	}
 	if !res.Succeeded {
-		return 0, errConflict
+		return 0, ErrConflict
 	}
 	return int64(res.Revision), nil
 }

@@ -68,8 +68,9 @@ func (Etcd) Dial(_ context.Context, endpoints []string) (Client, error) {
 }
 
 var (
-	errNoKey    = errors.New("the key does not exist")
-	errConflict = errors.New("somebody else wrote the key")
+	errNoKey = errors.New("the key does not exist")
+	// ErrConflict is the error of a write whose compare failed.
+	ErrConflict = errors.New("somebody else wrote the key")
 )
 
 type etcdClient struct{ c *clientv3.Client }
@@ -111,7 +112,7 @@ func (e etcdClient) Swap(ctx context.Context, key, other, value string, revision
 		return 0, err
 	}
 	if !res.Succeeded {
-		return 0, errConflict
+		return 0, ErrConflict
 	}
 	return res.Header.Revision, nil
 }

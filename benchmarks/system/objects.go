@@ -30,7 +30,7 @@ func (e etcdClient) Store(ctx context.Context, key, value string, revision int64
 		return 0, err
 	}
 	if !response.Succeeded {
-		return 0, errConflict
+		return 0, ErrConflict
 	}
 	return response.Header.Revision, nil
 }

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 const (
 	objects      = 50_000
+	conflicts    = 15_000
 	objectBytes  = 3000
 	objectPrefix = "/registry/pods/"
 	listPage     = 500
@@ -27,6 +29,7 @@ func kubernetes() Workload {
 		Goals: []Goal{
 			ratioUpTo(extra("create_ms", "create", "ms"), 0.7),
 			ratioUpTo(extra("update_ms", "update", "ms"), 0.7),
+			shown(extra("conflict_ms", "write whose compare fails", "ms")),
 			ratioUpTo(extra("list_ms", "list in pages of 500", "ms"), 0.5),
 			ratioUpTo(extra("list_during_writes_ms", "list during writes", "ms"), 0.5),
 			ratioUpTo(extra("keys_ms", "list keys only", "ms"), 1),
@@ -34,7 +37,7 @@ func kubernetes() Workload {
 			ratioUpTo(resident, 1),
 		},
 		Note: "64 callers create the objects by compare-and-put, in random key order, and update half of them. Both figures are " +
-			"elapsed time per object. Each read is the median of three, first the counts and last the lists. " +
+			"elapsed time per object. A write whose compare fails is replicated but not stored. Each read is the median of three, first the counts and last the lists. " +
 			"During the last lists, 500 objects a second are updated. Memory is the sum over the nodes.",
 	}
 }
@@ -84,8 +87,30 @@ func runKubernetes(ctx context.Context, b *Bench) error {
 	if err != nil {
 		return err
 	}
-	defer inBackground(ctx, usualRate, func(n int) { b.Fail(store(ctx, objects-1-n%objects)) })()
-	return b.timeRead(ctx, "list_during_writes_ms", list)
+	stop := inBackground(ctx, usualRate, func(n int) { b.Fail(store(ctx, objects-1-n%objects)) })
+	err = b.timeRead(ctx, "list_during_writes_ms", list)
+	stop()
+	if err != nil {
+		return err
+	}
+	return b.timeConflicts(ctx, client)
+}
+
+// timeConflicts records how long a write takes whose compare fails, because its key does not exist.
+func (b *Bench) timeConflicts(ctx context.Context, client system.Objects) error {
+	if _, err := b.settle(ctx); err != nil {
+		return err
+	}
+	began := time.Now()
+	err := parallel(ctx, conflicts, func(ctx context.Context, i int) error {
+		_, err := client.Store(ctx, objectKey(objects+i), valueOf(objectBytes), 1)
+		if errors.Is(err, system.ErrConflict) {
+			return nil
+		}
+		return cmp.Or(err, errors.New("a compare with a missing key succeeded"))
+	})
+	b.Extra["conflict_ms"] = time.Since(began).Seconds() * 1000 / conflicts
+	return err
 }
 
 // timeRead records how long a read of all objects takes.
