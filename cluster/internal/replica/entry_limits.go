@@ -7,19 +7,39 @@ import _ "unsafe" // for go:linkname
 // holds several copies.
 const maxEntriesBytes = 4 << 20
 
-// Dragonboat reads these two settings only from a file in the working directory, when the program
+// Dragonboat allocates a new slice for its unapplied entries whenever it has applied nearly all, which
+// is after most commits. With its default capacity of 512 entries, that is over a third of what a
+// lightly loaded node allocates. The slice grows as needed, and is replaced below minFreeEntries.
+const (
+	entriesCapacity = 16
+	minFreeEntries  = 2
+)
+
+// Dragonboat reads these settings only from a file in the working directory, when the program
 // starts. They apply to the whole process. TestEntryLimits checks that they still exist.
 var (
 	//go:linkname maxReplicateBytes github.com/lni/dragonboat/v4/internal/raft.maxEntrySize
 	maxReplicateBytes uint64
 	//go:linkname maxApplyBytes github.com/lni/dragonboat/v4/internal/raft.maxEntriesToApplySize
 	maxApplyBytes uint64
+	//go:linkname entrySliceSize github.com/lni/dragonboat/v4/internal/raft.entrySliceSize
+	entrySliceSize uint64
+	//go:linkname minEntrySliceSize github.com/lni/dragonboat/v4/internal/raft.minEntrySliceSize
+	minEntrySliceSize uint64
 )
 
-// defaultEntryLimits has the values that Dragonboat gave them.
-var defaultEntryLimits [2]uint64
+// entryLimits has each variable, the value that it gets, and the one that Dragonboat gave it.
+var entryLimits = []struct {
+	variable        *uint64
+	value, original uint64
+}{
+	{variable: &maxReplicateBytes, value: maxEntriesBytes}, {variable: &maxApplyBytes, value: maxEntriesBytes},
+	{variable: &entrySliceSize, value: entriesCapacity}, {variable: &minEntrySliceSize, value: minFreeEntries},
+}
 
 func init() {
-	defaultEntryLimits = [...]uint64{maxReplicateBytes, maxApplyBytes}
-	maxReplicateBytes, maxApplyBytes = maxEntriesBytes, maxEntriesBytes
+	for i := range entryLimits {
+		limit := &entryLimits[i]
+		limit.original, *limit.variable = *limit.variable, limit.value
+	}
 }
