@@ -59,7 +59,8 @@ func pace(p pacer) {
 // percent records a collection, and returns GOGC for the next one.
 func (p *pacer) percent(heap heapStats, now time.Time) int {
 	elapsed := max(now.Sub(p.at), time.Millisecond)
-	perInterval := uint64(float64(heap.allocated-p.allocated) * float64(gcInterval) / float64(elapsed))
+	// A short burst, as at startup, predicts little. So the headroom at most doubles each time.
+	perInterval := uint64(float64(heap.allocated-p.allocated) * min(2, float64(gcInterval)/float64(elapsed)))
 	p.at, p.allocated = now, heap.allocated
 	headroom := max(min(perInterval, p.most), heap.scanned, minHeadroom)
 	// The runtime also scales its minimum heap of 4 MiB by the percentage.

@@ -30,6 +30,13 @@ func TestHeadroom(t *testing.T) {
 	}
 }
 
+func TestBurstOnlyDoublesTheHeadroom(t *testing.T) {
+	p := pacer{most: 32 * mib, at: time.Unix(0, 0)}
+	if got := p.percent(heapStats{base: 8 * mib, allocated: 4 * mib}, p.at.Add(10*time.Millisecond)); got != 100 {
+		t.Errorf("got %d%%, want 100%%", got)
+	}
+}
+
 // GOGC is adapted after each collection.
 func TestTuneGC(t *testing.T) {
 	t.Setenv("GOGC", "")
