@@ -47,8 +47,18 @@ var (
 	etcdCommitted = etcdDesc("server_proposals_committed_total", "Index of the last log entry that this node knows to be committed.")
 	etcdSize      = etcdDesc("mvcc_db_total_size_in_bytes", "Size of the state on this node's disk.")
 	etcdInUse     = etcdDesc("mvcc_db_total_size_in_use_in_bytes", "Size of the state on this node's disk, excluding deleted records that defragmentation would reclaim.")
-	etcdQuota     = etcdDesc("server_quota_backend_bytes", "Quota for the state on this node's disk, if one is set.")
+	etcdQuota     = etcdDesc("server_quota_backend_bytes", "Quota for the state on this node's disk. Without one, the size at which the disk is full.")
 	etcdVersion   = etcdDesc("server_version", "Version of the etcd API that is served.", "server_version")
+
+	etcdClusterVersion = etcdDesc("cluster_version", "Version of the etcd API that the cluster serves.", "cluster_version")
+	etcdID             = etcdDesc("server_id", "This node's member ID.", "server_id")
+	etcdPending        = etcdDesc("server_proposals_pending", "Commands submitted through this node that have no outcome yet.")
+	etcdFailed         = etcdDesc("server_proposals_failed_total", "Commands submitted through this node that ended without a result.")
+	etcdApplies        = etcdDesc("disk_backend_commit_duration_seconds", "Time to apply a batch of log entries and commit it to the store.")
+	etcdPuts           = etcdDesc("mvcc_put_total", "Puts that this node has applied.")
+	etcdDeletes        = etcdDesc("mvcc_delete_total", "Deletes that this node has applied.")
+	etcdRanges         = etcdDesc("mvcc_range_total", "Reads of keys that this node has executed.")
+	etcdTxns           = etcdDesc("mvcc_txn_total", "Transactions that this node has executed.")
 )
 
 // Describe implements prometheus.Collector.
@@ -56,6 +66,7 @@ func (m etcdMetrics) Describe(descs chan<- *prometheus.Desc) {
 	m.syncs.Describe(descs)
 	for _, desc := range []*prometheus.Desc{
 		etcdHasLeader, etcdIsLeader, etcdIsLearner, etcdChanges, etcdApplied, etcdCommitted, etcdSize, etcdInUse, etcdQuota, etcdVersion,
+		etcdClusterVersion, etcdID, etcdPending, etcdFailed, etcdApplies, etcdPuts, etcdDeletes, etcdRanges, etcdTxns,
 	} {
 		descs <- desc
 	}
@@ -73,9 +84,15 @@ func (m etcdMetrics) Collect(metrics chan<- prometheus.Metric) {
 	is(etcdSize, prometheus.GaugeValue, float64(size))
 	is(etcdInUse, prometheus.GaugeValue, float64(max(0, size-m.node.cluster.DeletedBytes())))
 	is(etcdVersion, prometheus.GaugeValue, 1, etcd.Version)
-	if m.settings.QuotaBackendBytes > 0 {
-		is(etcdQuota, prometheus.GaugeValue, float64(m.settings.QuotaBackendBytes))
+	is(etcdClusterVersion, prometheus.GaugeValue, 1, etcd.Versions()["etcdcluster"])
+	is(etcdID, prometheus.GaugeValue, 1, memberLabel(status.ClusterID, status.ReplicaID))
+	if quota, ok := m.quota(size); ok {
+		is(etcdQuota, prometheus.GaugeValue, float64(quota))
 	}
+	counters := m.node.cluster.Stats()
+	is(etcdPending, prometheus.GaugeValue, float64(counters.Proposals.Pending.Load()))
+	is(etcdFailed, prometheus.CounterValue, float64(counters.Proposals.Failed.Load()))
+	metrics <- histogram(etcdApplies, counters.Applies)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	where, err := m.node.cluster.Namespace(ctx, m.settings.EtcdNamespace)
@@ -91,6 +108,21 @@ func (m etcdMetrics) Collect(metrics chan<- prometheus.Metric) {
 		is(etcdIsLeader, prometheus.GaugeValue, truth(s.IsLeader))
 		is(etcdChanges, prometheus.CounterValue, float64(s.Elections))
 		is(etcdApplied, prometheus.GaugeValue, float64(s.Applied))
-		is(etcdCommitted, prometheus.GaugeValue, float64(s.Applied))
+		is(etcdCommitted, prometheus.GaugeValue, float64(s.Committed))
 	}
+	if operations := counters.Operations[where.Shard]; operations != nil {
+		is(etcdPuts, prometheus.CounterValue, float64(operations.Puts.Load()))
+		is(etcdDeletes, prometheus.CounterValue, float64(operations.Deletes.Load()))
+		is(etcdRanges, prometheus.CounterValue, float64(operations.Ranges.Load()))
+		is(etcdTxns, prometheus.CounterValue, float64(operations.Txns.Load()))
+	}
+}
+
+// quota returns the size of the state from which writes are rejected, given its current size.
+func (m etcdMetrics) quota(size int64) (bytes int64, ok bool) {
+	if m.settings.QuotaBackendBytes > 0 {
+		return m.settings.QuotaBackendBytes, true
+	}
+	room := m.node.cluster.DiskRoom()
+	return max(1, size+max(0, room.Free-room.Least)), room.Least > 0
 }

@@ -38,7 +38,7 @@ func TestMonitoringPageListsAllMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, metrics := get(t, n.URLs()[0]+"/metrics")
-	const name = `((?:conclave|etcd)_\w*[a-z])`
+	const name = `((?:conclave|etcd|grpc_server)_\w*[a-z])`
 	exported := submatches(`(?m)^# TYPE `+name+` `, metrics)
 	var listed []string
 	for _, cell := range submatches(`(?m)^\| (.*?) \|`, string(page)) { // first columns

@@ -156,7 +156,8 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		return clients, errors.Join(err, n.cluster.Stop(ctx))
 	}
 	registry := newRegistry(n)
-	registry.MustRegister(newEtcdMetrics(n, &opts.Settings))
+	registry.MustRegister(newEtcdMetrics(n, &opts.Settings), peerMetrics{n.cluster})
+	registry.MustRegister(n.etcd.api.Collectors()...)
 	for kind, port := range map[string]*secure.Port{"clients": n.secure, "peers": settings.Secure} {
 		if port != nil {
 			registry.MustRegister(certificateMetric(kind, port))

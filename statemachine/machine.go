@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/stats"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -31,6 +32,8 @@ type Machine struct {
 	prepared preparedViews
 	ahead    ahead
 	counts   mvcc.Counts
+	// operations is for metrics, and no part of the state.
+	operations stats.Operations
 	// historyEvents is how many events a watcher reads from disk in one go.
 	historyEvents int
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/stats"
 )
 
 // errChunkRejected means that Dragonboat rejects the rest of a snapshot. It logs the
@@ -40,15 +42,16 @@ func (t *Transport) serve(conn net.Conn, identified func()) {
 
 // receive passes frames to Dragonboat until the connection or a frame is bad.
 func (t *Transport) receive(conn net.Conn, peer Hello) error {
-	frames := newFrameReader(conn)
+	frames, traffic := newFrameReader(conn), t.mux.Traffic(peer.Name)
 	var order chunkOrder
 	for {
 		kind, payload, err := frames.next()
 		if err != nil {
 			return err
 		}
+		traffic.ReceivedBytes.Add(int64(len(payload)))
 		if kind == batchFrame {
-			err = t.receiveBatch(payload, peer)
+			err = t.receiveBatch(payload, peer, &traffic.RoundTrips)
 		} else {
 			err = t.receiveChunk(payload, &order)
 		}
@@ -60,7 +63,7 @@ func (t *Transport) receive(conn net.Conn, peer Hello) error {
 
 // receiveBatch delivers a batch. Dragonboat learns replicas' addresses from
 // SourceAddress, so it is cleared unless it is the peer's own.
-func (t *Transport) receiveBatch(payload []byte, peer Hello) error {
+func (t *Transport) receiveBatch(payload []byte, peer Hello, samples *stats.Durations) error {
 	batch, err := decodeBatch(payload)
 	if err != nil {
 		return err
@@ -68,7 +71,7 @@ func (t *Transport) receiveBatch(payload []byte, peer Hello) error {
 	if name, known := t.cfg.Registry.name(batch.SourceAddress); !known || name != peer.Name {
 		batch.SourceAddress = ""
 	}
-	t.mux.trips.received(batch.Requests)
+	t.mux.trips.received(batch.Requests, samples)
 	t.onBatch(batch)
 	return nil
 }

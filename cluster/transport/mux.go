@@ -32,6 +32,7 @@ type Mux struct {
 
 	listeners []net.Listener
 	trips     roundTrips
+	traffic   sync.Map // of *stats.Peer, by node name
 
 	mu struct {
 		sync.Mutex

@@ -9,6 +9,8 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"github.com/conclavehq/conclave/internal/stats"
 )
 
 // dialTimeout bounds connecting and the handshake together.
@@ -70,12 +72,14 @@ func (t *Transport) dial(ctx context.Context, target string) (*peerConn, error) 
 	if !t.enter() {
 		return nil, net.ErrClosed
 	}
+	traffic := t.mux.Traffic(names[0])
 	life, end := context.WithCancel(ctx)
 	unhook := context.AfterFunc(t.ctx, end)
 	giveUp := func(err error) (*peerConn, error) {
 		unhook()
 		end()
 		t.wg.Done()
+		traffic.Failures.Add(1)
 		t.cfg.Registry.unreachable(target)
 		return nil, fmt.Errorf("transport: peer %s: %w", addr, err)
 	}
@@ -95,7 +99,7 @@ func (t *Transport) dial(ctx context.Context, target string) (*peerConn, error) 
 	}
 	_ = conn.SetDeadline(time.Time{})
 
-	c := &peerConn{conn: conn, life: life, end: end, pace: t.pace}
+	c := &peerConn{conn: conn, life: life, end: end, pace: t.pace, traffic: traffic}
 	go func() {
 		defer t.wg.Done()
 		defer unhook()
@@ -113,6 +117,8 @@ type peerConn struct {
 	end  context.CancelFunc // closes conn
 	pace *pacer
 	buf  []byte
+
+	traffic *stats.Peer
 }
 
 // watch closes the connection when the peer does. The accepting side never sends, so
@@ -162,7 +168,9 @@ func (c *peerConn) send(kind frameKind, size int, marshalTo func([]byte) (int, e
 		c.buf = nil
 	}
 	if err := writeFrame(c.conn, b); err != nil {
+		c.traffic.Failures.Add(1)
 		return errors.Join(err, c.life.Err())
 	}
+	c.traffic.SentBytes.Add(int64(n))
 	return nil
 }

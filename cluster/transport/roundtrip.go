@@ -9,6 +9,7 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/conclavehq/conclave/internal/pipelining"
+	"github.com/conclavehq/conclave/internal/stats"
 )
 
 const (
@@ -76,24 +77,27 @@ func (r *roundTrips) heartbeat(m *pb.Message, now time.Time) {
 	f.timed, f.sent = pb.SystemCtx{Low: m.Hint, High: m.HintHigh}, now
 }
 
-// received takes the samples from the heartbeat responses among messages.
-func (r *roundTrips) received(messages []pb.Message) {
+// received takes the samples from the heartbeat responses among messages, and also adds them to samples.
+func (r *roundTrips) received(messages []pb.Message, samples *stats.Durations) {
 	for i := range messages {
-		if messages[i].Type == pb.HeartbeatResp {
-			r.response(&messages[i], time.Now())
+		if messages[i].Type != pb.HeartbeatResp {
+			continue
+		}
+		if sample, ok := r.response(&messages[i], time.Now()); ok {
+			samples.Observe(sample)
 		}
 	}
 }
 
-func (r *roundTrips) response(m *pb.Message, now time.Time) {
+func (r *roundTrips) response(m *pb.Message, now time.Time) (sample time.Duration, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := r.followers[link{m.ShardID, m.From}]
 	if f == nil || f.timed != (pb.SystemCtx{Low: m.Hint, High: m.HintHigh}) || !f.answered.Before(f.sent) {
-		return
+		return 0, false
 	}
-	f.answered = now
-	f.roundTrip.Observe(now, now.Sub(f.sent))
+	f.answered, sample = now, now.Sub(f.sent)
+	f.roundTrip.Observe(now, sample)
 
 	shortest := make(map[uint64]time.Duration) // by replica; all shards share a connection
 	for l, f := range r.followers {
@@ -112,4 +116,5 @@ func (r *roundTrips) response(m *pb.Message, now time.Time) {
 	if slices.Sort(trips); len(trips) > 0 {
 		r.quorum.Store(int64(trips[(len(trips)-1)/2]))
 	}
+	return sample, true
 }

@@ -26,7 +26,7 @@ func (s *Server) Mount(mux *http.ServeMux) {
 		connect.WithReadMaxBytes(s.config.Tuning.maxMessageBytes()),
 		connect.WithSendMaxBytes(math.MaxInt32),
 		connect.WithInterceptors(connectEdge{s}),
-		connect.WithCodec(wire.Binary{}),
+		connect.WithCodec(countingCodec{metrics: s.metrics}),
 		connect.WithCodec(wire.JSON{ContentType: "json", IgnoreUnknown: true}),
 		connect.WithCodec(wire.JSON{ContentType: "json; charset=utf-8", IgnoreUnknown: true}),
 	}
@@ -122,7 +122,8 @@ var _ connect.Interceptor = connectEdge{}
 
 // WrapUnary admits a call and translates its error.
 func (e connectEdge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
+	return func(ctx context.Context, req connect.AnyRequest) (_ connect.AnyResponse, err error) {
+		defer e.server.metrics.begin(req.Spec().Procedure).end(&err)
 		done, err := e.server.open.call(req.Spec().Procedure, req.Any())
 		if err != nil {
 			return nil, connectError(err)
@@ -139,7 +140,8 @@ func (e connectEdge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 
 // WrapStreamingHandler admits a stream and translates its error.
 func (e connectEdge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+	return func(ctx context.Context, conn connect.StreamingHandlerConn) (err error) {
+		defer e.server.metrics.begin(conn.Spec().Procedure).end(&err)
 		done, err := e.server.open.stream(conn.Spec().Procedure)
 		if err != nil {
 			return connectError(err)

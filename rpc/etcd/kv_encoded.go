@@ -32,13 +32,28 @@ func (s *Server) rangeEncoded(ctx context.Context, req *pb.RangeRequest) (any, e
 	return &encodedRange{rest: rest, chunks: chunks}, nil
 }
 
-// codec is grpc-go's protobuf codec, extended by encodedRange.
-type codec struct{ encoding.CodecV2 }
+// codec is grpc-go's protobuf codec, extended by encodedRange. It counts the bytes.
+type codec struct {
+	encoding.CodecV2
+	metrics *metrics
+}
 
-func newCodec() codec { return codec{encoding.GetCodecV2(proto.Name)} }
+func newCodec(m *metrics) codec { return codec{encoding.GetCodecV2(proto.Name), m} }
+
+// Unmarshal decodes a message.
+func (c codec) Unmarshal(data mem.BufferSlice, message any) error {
+	c.metrics.received.Add(float64(data.Len()))
+	return c.CodecV2.Unmarshal(data, message)
+}
 
 // Marshal encodes a message. The chunks of an encodedRange are released when they have been sent.
 func (c codec) Marshal(message any) (mem.BufferSlice, error) {
+	out, err := c.marshal(message)
+	c.metrics.sent.Add(float64(out.Len()))
+	return out, err
+}
+
+func (c codec) marshal(message any) (mem.BufferSlice, error) {
 	response, ok := message.(*encodedRange)
 	if !ok {
 		return c.CodecV2.Marshal(message)

@@ -37,10 +37,9 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 		size, deleted = m.config.Size()
 	}
 	res := &pb.StatusResponse{
-		Header:  header,
-		Version: Version,
-		Leader:  m.cluster.Standing(where.Shard).LeaderID,
-		// This node knows only its applied index to be committed.
+		Header:           header,
+		Version:          Version,
+		Leader:           m.cluster.Standing(where.Shard).LeaderID,
 		RaftIndex:        state.GetAppliedIndex(),
 		RaftAppliedIndex: state.GetAppliedIndex(),
 		RaftTerm:         header.GetRaftTerm(),
@@ -50,6 +49,11 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 		StorageVersion:   clusterVersion,
 		IsLearner:        m.cluster.Status().IsLearner(),
 		DowngradeInfo:    &pb.DowngradeInfo{},
+	}
+	for _, shard := range m.cluster.Status().Shards {
+		if shard.Shard == where.Shard {
+			res.RaftIndex = max(res.GetRaftIndex(), shard.Committed)
+		}
 	}
 	if res.GetLeader() == 0 {
 		res.Errors = append(res.Errors, status.Convert(rpctypes.ErrGRPCNoLeader).Message())

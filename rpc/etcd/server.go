@@ -58,6 +58,7 @@ type Server struct {
 	native   *grpc.Server
 	gateway  gateway
 	open     inProgress
+	metrics  *metrics
 	ports    sync.Map // the numbers of the ports that Serve serves
 	// web is the server that Serve was given, which has the native API.
 	web atomic.Pointer[http.Server]
@@ -75,11 +76,14 @@ func New(config Config) (*Server, error) {
 		config.Scratch = func(int64) (string, error) { return os.MkdirTemp("", "conclave-snapshot-") }
 	}
 	config.Tuning.fill()
-	s := &Server{config: config, cluster: config.Cluster, open: newInProgress(config.Limits)}
+	s := &Server{config: config, cluster: config.Cluster, open: newInProgress(config.Limits), metrics: newMetrics()}
 	s.draining, s.drain = context.WithCancel(context.Background())
 	s.leaders = leaders.New(s.cluster, true)
 	s.looking.Go(func() { s.leaders.Run(s.draining) })
 	s.native = s.newNative()
+	for _, service := range s.Services() {
+		s.metrics.addMethods(service, s.native.GetServiceInfo()[service].Methods)
+	}
 	var err error
 	if s.gateway, err = newGateway(s.native, s.mark, config.Tuning.maxMessageBytes()); err != nil {
 		s.Close()

@@ -45,6 +45,8 @@ type ShardStatus struct {
 	IsLeader bool
 	// Elections is how many leaders this node has seen since it started.
 	Elections uint64
+	// Committed is the last index that the node knows to be committed. It is 0 for another node.
+	Committed uint64
 }
 
 // Outcome is the outcome of one of the commands given to ProposeAll.

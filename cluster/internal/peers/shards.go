@@ -15,6 +15,7 @@ func (p *Pool) LocalShards() []api.ShardStatus {
 		shards = append(shards, api.ShardStatus{
 			Shard: r.Shard(), Applied: r.State().Applied(), Term: info.Term, Epoch: r.State().Epoch(),
 			Leader: p.catalog.NameOf(info.Leader), IsLeader: info.Leader == r.ID(), Elections: r.Elections(),
+			Committed: r.Committed(),
 		})
 	}
 	return shards

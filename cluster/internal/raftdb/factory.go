@@ -16,13 +16,16 @@ import (
 func openDefault(config.NodeHostConfig, config.LogDBCallback, []string, []string) (raftio.ILogDB, error)
 
 // Factory is a config.LogDBFactory for the directories of the default store.
-type Factory struct{}
+type Factory struct {
+	// Committed, if set, is called with each new commit index of a shard. It must not block.
+	Committed func(shard, index uint64)
+}
 
 // Name returns the name of the default store, which Dragonboat records in the directory.
 func (Factory) Name() string { return "sharded-pebble" }
 
 // Create opens the store.
-func (Factory) Create(host config.NodeHostConfig, busy config.LogDBCallback, dirs, walDirs []string) (raftio.ILogDB, error) {
+func (f Factory) Create(host config.NodeHostConfig, busy config.LogDBCallback, dirs, walDirs []string) (raftio.ILogDB, error) {
 	db, err := openDefault(host, busy, dirs, walDirs)
 	if err != nil {
 		return nil, err
@@ -30,7 +33,9 @@ func (Factory) Create(host config.NodeHostConfig, busy config.LogDBCallback, dir
 	if err := checkFormat(db); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return wrap(db, host.Expert.Engine.ExecShards), nil
+	s := wrap(db, host.Expert.Engine.ExecShards)
+	s.committed = f.Committed
+	return s, nil
 }
 
 // checkFormat is the check that Dragonboat runs only on a store that is not wrapped.

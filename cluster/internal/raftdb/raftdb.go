@@ -26,6 +26,8 @@ type store struct {
 	raftio.ILogDB
 	// workers is indexed by the ID of Dragonboat's step worker, minus 1.
 	workers []worker
+	// committed is Factory.Committed.
+	committed func(shard, index uint64)
 }
 
 // worker has the state of the replicas of one step worker.
@@ -57,6 +59,9 @@ func (s *store) SaveRaftState(updates []pb.Update, workerID uint64) error {
 	urgent := false
 	for i := range updates {
 		urgent = w.record(&updates[i]) || urgent
+		if commit := updates[i].Commit; commit > 0 && s.committed != nil {
+			s.committed(updates[i].ShardID, commit)
+		}
 	}
 	if !urgent && (len(w.deferred) == 0 || time.Since(w.since) < commitDelay) {
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/raftdb"
 	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/internal/stats"
 )
 
 // Options configures a Host. Fields without a comment are those of cluster.Config, with defaults.
@@ -48,6 +49,8 @@ type Host struct {
 	// replicas is replaced as a whole, never changed, so readers need no lock.
 	replicas atomic.Pointer[[]*Replica]
 	alone    atomic.Bool
+
+	applies stats.Durations
 }
 
 // NewHost returns a host with a replica of each shard of the identity. It opens no files.
@@ -100,7 +103,7 @@ func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *t
 	nodeHost, err := openHost(h.opts.Dir, func() (*dragonboat.NodeHost, error) {
 		config := HostConfig(h.opts.Dir, h.opts.Identity, h.opts.PeerURL, h.opts.Tick)
 		h.opts.Memory.apply(&config)
-		config.RaftEventListener, config.Expert.LogDBFactory = leaderEvents{h}, raftdb.Factory{}
+		config.RaftEventListener, config.Expert.LogDBFactory = leaderEvents{h}, raftdb.Factory{Committed: h.setCommitted}
 		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = factory, registry
 		return dragonboat.NewNodeHost(config)
 	})

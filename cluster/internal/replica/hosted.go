@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/lni/dragonboat/v4"
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
@@ -82,7 +83,9 @@ func (h *hosted) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 	for i := range entries {
 		size += int64(len(entries[i].Cmd))
 	}
+	began := time.Now()
 	out, err := h.Machine.Update(entries)
+	h.replica.host.applies.Observe(time.Since(began))
 	logged := h.logged.Add(size)
 	if logged/h.growth != (logged-size)/h.growth {
 		select {

@@ -34,14 +34,16 @@ type Replica struct {
 	log    zerolog.Logger
 	// started is set once Raft runs the replica.
 	started atomic.Bool
+	// committed is the last commit index that Raft has reported.
+	committed atomic.Uint64
 
 	mu struct {
 		sync.Mutex
 		leader Leadership
 		// lost is when leader last changed from a replica to none.
 		lost time.Time
-		// elections counts the terms with a leader that this replica has seen.
-		elections uint64
+		// elections counts the terms with a leader that this replica has seen, and ledTerm is the last.
+		elections, ledTerm uint64
 		// moved is closed, and replaced, whenever leader changes.
 		moved chan struct{}
 	}
@@ -101,8 +103,8 @@ func (r *Replica) Closed() bool { return r.machine.closed.Load() }
 func (r *Replica) leaderUpdated(info Leadership) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if info.Leader != 0 && info.Term != r.mu.leader.Term {
-		r.mu.elections++
+	if info.Leader != 0 && info.Term != r.mu.ledTerm {
+		r.mu.elections, r.mu.ledTerm = r.mu.elections+1, info.Term
 	}
 	if info.Leader == 0 && r.mu.leader.Leader != 0 {
 		r.mu.lost = time.Now()

@@ -32,6 +32,7 @@ func (r *Router) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) 
 func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome)) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
+	r.proposals.Pending.Add(int64(len(cmds)))
 	local, _ := r.replicas.Replica(shard)
 	all := round{router: r, replica: local, decided: decided}
 	size := 0

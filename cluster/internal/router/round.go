@@ -142,8 +142,16 @@ func (r *round) giveUp(err error) {
 
 // deliver passes decided outcomes to the caller.
 func (r *round) deliver() {
-	if len(r.over) > 0 {
-		r.decided(r.over)
-		r.over = r.over[:0]
+	if len(r.over) == 0 {
+		return
 	}
+	counters := &r.router.proposals
+	counters.Pending.Add(-int64(len(r.over)))
+	for _, o := range r.over {
+		if o.Err != nil {
+			counters.Failed.Add(1)
+		}
+	}
+	r.decided(r.over)
+	r.over = r.over[:0]
 }

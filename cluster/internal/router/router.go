@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/statelimit"
+	"github.com/conclavehq/conclave/internal/stats"
 )
 
 // Router routes commands and queries. It is safe for concurrent use.
@@ -22,7 +23,12 @@ type Router struct {
 	// counts those that are open.
 	draining chan struct{}
 	streams  atomic.Int64
+
+	proposals stats.Proposals
 }
+
+// Proposals returns the counters of ProposeAll.
+func (r *Router) Proposals() *stats.Proposals { return &r.proposals }
 
 // New returns a router. Its calls return api.ErrStopped once stopping is done.
 func New(stopping context.Context, replicas *replica.Host, known *catalog.Catalog, pool *peers.Pool, gate statelimit.Gate) *Router {

@@ -1,0 +1,56 @@
+// Package stats has the counters that lower layers update and that a node exports as metrics. They
+// keep those layers independent of Prometheus. All are safe for concurrent use, and ready as zero values.
+package stats
+
+import (
+	"math/bits"
+	"sync/atomic"
+	"time"
+)
+
+// The upper bounds of the buckets double from firstBound. One more bucket has the rest.
+const (
+	firstBound = 125 * time.Microsecond
+	bounds     = 17
+)
+
+// Durations is a histogram.
+type Durations struct {
+	counts [bounds + 1]atomic.Uint64
+	sum    atomic.Int64
+}
+
+// Observe adds a sample.
+func (d *Durations) Observe(sample time.Duration) {
+	d.counts[min(bits.Len64(uint64(max(sample-1, 0)/firstBound)), bounds)].Add(1)
+	d.sum.Add(int64(sample))
+}
+
+// Seconds returns the number and sum of the samples, and how many are at most each bound.
+func (d *Durations) Seconds() (count uint64, sum float64, buckets map[float64]uint64) {
+	buckets = make(map[float64]uint64, bounds)
+	for i := range d.counts {
+		if count += d.counts[i].Load(); i < bounds {
+			buckets[(firstBound << i).Seconds()] = count
+		}
+	}
+	return count, time.Duration(d.sum.Load()).Seconds(), buckets
+}
+
+// Peer counts the Raft traffic with another node.
+type Peer struct {
+	SentBytes, ReceivedBytes atomic.Int64
+	// Failures counts the connections that could not be opened, and the writes that failed.
+	Failures atomic.Int64
+	// RoundTrips has the round trips of heartbeats, so only a leader adds to it.
+	RoundTrips Durations
+}
+
+// Proposals counts the commands that a node's clients have submitted.
+type Proposals struct {
+	// Failed counts those without a result. A rejection by the state machine is a result.
+	Pending, Failed atomic.Int64
+}
+
+// Operations counts a replica's operations on keys, including those within transactions.
+type Operations struct{ Puts, Deletes, Ranges, Txns atomic.Int64 }

@@ -1,0 +1,46 @@
+package statemachine
+
+import (
+	"github.com/conclavehq/conclave/internal/stats"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// Operations returns the counts of the operations on keys since the machine was created.
+func (m *Machine) Operations() *stats.Operations { return &m.operations }
+
+func (m *Machine) countResult(result *logv1.Result) {
+	switch body := result.GetBody().(type) {
+	case *logv1.Result_Put:
+		m.operations.Puts.Add(1)
+	case *logv1.Result_DeleteRange:
+		m.operations.Deletes.Add(1)
+	case *logv1.Result_Txn:
+		m.countTxn(body.Txn)
+	}
+}
+
+func (m *Machine) countAnswer(answer *queryv1.Answer) {
+	switch body := answer.GetBody().(type) {
+	case *queryv1.Answer_Range:
+		m.operations.Ranges.Add(1)
+	case *queryv1.Answer_ReadTxn:
+		m.countTxn(body.ReadTxn)
+	}
+}
+
+func (m *Machine) countTxn(txn *logv1.TxnResult) {
+	m.operations.Txns.Add(1)
+	for _, op := range txn.GetResults() {
+		switch op := op.GetResult().(type) {
+		case *logv1.TxnOpResult_Put:
+			m.operations.Puts.Add(1)
+		case *logv1.TxnOpResult_DeleteRange:
+			m.operations.Deletes.Add(1)
+		case *logv1.TxnOpResult_Range:
+			m.operations.Ranges.Add(1)
+		case *logv1.TxnOpResult_Txn:
+			m.countTxn(op.Txn)
+		}
+	}
+}
