@@ -16,6 +16,18 @@ const grantsPage = 10_000
 // causeChanged is the cause of a loss when a member has another share of partitions.
 const causeChanged = "changed"
 
+// LossCause reports whether a holder lost its grant because its session or claim expired, or because
+// someone else ended it. Neither holds for a session that was closed, or for a new share of partitions.
+func LossCause(lost *queryv1.LostEvent) (expired, broken bool) {
+	switch lost.GetCause() {
+	case causeExpired, "claim expired":
+		return true, false
+	case causeClosed, causeChanged:
+		return false, false
+	}
+	return false, true
+}
+
 // heldToken returns the token with which a session holds the resource of a grant, or 0.
 func heldToken(r Reader, leaseID int64, g *queryv1.Grant) int64 {
 	name := g.GetName()

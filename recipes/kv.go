@@ -123,6 +123,12 @@ func GetRange(r Reader, q *logv1.Range) (*logv1.RangeResult, *logv1.Refusal) {
 	return r.Range(q)
 }
 
+// CountKeys returns the number of keys.
+func CountKeys(r Reader, _ *queryv1.CountKeys) (*queryv1.CountKeysResult, *logv1.Refusal) {
+	all, refusal := r.Range(&logv1.Range{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true})
+	return &queryv1.CountKeysResult{Keys: all.GetCount()}, refusal
+}
+
 // HashKeys returns a hash of the keys and their history at a revision, to compare
 // replicas.
 func HashKeys(r Reader, q *queryv1.HashKeys) (*queryv1.HashKeysResult, *logv1.Refusal) {

@@ -98,13 +98,15 @@ func expireLeases(tx Tx, timers []dueTimer) (ended, keyTTLs []int64) {
 			}
 		}
 	}
-	for _, leaseID := range ended {
+	sessions := make([]bool, len(ended))
+	for i, leaseID := range ended {
+		sessions[i] = !isKeyTTL(tx, leaseID)
 		if !endsInSteps(tx, leaseID) {
 			dropWaits(tx, leaseID, causeExpired)
 		}
 	}
-	for _, leaseID := range ended {
-		endLease(tx, leaseID, leaseEnd{event: "expired", session: causeExpired})
+	for i, leaseID := range ended {
+		endLease(tx, leaseID, leaseEnd{event: "expired", session: causeExpired, sessionExpired: sessions[i]})
 	}
 	return ended, keyTTLs
 }
@@ -122,6 +124,8 @@ type leaseEnd struct {
 	session string // the cause for everything that the lease owned
 	reason  string
 	clean   bool
+
+	sessionExpired bool // as in the LeaseEvent
 }
 
 // endLease removes a lease, releases everything that its session owns and deletes the
@@ -140,7 +144,7 @@ func endLease(tx Tx, leaseID int64, end leaseEnd) int64 {
 	released := releaseAll(tx, sessionEnd{leaseID: leaseID, cause: end.session, clean: end.clean})
 	released += deleteAttached(tx, leaseID)
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Lease{Lease: &queryv1.LeaseEvent{
-		LeaseId: leaseID, Cause: end.event, Reason: end.reason,
+		LeaseId: leaseID, Cause: end.event, Reason: end.reason, SessionExpired: end.sessionExpired,
 	}}})
 	return released
 }
@@ -203,6 +207,16 @@ func ListLeases(r Reader, q *queryv1.ListLeases) (*queryv1.ListLeasesResult, *lo
 		}
 		leaseID, _, _ := keys.ReadI64(key[len(prefix):])
 		result.Leases = append(result.Leases, leaseInfo(r, leaseID, true))
+		return true
+	})
+	return result, nil
+}
+
+// CountLeases returns the number of leases.
+func CountLeases(r Reader, _ *queryv1.CountLeases) (*queryv1.CountLeasesResult, *logv1.Refusal) {
+	prefix, result := keys.Prefix(r.Namespace(), keys.Lease), &queryv1.CountLeasesResult{}
+	r.Scan(prefix, keys.After(prefix), func(_, _ []byte) bool {
+		result.Leases++
 		return true
 	})
 	return result, nil

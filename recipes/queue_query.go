@@ -124,7 +124,37 @@ func ListQueues(r Reader, query *queryv1.ListQueues) (*queryv1.ListQueuesResult,
 		result.Queues = append(result.Queues, queueStats(r, name, &rec))
 		return true
 	})
+	if query.GetCountWorkers() {
+		countWorkers(r, result.Queues)
+	}
 	return result, nil
+}
+
+// countWorkers counts the sessions that wait for a job of each queue, or have claimed one.
+func countWorkers(r Reader, queues []*queryv1.QueueStats) {
+	type counter struct {
+		*queryv1.QueueStats
+		last int64 // the lease that was counted last; a lease's possessions are adjacent
+	}
+	busy := make(map[string]*counter)
+	for _, q := range queues {
+		if q.Claimed+q.WaitingWorkers > 0 {
+			busy[q.Queue] = &counter{QueueStats: q}
+		}
+	}
+	if len(busy) == 0 {
+		return
+	}
+	prefix := keys.Prefix(r.Namespace(), keys.LeaseOwns)
+	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
+		leaseID, entry, _ := keys.ReadI64(key[len(prefix):])
+		if kind := ownedKind(entry[0]); kind == ownedClaim || kind == ownedQueueWait {
+			if c := busy[readPossession(entry).name]; c != nil && c.last != leaseID {
+				c.Workers, c.last = c.Workers+1, leaseID
+			}
+		}
+		return true
+	})
 }
 
 func queueStats(r Reader, queue string, rec *storagev1.QueueRecord) *queryv1.QueueStats {

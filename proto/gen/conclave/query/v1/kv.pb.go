@@ -244,6 +244,87 @@ func (x *KVEvent) GetPrevious() *v1.KeyValue {
 	return nil
 }
 
+// CountKeys is a query for the number of keys in a namespace. Unlike a range, it is no client's operation.
+type CountKeys struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountKeys) Reset() {
+	*x = CountKeys{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountKeys) ProtoMessage() {}
+
+func (x *CountKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountKeys.ProtoReflect.Descriptor instead.
+func (*CountKeys) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{3}
+}
+
+type CountKeysResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          int64                  `protobuf:"varint,1,opt,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountKeysResult) Reset() {
+	*x = CountKeysResult{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountKeysResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountKeysResult) ProtoMessage() {}
+
+func (x *CountKeysResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountKeysResult.ProtoReflect.Descriptor instead.
+func (*CountKeysResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CountKeysResult) GetKeys() int64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
 var File_conclave_query_v1_kv_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_kv_proto_rawDesc = "" +
@@ -262,7 +343,10 @@ const file_conclave_query_v1_kv_proto_rawDesc = "" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bTYPE_PUT\x10\x01\x12\x0f\n" +
-	"\vTYPE_DELETE\x10\x02B\xca\x01\n" +
+	"\vTYPE_DELETE\x10\x02\"\v\n" +
+	"\tCountKeys\"%\n" +
+	"\x0fCountKeysResult\x12\x12\n" +
+	"\x04keys\x18\x01 \x01(\x03R\x04keysB\xca\x01\n" +
 	"\x15com.conclave.query.v1B\aKvProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
 var (
@@ -278,18 +362,20 @@ func file_conclave_query_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_query_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_query_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_conclave_query_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_conclave_query_v1_kv_proto_goTypes = []any{
-	(KVEvent_Type)(0),      // 0: conclave.query.v1.KVEvent.Type
-	(*HashKeys)(nil),       // 1: conclave.query.v1.HashKeys
-	(*HashKeysResult)(nil), // 2: conclave.query.v1.HashKeysResult
-	(*KVEvent)(nil),        // 3: conclave.query.v1.KVEvent
-	(*v1.KeyValue)(nil),    // 4: conclave.log.v1.KeyValue
+	(KVEvent_Type)(0),       // 0: conclave.query.v1.KVEvent.Type
+	(*HashKeys)(nil),        // 1: conclave.query.v1.HashKeys
+	(*HashKeysResult)(nil),  // 2: conclave.query.v1.HashKeysResult
+	(*KVEvent)(nil),         // 3: conclave.query.v1.KVEvent
+	(*CountKeys)(nil),       // 4: conclave.query.v1.CountKeys
+	(*CountKeysResult)(nil), // 5: conclave.query.v1.CountKeysResult
+	(*v1.KeyValue)(nil),     // 6: conclave.log.v1.KeyValue
 }
 var file_conclave_query_v1_kv_proto_depIdxs = []int32{
 	0, // 0: conclave.query.v1.KVEvent.type:type_name -> conclave.query.v1.KVEvent.Type
-	4, // 1: conclave.query.v1.KVEvent.kv:type_name -> conclave.log.v1.KeyValue
-	4, // 2: conclave.query.v1.KVEvent.previous:type_name -> conclave.log.v1.KeyValue
+	6, // 1: conclave.query.v1.KVEvent.kv:type_name -> conclave.log.v1.KeyValue
+	6, // 2: conclave.query.v1.KVEvent.previous:type_name -> conclave.log.v1.KeyValue
 	3, // [3:3] is the sub-list for method output_type
 	3, // [3:3] is the sub-list for method input_type
 	3, // [3:3] is the sub-list for extension type_name
@@ -308,7 +394,7 @@ func file_conclave_query_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_kv_proto_rawDesc), len(file_conclave_query_v1_kv_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   3,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -81,3 +81,26 @@ func (m *KVEvent) SizeVT() (n int) {
 	n += len(m.unknownFields)
 	return n
 }
+
+func (m *CountKeys) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *CountKeysResult) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.Keys != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Keys))
+	}
+	n += len(m.unknownFields)
+	return n
+}

@@ -536,6 +536,87 @@ func (x *ListLeasesResult) GetMore() bool {
 	return false
 }
 
+// CountLeases is a query for the number of leases in a namespace.
+type CountLeases struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountLeases) Reset() {
+	*x = CountLeases{}
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountLeases) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountLeases) ProtoMessage() {}
+
+func (x *CountLeases) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountLeases.ProtoReflect.Descriptor instead.
+func (*CountLeases) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{7}
+}
+
+type CountLeasesResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Leases        int64                  `protobuf:"varint,1,opt,name=leases,proto3" json:"leases,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountLeasesResult) Reset() {
+	*x = CountLeasesResult{}
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountLeasesResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountLeasesResult) ProtoMessage() {}
+
+func (x *CountLeasesResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountLeasesResult.ProtoReflect.Descriptor instead.
+func (*CountLeasesResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CountLeasesResult) GetLeases() int64 {
+	if x != nil {
+		return x.Leases
+	}
+	return 0
+}
+
 // ListWaits is a query for the places in line of all sessions of a namespace.
 type ListWaits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -547,7 +628,7 @@ type ListWaits struct {
 
 func (x *ListWaits) Reset() {
 	*x = ListWaits{}
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +640,7 @@ func (x *ListWaits) String() string {
 func (*ListWaits) ProtoMessage() {}
 
 func (x *ListWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +653,7 @@ func (x *ListWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaits.ProtoReflect.Descriptor instead.
 func (*ListWaits) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{7}
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListWaits) GetFrom() []byte {
@@ -594,7 +675,7 @@ type ListWaitsResult struct {
 
 func (x *ListWaitsResult) Reset() {
 	*x = ListWaitsResult{}
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[8]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +687,7 @@ func (x *ListWaitsResult) String() string {
 func (*ListWaitsResult) ProtoMessage() {}
 
 func (x *ListWaitsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[8]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +700,7 @@ func (x *ListWaitsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaitsResult.ProtoReflect.Descriptor instead.
 func (*ListWaitsResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{8}
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListWaitsResult) GetWaits() []*Wait {
@@ -654,7 +735,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[9]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +747,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_lease_proto_msgTypes[9]
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +760,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{9}
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Wait) GetThing() v1.Thing {
@@ -776,7 +857,10 @@ const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\x05whole\x18\x03 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02 \x01R\x05whole\"\\\n" +
 	"\x10ListLeasesResult\x124\n" +
 	"\x06leases\x18\x01 \x03(\v2\x1c.conclave.query.v1.LeaseInfoR\x06leases\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\x1f\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\r\n" +
+	"\vCountLeases\"+\n" +
+	"\x11CountLeasesResult\x12\x16\n" +
+	"\x06leases\x18\x01 \x01(\x03R\x06leases\"\x1f\n" +
 	"\tListWaits\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\fR\x04from\"T\n" +
 	"\x0fListWaitsResult\x12-\n" +
@@ -805,32 +889,34 @@ func file_conclave_query_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_lease_proto_rawDescData
 }
 
-var file_conclave_query_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_conclave_query_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_conclave_query_v1_lease_proto_goTypes = []any{
-	(*GetLease)(nil),         // 0: conclave.query.v1.GetLease
-	(*GetLeaseResult)(nil),   // 1: conclave.query.v1.GetLeaseResult
-	(*Grant)(nil),            // 2: conclave.query.v1.Grant
-	(*LostGrant)(nil),        // 3: conclave.query.v1.LostGrant
-	(*LeaseInfo)(nil),        // 4: conclave.query.v1.LeaseInfo
-	(*ListLeases)(nil),       // 5: conclave.query.v1.ListLeases
-	(*ListLeasesResult)(nil), // 6: conclave.query.v1.ListLeasesResult
-	(*ListWaits)(nil),        // 7: conclave.query.v1.ListWaits
-	(*ListWaitsResult)(nil),  // 8: conclave.query.v1.ListWaitsResult
-	(*Wait)(nil),             // 9: conclave.query.v1.Wait
-	(v1.Thing)(0),            // 10: conclave.log.v1.Thing
-	(*v1.Card)(nil),          // 11: conclave.log.v1.Card
+	(*GetLease)(nil),          // 0: conclave.query.v1.GetLease
+	(*GetLeaseResult)(nil),    // 1: conclave.query.v1.GetLeaseResult
+	(*Grant)(nil),             // 2: conclave.query.v1.Grant
+	(*LostGrant)(nil),         // 3: conclave.query.v1.LostGrant
+	(*LeaseInfo)(nil),         // 4: conclave.query.v1.LeaseInfo
+	(*ListLeases)(nil),        // 5: conclave.query.v1.ListLeases
+	(*ListLeasesResult)(nil),  // 6: conclave.query.v1.ListLeasesResult
+	(*CountLeases)(nil),       // 7: conclave.query.v1.CountLeases
+	(*CountLeasesResult)(nil), // 8: conclave.query.v1.CountLeasesResult
+	(*ListWaits)(nil),         // 9: conclave.query.v1.ListWaits
+	(*ListWaitsResult)(nil),   // 10: conclave.query.v1.ListWaitsResult
+	(*Wait)(nil),              // 11: conclave.query.v1.Wait
+	(v1.Thing)(0),             // 12: conclave.log.v1.Thing
+	(*v1.Card)(nil),           // 13: conclave.log.v1.Card
 }
 var file_conclave_query_v1_lease_proto_depIdxs = []int32{
 	2,  // 0: conclave.query.v1.GetLease.check:type_name -> conclave.query.v1.Grant
 	4,  // 1: conclave.query.v1.GetLeaseResult.lease:type_name -> conclave.query.v1.LeaseInfo
 	3,  // 2: conclave.query.v1.GetLeaseResult.lost:type_name -> conclave.query.v1.LostGrant
 	2,  // 3: conclave.query.v1.GetLeaseResult.grants:type_name -> conclave.query.v1.Grant
-	10, // 4: conclave.query.v1.Grant.thing:type_name -> conclave.log.v1.Thing
+	12, // 4: conclave.query.v1.Grant.thing:type_name -> conclave.log.v1.Thing
 	2,  // 5: conclave.query.v1.LostGrant.grant:type_name -> conclave.query.v1.Grant
-	11, // 6: conclave.query.v1.LeaseInfo.card:type_name -> conclave.log.v1.Card
+	13, // 6: conclave.query.v1.LeaseInfo.card:type_name -> conclave.log.v1.Card
 	4,  // 7: conclave.query.v1.ListLeasesResult.leases:type_name -> conclave.query.v1.LeaseInfo
-	9,  // 8: conclave.query.v1.ListWaitsResult.waits:type_name -> conclave.query.v1.Wait
-	10, // 9: conclave.query.v1.Wait.thing:type_name -> conclave.log.v1.Thing
+	11, // 8: conclave.query.v1.ListWaitsResult.waits:type_name -> conclave.query.v1.Wait
+	12, // 9: conclave.query.v1.Wait.thing:type_name -> conclave.log.v1.Thing
 	10, // [10:10] is the sub-list for method output_type
 	10, // [10:10] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
@@ -849,7 +935,7 @@ func file_conclave_query_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_lease_proto_rawDesc), len(file_conclave_query_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -214,6 +214,29 @@ func (m *ListLeasesResult) SizeVT() (n int) {
 	return n
 }
 
+func (m *CountLeases) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *CountLeasesResult) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.Leases != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Leases))
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
 func (m *ListWaits) SizeVT() (n int) {
 	if m == nil {
 		return 0

@@ -96,9 +96,11 @@ type Query struct {
 	//	*Query_Range
 	//	*Query_ReadTxn
 	//	*Query_HashKeys
+	//	*Query_CountKeys
 	//	*Query_GetLease
 	//	*Query_ListLeases
 	//	*Query_ListWaits
+	//	*Query_CountLeases
 	//	*Query_GetMutex
 	//	*Query_ListMutexes
 	//	*Query_GetElection
@@ -211,6 +213,15 @@ func (x *Query) GetHashKeys() *HashKeys {
 	return nil
 }
 
+func (x *Query) GetCountKeys() *CountKeys {
+	if x != nil {
+		if x, ok := x.Body.(*Query_CountKeys); ok {
+			return x.CountKeys
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetGetLease() *GetLease {
 	if x != nil {
 		if x, ok := x.Body.(*Query_GetLease); ok {
@@ -233,6 +244,15 @@ func (x *Query) GetListWaits() *ListWaits {
 	if x != nil {
 		if x, ok := x.Body.(*Query_ListWaits); ok {
 			return x.ListWaits
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetCountLeases() *CountLeases {
+	if x != nil {
+		if x, ok := x.Body.(*Query_CountLeases); ok {
+			return x.CountLeases
 		}
 	}
 	return nil
@@ -516,6 +536,10 @@ type Query_HashKeys struct {
 	HashKeys *HashKeys `protobuf:"bytes,12,opt,name=hash_keys,json=hashKeys,proto3,oneof"`
 }
 
+type Query_CountKeys struct {
+	CountKeys *CountKeys `protobuf:"bytes,13,opt,name=count_keys,json=countKeys,proto3,oneof"`
+}
+
 type Query_GetLease struct {
 	GetLease *GetLease `protobuf:"bytes,20,opt,name=get_lease,json=getLease,proto3,oneof"`
 }
@@ -526,6 +550,10 @@ type Query_ListLeases struct {
 
 type Query_ListWaits struct {
 	ListWaits *ListWaits `protobuf:"bytes,22,opt,name=list_waits,json=listWaits,proto3,oneof"`
+}
+
+type Query_CountLeases struct {
+	CountLeases *CountLeases `protobuf:"bytes,23,opt,name=count_leases,json=countLeases,proto3,oneof"`
 }
 
 type Query_GetMutex struct {
@@ -650,11 +678,15 @@ func (*Query_ReadTxn) isQuery_Body() {}
 
 func (*Query_HashKeys) isQuery_Body() {}
 
+func (*Query_CountKeys) isQuery_Body() {}
+
 func (*Query_GetLease) isQuery_Body() {}
 
 func (*Query_ListLeases) isQuery_Body() {}
 
 func (*Query_ListWaits) isQuery_Body() {}
+
+func (*Query_CountLeases) isQuery_Body() {}
 
 func (*Query_GetMutex) isQuery_Body() {}
 
@@ -728,9 +760,11 @@ type Answer struct {
 	//	*Answer_Range
 	//	*Answer_ReadTxn
 	//	*Answer_HashKeys
+	//	*Answer_CountKeys
 	//	*Answer_GetLease
 	//	*Answer_ListLeases
 	//	*Answer_ListWaits
+	//	*Answer_CountLeases
 	//	*Answer_GetMutex
 	//	*Answer_ListMutexes
 	//	*Answer_GetElection
@@ -857,6 +891,15 @@ func (x *Answer) GetHashKeys() *HashKeysResult {
 	return nil
 }
 
+func (x *Answer) GetCountKeys() *CountKeysResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_CountKeys); ok {
+			return x.CountKeys
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetGetLease() *GetLeaseResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_GetLease); ok {
@@ -879,6 +922,15 @@ func (x *Answer) GetListWaits() *ListWaitsResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_ListWaits); ok {
 			return x.ListWaits
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetCountLeases() *CountLeasesResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_CountLeases); ok {
+			return x.CountLeases
 		}
 	}
 	return nil
@@ -1161,6 +1213,10 @@ type Answer_HashKeys struct {
 	HashKeys *HashKeysResult `protobuf:"bytes,12,opt,name=hash_keys,json=hashKeys,proto3,oneof"`
 }
 
+type Answer_CountKeys struct {
+	CountKeys *CountKeysResult `protobuf:"bytes,13,opt,name=count_keys,json=countKeys,proto3,oneof"`
+}
+
 type Answer_GetLease struct {
 	GetLease *GetLeaseResult `protobuf:"bytes,20,opt,name=get_lease,json=getLease,proto3,oneof"`
 }
@@ -1171,6 +1227,10 @@ type Answer_ListLeases struct {
 
 type Answer_ListWaits struct {
 	ListWaits *ListWaitsResult `protobuf:"bytes,22,opt,name=list_waits,json=listWaits,proto3,oneof"`
+}
+
+type Answer_CountLeases struct {
+	CountLeases *CountLeasesResult `protobuf:"bytes,23,opt,name=count_leases,json=countLeases,proto3,oneof"`
 }
 
 type Answer_GetMutex struct {
@@ -1295,11 +1355,15 @@ func (*Answer_ReadTxn) isAnswer_Body() {}
 
 func (*Answer_HashKeys) isAnswer_Body() {}
 
+func (*Answer_CountKeys) isAnswer_Body() {}
+
 func (*Answer_GetLease) isAnswer_Body() {}
 
 func (*Answer_ListLeases) isAnswer_Body() {}
 
 func (*Answer_ListWaits) isAnswer_Body() {}
+
+func (*Answer_CountLeases) isAnswer_Body() {}
 
 func (*Answer_GetMutex) isAnswer_Body() {}
 
@@ -1931,10 +1995,12 @@ type LeaseEvent struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// revoked or expired
-	Cause         string `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cause  string `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// It expired, and was a session rather than only a TTL for keys.
+	SessionExpired bool `protobuf:"varint,4,opt,name=session_expired,json=sessionExpired,proto3" json:"session_expired,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LeaseEvent) Reset() {
@@ -1986,6 +2052,13 @@ func (x *LeaseEvent) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *LeaseEvent) GetSessionExpired() bool {
+	if x != nil {
+		return x.SessionExpired
+	}
+	return false
 }
 
 // MutexEvent has the new hold of a mutex, absent if it is free.
@@ -2115,7 +2188,7 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\x96\x15\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xae\x16\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2123,12 +2196,15 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\x05range\x18\n" +
 	" \x01(\v2\x16.conclave.log.v1.RangeB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\x05range\x12;\n" +
 	"\bread_txn\x18\v \x01(\v2\x14.conclave.log.v1.TxnB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\areadTxn\x12D\n" +
-	"\thash_keys\x18\f \x01(\v2\x1b.conclave.query.v1.HashKeysB\b\xaa\xf4\xbc\x8e\f\x02 \x04H\x00R\bhashKeys\x12D\n" +
+	"\thash_keys\x18\f \x01(\v2\x1b.conclave.query.v1.HashKeysB\b\xaa\xf4\xbc\x8e\f\x02 \x04H\x00R\bhashKeys\x12G\n" +
+	"\n" +
+	"count_keys\x18\r \x01(\v2\x1c.conclave.query.v1.CountKeysB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\tcountKeys\x12D\n" +
 	"\tget_lease\x18\x14 \x01(\v2\x1b.conclave.query.v1.GetLeaseB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\bgetLease\x12J\n" +
 	"\vlist_leases\x18\x15 \x01(\v2\x1d.conclave.query.v1.ListLeasesB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\n" +
 	"listLeases\x12G\n" +
 	"\n" +
-	"list_waits\x18\x16 \x01(\v2\x1c.conclave.query.v1.ListWaitsB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\tlistWaits\x12D\n" +
+	"list_waits\x18\x16 \x01(\v2\x1c.conclave.query.v1.ListWaitsB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\tlistWaits\x12M\n" +
+	"\fcount_leases\x18\x17 \x01(\v2\x1e.conclave.query.v1.CountLeasesB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\vcountLeases\x12D\n" +
 	"\tget_mutex\x18\x1e \x01(\v2\x1b.conclave.query.v1.GetMutexB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetMutex\x12M\n" +
 	"\flist_mutexes\x18\x1f \x01(\v2\x1e.conclave.query.v1.ListMutexesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vlistMutexes\x12M\n" +
 	"\fget_election\x18( \x01(\v2\x1e.conclave.query.v1.GetElectionB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vgetElection\x12S\n" +
@@ -2169,7 +2245,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"\xd2\x14\n" +
+	"\x04body\"\xe2\x15\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2178,12 +2254,15 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\x05range\x18\n" +
 	" \x01(\v2\x1c.conclave.log.v1.RangeResultH\x00R\x05range\x127\n" +
 	"\bread_txn\x18\v \x01(\v2\x1a.conclave.log.v1.TxnResultH\x00R\areadTxn\x12@\n" +
-	"\thash_keys\x18\f \x01(\v2!.conclave.query.v1.HashKeysResultH\x00R\bhashKeys\x12@\n" +
+	"\thash_keys\x18\f \x01(\v2!.conclave.query.v1.HashKeysResultH\x00R\bhashKeys\x12C\n" +
+	"\n" +
+	"count_keys\x18\r \x01(\v2\".conclave.query.v1.CountKeysResultH\x00R\tcountKeys\x12@\n" +
 	"\tget_lease\x18\x14 \x01(\v2!.conclave.query.v1.GetLeaseResultH\x00R\bgetLease\x12F\n" +
 	"\vlist_leases\x18\x15 \x01(\v2#.conclave.query.v1.ListLeasesResultH\x00R\n" +
 	"listLeases\x12C\n" +
 	"\n" +
-	"list_waits\x18\x16 \x01(\v2\".conclave.query.v1.ListWaitsResultH\x00R\tlistWaits\x12@\n" +
+	"list_waits\x18\x16 \x01(\v2\".conclave.query.v1.ListWaitsResultH\x00R\tlistWaits\x12I\n" +
+	"\fcount_leases\x18\x17 \x01(\v2$.conclave.query.v1.CountLeasesResultH\x00R\vcountLeases\x12@\n" +
 	"\tget_mutex\x18\x1e \x01(\v2!.conclave.query.v1.GetMutexResultH\x00R\bgetMutex\x12I\n" +
 	"\flist_mutexes\x18\x1f \x01(\v2$.conclave.query.v1.ListMutexesResultH\x00R\vlistMutexes\x12I\n" +
 	"\fget_election\x18( \x01(\v2$.conclave.query.v1.GetElectionResultH\x00R\vgetElection\x12O\n" +
@@ -2274,12 +2353,13 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\rInstanceEvent\x125\n" +
 	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"U\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"~\n" +
 	"\n" +
 	"LeaseEvent\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"R\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12'\n" +
+	"\x0fsession_expired\x18\x04 \x01(\bR\x0esessionExpired\"R\n" +
 	"\n" +
 	"MutexEvent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
@@ -2322,174 +2402,182 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*v1.Range)(nil),               // 12: conclave.log.v1.Range
 	(*v1.Txn)(nil),                 // 13: conclave.log.v1.Txn
 	(*HashKeys)(nil),               // 14: conclave.query.v1.HashKeys
-	(*GetLease)(nil),               // 15: conclave.query.v1.GetLease
-	(*ListLeases)(nil),             // 16: conclave.query.v1.ListLeases
-	(*ListWaits)(nil),              // 17: conclave.query.v1.ListWaits
-	(*GetMutex)(nil),               // 18: conclave.query.v1.GetMutex
-	(*ListMutexes)(nil),            // 19: conclave.query.v1.ListMutexes
-	(*GetElection)(nil),            // 20: conclave.query.v1.GetElection
-	(*ListElections)(nil),          // 21: conclave.query.v1.ListElections
-	(*GetJob)(nil),                 // 22: conclave.query.v1.GetJob
-	(*PeekJobs)(nil),               // 23: conclave.query.v1.PeekJobs
-	(*GetQueue)(nil),               // 24: conclave.query.v1.GetQueue
-	(*ListQueues)(nil),             // 25: conclave.query.v1.ListQueues
-	(*ListInstances)(nil),          // 26: conclave.query.v1.ListInstances
-	(*ListServices)(nil),           // 27: conclave.query.v1.ListServices
-	(*ListNodes)(nil),              // 28: conclave.query.v1.ListNodes
-	(*ListNamespaces)(nil),         // 29: conclave.query.v1.ListNamespaces
-	(*GetStatus)(nil),              // 30: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 31: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 32: conclave.query.v1.GetHead
-	(*GetImport)(nil),              // 33: conclave.query.v1.GetImport
-	(*ExportKeys)(nil),             // 34: conclave.query.v1.ExportKeys
-	(*GetRate)(nil),                // 35: conclave.query.v1.GetRate
-	(*ListRates)(nil),              // 36: conclave.query.v1.ListRates
-	(*GetCounter)(nil),             // 37: conclave.query.v1.GetCounter
-	(*ListCounters)(nil),           // 38: conclave.query.v1.ListCounters
-	(*GetBarrier)(nil),             // 39: conclave.query.v1.GetBarrier
-	(*ListBarriers)(nil),           // 40: conclave.query.v1.ListBarriers
-	(*GetSchedule)(nil),            // 41: conclave.query.v1.GetSchedule
-	(*ListSchedules)(nil),          // 42: conclave.query.v1.ListSchedules
-	(*ListDueSchedules)(nil),       // 43: conclave.query.v1.ListDueSchedules
-	(*GetGroup)(nil),               // 44: conclave.query.v1.GetGroup
-	(*ListGroups)(nil),             // 45: conclave.query.v1.ListGroups
-	(*v1.Refusal)(nil),             // 46: conclave.log.v1.Refusal
-	(*v1.RangeResult)(nil),         // 47: conclave.log.v1.RangeResult
-	(*v1.TxnResult)(nil),           // 48: conclave.log.v1.TxnResult
-	(*HashKeysResult)(nil),         // 49: conclave.query.v1.HashKeysResult
-	(*GetLeaseResult)(nil),         // 50: conclave.query.v1.GetLeaseResult
-	(*ListLeasesResult)(nil),       // 51: conclave.query.v1.ListLeasesResult
-	(*ListWaitsResult)(nil),        // 52: conclave.query.v1.ListWaitsResult
-	(*GetMutexResult)(nil),         // 53: conclave.query.v1.GetMutexResult
-	(*ListMutexesResult)(nil),      // 54: conclave.query.v1.ListMutexesResult
-	(*GetElectionResult)(nil),      // 55: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 56: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 57: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 58: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 59: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 60: conclave.query.v1.ListQueuesResult
-	(*ListInstancesResult)(nil),    // 61: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 62: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 63: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 64: conclave.query.v1.ListNamespacesResult
-	(*GetStatusResult)(nil),        // 65: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 66: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 67: conclave.query.v1.GetHeadResult
-	(*GetImportResult)(nil),        // 68: conclave.query.v1.GetImportResult
-	(*ExportKeysResult)(nil),       // 69: conclave.query.v1.ExportKeysResult
-	(*GetRateResult)(nil),          // 70: conclave.query.v1.GetRateResult
-	(*ListRatesResult)(nil),        // 71: conclave.query.v1.ListRatesResult
-	(*GetCounterResult)(nil),       // 72: conclave.query.v1.GetCounterResult
-	(*ListCountersResult)(nil),     // 73: conclave.query.v1.ListCountersResult
-	(*GetBarrierResult)(nil),       // 74: conclave.query.v1.GetBarrierResult
-	(*ListBarriersResult)(nil),     // 75: conclave.query.v1.ListBarriersResult
-	(*GetScheduleResult)(nil),      // 76: conclave.query.v1.GetScheduleResult
-	(*ListSchedulesResult)(nil),    // 77: conclave.query.v1.ListSchedulesResult
-	(*ListDueSchedulesResult)(nil), // 78: conclave.query.v1.ListDueSchedulesResult
-	(*GetGroupResult)(nil),         // 79: conclave.query.v1.GetGroupResult
-	(*ListGroupsResult)(nil),       // 80: conclave.query.v1.ListGroupsResult
-	(v1.TicketOutcome)(0),          // 81: conclave.log.v1.TicketOutcome
-	(*v1.ClaimedJob)(nil),          // 82: conclave.log.v1.ClaimedJob
-	(*KVEvent)(nil),                // 83: conclave.query.v1.KVEvent
-	(*Leader)(nil),                 // 84: conclave.query.v1.Leader
-	(*v1.Instance)(nil),            // 85: conclave.log.v1.Instance
-	(*MutexHold)(nil),              // 86: conclave.query.v1.MutexHold
-	(*v1.Namespace)(nil),           // 87: conclave.log.v1.Namespace
-	(*v1.Node)(nil),                // 88: conclave.log.v1.Node
+	(*CountKeys)(nil),              // 15: conclave.query.v1.CountKeys
+	(*GetLease)(nil),               // 16: conclave.query.v1.GetLease
+	(*ListLeases)(nil),             // 17: conclave.query.v1.ListLeases
+	(*ListWaits)(nil),              // 18: conclave.query.v1.ListWaits
+	(*CountLeases)(nil),            // 19: conclave.query.v1.CountLeases
+	(*GetMutex)(nil),               // 20: conclave.query.v1.GetMutex
+	(*ListMutexes)(nil),            // 21: conclave.query.v1.ListMutexes
+	(*GetElection)(nil),            // 22: conclave.query.v1.GetElection
+	(*ListElections)(nil),          // 23: conclave.query.v1.ListElections
+	(*GetJob)(nil),                 // 24: conclave.query.v1.GetJob
+	(*PeekJobs)(nil),               // 25: conclave.query.v1.PeekJobs
+	(*GetQueue)(nil),               // 26: conclave.query.v1.GetQueue
+	(*ListQueues)(nil),             // 27: conclave.query.v1.ListQueues
+	(*ListInstances)(nil),          // 28: conclave.query.v1.ListInstances
+	(*ListServices)(nil),           // 29: conclave.query.v1.ListServices
+	(*ListNodes)(nil),              // 30: conclave.query.v1.ListNodes
+	(*ListNamespaces)(nil),         // 31: conclave.query.v1.ListNamespaces
+	(*GetStatus)(nil),              // 32: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 33: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 34: conclave.query.v1.GetHead
+	(*GetImport)(nil),              // 35: conclave.query.v1.GetImport
+	(*ExportKeys)(nil),             // 36: conclave.query.v1.ExportKeys
+	(*GetRate)(nil),                // 37: conclave.query.v1.GetRate
+	(*ListRates)(nil),              // 38: conclave.query.v1.ListRates
+	(*GetCounter)(nil),             // 39: conclave.query.v1.GetCounter
+	(*ListCounters)(nil),           // 40: conclave.query.v1.ListCounters
+	(*GetBarrier)(nil),             // 41: conclave.query.v1.GetBarrier
+	(*ListBarriers)(nil),           // 42: conclave.query.v1.ListBarriers
+	(*GetSchedule)(nil),            // 43: conclave.query.v1.GetSchedule
+	(*ListSchedules)(nil),          // 44: conclave.query.v1.ListSchedules
+	(*ListDueSchedules)(nil),       // 45: conclave.query.v1.ListDueSchedules
+	(*GetGroup)(nil),               // 46: conclave.query.v1.GetGroup
+	(*ListGroups)(nil),             // 47: conclave.query.v1.ListGroups
+	(*v1.Refusal)(nil),             // 48: conclave.log.v1.Refusal
+	(*v1.RangeResult)(nil),         // 49: conclave.log.v1.RangeResult
+	(*v1.TxnResult)(nil),           // 50: conclave.log.v1.TxnResult
+	(*HashKeysResult)(nil),         // 51: conclave.query.v1.HashKeysResult
+	(*CountKeysResult)(nil),        // 52: conclave.query.v1.CountKeysResult
+	(*GetLeaseResult)(nil),         // 53: conclave.query.v1.GetLeaseResult
+	(*ListLeasesResult)(nil),       // 54: conclave.query.v1.ListLeasesResult
+	(*ListWaitsResult)(nil),        // 55: conclave.query.v1.ListWaitsResult
+	(*CountLeasesResult)(nil),      // 56: conclave.query.v1.CountLeasesResult
+	(*GetMutexResult)(nil),         // 57: conclave.query.v1.GetMutexResult
+	(*ListMutexesResult)(nil),      // 58: conclave.query.v1.ListMutexesResult
+	(*GetElectionResult)(nil),      // 59: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 60: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 61: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 62: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 63: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 64: conclave.query.v1.ListQueuesResult
+	(*ListInstancesResult)(nil),    // 65: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 66: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 67: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 68: conclave.query.v1.ListNamespacesResult
+	(*GetStatusResult)(nil),        // 69: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 70: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 71: conclave.query.v1.GetHeadResult
+	(*GetImportResult)(nil),        // 72: conclave.query.v1.GetImportResult
+	(*ExportKeysResult)(nil),       // 73: conclave.query.v1.ExportKeysResult
+	(*GetRateResult)(nil),          // 74: conclave.query.v1.GetRateResult
+	(*ListRatesResult)(nil),        // 75: conclave.query.v1.ListRatesResult
+	(*GetCounterResult)(nil),       // 76: conclave.query.v1.GetCounterResult
+	(*ListCountersResult)(nil),     // 77: conclave.query.v1.ListCountersResult
+	(*GetBarrierResult)(nil),       // 78: conclave.query.v1.GetBarrierResult
+	(*ListBarriersResult)(nil),     // 79: conclave.query.v1.ListBarriersResult
+	(*GetScheduleResult)(nil),      // 80: conclave.query.v1.GetScheduleResult
+	(*ListSchedulesResult)(nil),    // 81: conclave.query.v1.ListSchedulesResult
+	(*ListDueSchedulesResult)(nil), // 82: conclave.query.v1.ListDueSchedulesResult
+	(*GetGroupResult)(nil),         // 83: conclave.query.v1.GetGroupResult
+	(*ListGroupsResult)(nil),       // 84: conclave.query.v1.ListGroupsResult
+	(v1.TicketOutcome)(0),          // 85: conclave.log.v1.TicketOutcome
+	(*v1.ClaimedJob)(nil),          // 86: conclave.log.v1.ClaimedJob
+	(*KVEvent)(nil),                // 87: conclave.query.v1.KVEvent
+	(*Leader)(nil),                 // 88: conclave.query.v1.Leader
+	(*v1.Instance)(nil),            // 89: conclave.log.v1.Instance
+	(*MutexHold)(nil),              // 90: conclave.query.v1.MutexHold
+	(*v1.Namespace)(nil),           // 91: conclave.log.v1.Namespace
+	(*v1.Node)(nil),                // 92: conclave.log.v1.Node
 }
 var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	12, // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
 	13, // 1: conclave.query.v1.Query.read_txn:type_name -> conclave.log.v1.Txn
 	14, // 2: conclave.query.v1.Query.hash_keys:type_name -> conclave.query.v1.HashKeys
-	15, // 3: conclave.query.v1.Query.get_lease:type_name -> conclave.query.v1.GetLease
-	16, // 4: conclave.query.v1.Query.list_leases:type_name -> conclave.query.v1.ListLeases
-	17, // 5: conclave.query.v1.Query.list_waits:type_name -> conclave.query.v1.ListWaits
-	18, // 6: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
-	19, // 7: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
-	20, // 8: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
-	21, // 9: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
-	22, // 10: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
-	23, // 11: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
-	24, // 12: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
-	25, // 13: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
-	26, // 14: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
-	27, // 15: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
-	28, // 16: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
-	29, // 17: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
-	30, // 18: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	31, // 19: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	32, // 20: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
-	3,  // 21: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
-	33, // 22: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
-	34, // 23: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
-	35, // 24: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
-	36, // 25: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
-	37, // 26: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
-	38, // 27: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
-	39, // 28: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
-	40, // 29: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
-	41, // 30: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
-	42, // 31: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
-	43, // 32: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
-	44, // 33: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
-	45, // 34: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
-	46, // 35: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
-	47, // 36: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
-	48, // 37: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
-	49, // 38: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
-	50, // 39: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
-	51, // 40: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
-	52, // 41: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
-	53, // 42: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
-	54, // 43: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
-	55, // 44: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	56, // 45: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	57, // 46: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	58, // 47: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	59, // 48: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	60, // 49: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	61, // 50: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	62, // 51: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	63, // 52: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	64, // 53: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	65, // 54: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	66, // 55: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	67, // 56: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
-	4,  // 57: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
-	68, // 58: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
-	69, // 59: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
-	70, // 60: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
-	71, // 61: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
-	72, // 62: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
-	73, // 63: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
-	74, // 64: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
-	75, // 65: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
-	76, // 66: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
-	77, // 67: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
-	78, // 68: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
-	79, // 69: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
-	80, // 70: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
-	81, // 71: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
-	82, // 72: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
-	83, // 73: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
-	4,  // 74: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
-	6,  // 75: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
-	7,  // 76: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
-	8,  // 77: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
-	9,  // 78: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
-	10, // 79: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
-	11, // 80: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	0,  // 81: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
-	84, // 82: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
-	85, // 83: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
-	86, // 84: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
-	87, // 85: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
-	88, // 86: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
-	87, // [87:87] is the sub-list for method output_type
-	87, // [87:87] is the sub-list for method input_type
-	87, // [87:87] is the sub-list for extension type_name
-	87, // [87:87] is the sub-list for extension extendee
-	0,  // [0:87] is the sub-list for field type_name
+	15, // 3: conclave.query.v1.Query.count_keys:type_name -> conclave.query.v1.CountKeys
+	16, // 4: conclave.query.v1.Query.get_lease:type_name -> conclave.query.v1.GetLease
+	17, // 5: conclave.query.v1.Query.list_leases:type_name -> conclave.query.v1.ListLeases
+	18, // 6: conclave.query.v1.Query.list_waits:type_name -> conclave.query.v1.ListWaits
+	19, // 7: conclave.query.v1.Query.count_leases:type_name -> conclave.query.v1.CountLeases
+	20, // 8: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
+	21, // 9: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
+	22, // 10: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
+	23, // 11: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
+	24, // 12: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
+	25, // 13: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
+	26, // 14: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
+	27, // 15: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
+	28, // 16: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
+	29, // 17: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
+	30, // 18: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
+	31, // 19: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
+	32, // 20: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	33, // 21: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	34, // 22: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	3,  // 23: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
+	35, // 24: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
+	36, // 25: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
+	37, // 26: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
+	38, // 27: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
+	39, // 28: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
+	40, // 29: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
+	41, // 30: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
+	42, // 31: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
+	43, // 32: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
+	44, // 33: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
+	45, // 34: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
+	46, // 35: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
+	47, // 36: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
+	48, // 37: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
+	49, // 38: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
+	50, // 39: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
+	51, // 40: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
+	52, // 41: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
+	53, // 42: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
+	54, // 43: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
+	55, // 44: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
+	56, // 45: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
+	57, // 46: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
+	58, // 47: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
+	59, // 48: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	60, // 49: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	61, // 50: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	62, // 51: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	63, // 52: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	64, // 53: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	65, // 54: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	66, // 55: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	67, // 56: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	68, // 57: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	69, // 58: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	70, // 59: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	71, // 60: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	4,  // 61: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
+	72, // 62: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
+	73, // 63: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
+	74, // 64: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
+	75, // 65: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
+	76, // 66: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
+	77, // 67: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
+	78, // 68: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
+	79, // 69: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
+	80, // 70: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
+	81, // 71: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
+	82, // 72: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
+	83, // 73: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
+	84, // 74: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
+	85, // 75: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
+	86, // 76: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
+	87, // 77: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
+	4,  // 78: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
+	6,  // 79: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
+	7,  // 80: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
+	8,  // 81: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
+	9,  // 82: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
+	10, // 83: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
+	11, // 84: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
+	0,  // 85: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
+	88, // 86: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
+	89, // 87: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
+	90, // 88: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
+	91, // 89: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
+	92, // 90: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
+	91, // [91:91] is the sub-list for method output_type
+	91, // [91:91] is the sub-list for method input_type
+	91, // [91:91] is the sub-list for extension type_name
+	91, // [91:91] is the sub-list for extension extendee
+	0,  // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_query_proto_init() }
@@ -2515,9 +2603,11 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_Range)(nil),
 		(*Query_ReadTxn)(nil),
 		(*Query_HashKeys)(nil),
+		(*Query_CountKeys)(nil),
 		(*Query_GetLease)(nil),
 		(*Query_ListLeases)(nil),
 		(*Query_ListWaits)(nil),
+		(*Query_CountLeases)(nil),
 		(*Query_GetMutex)(nil),
 		(*Query_ListMutexes)(nil),
 		(*Query_GetElection)(nil),
@@ -2552,9 +2642,11 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_Range)(nil),
 		(*Answer_ReadTxn)(nil),
 		(*Answer_HashKeys)(nil),
+		(*Answer_CountKeys)(nil),
 		(*Answer_GetLease)(nil),
 		(*Answer_ListLeases)(nil),
 		(*Answer_ListWaits)(nil),
+		(*Answer_CountLeases)(nil),
 		(*Answer_GetMutex)(nil),
 		(*Answer_ListMutexes)(nil),
 		(*Answer_GetElection)(nil),

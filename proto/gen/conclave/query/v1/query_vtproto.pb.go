@@ -84,6 +84,18 @@ func (m *Query_HashKeys) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Query_CountKeys) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.CountKeys != nil {
+		l = m.CountKeys.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Query_GetLease) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -116,6 +128,18 @@ func (m *Query_ListWaits) SizeVT() (n int) {
 	_ = l
 	if m.ListWaits != nil {
 		l = m.ListWaits.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Query_CountLeases) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.CountLeases != nil {
+		l = m.CountLeases.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -551,6 +575,18 @@ func (m *Answer_HashKeys) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Answer_CountKeys) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.CountKeys != nil {
+		l = m.CountKeys.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Answer_GetLease) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -583,6 +619,18 @@ func (m *Answer_ListWaits) SizeVT() (n int) {
 	_ = l
 	if m.ListWaits != nil {
 		l = m.ListWaits.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Answer_CountLeases) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.CountLeases != nil {
+		l = m.CountLeases.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -1211,6 +1259,9 @@ func (m *LeaseEvent) SizeVT() (n int) {
 	l = len(m.Reason)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.SessionExpired {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n

@@ -458,6 +458,8 @@ type QueueStats struct {
 	ExpiredTotal   int64                  `protobuf:"varint,12,opt,name=expired_total,json=expiredTotal,proto3" json:"expired_total,omitempty"`
 	// Age of the first ready job by the log clock.
 	OldestReadyMs int64 `protobuf:"varint,13,opt,name=oldest_ready_ms,json=oldestReadyMs,proto3" json:"oldest_ready_ms,omitempty"`
+	// The sessions that wait for a job or have claimed one. Only set with count_workers.
+	Workers       int64 `protobuf:"varint,14,opt,name=workers,proto3" json:"workers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -583,6 +585,13 @@ func (x *QueueStats) GetOldestReadyMs() int64 {
 	return 0
 }
 
+func (x *QueueStats) GetWorkers() int64 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
 type GetQueue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
@@ -676,6 +685,8 @@ type ListQueues struct {
 	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	After  string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	Limit  int32                  `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// This reads what all sessions own.
+	CountWorkers bool `protobuf:"varint,4,opt,name=count_workers,json=countWorkers,proto3" json:"count_workers,omitempty"`
 	// Absent: all names.
 	Visible       *Visible `protobuf:"bytes,10,opt,name=visible,proto3" json:"visible,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -731,6 +742,13 @@ func (x *ListQueues) GetLimit() int32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListQueues) GetCountWorkers() bool {
+	if x != nil {
+		return x.CountWorkers
+	}
+	return false
 }
 
 func (x *ListQueues) GetVisible() *Visible {
@@ -836,7 +854,7 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\x0eafter_priority\x18\x05 \x01(\x05R\rafterPriority\"T\n" +
 	"\x0ePeekJobsResult\x12.\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1a.conclave.query.v1.JobInfoR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\x8f\x03\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xa9\x03\n" +
 	"\n" +
 	"QueueStats\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
@@ -853,16 +871,18 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"ackedTotal\x12!\n" +
 	"\fnacked_total\x18\v \x01(\x03R\vnackedTotal\x12#\n" +
 	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\x12&\n" +
-	"\x0foldest_ready_ms\x18\r \x01(\x03R\roldestReadyMs\" \n" +
+	"\x0foldest_ready_ms\x18\r \x01(\x03R\roldestReadyMs\x12\x18\n" +
+	"\aworkers\x18\x0e \x01(\x03R\aworkers\" \n" +
 	"\bGetQueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\"E\n" +
 	"\x0eGetQueueResult\x123\n" +
-	"\x05stats\x18\x01 \x01(\v2\x1d.conclave.query.v1.QueueStatsR\x05stats\"\x86\x01\n" +
+	"\x05stats\x18\x01 \x01(\v2\x1d.conclave.query.v1.QueueStatsR\x05stats\"\xab\x01\n" +
 	"\n" +
 	"ListQueues\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\x05R\x05limit\x124\n" +
+	"\x05limit\x18\x03 \x01(\x05R\x05limit\x12#\n" +
+	"\rcount_workers\x18\x04 \x01(\bR\fcountWorkers\x124\n" +
 	"\avisible\x18\n" +
 	" \x01(\v2\x1a.conclave.query.v1.VisibleR\avisible\"]\n" +
 	"\x10ListQueuesResult\x125\n" +

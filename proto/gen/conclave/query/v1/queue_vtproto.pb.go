@@ -232,6 +232,9 @@ func (m *QueueStats) SizeVT() (n int) {
 	if m.OldestReadyMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.OldestReadyMs))
 	}
+	if m.Workers != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Workers))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -280,6 +283,9 @@ func (m *ListQueues) SizeVT() (n int) {
 	}
 	if m.Limit != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Limit))
+	}
+	if m.CountWorkers {
+		n += 2
 	}
 	if m.Visible != nil {
 		l = m.Visible.SizeVT()
