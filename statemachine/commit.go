@@ -33,6 +33,7 @@ func (m *Machine) commit() error {
 			m.wakes.signal()
 		}
 	}
+	m.countLosses(a.events)
 	m.feed.PublishExcept(omitted, a.events, progress, a.shard.GetAppliedIndex())
 	for _, ns := range a.dropped {
 		m.feed.ResetNamespace(uint32(ns))

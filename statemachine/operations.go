@@ -4,9 +4,10 @@ import (
 	"github.com/conclavehq/conclave/internal/stats"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/recipes"
 )
 
-// Operations returns the counts of the operations on keys since the machine was created.
+// Operations returns the counts of the operations since the machine was created.
 func (m *Machine) Operations() *stats.Operations { return &m.operations }
 
 func (m *Machine) countResult(result *logv1.Result) {
@@ -42,5 +43,28 @@ func (m *Machine) countTxn(txn *logv1.TxnResult) {
 		case *logv1.TxnOpResult_Txn:
 			m.countTxn(op.Txn)
 		}
+	}
+}
+
+func (m *Machine) countLosses(events []*queryv1.Event) {
+	for _, event := range events {
+		var losses stats.Losses
+		switch body := event.GetBody().(type) {
+		case *queryv1.Event_Lease:
+			if !body.Lease.GetSessionExpired() {
+				continue
+			}
+			losses.Sessions = 1
+		case *queryv1.Event_Lost:
+			switch expired, broken := recipes.LossCause(body.Lost); {
+			case expired:
+				losses.Expired[body.Lost.GetKind()] = 1
+			case broken:
+				losses.Broken[body.Lost.GetKind()] = 1
+			}
+		default:
+			continue
+		}
+		m.operations.Losses.Add(event.GetNamespaceId(), losses)
 	}
 }

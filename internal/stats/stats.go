@@ -52,5 +52,12 @@ type Proposals struct {
 	Pending, Failed atomic.Int64
 }
 
-// Operations counts a replica's operations on keys, including those within transactions.
-type Operations struct{ Puts, Deletes, Ranges, Txns atomic.Int64 }
+// Operations counts a replica's operations.
+type Operations struct {
+	// These count operations on keys, including those within transactions.
+	Puts, Deletes, Ranges, Txns atomic.Int64
+	Losses                      NewLosses
+}
+
+// Backups has the Unix times at which a node last sent a complete backup, or 0.
+type Backups struct{ Cluster, Namespace atomic.Int64 }

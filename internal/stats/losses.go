@@ -1,0 +1,48 @@
+package stats
+
+import "sync"
+
+// GrantKinds is one more than the highest LostEvent.Kind.
+const GrantKinds = 6
+
+// Losses counts what the clients of one namespace have lost. It is a plain value.
+type Losses struct {
+	Sessions int64
+	// Expired and Broken count grants by LostEvent.Kind.
+	Expired, Broken [GrantKinds]int64
+}
+
+// Plus returns the sum of two counts.
+func (l Losses) Plus(other Losses) Losses {
+	l.Sessions += other.Sessions
+	for kind := range GrantKinds {
+		l.Expired[kind] += other.Expired[kind]
+		l.Broken[kind] += other.Broken[kind]
+	}
+	return l
+}
+
+// NewLosses collects a replica's losses by namespace ID until they are taken.
+type NewLosses struct {
+	mu     sync.Mutex
+	losses map[uint32]Losses
+}
+
+// Add adds to the losses of a namespace.
+func (n *NewLosses) Add(namespace uint32, losses Losses) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.losses == nil {
+		n.losses = make(map[uint32]Losses)
+	}
+	n.losses[namespace] = n.losses[namespace].Plus(losses)
+}
+
+// Take returns the losses since the last call.
+func (n *NewLosses) Take() map[uint32]Losses {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	losses := n.losses
+	n.losses = nil
+	return losses
+}
