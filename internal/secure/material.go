@@ -12,6 +12,8 @@ import (
 type material struct {
 	trust
 	own
+	// caEnd is the result of endOfCAs.
+	caEnd time.Time
 }
 
 // own are a node's certificates for a port.

@@ -72,13 +72,6 @@ type Files struct {
 	Revoked string
 }
 
-// warnBefore is how long before a certificate expires the log warns of it, once in each
-// warnEvery.
-const (
-	warnBefore = 30 * 24 * time.Hour
-	warnEvery  = 24 * time.Hour
-)
-
 // Port has the TLS configurations of one port. It is safe for concurrent use.
 type Port struct {
 	cfg Config
@@ -140,9 +133,6 @@ func (p *Port) current() *material {
 	return p.mu.newest
 }
 
-// Expires returns when the certificate in use expires.
-func (p *Port) Expires() time.Time { return p.current().pair.Leaf.NotAfter }
-
 // refresh reads the files, and uses what is valid in them. It returns why the rest is not. p.mu must
 // be locked.
 func (p *Port) refresh() (problems []error) {
@@ -156,6 +146,7 @@ func (p *Port) refresh() (problems []error) {
 		if problems = failed; p.mu.newest == nil && len(problems) > 0 {
 			return problems
 		}
+		fresh.caEnd = fresh.endOfCAs()
 		p.mu.newest = fresh
 		p.rememberPeer(fresh.pair.Leaf)
 		if fresh.client != nil {
@@ -172,19 +163,6 @@ func (p *Port) warnOnce(text string) {
 		p.mu.said[text] = true
 		p.cfg.Warn(text)
 	}
-}
-
-// warnOfEnd logs if the certificate expires soon. p.mu must be locked.
-func (p *Port) warnOfEnd() {
-	file, end := p.cfg.Files.Cert, p.mu.newest.pair.Leaf.NotAfter
-	if client := p.mu.newest.client; client != nil && client.Leaf.NotAfter.Before(end) {
-		file, end = p.cfg.Files.ClientCert, client.Leaf.NotAfter
-	}
-	if p.cfg.Auto != nil || time.Until(end) > warnBefore || time.Since(p.mu.warned) < warnEvery {
-		return
-	}
-	p.mu.warned = time.Now()
-	p.cfg.Warn(fmt.Sprintf("%s expires on %s: replace the files before then; no restart is needed", file, day(end)))
 }
 
 // Server returns the configuration for accepting connections. protocols are for ALPN.
