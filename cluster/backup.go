@@ -3,19 +3,29 @@ package cluster
 import (
 	"context"
 	"io"
+	"sync/atomic"
+	"time"
 )
 
 // Backup writes everything that the cluster has: the state of each shard as this node's replica
 // has it, after everything that was acknowledged before the call. Each state is from one moment;
 // the system shard, which has namespaces and users, is from the first.
 func (c *Cluster) Backup(ctx context.Context, out io.Writer) error {
-	return c.backups.Backup(ctx, out)
+	return noteSuccess(&c.backedUp.Cluster, c.backups.Backup(ctx, out))
 }
 
 // BackupNamespace writes everything that a namespace has, as it is at one moment after the call
 // began. The history of its keys begins at revision from; 0 is all of it.
 func (c *Cluster) BackupNamespace(ctx context.Context, name string, from int64, out io.Writer) error {
-	return c.backups.BackupNamespace(ctx, name, from, out)
+	return noteSuccess(&c.backedUp.Namespace, c.backups.BackupNamespace(ctx, name, from, out))
+}
+
+// noteSuccess stores the current time if err is nil, and returns err.
+func noteSuccess(at *atomic.Int64, err error) error {
+	if err == nil {
+		at.Store(time.Now().Unix())
+	}
+	return err
 }
 
 // BackupBytes estimates the size of the backup of a namespace or, without a name, of all.

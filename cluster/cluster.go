@@ -22,6 +22,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/internal/system"
 	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/internal/stats"
 )
 
 // Cluster is this node as a member of its cluster. It is safe for concurrent use.
@@ -48,10 +49,12 @@ type Cluster struct {
 	router     *router.Router
 	leadership *leadership.Transfers
 	failover   *failover.Monitor
-	members    *membership.Controller
-	registrar  *registration.Registrar
-	tables     *system.Tables
-	backups    *backups.Backups
+
+	backedUp  stats.Backups
+	members   *membership.Controller
+	registrar *registration.Registrar
+	tables    *system.Tables
+	backups   *backups.Backups
 }
 
 // Start creates or opens this node's data and joins its cluster. It returns when the

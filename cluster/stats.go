@@ -5,6 +5,7 @@ import "github.com/conclavehq/conclave/internal/stats"
 // Stats has this node's counters since it started. They keep counting after the call.
 type Stats struct {
 	Proposals *stats.Proposals
+	Backups   *stats.Backups
 	// Applies has the time to apply and store each batch of log entries.
 	Applies *stats.Durations
 	// Peers has the other members by name, and Operations the replicas by shard.
@@ -15,7 +16,7 @@ type Stats struct {
 // Stats returns this node's counters.
 func (c *Cluster) Stats() Stats {
 	s := Stats{
-		Proposals: c.router.Proposals(), Applies: c.replicas.Applies(),
+		Proposals: c.router.Proposals(), Applies: c.replicas.Applies(), Backups: &c.backedUp,
 		Peers: make(map[string]*stats.Peer), Operations: make(map[uint64]*stats.Operations),
 	}
 	for _, name := range c.peers.Names() {

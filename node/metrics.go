@@ -4,14 +4,12 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/secure"
 )
 
 // newRegistry makes a registry for the node, with the metrics of the process and the
@@ -37,16 +35,17 @@ func newRegistry(n *Node) *prometheus.Registry {
 	return registry
 }
 
-// certificateMetric returns how long a port's certificate is still valid.
-func certificateMetric(kind string, port *secure.Port) prometheus.Collector {
-	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "conclave_certificate_expires_seconds", Help: "Seconds until the node's certificate expires, by type of port.",
-		ConstLabels: prometheus.Labels{"port": kind},
-	}, func() float64 { return time.Until(port.Expires()).Seconds() })
-}
-
-func metricsHandler(registry *prometheus.Registry) http.Handler {
-	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+// metricsHandler serves the registry, and the recipes' metrics with the names that the caller may see.
+func (n *Node) metricsHandler(registry *prometheus.Registry) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		sees := func(uint32) bool { return true }
+		if !onMonitorPort(r.Context()) {
+			sees = n.rights.SeesMetrics(r.Context())
+		}
+		recipes := prometheus.NewRegistry()
+		recipes.MustRegister(recipeMetrics{n.sampler.Latest().Restrict(sees)})
+		promhttp.HandlerFor(prometheus.Gatherers{registry, recipes}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	})
 }
 
 // shardMetrics reads the state of the shards and the disk when it is collected.

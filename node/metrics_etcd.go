@@ -58,6 +58,7 @@ var (
 	etcdPuts           = etcdDesc("mvcc_put_total", "Puts that this node has applied.")
 	etcdDeletes        = etcdDesc("mvcc_delete_total", "Deletes that this node has applied.")
 	etcdRanges         = etcdDesc("mvcc_range_total", "Reads of keys that this node has executed.")
+	etcdKeys           = etcdDesc("debugging_mvcc_keys_total", "Number of keys.")
 	etcdTxns           = etcdDesc("mvcc_txn_total", "Transactions that this node has executed.")
 )
 
@@ -66,7 +67,7 @@ func (m etcdMetrics) Describe(descs chan<- *prometheus.Desc) {
 	m.syncs.Describe(descs)
 	for _, desc := range []*prometheus.Desc{
 		etcdHasLeader, etcdIsLeader, etcdIsLearner, etcdChanges, etcdApplied, etcdCommitted, etcdSize, etcdInUse, etcdQuota, etcdVersion,
-		etcdClusterVersion, etcdID, etcdPending, etcdFailed, etcdApplies, etcdPuts, etcdDeletes, etcdRanges, etcdTxns,
+		etcdClusterVersion, etcdID, etcdPending, etcdFailed, etcdApplies, etcdPuts, etcdDeletes, etcdRanges, etcdTxns, etcdKeys,
 	} {
 		descs <- desc
 	}
@@ -109,6 +110,9 @@ func (m etcdMetrics) Collect(metrics chan<- prometheus.Metric) {
 		is(etcdChanges, prometheus.CounterValue, float64(s.Elections))
 		is(etcdApplied, prometheus.GaugeValue, float64(s.Applied))
 		is(etcdCommitted, prometheus.GaugeValue, float64(s.Committed))
+	}
+	if keys, known := m.node.keys.Count(where); known {
+		is(etcdKeys, prometheus.GaugeValue, float64(keys))
 	}
 	if operations := counters.Operations[where.Shard]; operations != nil {
 		is(etcdPuts, prometheus.CounterValue, float64(operations.Puts.Load()))

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -40,7 +41,15 @@ func (m *monitorPort) answer(pages http.Handler) {
 		mux.Handle("GET "+path, pages)
 	}
 	m.http.Handler = mux
+	m.http.BaseContext = func(net.Listener) context.Context {
+		return context.WithValue(context.Background(), monitorPortKey{}, true)
+	}
 }
+
+type monitorPortKey struct{}
+
+// onMonitorPort reports whether a request arrived on the port for monitoring.
+func onMonitorPort(ctx context.Context) bool { return ctx.Value(monitorPortKey{}) != nil }
 
 // probeRead is the read behind /livez and /readyz. A node that is starting or joining is alive,
 // although its replicas may not be open yet.

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/listener"
 	"github.com/conclavehq/conclave/internal/secure"
@@ -63,6 +64,8 @@ type Node struct {
 	debug   debugPort
 	monitor monitorPort
 	buffers *buffers
+	sampler *inspect.Sampler
+	keys    *inspect.KeyCounter
 	// secure is the TLS of the ports for clients, nil without.
 	secure *secure.Port
 	// handshakes logs those that failed.
@@ -158,11 +161,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	registry := newRegistry(n)
 	registry.MustRegister(newEtcdMetrics(n, &opts.Settings), peerMetrics{n.cluster})
 	registry.MustRegister(n.etcd.api.Collectors()...)
-	for kind, port := range map[string]*secure.Port{"clients": n.secure, "peers": settings.Secure} {
-		if port != nil {
-			registry.MustRegister(certificateMetric(kind, port))
-		}
-	}
+	registry.MustRegister(upkeepMetrics{map[string]*secure.Port{"clients": n.secure, "peers": settings.Secure}, n.cluster.Stats().Backups})
 	n.api = rpc.New(rpc.Config{
 		Cluster:  n.rights.Guard,
 		Rights:   n.rights.Guard,
@@ -171,7 +170,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Version:  version.Version,
 		Versions: etcd.Versions(),
 		Registry: registry,
-		Metrics:  metricsHandler(registry),
+		Metrics:  n.metricsHandler(registry),
 		Also:     n.etcd.mount,
 		Problems: n.problems,
 		Limits:   n.buffers.nativeLimits(),

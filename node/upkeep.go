@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -20,6 +21,8 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 	if r := newRetention(s.Retention()); r.every > 0 {
 		n.serving.Go(func() { n.compact(ctx, r) })
 	}
+	n.sampler, n.keys = inspect.NewSampler(n.cluster, n.log), inspect.NewKeyCounter(n.cluster, n.log)
+	n.serving.Go(func() { n.keys.Run(ctx) })
 	every := s.CorruptCheckTime
 	if s.CompactHashCheck && (every == 0 || s.CompactHashCheckTime < every) {
 		every = s.CompactHashCheckTime
@@ -44,6 +47,7 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 			}
 		}
 		close(n.ready)
+		n.sampler.Run(ctx)
 	})
 }
 

@@ -59,7 +59,7 @@ func all(lists ...[]string) []string {
 
 // everywhere is any directory of the module.
 var everywhere = []string{".", "benchmarks/...", "cluster/...", "cmd/...", "conclavetest/...", "console/...", "embed/...",
-	"examples/...", "internal/...", "node/...", "recipes/...", "rights/...", "rpc/...", "sdk/...", "statemachine/...", "test/..."}
+	"examples/...", "inspect/...", "internal/...", "node/...", "recipes/...", "rights/...", "rpc/...", "sdk/...", "statemachine/...", "test/..."}
 
 var bans = []ban{
 	{
@@ -108,6 +108,11 @@ var bans = []ban{
 		in:  []string{"rights/..."},
 		not: all([]string{api, storage}, connect, grpc, own("statemachine", "statemachine/store/...", "statemachine/mvcc/...", "recipes/...", "rpc/...", "sdk/...", "node/...")),
 		why: "who may do what is decided on commands and queries, so that no API can get past it or has rules of its own",
+	},
+	{
+		in:  []string{"inspect/..."},
+		not: all([]string{api, storage}, connect, grpc, own("statemachine/...", "recipes/...", "rpc/...", "sdk/...", "node/...")),
+		why: "inspect reads the state only through queries, so that it adds no work to apply",
 	},
 	{
 		in: []string{"console/..."},

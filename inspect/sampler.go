@@ -1,0 +1,199 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/pause"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+const (
+	// sampleEvery is the shortest pause between two samples.
+	sampleEvery = 5 * time.Second
+	// restFactor lengthens that pause for a large state, so that sampling takes at most 1% of the time.
+	restFactor = 100
+)
+
+// Cluster is what a Sampler needs of a cluster.
+type Cluster interface {
+	Querier
+	ReadShards(ctx context.Context, read cluster.ReadOptions) error
+	Status() cluster.Status
+	Stats() cluster.Stats
+}
+
+// Sample describes all namespaces at about one time. It does not change. A namespace whose shard has no
+// leader is only in Losses, because this node's replica may be outdated.
+type Sample struct {
+	// Taken is zero before the first sample.
+	Taken      time.Time
+	Namespaces Table[Namespace]
+	Losses     Table[Losses]
+	Queues     Table[Queue]
+	Elections  Table[Election]
+	Services   Table[Service]
+	Schedules  Table[Schedule]
+}
+
+// Restrict returns a sample that names only the namespaces that a caller may see.
+func (s *Sample) Restrict(sees func(namespace uint32) bool) *Sample {
+	return &Sample{
+		Taken: s.Taken, Namespaces: s.Namespaces.restrict(sees), Losses: s.Losses.restrict(sees), Queues: s.Queues.restrict(sees),
+		Elections: s.Elections.restrict(sees), Services: s.Services.restrict(sees), Schedules: s.Schedules.restrict(sees),
+	}
+}
+
+// Sampler takes samples in the background. It is safe for concurrent use.
+type Sampler struct {
+	cluster Cluster
+	log     zerolog.Logger
+	latest  atomic.Pointer[Sample]
+
+	// The rest belongs to Run.
+	queues    names[Queue]
+	elections names[Election]
+	services  names[Service]
+	schedules names[Schedule]
+	commits   map[uint64]lastCommit // by shard
+}
+
+// lastCommit is the applied index of a shard, and when it was first seen.
+type lastCommit struct {
+	index uint64
+	seen  time.Time
+}
+
+// NewSampler returns a sampler that does nothing before Run.
+func NewSampler(c Cluster, log zerolog.Logger) *Sampler {
+	s := &Sampler{cluster: c, log: log, commits: make(map[uint64]lastCommit)}
+	s.elections.vanished, s.services.vanished = &Election{Leaderless: 1}, &Service{Unavailable: 1}
+	s.latest.Store(&Sample{})
+	return s
+}
+
+// Latest returns the last sample. It does not wait.
+func (s *Sampler) Latest() *Sample { return s.latest.Load() }
+
+// Run takes samples until ctx is done.
+func (s *Sampler) Run(ctx context.Context) {
+	for {
+		err := s.cluster.ReadShards(ctx, cluster.ReadOptions{})
+		if err == nil {
+			break
+		}
+		if s.log.Debug().Err(err).Msg("cannot sample the recipes' metrics yet"); !pause.For(ctx, sampleEvery) {
+			return
+		}
+	}
+	s.takeLosses() // those of entries that a restarted node has applied again
+	for rest := (pace{least: sampleEvery, factor: restFactor}); ; {
+		began := time.Now()
+		if err := s.sample(ctx, began); err != nil && ctx.Err() == nil {
+			s.log.Warn().Err(err).Msg("cannot sample the recipes' metrics; retrying later")
+		}
+		if !pause.For(ctx, rest.after(time.Since(began))) {
+			return
+		}
+	}
+}
+
+// sample replaces the latest sample.
+func (s *Sampler) sample(ctx context.Context, now time.Time) error {
+	system := reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{Shard: cluster.SystemShard}}
+	all := system.ask(&queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
+	if system.err != nil {
+		return system.err
+	}
+	namespaces := slices.SortedFunc(slices.Values(all.GetListNamespaces().GetNamespaces()), func(a, b *logv1.Namespace) int {
+		return cmp.Compare(a.GetId(), b.GetId()) // the oldest keep their rows
+	})
+	next := &Sample{
+		Taken: now, Namespaces: Table[Namespace]{}, Queues: Table[Queue]{}, Elections: Table[Election]{},
+		Services: Table[Service]{}, Schedules: Table[Schedule]{},
+	}
+	idle, keys, read := s.idleShards(now), make(map[uint32]Key), make(map[uint32]bool)
+	for _, ns := range namespaces {
+		if ns.GetState() != logv1.Namespace_STATE_ACTIVE {
+			continue
+		}
+		if read[ns.GetId()] = false; len(keys) < MaxNamespaces {
+			keys[ns.GetId()] = Key{NamespaceID: ns.GetId(), Namespace: ns.GetName()}
+		}
+		if idle, led := idle[ns.GetShardId()]; led {
+			r := &reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{ID: ns.GetId(), Shard: ns.GetShardId()}}
+			s.read(r, next, keys[ns.GetId()], idle)
+			if read[ns.GetId()] = r.err == nil; r.err != nil { // as while it is restored or deleted
+				s.log.Debug().Err(r.err).Str("namespace", ns.GetName()).Msg("cannot sample a namespace")
+			}
+		}
+	}
+	s.queues.finish(next.Queues, read, now)
+	s.elections.finish(next.Elections, read, now)
+	s.services.finish(next.Services, read, now)
+	s.schedules.finish(next.Schedules, read, now)
+	next.Losses = s.countLosses(keys)
+	s.latest.Store(next)
+	return nil
+}
+
+// read adds a namespace to a sample.
+func (s *Sampler) read(r *reader, to *Sample, key Key, idle time.Duration) {
+	now, row := to.Taken, Namespace{Leases: r.leases()}
+	r.mutexes(func(m *queryv1.MutexInfo) { row = row.Plus(lockRow(m, now)) })
+	if r.err == nil {
+		to.Namespaces.add(key, row)
+	}
+	r.queues(func(q *queryv1.QueueStats) { s.queues.put(to.Queues, key, q.GetQueue(), queueRow(q, idle), now) })
+	r.elections(func(e *queryv1.ElectionInfo) {
+		s.elections.put(to.Elections, key, e.GetName(), Election{Candidates: e.GetWaiting()}, now)
+	})
+	r.services(func(v *queryv1.ServiceSummary) { s.services.put(to.Services, key, v.GetService(), serviceRow(v), now) })
+	r.schedules(func(v *queryv1.ScheduleInfo) { s.schedules.put(to.Schedules, key, v.GetName(), scheduleRow(v), now) })
+}
+
+// idleShards returns the shards that have a leader, and for at least how long each has had no commit.
+func (s *Sampler) idleShards(now time.Time) map[uint64]time.Duration {
+	idle := make(map[uint64]time.Duration)
+	for _, shard := range s.cluster.Status().Shards {
+		if last, known := s.commits[shard.Shard]; !known || last.index != shard.Applied {
+			s.commits[shard.Shard] = lastCommit{index: shard.Applied, seen: now}
+		}
+		if shard.Leader != "" {
+			idle[shard.Shard] = now.Sub(s.commits[shard.Shard].seen)
+		}
+	}
+	return idle
+}
+
+// countLosses adds the new losses to those of the latest sample. keys has the namespaces with their own
+// rows. The losses of a deleted one move to the zero Key, so that no sum falls.
+func (s *Sampler) countLosses(keys map[uint32]Key) Table[Losses] {
+	losses := make(Table[Losses])
+	for _, key := range keys {
+		losses[key] = Losses{} // so that the first loss is an increase
+	}
+	for key, earlier := range s.Latest().Losses {
+		losses.add(keys[key.NamespaceID], earlier)
+	}
+	for id, recent := range s.takeLosses() {
+		losses.add(keys[id], recent)
+	}
+	return losses
+}
+
+func (s *Sampler) takeLosses() map[uint32]Losses {
+	all := make(map[uint32]Losses)
+	for _, operations := range s.cluster.Stats().Operations {
+		maps.Copy(all, operations.Losses.Take())
+	}
+	return all
+}

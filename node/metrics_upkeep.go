@@ -1,0 +1,51 @@
+package node
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/stats"
+)
+
+// upkeepMetrics show when certificates must be renewed, and when the last backup was made.
+type upkeepMetrics struct {
+	// ports has the TLS of each type of port, or nil.
+	ports   map[string]*secure.Port
+	backups *stats.Backups
+}
+
+var (
+	certificateDesc = prometheus.NewDesc("conclave_certificate_expires_seconds",
+		"Seconds until the node's certificate expires, by type of port.", []string{"port"}, nil)
+	caDesc = prometheus.NewDesc("conclave_ca_expires_seconds",
+		"Seconds until the CA expires, by type of port.", []string{"port"}, nil)
+	backupDesc = prometheus.NewDesc("conclave_backup_last_success_timestamp_seconds",
+		"When this node last sent a complete backup, by scope. Absent if it has sent none since it started.", []string{"scope"}, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (upkeepMetrics) Describe(descs chan<- *prometheus.Desc) {
+	descs <- certificateDesc
+	descs <- caDesc
+	descs <- backupDesc
+}
+
+// Collect implements prometheus.Collector.
+func (m upkeepMetrics) Collect(metrics chan<- prometheus.Metric) {
+	for kind, port := range m.ports {
+		if port == nil {
+			continue
+		}
+		metrics <- prometheus.MustNewConstMetric(certificateDesc, prometheus.GaugeValue, time.Until(port.Expires()).Seconds(), kind)
+		if end := port.CAExpires(); !end.IsZero() {
+			metrics <- prometheus.MustNewConstMetric(caDesc, prometheus.GaugeValue, time.Until(end).Seconds(), kind)
+		}
+	}
+	for scope, at := range map[string]int64{"cluster": m.backups.Cluster.Load(), "namespace": m.backups.Namespace.Load()} {
+		if at != 0 {
+			metrics <- prometheus.MustNewConstMetric(backupDesc, prometheus.GaugeValue, float64(at), scope)
+		}
+	}
+}

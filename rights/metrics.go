@@ -1,0 +1,28 @@
+package rights
+
+import (
+	"context"
+	"slices"
+
+	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+// measured are the resource types that metrics name or count.
+var measured = []logv1.Thing{
+	logv1.Thing_THING_MUTEX, logv1.Thing_THING_ELECTION, logv1.Thing_THING_QUEUE, logv1.Thing_THING_SERVICE, logv1.Thing_THING_LEASE,
+}
+
+// SeesMetrics returns whether the caller may see the names in the metrics of a namespace. It uses this
+// node's copy of the permissions, so it needs no quorum, and it audits nothing.
+func (g *Guard) SeesMetrics(ctx context.Context) func(namespace uint32) bool {
+	t := g.table.Load()
+	outdated := t.behind(g.cluster.Floor(cluster.SystemShard))
+	u, refusal := t.allow(ctx, 0, func(func(entry.Need)) {})
+	return func(namespace uint32) bool {
+		return !outdated && refusal == nil && !slices.ContainsFunc(measured, func(thing logv1.Thing) bool {
+			return !u.may(namespace, entry.Need{Right: logv1.Right_RIGHT_READ, Thing: thing, RangeEnd: []byte{0}})
+		})
+	}
+}
