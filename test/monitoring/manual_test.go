@@ -1,6 +1,8 @@
 package monitoring
 
 import (
+	"io"
+	"maps"
 	"net/http"
 	"os"
 	"regexp"
@@ -10,19 +12,35 @@ import (
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
+	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
 // docs/monitoring.md names exactly the metrics that a node exports.
 func TestManualListsAllMetrics(t *testing.T) {
-	c := profile.ForTest(t, profile.Config{})
+	t.Parallel()
+	c, ctx := profile.ForTest(t, profile.Config{}), t.Context()
 	n := c.Nodes[0]
+	first := result(conclave.Dial(ctx, []string{n.URL(profile.ClientPort)}, c.DialOptions(profile.Root())...))(t)
+	defer first.Close()
+	must(t, first.Backup(ctx, io.Discard, nil))
+	session := result(first.NewSession(ctx))(t)
+	result(session.Election("e").Campaign(ctx, ""))(t)
+	result(session.Register(ctx, conclave.Instance{Service: "s", ID: "1", Address: "127.0.0.1:1"}))(t)
+	result(first.Schedule("s").Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: "q"}))(t)
+	result(first.Schedule("s").Run(ctx))(t)
 	// Some metrics exist only after a call or with a stream of each API.
 	if _, err := etcdClient(t, c, n, profile.EtcdPort).Put(t.Context(), "k", "v"); err != nil {
 		t.Fatal(err)
 	}
+	await(t, c, n, 1, "conclave_queue_jobs")
+	await(t, c, n, 1, "etcd_debugging_mvcc_keys_total")
+	samples := awaitNativeCalls(t, c, n)
+	req := result(http.NewRequest(http.MethodGet, n.URL(profile.ClientPort)+"/metrics", nil))(t)
+	req.SetBasicAuth(profile.Root().Name, profile.Root().Password)
+	maps.Copy(samples, scrapeWith(t, c, req))
 	var exported []string
-	for series := range awaitNativeCalls(t, c, n) {
+	for series := range samples {
 		name, _, _ := strings.Cut(series, "{")
 		exported = append(exported, histogramParts.ReplaceAllString(name, "_seconds"))
 	}

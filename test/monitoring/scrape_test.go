@@ -21,9 +21,14 @@ type page map[string]float64
 // scrape reads a node's metrics without a login.
 func scrape(t *testing.T, c *profile.Cluster, n *profile.Node) page {
 	t.Helper()
+	return scrapeWith(t, c, result(http.NewRequest(http.MethodGet, n.URL(profile.ClientPort)+"/metrics", nil))(t))
+}
+
+func scrapeWith(t *testing.T, c *profile.Cluster, req *http.Request) page {
+	t.Helper()
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: c.TLS()}, Timeout: launch.Patience}
 	defer client.CloseIdleConnections()
-	res, err := client.Get(n.URL(profile.ClientPort) + "/metrics")
+	res, err := client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package profile
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"syscall"
 
 	"github.com/conclavehq/conclave/test/launch"
@@ -28,6 +29,8 @@ type Node struct {
 	Dir string
 	// Binary is the program that the next start runs.
 	Binary string
+	// Flags are added at the next start, and override the others.
+	Flags []string
 	// Process is the most recent process.
 	*launch.Process
 
@@ -40,7 +43,7 @@ func (n *Node) URL(port Port) string { return n.urls[port] }
 
 // Start starts a node that is not running. It does not wait; WaitReady does.
 func (n *Node) Start() error {
-	cmd := exec.Command(n.Binary, n.args...)
+	cmd := exec.Command(n.Binary, slices.Concat(n.args, n.Flags)...)
 	cmd.Env = append(launch.Environment(), MemoryEnv())
 	process, err := launch.Start(cmd)
 	if err != nil {
