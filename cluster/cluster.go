@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/backups"
@@ -51,6 +52,7 @@ type Cluster struct {
 	failover   *failover.Monitor
 
 	backedUp  stats.Backups
+	started   time.Time
 	members   *membership.Controller
 	registrar *registration.Registrar
 	tables    *system.Tables
@@ -96,9 +98,10 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		}
 		return err
 	}
+	c.started = time.Now()
 	c.port.Serve(peerport.Node{
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Memory: c.memory, Router: c.router, Leadership: c.leadership,
-		Failover: c.failover, Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs,
+		Failover: c.failover, Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs, Started: c.started,
 	})
 	if err := c.guard.Err(); err != nil {
 		return err

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -10,6 +11,20 @@ import (
 // Members returns the members, by name, each with its current status.
 func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 	return c.members.List(ctx)
+}
+
+// MembersView returns the members that this node knows, each with its current status. It needs no quorum.
+func (c *Cluster) MembersView(ctx context.Context) []Member {
+	members := c.members.Describe(ctx, c.catalog.Nodes())
+	for i := range members {
+		if m := &members[i]; m.Node.GetName() == c.id.Name {
+			m.Uptime = time.Since(c.started)
+			if usage := c.disk.Usage(); usage.Least > 0 {
+				m.FreeBytes = &usage.Free
+			}
+		}
+	}
+	return members
 }
 
 // AddMember adds a node to the node table. Start it afterwards, with an empty data directory and

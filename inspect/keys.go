@@ -57,8 +57,8 @@ func (c *KeyCounter) Run(ctx context.Context) {
 }
 
 func (c *KeyCounter) count(ctx context.Context, where cluster.Namespace) {
-	r := reader{ctx: ctx, from: c.from, where: where}
-	keys := r.keys()
+	r := Reader{ctx: ctx, from: c.from, where: where}
+	keys := r.countKeys()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.err != nil {

@@ -42,6 +42,8 @@ type Sample struct {
 	Elections  Table[Election]
 	Services   Table[Service]
 	Schedules  Table[Schedule]
+
+	commits map[uint64]lastCommit // by shard
 }
 
 // Restrict returns a sample that names only the namespaces that a caller may see.
@@ -83,6 +85,17 @@ func NewSampler(c Cluster, log zerolog.Logger) *Sampler {
 // Latest returns the last sample. It does not wait.
 func (s *Sampler) Latest() *Sample { return s.latest.Load() }
 
+// Idle returns for at least how long a shard has had no commit, and so its log clock has not advanced.
+func (s *Sampler) Idle(shard uint64) time.Duration {
+	last, known := s.Latest().commits[shard]
+	for _, status := range s.cluster.Status().Shards {
+		if known && status.Shard == shard && status.Applied == last.index {
+			return time.Since(last.seen)
+		}
+	}
+	return 0
+}
+
 // Run takes samples until ctx is done.
 func (s *Sampler) Run(ctx context.Context) {
 	for {
@@ -108,8 +121,8 @@ func (s *Sampler) Run(ctx context.Context) {
 
 // sample replaces the latest sample.
 func (s *Sampler) sample(ctx context.Context, now time.Time) error {
-	system := reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{Shard: cluster.SystemShard}}
-	all := system.ask(&queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
+	system := Reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{Shard: cluster.SystemShard}}
+	all := system.Ask(&queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
 	if system.err != nil {
 		return system.err
 	}
@@ -129,7 +142,7 @@ func (s *Sampler) sample(ctx context.Context, now time.Time) error {
 			keys[ns.GetId()] = Key{NamespaceID: ns.GetId(), Namespace: ns.GetName()}
 		}
 		if idle, led := idle[ns.GetShardId()]; led {
-			r := &reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{ID: ns.GetId(), Shard: ns.GetShardId()}}
+			r := &Reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{ID: ns.GetId(), Shard: ns.GetShardId()}}
 			s.read(r, next, keys[ns.GetId()], idle)
 			if read[ns.GetId()] = r.err == nil; r.err != nil { // as while it is restored or deleted
 				s.log.Debug().Err(r.err).Str("namespace", ns.GetName()).Msg("cannot sample a namespace")
@@ -140,24 +153,24 @@ func (s *Sampler) sample(ctx context.Context, now time.Time) error {
 	s.elections.finish(next.Elections, read, now)
 	s.services.finish(next.Services, read, now)
 	s.schedules.finish(next.Schedules, read, now)
-	next.Losses = s.countLosses(keys)
+	next.Losses, next.commits = s.countLosses(keys), maps.Clone(s.commits)
 	s.latest.Store(next)
 	return nil
 }
 
 // read adds a namespace to a sample.
-func (s *Sampler) read(r *reader, to *Sample, key Key, idle time.Duration) {
-	now, row := to.Taken, Namespace{Leases: r.leases()}
-	r.mutexes(func(m *queryv1.MutexInfo) { row = row.Plus(lockRow(m, now)) })
+func (s *Sampler) read(r *Reader, to *Sample, key Key, idle time.Duration) {
+	now, row := to.Taken, Namespace{Leases: r.countLeases()}
+	r.Mutexes(func(m *queryv1.MutexInfo) { row = row.Plus(lockRow(m, now)) })
 	if r.err == nil {
 		to.Namespaces.add(key, row)
 	}
-	r.queues(func(q *queryv1.QueueStats) { s.queues.put(to.Queues, key, q.GetQueue(), queueRow(q, idle), now) })
-	r.elections(func(e *queryv1.ElectionInfo) {
+	r.Queues(func(q *queryv1.QueueStats) { s.queues.put(to.Queues, key, q.GetQueue(), queueRow(q, idle), now) })
+	r.Elections(func(e *queryv1.ElectionInfo) {
 		s.elections.put(to.Elections, key, e.GetName(), Election{Candidates: e.GetWaiting()}, now)
 	})
-	r.services(func(v *queryv1.ServiceSummary) { s.services.put(to.Services, key, v.GetService(), serviceRow(v), now) })
-	r.schedules(func(v *queryv1.ScheduleInfo) { s.schedules.put(to.Schedules, key, v.GetName(), scheduleRow(v), now) })
+	r.Services(func(v *queryv1.ServiceSummary) { s.services.put(to.Services, key, v.GetService(), serviceRow(v), now) })
+	r.Schedules(func(v *queryv1.ScheduleInfo) { s.schedules.put(to.Schedules, key, v.GetName(), scheduleRow(v), now) })
 }
 
 // idleShards returns the shards that have a leader, and for at least how long each has had no commit.

@@ -65,6 +65,7 @@ type Node struct {
 	monitor monitorPort
 	buffers *buffers
 	sampler *inspect.Sampler
+	series  *inspect.Series
 	keys    *inspect.KeyCounter
 	// secure is the TLS of the ports for clients, nil without.
 	secure *secure.Port
@@ -171,6 +172,9 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Versions: etcd.Versions(),
 		Registry: registry,
 		Metrics:  n.metricsHandler(registry),
+		Sampler:  n.sampler,
+		Series:   n.series,
+		Keys:     n.keys,
 		Also:     n.etcd.mount,
 		Problems: n.problems,
 		Limits:   n.buffers.nativeLimits(),

@@ -22,7 +22,9 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 		n.serving.Go(func() { n.compact(ctx, r) })
 	}
 	n.sampler, n.keys = inspect.NewSampler(n.cluster, n.log), inspect.NewKeyCounter(n.cluster, n.log)
+	n.series = inspect.NewSeries(n.cluster, n.sampler)
 	n.serving.Go(func() { n.keys.Run(ctx) })
+	n.serving.Go(func() { n.series.Run(ctx) })
 	every := s.CorruptCheckTime
 	if s.CompactHashCheck && (every == 0 || s.CompactHashCheckTime < every) {
 		every = s.CompactHashCheckTime

@@ -133,6 +133,11 @@ func HandOver(tx Tx, cmd *logv1.HandOver) (*logv1.HandOverResult, *logv1.Refusal
 	if nobodyLeads(e) {
 		return nil, noLeader()
 	}
+	if cmd.GetTerm() != 0 {
+		if refusal := checkTerm(tx, e, cmd.GetTerm()); refusal != nil {
+			return nil, refusal
+		}
+	}
 	next, refusal := successor(tx, name, e, cmd.GetTo())
 	if refusal != nil {
 		return nil, refusal

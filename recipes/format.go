@@ -3,9 +3,10 @@ package recipes
 // The command formats that changed what a rule does with an existing command.
 // docs/disk-format.md lists the changes.
 const (
-	format7 = 7
-	format8 = 8
-	format9 = 9
+	format7  = 7
+	format8  = 8
+	format9  = 9
+	format11 = 11
 )
 
 // Versioned is a Tx that knows the command format of its batch. Any other Tx gets the rules of the

@@ -206,7 +206,11 @@ func ListLeases(r Reader, q *queryv1.ListLeases) (*queryv1.ListLeasesResult, *lo
 			return false
 		}
 		leaseID, _, _ := keys.ReadI64(key[len(prefix):])
-		result.Leases = append(result.Leases, leaseInfo(r, leaseID, true))
+		info := leaseInfo(r, leaseID, !q.GetBrief())
+		if q.GetCounts() {
+			info.Counts = countPossessions(r, leaseID)
+		}
+		result.Leases = append(result.Leases, info)
 		return true
 	})
 	return result, nil

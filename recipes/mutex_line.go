@@ -5,6 +5,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
@@ -102,6 +103,7 @@ func endHold(tx Tx, name string, m *storagev1.MutexRecord, clean bool) {
 func freeHold(tx Tx, name string, m *storagev1.MutexRecord, clean bool) {
 	delay := m.LockDelayMs
 	tx.NextRevision()
+	emitEnded(tx, &queryv1.EndedHold{Name: name, Token: m.Token, LeaseId: m.LeaseId, Card: m.Card, Contended: m.Waiting > 0})
 	disown(tx, m.LeaseId, ownedMutex, nameColumn(name))
 	retireTicket(tx, m.Ticket)
 	clearHold(m)

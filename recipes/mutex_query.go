@@ -141,6 +141,12 @@ func emitHold(tx Tx, name string, hold *queryv1.MutexHold) {
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Mutex{Mutex: &queryv1.MutexEvent{Name: name, Hold: hold}}})
 }
 
+// emitEnded emits the end of a hold.
+func emitEnded(tx Tx, hold *queryv1.EndedHold) {
+	hold.EndedMs = tx.WallMS()
+	tx.Emit(&queryv1.Event{Body: &queryv1.Event_HoldEnded{HoldEnded: hold}})
+}
+
 // emitLostMutex notifies a holder that it has lost its hold.
 func emitLostMutex(tx Tx, name string, hold *queryv1.MutexHold, cause, reason, actor string) {
 	emitLost(tx, &queryv1.LostEvent{

@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
@@ -73,6 +74,7 @@ func addShare(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, share *
 // cleanly and has a lock-delay, its units and its slot stay taken for that time.
 func freeShare(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord, clean bool) {
 	tx.NextRevision()
+	emitEnded(tx, &queryv1.EndedHold{Name: name, Token: share.Token, Slot: slot, LeaseId: share.LeaseId, Card: share.Card, Contended: m.Waiting > 0})
 	disown(tx, share.LeaseId, ownedShare, askColumns(name, share.Ask, int64(slot)))
 	retireTicket(tx, share.Ticket)
 	if m.Upgradable == slot+1 && m.Upgrade != 0 {

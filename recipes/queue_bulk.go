@@ -9,7 +9,7 @@ func KickSelectedJobs(tx Tx, cmd *logv1.KickSelectedJobs) (*logv1.KickSelectedJo
 	result := &logv1.KickSelectedJobsResult{}
 	if len(cmd.GetJobIds()) > 0 {
 		skipped, refusal := eachListed(tx, cmd.GetQueue(), cmd.GetJobIds(), func(q *openQueue, j *job) bool {
-			if !kickable(j.rec.State) {
+			if !kickable(j.rec.State) || !j.isIn(cmd.GetOnlyState()) {
 				return false
 			}
 			q.kick(j)
@@ -46,6 +46,9 @@ func KickSelectedJobs(tx Tx, cmd *logv1.KickSelectedJobs) (*logv1.KickSelectedJo
 // CancelJobs removes the listed jobs, as CancelJob does.
 func CancelJobs(tx Tx, cmd *logv1.CancelJobs) (*logv1.CancelJobsResult, *logv1.Refusal) {
 	skipped, refusal := eachListed(tx, cmd.GetQueue(), cmd.GetJobIds(), func(q *openQueue, j *job) bool {
+		if !j.isIn(cmd.GetOnlyState()) {
+			return false
+		}
 		q.cancel(j, cmd.GetReason())
 		return true
 	})
@@ -54,6 +57,9 @@ func CancelJobs(tx Tx, cmd *logv1.CancelJobs) (*logv1.CancelJobsResult, *logv1.R
 	}
 	return &logv1.CancelJobsResult{Canceled: int64(len(cmd.GetJobIds()) - len(skipped)), SkippedJobIds: skipped}, nil
 }
+
+// isIn reports whether a job is in a state, which may be allStates.
+func (j *job) isIn(state logv1.JobState) bool { return state == allStates || j.rec.State == state }
 
 // eachListed calls change for each listed job. It returns the IDs of the jobs that do not exist
 // or for which change returned false.
@@ -84,6 +90,9 @@ func PurgeQueue(tx Tx, cmd *logv1.PurgeQueue) (*logv1.PurgeQueueResult, *logv1.R
 	w, refusal := openWalk(tx, cmd.GetQueue(), cmd.GetCursor(), maxJobsPerCall)
 	if refusal != nil {
 		return nil, refusal
+	}
+	if last := cmd.GetLastJobId(); last != 0 {
+		w.cursor.LastJobId = min(w.cursor.LastJobId, last)
 	}
 	result := &logv1.PurgeQueueResult{}
 	result.Next = w.run(cmd.GetState(), func(j *job) {

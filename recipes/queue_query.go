@@ -69,10 +69,16 @@ func readyJobs(r Reader, query *queryv1.PeekJobs, limit int) []uint64 {
 
 // info returns a job for display.
 func (j *job) info(r Reader, queue string) *queryv1.JobInfo {
+	info := j.infoWithoutBody(r, queue)
+	info.Body = r.Get(jobBodyKey(r, queue, j.id))
+	return info
+}
+
+func (j *job) infoWithoutBody(r Reader, queue string) *queryv1.JobInfo {
 	info := &queryv1.JobInfo{
 		JobId:       j.id,
 		State:       j.rec.State,
-		Body:        r.Get(jobBodyKey(r, queue, j.id)),
+		BodySize:    j.rec.BodyBytes,
 		Priority:    j.rec.Priority,
 		Group:       j.rec.Group,
 		AnyOrder:    j.rec.AnyOrder,
@@ -171,6 +177,7 @@ func queueStats(r Reader, queue string, rec *storagev1.QueueRecord) *queryv1.Que
 		AckedTotal:     rec.GetAckedTotal(),
 		NackedTotal:    rec.GetNackedTotal(),
 		ExpiredTotal:   rec.GetExpiredTotal(),
+		LastJobId:      rec.GetLastJobId(),
 	}
 	if stats.Ready == 0 {
 		return stats

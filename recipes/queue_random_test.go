@@ -326,7 +326,7 @@ func (w *queueWorld) compare(after string) {
 		Queue: worldQueue,
 		Ready: int64(len(w.sim.in(ready))), Delayed: int64(len(w.sim.in(delayed))), Claimed: int64(len(w.sim.in(claimed))),
 		Dead: int64(len(w.sim.in(dead))), Done: int64(len(w.sim.in(done))), Blocked: int64(len(w.sim.in(blocked))),
-		WaitingWorkers: int64(len(w.sim.waiters)), EnqueuedTotal: int64(len(w.sim.jobs)),
+		WaitingWorkers: int64(len(w.sim.waiters)), EnqueuedTotal: int64(len(w.sim.jobs)), LastJobId: uint64(len(w.sim.jobs)),
 		AckedTotal: w.sim.acked, NackedTotal: w.sim.nacked, ExpiredTotal: w.sim.expired,
 	}
 	if diff := cmp.Diff(want, stats, protocmp.Transform(), protocmp.IgnoreFields(stats, "oldest_ready_ms")); diff != "" {

@@ -78,6 +78,9 @@ func UpdateInstance(tx Tx, cmd *logv1.UpdateInstance) (*logv1.UpdateInstanceResu
 	if refusal != nil {
 		return nil, refusal
 	}
+	if created := cmd.GetCreateRevision(); created != 0 && created != rec.GetCreateRevision() {
+		return nil, refuse(logv1.Reason_REASON_WRONG_STATE, "the instance has registered again")
+	}
 	before := rec.CloneVT()
 	setInstanceStatus(tx, rec, cmd.GetStatus(), cmd.GetLeaseId() == 0)
 	if cmd.Weight != nil {

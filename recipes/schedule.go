@@ -111,7 +111,7 @@ func DeleteSchedule(tx Tx, cmd *logv1.DeleteSchedule) (*logv1.DeleteScheduleResu
 
 // PauseSchedule stops a schedule, or lets it go on with the given time.
 func PauseSchedule(tx Tx, cmd *logv1.PauseSchedule) (*logv1.PauseScheduleResult, *logv1.Refusal) {
-	s, refusal := loadSchedule(tx, cmd.GetName())
+	s, refusal := loadScheduleVersion(tx, cmd.GetName(), cmd.GetOnlyVersion())
 	if refusal == nil && cmd.GetVersion() > 0 {
 		refusal = checkDue(s, cmd.GetVersion(), cmd.GetDueMs())
 	}
@@ -162,4 +162,13 @@ func NextWake(r Reader) (wakeMS int64, found bool) {
 		return false
 	})
 	return wakeMS, found
+}
+
+// loadScheduleVersion is loadSchedule for one version, or for any if that is 0.
+func loadScheduleVersion(r Reader, name string, version int64) (*storagev1.ScheduleRecord, *logv1.Refusal) {
+	s, refusal := loadSchedule(r, name)
+	if refusal == nil && version != 0 && s.Version != version {
+		return nil, refuse(logv1.Reason_REASON_WRONG_STATE, "schedule %q has been replaced", name)
+	}
+	return s, refusal
 }

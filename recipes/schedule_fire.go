@@ -19,7 +19,7 @@ const (
 
 // RunSchedule makes a job of a schedule now, unless that would break guarantee P4.
 func RunSchedule(tx Tx, cmd *logv1.RunSchedule) (*logv1.RunScheduleResult, *logv1.Refusal) {
-	s, refusal := loadSchedule(tx, cmd.GetName())
+	s, refusal := loadScheduleVersion(tx, cmd.GetName(), cmd.GetOnlyVersion())
 	if refusal != nil {
 		return nil, refusal
 	}

@@ -104,11 +104,13 @@ func checkStart(rec *storagev1.NodeRecord, node *logv1.Node) *logv1.Refusal {
 }
 
 // checkFormat refuses a node whose program is older than those of all other nodes: they
-// may already log commands that would stop it (promise S4).
-func checkFormat(r Reader, node *logv1.Node) *logv1.Refusal {
+// may already log commands that would stop it (promise S4). From format 11, its own record counts
+// too, so the last node of a rolling upgrade can restart with the version that it has.
+func checkFormat(tx Tx, node *logv1.Node) *logv1.Refusal {
 	others := uint32(0)
-	scanNodes(r, func(name string, rec *storagev1.NodeRecord) bool {
-		if format := max(1, rec.GetFormat()); name != node.GetName() && rec.GetStage() != removed && (others == 0 || format < others) {
+	scanNodes(tx, func(name string, rec *storagev1.NodeRecord) bool {
+		counts := name != node.GetName() || since(tx, format11) && rec.GetIncarnation() == node.GetIncarnation()
+		if format := max(1, rec.GetFormat()); counts && rec.GetStage() != removed && (others == 0 || format < others) {
 			others = format
 		}
 		return true

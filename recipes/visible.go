@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -42,4 +43,9 @@ func scanVisible(r Reader, visible *queryv1.Visible, from, to []byte, visit func
 			return
 		}
 	}
+}
+
+// isVisible reports whether a name is visible.
+func isVisible(visible *queryv1.Visible, name string) bool {
+	return visible == nil || slices.ContainsFunc(visible.GetNames(), func(in *logv1.KeyRange) bool { return contains(in, []byte(name)) })
 }

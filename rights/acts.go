@@ -67,20 +67,33 @@ func selection(state logv1.JobState) string {
 	return strings.ToLower(strings.TrimPrefix(state.String(), "JOB_STATE_"))
 }
 
-// adminAct describes a command that requires admin by its type, its resources and its reason. It
-// leaves out all other fields, which may contain values (guarantee A3).
+// adminAct describes a command that requires admin, and is empty for any other.
 func adminAct(cmd *logv1.Command) string {
-	admin, names := false, ""
-	eachNeed(cmd, func(need entry.Need) {
-		if need.Right == logv1.Right_RIGHT_ADMIN {
-			admin = true
-			if len(need.Name) > 0 {
-				names += fmt.Sprintf(" %q", need.Name)
-			}
-		}
-	})
+	admin := false
+	eachNeed(cmd, func(need entry.Need) { admin = admin || need.Right == logv1.Right_RIGHT_ADMIN })
 	if !admin {
 		return ""
+	}
+	return describe(cmd)
+}
+
+// describe describes a command by its type, the resources that it changes and its reason. It leaves
+// out all other fields, which may contain values (guarantee A3).
+func describe(cmd *logv1.Command) string {
+	names := ""
+	eachNeed(cmd, func(need entry.Need) {
+		name := fmt.Sprintf(" %q", need.Name)
+		if need.Right&(logv1.Right_RIGHT_WRITE|logv1.Right_RIGHT_ADMIN) != 0 && len(need.Name) > 0 && !strings.Contains(names, name) {
+			names += name
+		}
+	})
+	switch body := cmd.GetBody().(type) {
+	case *logv1.Command_PauseSchedule:
+		if !body.PauseSchedule.GetPaused() {
+			return "resume schedule" + names
+		}
+	case *logv1.Command_UpdateInstance:
+		names += fmt.Sprintf(" %q", body.UpdateInstance.GetId())
 	}
 	message := cmd.ProtoReflect()
 	field := message.WhichOneof(message.Descriptor().Oneofs().ByName("body"))
@@ -95,6 +108,9 @@ func adminAct(cmd *logv1.Command) string {
 func failure(o cluster.Outcome) error {
 	if refusal := o.Result.GetRefusal(); refusal != nil {
 		return errors.New(refusal.GetDetail())
+	}
+	if txn := o.Result.GetTxn(); txn != nil && !txn.GetSucceeded() {
+		return errors.New("a compare failed")
 	}
 	return o.Err
 }

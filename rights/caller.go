@@ -16,6 +16,8 @@ type caller struct {
 	node bool
 	// from is the address that the call comes from.
 	from string
+	// audited is set if the caller asks that all its commands be audited.
+	audited bool
 }
 
 type callerKey struct{}

@@ -11,6 +11,9 @@ import (
 	"github.com/conclavehq/conclave/internal/secure"
 )
 
+// auditHeader has any command of a request audited, also one that only needs write permission.
+const auditHeader = "Conclave-Audit"
+
 // Identify wraps a handler so that the requests' contexts say who they come from: by a token,
 // by name and password, or else by the client certificate of their connection.
 func (g *Guard) Identify(next http.Handler) http.Handler {
@@ -22,7 +25,9 @@ func (g *Guard) Identify(next http.Handler) http.Handler {
 		if token == "" {
 			token = r.Header.Get("Authorization")
 		}
-		next.ServeHTTP(w, r.WithContext(g.Caller(r.Context(), token, r.TLS, r.RemoteAddr)))
+		ctx := g.Caller(r.Context(), token, r.TLS, r.RemoteAddr)
+		callerOf(ctx).audited = r.Header.Get(auditHeader) != ""
+		next.ServeHTTP(w, r.WithContext(ctx))
 	})
 }
 

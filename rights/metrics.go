@@ -2,7 +2,6 @@ package rights
 
 import (
 	"context"
-	"slices"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -20,9 +19,5 @@ func (g *Guard) SeesMetrics(ctx context.Context) func(namespace uint32) bool {
 	t := g.table.Load()
 	outdated := t.behind(g.cluster.Floor(cluster.SystemShard))
 	u, refusal := t.allow(ctx, 0, func(func(entry.Need)) {})
-	return func(namespace uint32) bool {
-		return !outdated && refusal == nil && !slices.ContainsFunc(measured, func(thing logv1.Thing) bool {
-			return !u.may(namespace, entry.Need{Right: logv1.Right_RIGHT_READ, Thing: thing, RangeEnd: []byte{0}})
-		})
-	}
+	return func(namespace uint32) bool { return !outdated && refusal == nil && u.readsAll(namespace, measured) }
 }

@@ -112,7 +112,11 @@ func (p *proposal) record(o cluster.Outcome) {
 		p.guard.refused(p.ctx, p.guard.table.Load(), refusal)
 		return
 	}
-	if what := act(p.cmds[o.Index]); what != "" {
+	what := act(p.cmds[o.Index])
+	if c := callerOf(p.ctx); what == "" && c != nil && c.audited {
+		what = describe(p.cmds[o.Index])
+	}
+	if what != "" {
 		p.guard.audit.did(p.ctx, p.guard.table.Load(), what, failure(o))
 	}
 }

@@ -80,7 +80,7 @@ func (g *Guard) ask(ctx context.Context, shard uint64, read cluster.ReadOptions,
 		var by *user
 		t, refusal := g.decide(ctx, func(t *table) (refusal *logv1.Refusal) {
 			by, refusal = t.allow(ctx, q.GetNamespaceId(), func(found func(entry.Need)) {
-				if _, visible := listed(q); visible == nil {
+				if needsPermission(q) {
 					entry.NeedsOfQuery(q, found)
 				}
 			})

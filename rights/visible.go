@@ -14,6 +14,10 @@ func listed(q *queryv1.Query) (thing logv1.Thing, visible **queryv1.Visible) {
 	switch body := q.GetBody().(type) {
 	case *queryv1.Query_ListMutexes:
 		return logv1.Thing_THING_MUTEX, &body.ListMutexes.Visible
+	case *queryv1.Query_GetWaitGraph:
+		return logv1.Thing_THING_MUTEX, &body.GetWaitGraph.Visible
+	case *queryv1.Query_ListKeys:
+		return logv1.Thing_THING_KEY, &body.ListKeys.Visible
 	case *queryv1.Query_ListElections:
 		return logv1.Thing_THING_ELECTION, &body.ListElections.Visible
 	case *queryv1.Query_ListQueues:
@@ -38,6 +42,12 @@ func listed(q *queryv1.Query) (thing logv1.Thing, visible **queryv1.Visible) {
 	return 0, nil
 }
 
+// needsPermission reports whether a query is rejected without a permission, instead of only filtered.
+func needsPermission(q *queryv1.Query) bool {
+	_, visible := listed(q)
+	return visible == nil || q.GetGetWaitGraph().GetName() != ""
+}
+
 // sees returns the names of things that a user may see, nil if that is everything.
 func (u *user) sees(namespace uint32, thing logv1.Thing) *queryv1.Visible {
 	if u.root {
@@ -49,7 +59,8 @@ func (u *user) sees(namespace uint32, thing logv1.Thing) *queryv1.Visible {
 // personal reports whether an answer depends on the caller, because it tells of sessions or of
 // other names than the one that was asked about.
 func personal(q *queryv1.Query) bool {
-	return q.GetGetLease() != nil || q.GetListLeases() != nil || q.GetGetMutex() != nil
+	return q.GetGetLease() != nil || q.GetListLeases() != nil || q.GetListPossessions() != nil ||
+		q.GetGetMutex() != nil || q.GetGetWaitGraph().GetName() != ""
 }
 
 // visible returns a personal answer without what the user may not see. If that leaves an empty page
@@ -65,6 +76,22 @@ func (u *user) visible(q *queryv1.Query, answer *queryv1.Answer) *queryv1.Answer
 			q.GetListLeases().AfterLeaseId = all[len(all)-1].GetLeaseId()
 			return nil
 		}
+		if q.GetListLeases().GetCounts() && !u.readsAll(ns, owned) {
+			for _, lease := range page.GetLeases() {
+				if lease.GetOwner() != u.GetId() {
+					lease.Counts = nil
+				}
+			}
+		}
+	case *queryv1.Answer_ListPossessions:
+		if !u.seesLease(ns, body.ListPossessions.GetLease()) {
+			return notOwner()
+		}
+		u.hidePossessions(ns, body.ListPossessions)
+	case *queryv1.Answer_GetWaitGraph:
+		for _, node := range body.GetWaitGraph.GetMutexes() {
+			u.hideMutexes(ns, node.GetMutex())
+		}
 	case *queryv1.Answer_GetMutex:
 		u.hideMutexes(ns, body.GetMutex.GetMutex())
 	case *queryv1.Answer_GetGroup:
@@ -75,7 +102,7 @@ func (u *user) visible(q *queryv1.Query, answer *queryv1.Answer) *queryv1.Answer
 		u.hideBreaks(ns, body.GetLease.GetLost())
 		lease := body.GetLease.GetLease()
 		if !u.seesLease(ns, lease) {
-			return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_NOT_OWNER, Detail: "the session belongs to another user"}}
+			return notOwner()
 		}
 		if slices.ContainsFunc(lease.GetKeys(), func(key []byte) bool {
 			return !u.may(ns, entry.Need{Right: logv1.Right_RIGHT_READ, Thing: logv1.Thing_THING_KEY, Name: key})
@@ -84,6 +111,25 @@ func (u *user) visible(q *queryv1.Query, answer *queryv1.Answer) *queryv1.Answer
 		}
 	}
 	return answer
+}
+
+func notOwner() *queryv1.Answer {
+	return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_NOT_OWNER, Detail: "the session belongs to another user"}}
+}
+
+// owned are the resource types that a session can hold, wait for or register.
+var owned = []logv1.Thing{
+	logv1.Thing_THING_MUTEX, logv1.Thing_THING_ELECTION, logv1.Thing_THING_QUEUE, logv1.Thing_THING_SERVICE,
+	logv1.Thing_THING_COUNTER, logv1.Thing_THING_BARRIER, logv1.Thing_THING_PARTITION,
+}
+
+// hidePossessions omits what the user may not read, except the grants and waits of its own session.
+func (u *user) hidePossessions(namespace uint32, page *queryv1.ListPossessionsResult) {
+	own := page.GetLease().GetOwner() == u.GetId()
+	page.Possessions = slices.DeleteFunc(page.Possessions, func(p *queryv1.Possession) bool {
+		return (!own || p.GetThing() == logv1.Thing_THING_KEY) &&
+			!u.may(namespace, entry.Need{Right: logv1.Right_RIGHT_READ, Thing: p.GetThing(), Name: p.GetName()})
+	})
 }
 
 // hideMutexes leaves out the other mutexes that holders and waiters of one wait for, if the user may

@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/internal/procedures"
 	"github.com/conclavehq/conclave/rights"
 )
@@ -42,6 +43,15 @@ type Config struct {
 
 	// Metrics serves /metrics, unless it is nil.
 	Metrics http.Handler
+
+	// Sampler, Series and Keys provide what InspectService reads in the background. Required for that
+	// service.
+	Sampler *inspect.Sampler
+	Series  *inspect.Series
+	Keys    *inspect.KeyCounter
+
+	// Console serves /console/, unless it is nil.
+	Console http.Handler
 
 	// Also mounts further handlers on the client port, unless it is nil.
 	Also func(*http.ServeMux)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc"
 )
@@ -71,5 +72,6 @@ func newSiteWithAuth(t *testing.T) *site {
 		cancel()
 		following.Wait()
 	})
-	return serveConfig(t, node, rpc.Config{Cluster: guard, Rights: guard})
+	sampler, keys := inspect.NewSampler(node, zerolog.Nop()), inspect.NewKeyCounter(node, zerolog.Nop())
+	return serveConfig(t, node, rpc.Config{Cluster: guard, Rights: guard, Sampler: sampler, Keys: keys})
 }

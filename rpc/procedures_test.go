@@ -63,7 +63,7 @@ func byNumber(all []*procedure) map[conclavev1.Procedure]*procedure {
 func TestPipelineCarriesEveryUnaryCall(t *testing.T) {
 	_, core, drain := newFake()
 	defer drain()
-	table := byNumber(newProcedures(core, clusterHandler{core: core}, authHandler{core: core}))
+	table := byNumber(testProcedures(core))
 	eachUnary(t, func(number conclavev1.Procedure, method protoreflect.MethodDescriptor) {
 		want := "/" + string(method.Parent().FullName()) + "/" + string(method.Name())
 		if p := table[number]; p == nil || p.Path != want {
@@ -77,7 +77,7 @@ func TestPipelineCarriesEveryUnaryCall(t *testing.T) {
 func TestPipelineRefusesTextThatIsNot(t *testing.T) {
 	_, core, drain := newFake()
 	defer drain()
-	table := byNumber(newProcedures(core, clusterHandler{core: core}, authHandler{core: core}))
+	table := byNumber(testProcedures(core))
 	past, end := context.WithCancel(t.Context())
 	end()
 	eachUnary(t, func(number conclavev1.Procedure, method protoreflect.MethodDescriptor) {
@@ -135,4 +135,10 @@ func spoilIn(root, message protoreflect.Message, path string, depth int, test fu
 			message.Clear(field)
 		}
 	}
+}
+
+// testProcedures returns all procedures, on a core without a cluster.
+func testProcedures(c *core) []*procedure {
+	nodes := clusterHandler{core: c}
+	return newProcedures(c, nodes, authHandler{core: c}, newInspectHandler(nodes, Config{}))
 }

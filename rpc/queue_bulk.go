@@ -18,6 +18,9 @@ func planKickSelectedJobs(req *conclavev1.KickSelectedJobsRequest) (out change[c
 				c.invalid("job_ids", "cannot be combined with state, limit or cursor")
 			}
 			c.jobIDs(req.GetJobIds())
+			known(c, "only_state", req.GetOnlyState(), conclavev1.JobState_name)
+		case req.GetOnlyState() != conclavev1.JobState_JOB_STATE_UNSPECIFIED:
+			c.invalid("only_state", "requires job_ids")
 		case state != conclavev1.JobState_JOB_STATE_DEAD && state != conclavev1.JobState_JOB_STATE_DELAYED:
 			c.invalid("state", "must be JOB_STATE_DEAD or JOB_STATE_DELAYED, unless job_ids is set")
 		}
@@ -32,6 +35,8 @@ func planKickSelectedJobs(req *conclavev1.KickSelectedJobsRequest) (out change[c
 		State:  logv1.JobState(req.GetState()),
 		Limit:  req.GetLimit(),
 		Cursor: translate.LogJobCursor(req.GetCursor()),
+
+		OnlyState: logv1.JobState(req.GetOnlyState()),
 	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_KickSelectedJobs{KickSelectedJobs: kick}}
 	out.respond = func(result *logv1.Result) *conclavev1.KickSelectedJobsResponse {
@@ -50,12 +55,15 @@ func planCancelJobs(req *conclavev1.CancelJobsRequest) (out change[conclavev1.Ca
 	err = validated(req, func(c *check) {
 		c.name("queue", req.GetQueue())
 		c.jobIDs(req.GetJobIds())
+		known(c, "only_state", req.GetOnlyState(), conclavev1.JobState_name)
 		c.text("reason", req.GetReason(), maxTextBytes)
 	})
 	if err != nil {
 		return out, err
 	}
-	cancel := &logv1.CancelJobs{Queue: req.GetQueue(), JobIds: distinct(req.GetJobIds()), Reason: req.GetReason()}
+	cancel := &logv1.CancelJobs{
+		Queue: req.GetQueue(), JobIds: distinct(req.GetJobIds()), Reason: req.GetReason(), OnlyState: logv1.JobState(req.GetOnlyState()),
+	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_CancelJobs{CancelJobs: cancel}}
 	out.respond = func(result *logv1.Result) *conclavev1.CancelJobsResponse {
 		return &conclavev1.CancelJobsResponse{
@@ -81,6 +89,8 @@ func planPurgeQueue(req *conclavev1.PurgeQueueRequest) (out change[conclavev1.Pu
 		State:  logv1.JobState(req.GetState()),
 		Reason: req.GetReason(),
 		Cursor: translate.LogJobCursor(req.GetCursor()),
+
+		LastJobId: req.GetLastJobId(),
 	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_PurgeQueue{PurgeQueue: purge}}
 	out.respond = func(result *logv1.Result) *conclavev1.PurgeQueueResponse {

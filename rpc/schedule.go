@@ -101,7 +101,9 @@ func planDeleteSchedule(req *conclavev1.DeleteScheduleRequest) (out change[concl
 
 func planRunSchedule(req *conclavev1.RunScheduleRequest) (out change[conclavev1.RunScheduleResponse], err error) {
 	err = validated(req, func(c *check) { c.name("name", req.GetName()) })
-	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_RunSchedule{RunSchedule: &logv1.RunSchedule{Name: req.GetName()}}}
+	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_RunSchedule{RunSchedule: &logv1.RunSchedule{
+		Name: req.GetName(), OnlyVersion: req.GetVersion(),
+	}}}
 	out.respond = func(result *logv1.Result) *conclavev1.RunScheduleResponse {
 		return &conclavev1.RunScheduleResponse{Revision: result.GetRevision(), JobId: result.GetRunSchedule().GetJobId()}
 	}
@@ -113,7 +115,7 @@ func planRunSchedule(req *conclavev1.RunScheduleRequest) (out change[conclavev1.
 func (h scheduleHandler) planPauseSchedule(req *conclavev1.PauseScheduleRequest) (out change[conclavev1.PauseScheduleResponse], err error) {
 	err = validated(req, func(c *check) { c.name("name", req.GetName()) })
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_PauseSchedule{PauseSchedule: &logv1.PauseSchedule{
-		Name: req.GetName(), Paused: !req.GetResume(), DueMs: h.clock.Now().UnixMilli(),
+		Name: req.GetName(), Paused: !req.GetResume(), DueMs: h.clock.Now().UnixMilli(), OnlyVersion: req.GetVersion(),
 	}}}
 	out.respond = func(result *logv1.Result) *conclavev1.PauseScheduleResponse {
 		return &conclavev1.PauseScheduleResponse{Revision: result.GetRevision()}

@@ -14,6 +14,7 @@ import (
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/statemachine/feed"
+	"github.com/conclavehq/conclave/statemachine/holds"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
@@ -34,6 +35,7 @@ type Machine struct {
 	counts   mvcc.Counts
 	// operations is for metrics, and no part of the state.
 	operations stats.Operations
+	holds      holds.History
 	// historyEvents is how many events a watcher reads from disk in one go.
 	historyEvents int
 

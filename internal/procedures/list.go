@@ -125,4 +125,17 @@ var (
 	DeleteQueue        = Procedure[conclavev1.DeleteQueueRequest, conclavev1.DeleteQueueResponse]{conclavev1.Procedure_PROCEDURE_QUEUEADMIN_DELETE_QUEUE, conclavev1connect.QueueAdminServiceDeleteQueueProcedure}
 	PrepareSnapshot    = Procedure[conclavev1.PrepareSnapshotRequest, conclavev1.PrepareSnapshotResponse]{conclavev1.Procedure_PROCEDURE_MIGRATION_PREPARE_SNAPSHOT, conclavev1connect.MigrationServicePrepareSnapshotProcedure}
 	ImportAuth         = Procedure[conclavev1.ImportAuthRequest, conclavev1.ImportAuthResponse]{conclavev1.Procedure_PROCEDURE_MIGRATION_IMPORT_AUTH, conclavev1connect.MigrationServiceImportAuthProcedure}
+	GetOverview        = Procedure[conclavev1.GetOverviewRequest, conclavev1.GetOverviewResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_OVERVIEW, conclavev1connect.InspectServiceGetOverviewProcedure}
+	SearchResources    = Procedure[conclavev1.SearchResourcesRequest, conclavev1.SearchResourcesResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_SEARCH_RESOURCES, conclavev1connect.InspectServiceSearchResourcesProcedure}
+	Explain            = Procedure[conclavev1.ExplainRequest, conclavev1.ExplainResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_EXPLAIN, conclavev1connect.InspectServiceExplainProcedure}
+	ListHolds          = Procedure[conclavev1.ListHoldsRequest, conclavev1.ListHoldsResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_LIST_HOLDS, conclavev1connect.InspectServiceListHoldsProcedure}
+	ListPossessions    = Procedure[conclavev1.ListPossessionsRequest, conclavev1.ListPossessionsResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_LIST_POSSESSIONS, conclavev1connect.InspectServiceListPossessionsProcedure}
+	GetSeries          = Procedure[conclavev1.GetSeriesRequest, conclavev1.GetSeriesResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_SERIES, conclavev1connect.InspectServiceGetSeriesProcedure}
+	SearchJobs         = Procedure[conclavev1.SearchJobsRequest, conclavev1.SearchJobsResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_SEARCH_JOBS, conclavev1connect.InspectServiceSearchJobsProcedure}
+	GroupDeadJobs      = Procedure[conclavev1.GroupDeadJobsRequest, conclavev1.GroupDeadJobsResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GROUP_DEAD_JOBS, conclavev1connect.InspectServiceGroupDeadJobsProcedure}
+	ListWorkers        = Procedure[conclavev1.ListWorkersRequest, conclavev1.ListWorkersResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_LIST_WORKERS, conclavev1connect.InspectServiceListWorkersProcedure}
+	ListKeys           = Procedure[conclavev1.ListKeysRequest, conclavev1.ListKeysResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_LIST_KEYS, conclavev1connect.InspectServiceListKeysProcedure}
+	GetKeyHistory      = Procedure[conclavev1.GetKeyHistoryRequest, conclavev1.GetKeyHistoryResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_KEY_HISTORY, conclavev1connect.InspectServiceGetKeyHistoryProcedure}
+	GetClusterView     = Procedure[conclavev1.GetClusterViewRequest, conclavev1.GetClusterViewResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_CLUSTER_VIEW, conclavev1connect.InspectServiceGetClusterViewProcedure}
+	GetPermissions     = Procedure[conclavev1.GetPermissionsRequest, conclavev1.GetPermissionsResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_PERMISSIONS, conclavev1connect.InspectServiceGetPermissionsProcedure}
 )

@@ -37,6 +37,35 @@ func (d *Durations) Seconds() (count uint64, sum float64, buckets map[float64]ui
 	return count, time.Duration(d.sum.Load()).Seconds(), buckets
 }
 
+// Counts has the number of samples in each bucket of a histogram.
+type Counts [bounds + 1]uint64
+
+// Counts returns the current counts.
+func (d *Durations) Counts() (c Counts) {
+	for i := range c {
+		c[i] = d.counts[i].Load()
+	}
+	return c
+}
+
+// Quantile estimates a quantile of the samples since earlier counts. ok is false if there are none.
+func (c Counts) Quantile(earlier Counts, q float64) (_ time.Duration, ok bool) {
+	var rank float64
+	for i := range c {
+		c[i] -= earlier[i]
+		rank += q * float64(c[i])
+	}
+	var lower time.Duration
+	for i, n := range c {
+		upper := firstBound << i
+		if n > 0 && rank <= float64(n) {
+			return lower + time.Duration(float64(upper-lower)*rank/float64(n)), true
+		}
+		lower, rank = upper, rank-float64(n)
+	}
+	return 0, false
+}
+
 // Peer counts the Raft traffic with another node.
 type Peer struct {
 	SentBytes, ReceivedBytes atomic.Int64
@@ -50,6 +79,8 @@ type Peer struct {
 type Proposals struct {
 	// Failed counts those without a result. A rejection by the state machine is a result.
 	Pending, Failed atomic.Int64
+	// Latency has the time until all commands that were submitted together are decided.
+	Latency Durations
 }
 
 // Operations counts a replica's operations.

@@ -20,3 +20,18 @@ func TestDurations(t *testing.T) {
 		}
 	}
 }
+
+func TestQuantile(t *testing.T) {
+	var d Durations
+	d.Observe(time.Second)
+	earlier := d.Counts()
+	if _, ok := d.Counts().Quantile(earlier, 0.5); ok {
+		t.Error("got a median without new samples")
+	}
+	for range 10 {
+		d.Observe(1700 * time.Microsecond)
+	}
+	if got, _ := d.Counts().Quantile(earlier, 0.5); got != 1500*time.Microsecond {
+		t.Errorf("got %v, want the middle of the bucket from 1 to 2 ms", got)
+	}
+}

@@ -125,6 +125,7 @@ func Job(j *queryv1.JobInfo) *conclavev1.Job {
 		Behind:      j.GetBehind(),
 		AnyOrder:    j.GetAnyOrder(),
 		LeaseId:     j.GetLeaseId(),
+		BodySize:    j.GetBodySize(),
 	}
 	if len(j.GetResult()) > 0 {
 		out.Result = value(j.GetResult())
@@ -161,6 +162,7 @@ func QueueStats(s *queryv1.QueueStats) *conclavev1.QueueStats {
 		NackedTotal:    s.GetNackedTotal(),
 		ExpiredTotal:   s.GetExpiredTotal(),
 		OldestReady:    OptionalDuration(s.GetOldestReadyMs()),
+		LastJobId:      s.GetLastJobId(),
 	}
 }
 

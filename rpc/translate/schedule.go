@@ -29,6 +29,7 @@ func Schedule(s *queryv1.ScheduleInfo) *conclavev1.Schedule {
 		Last:      Timestamp(s.GetLastMs()),
 		Jobs:      s.GetJobs(),
 		Skipped:   s.GetSkipped(),
+		Version:   s.GetVersion(),
 
 		MissedTimes: s.GetMissed(),
 		LastMissed:  Timestamp(s.GetLastMissedMs()),

@@ -111,7 +111,7 @@ func (m *Monitor) ServeStatus(ctx context.Context, req *peerv1.StatusRequest, re
 	own := m.Usage()
 	response.NoSpace = own.Short
 	if spare, watched := own.spare(); watched {
-		response.SpareBytes = &spare
+		response.SpareBytes, response.FreeBytes = &spare, &own.Free
 	}
 	if r, ok := m.replicas.Replica(req.GetSnapshotShardId()); ok {
 		response.SnapshotBytes = r.State().SnapshotBytes()

@@ -70,6 +70,9 @@ type Member struct {
 	Reachable bool
 	// Shards is the node's view of its replicas, if it is reachable.
 	Shards []api.ShardStatus
+	// Uptime is 0 and FreeBytes nil if the node did not report them.
+	Uptime    time.Duration
+	FreeBytes *int64
 }
 
 // List returns the members, by name, each with its current status.
@@ -81,18 +84,26 @@ func (c *Controller) List(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	nodes := catalog.WithUnstarted(answer.GetListNodes().GetNodes(), c.catalog.Unstarted())
+	return c.Describe(ctx, answer.GetListNodes().GetNodes()), nil
+}
+
+// Describe asks nodes, and the founders that have not started, for their status.
+func (c *Controller) Describe(ctx context.Context, nodes []*logv1.Node) []Member {
+	nodes = catalog.WithUnstarted(nodes, c.catalog.Unstarted())
 	members := make([]Member, len(nodes))
 	var asking sync.WaitGroup
 	for i, node := range nodes {
 		members[i].Node = node
 		asking.Go(func() {
-			shards, err := c.peers.Shards(ctx, node.GetName())
+			shards, status, err := c.peers.Describe(ctx, node.GetName())
 			members[i].Shards, members[i].Reachable = shards, err == nil
+			if status != nil {
+				members[i].Uptime, members[i].FreeBytes = time.Duration(status.GetUptimeMs())*time.Millisecond, status.FreeBytes
+			}
 		})
 	}
 	asking.Wait()
-	return members, nil
+	return members
 }
 
 // nodes returns the node table with everything that is acknowledged, including the nodes that

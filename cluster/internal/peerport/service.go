@@ -2,6 +2,7 @@ package peerport
 
 import (
 	"context"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -32,6 +33,7 @@ type Node struct {
 	// Version and EtcdURLs are reported in the node's status.
 	Version  string
 	EtcdURLs []string
+	Started  time.Time
 }
 
 // service implements PeerService and FailoverService. Server.servePeer has checked the caller.
@@ -73,7 +75,7 @@ func (s service) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1
 	if err := s.node.Disk.ServeStatus(ctx, req, response); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
-	response.MemoryPressure = s.node.Memory.Pressure()
+	response.MemoryPressure, response.UptimeMs = s.node.Memory.Pressure(), time.Since(s.node.Started).Milliseconds()
 	for _, r := range s.node.Replicas.All() {
 		info, _ := r.Leadership()
 		response.Shards = append(response.Shards, &peerv1.ShardStatus{

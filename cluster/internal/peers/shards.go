@@ -23,16 +23,22 @@ func (p *Pool) LocalShards() []api.ShardStatus {
 
 // Shards returns a member's view of its replicas. The member may be this node.
 func (p *Pool) Shards(ctx context.Context, name string) ([]api.ShardStatus, error) {
+	shards, _, err := p.Describe(ctx, name)
+	return shards, err
+}
+
+// Describe is Shards, but also returns the status of a member other than this node.
+func (p *Pool) Describe(ctx context.Context, name string) ([]api.ShardStatus, *peerv1.StatusResponse, error) {
 	if name == p.client.id.Name {
-		return p.LocalShards(), nil
+		return p.LocalShards(), nil, nil
 	}
 	peer := p.Get(name)
 	if peer == nil {
-		return nil, api.ErrUnavailable
+		return nil, nil, api.ErrUnavailable
 	}
 	response, err := peer.Status(ctx, &peerv1.StatusRequest{})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	shards := make([]api.ShardStatus, 0, len(response.GetShards()))
 	for _, s := range response.GetShards() {
@@ -41,7 +47,7 @@ func (p *Pool) Shards(ctx context.Context, name string) ([]api.ShardStatus, erro
 			Leader: p.catalog.NameOf(s.GetLeaderReplicaId()), IsLeader: s.GetIsLeader(),
 		})
 	}
-	return shards, nil
+	return shards, response, nil
 }
 
 // Applied returns a member's applied index in a shard.

@@ -60,5 +60,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 		all.open = append(all.open, submission{index: i, command: command, repeatable: cmd.GetRequestId() != nil})
 	}
 	all.deliver()
+	began := time.Now()
 	all.run(ctx)
+	r.proposals.Latency.Observe(time.Since(began))
 }

@@ -553,8 +553,10 @@ type HandOverRequest struct {
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	To        string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`
 	// Required.
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	Actor         string `protobuf:"bytes,6,opt,name=actor,proto3" json:"actor,omitempty"`
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor  string `protobuf:"bytes,6,opt,name=actor,proto3" json:"actor,omitempty"`
+	// The term to end. If another one has begun, the call fails with STALE_TOKEN. 0 ends any.
+	Term          int64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -629,6 +631,13 @@ func (x *HandOverRequest) GetActor() string {
 		return x.Actor
 	}
 	return ""
+}
+
+func (x *HandOverRequest) GetTerm() int64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
 }
 
 type HandOverResponse struct {
@@ -1372,7 +1381,7 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x04 \x01(\x03R\aleaseId\"4\n" +
 	"\x16CancelCampaignResponse\x12\x1a\n" +
-	"\bresigned\x18\x01 \x01(\bR\bresigned\"\xb8\x01\n" +
+	"\bresigned\x18\x01 \x01(\bR\bresigned\"\xcc\x01\n" +
 	"\x0fHandOverRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1380,7 +1389,8 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05actor\x18\x06 \x01(\tR\x05actor\"j\n" +
+	"\x05actor\x18\x06 \x01(\tR\x05actor\x12\x12\n" +
+	"\x04term\x18\a \x01(\x03R\x04term\"j\n" +
 	"\x10HandOverResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1d\n" +
 	"\n" +

@@ -1605,7 +1605,9 @@ type Job struct {
 	Behind   uint64 `protobuf:"varint,17,opt,name=behind,proto3" json:"behind,omitempty"`
 	AnyOrder bool   `protobuf:"varint,18,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
 	// Of a claimed job: the session of its worker.
-	LeaseId       int64 `protobuf:"varint,19,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	LeaseId int64 `protobuf:"varint,19,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// The size of the whole body in bytes. SearchJobs may return only its beginning.
+	BodySize      int64 `protobuf:"varint,20,opt,name=body_size,json=bodySize,proto3" json:"body_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1769,6 +1771,13 @@ func (x *Job) GetAnyOrder() bool {
 func (x *Job) GetLeaseId() int64 {
 	if x != nil {
 		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *Job) GetBodySize() int64 {
+	if x != nil {
+		return x.BodySize
 	}
 	return 0
 }
@@ -2048,8 +2057,10 @@ type QueueStats struct {
 	NackedTotal    int64                  `protobuf:"varint,11,opt,name=nacked_total,json=nackedTotal,proto3" json:"nacked_total,omitempty"`
 	ExpiredTotal   int64                  `protobuf:"varint,12,opt,name=expired_total,json=expiredTotal,proto3" json:"expired_total,omitempty"`
 	OldestReady    *durationpb.Duration   `protobuf:"bytes,13,opt,name=oldest_ready,json=oldestReady,proto3" json:"oldest_ready,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The ID of the newest job that was enqueued.
+	LastJobId     uint64 `protobuf:"varint,14,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *QueueStats) Reset() {
@@ -2171,6 +2182,13 @@ func (x *QueueStats) GetOldestReady() *durationpb.Duration {
 		return x.OldestReady
 	}
 	return nil
+}
+
+func (x *QueueStats) GetLastJobId() uint64 {
+	if x != nil {
+		return x.LastJobId
+	}
+	return 0
 }
 
 type GetQueueRequest struct {
@@ -2543,7 +2561,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x06worker\x18\x02 \x01(\v2\x11.conclave.v1.CardR\x06worker\x120\n" +
 	"\x05ended\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05ended\x12\x18\n" +
 	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xe2\x05\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xff\x05\n" +
 	"\x03Job\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12+\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\x12&\n" +
@@ -2564,7 +2582,8 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\aheaders\x18\x10 \x03(\v2\x1d.conclave.v1.Job.HeadersEntryR\aheaders\x12\x16\n" +
 	"\x06behind\x18\x11 \x01(\x04R\x06behind\x12\x1b\n" +
 	"\tany_order\x18\x12 \x01(\bR\banyOrder\x12\x19\n" +
-	"\blease_id\x18\x13 \x01(\x03R\aleaseId\x1a:\n" +
+	"\blease_id\x18\x13 \x01(\x03R\aleaseId\x12\x1b\n" +
+	"\tbody_size\x18\x14 \x01(\x03R\bbodySize\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Z\n" +
@@ -2586,7 +2605,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x10PeekJobsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12$\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x10.conclave.v1.JobR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xa5\x03\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xc5\x03\n" +
 	"\n" +
 	"QueueStats\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
@@ -2603,7 +2622,8 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"ackedTotal\x12!\n" +
 	"\fnacked_total\x18\v \x01(\x03R\vnackedTotal\x12#\n" +
 	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\x12<\n" +
-	"\foldest_ready\x18\r \x01(\v2\x19.google.protobuf.DurationR\voldestReady\"E\n" +
+	"\foldest_ready\x18\r \x01(\v2\x19.google.protobuf.DurationR\voldestReady\x12\x1e\n" +
+	"\vlast_job_id\x18\x0e \x01(\x04R\tlastJobId\"E\n" +
 	"\x0fGetQueueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\tR\x05queue\"]\n" +

@@ -110,8 +110,10 @@ type KickSelectedJobsRequest struct {
 	// Dead or delayed. Either job_ids or state is required.
 	State JobState `protobuf:"varint,5,opt,name=state,proto3,enum=conclave.v1.JobState" json:"state,omitempty"`
 	// The most jobs in this step; 0 means 1000.
-	Limit         int32      `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
-	Cursor        *JobCursor `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Limit  int32      `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	Cursor *JobCursor `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// With job_ids: skip the listed jobs that are in another state.
+	OnlyState     JobState `protobuf:"varint,8,opt,name=only_state,json=onlyState,proto3,enum=conclave.v1.JobState" json:"only_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -195,6 +197,13 @@ func (x *KickSelectedJobsRequest) GetCursor() *JobCursor {
 	return nil
 }
 
+func (x *KickSelectedJobsRequest) GetOnlyState() JobState {
+	if x != nil {
+		return x.OnlyState
+	}
+	return JobState_JOB_STATE_UNSPECIFIED
+}
+
 type KickSelectedJobsResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -273,7 +282,9 @@ type CancelJobsRequest struct {
 	// 1 to 1000.
 	JobIds []uint64 `protobuf:"varint,4,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
 	// For the workers of claimed jobs, and for the audit log.
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Skip the listed jobs that are in another state.
+	OnlyState     JobState `protobuf:"varint,6,opt,name=only_state,json=onlyState,proto3,enum=conclave.v1.JobState" json:"only_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -343,11 +354,18 @@ func (x *CancelJobsRequest) GetReason() string {
 	return ""
 }
 
+func (x *CancelJobsRequest) GetOnlyState() JobState {
+	if x != nil {
+		return x.OnlyState
+	}
+	return JobState_JOB_STATE_UNSPECIFIED
+}
+
 type CancelJobsResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	Canceled int64                  `protobuf:"varint,2,opt,name=canceled,proto3" json:"canceled,omitempty"`
-	// The listed jobs that do not exist.
+	// The listed jobs that do not exist, or are not in only_state.
 	SkippedJobIds []uint64 `protobuf:"varint,3,rep,packed,name=skipped_job_ids,json=skippedJobIds,proto3" json:"skipped_job_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -412,8 +430,11 @@ type PurgeQueueRequest struct {
 	// If unspecified, all states except claimed.
 	State JobState `protobuf:"varint,4,opt,name=state,proto3,enum=conclave.v1.JobState" json:"state,omitempty"`
 	// For the workers of claimed jobs, and for the audit log.
-	Reason        string     `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	Cursor        *JobCursor `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Reason string     `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cursor *JobCursor `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Keep the jobs with higher IDs, such as those enqueued after QueueStats.last_job_id was read.
+	// 0 means the newest job.
+	LastJobId     uint64 `protobuf:"varint,7,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -488,6 +509,13 @@ func (x *PurgeQueueRequest) GetCursor() *JobCursor {
 		return x.Cursor
 	}
 	return nil
+}
+
+func (x *PurgeQueueRequest) GetLastJobId() uint64 {
+	if x != nil {
+		return x.LastJobId
+	}
+	return 0
 }
 
 type PurgeQueueResponse struct {
@@ -720,7 +748,7 @@ const file_conclave_v1_queueadmin_proto_rawDesc = "" +
 	"afterJobId\x12%\n" +
 	"\x0eafter_priority\x18\x04 \x01(\x05R\rafterPriority\x12\x1f\n" +
 	"\vsecond_pass\x18\x05 \x01(\bR\n" +
-	"secondPass\"\x90\x02\n" +
+	"secondPass\"\xc6\x02\n" +
 	"\x17KickSelectedJobsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -729,23 +757,27 @@ const file_conclave_v1_queueadmin_proto_rawDesc = "" +
 	"\ajob_ids\x18\x04 \x03(\x04R\x06jobIds\x12+\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\x12\x14\n" +
 	"\x05limit\x18\x06 \x01(\x05R\x05limit\x12.\n" +
-	"\x06cursor\x18\a \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"\xa6\x01\n" +
+	"\x06cursor\x18\a \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\x124\n" +
+	"\n" +
+	"only_state\x18\b \x01(\x0e2\x15.conclave.v1.JobStateR\tonlyState\"\xa6\x01\n" +
 	"\x18KickSelectedJobsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x16\n" +
 	"\x06kicked\x18\x02 \x01(\x03R\x06kicked\x12&\n" +
 	"\x0fskipped_job_ids\x18\x03 \x03(\x04R\rskippedJobIds\x12.\n" +
-	"\x06cursor\x18\x04 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"\xaf\x01\n" +
+	"\x06cursor\x18\x04 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"\xe5\x01\n" +
 	"\x11CancelJobsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x14\n" +
 	"\x05queue\x18\x03 \x01(\tR\x05queue\x12\x17\n" +
 	"\ajob_ids\x18\x04 \x03(\x04R\x06jobIds\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"t\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x124\n" +
+	"\n" +
+	"only_state\x18\x06 \x01(\x0e2\x15.conclave.v1.JobStateR\tonlyState\"t\n" +
 	"\x12CancelJobsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1a\n" +
 	"\bcanceled\x18\x02 \x01(\x03R\bcanceled\x12&\n" +
-	"\x0fskipped_job_ids\x18\x03 \x03(\x04R\rskippedJobIds\"\xf3\x01\n" +
+	"\x0fskipped_job_ids\x18\x03 \x03(\x04R\rskippedJobIds\"\x93\x02\n" +
 	"\x11PurgeQueueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -753,7 +785,8 @@ const file_conclave_v1_queueadmin_proto_rawDesc = "" +
 	"\x05queue\x18\x03 \x01(\tR\x05queue\x12+\n" +
 	"\x05state\x18\x04 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12.\n" +
-	"\x06cursor\x18\x06 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"z\n" +
+	"\x06cursor\x18\x06 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\x12\x1e\n" +
+	"\vlast_job_id\x18\a \x01(\x04R\tlastJobId\"z\n" +
 	"\x12PurgeQueueResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\x03R\aremoved\x12.\n" +
@@ -810,28 +843,30 @@ var file_conclave_v1_queueadmin_proto_depIdxs = []int32{
 	9,  // 0: conclave.v1.KickSelectedJobsRequest.request_id:type_name -> conclave.v1.RequestId
 	10, // 1: conclave.v1.KickSelectedJobsRequest.state:type_name -> conclave.v1.JobState
 	0,  // 2: conclave.v1.KickSelectedJobsRequest.cursor:type_name -> conclave.v1.JobCursor
-	0,  // 3: conclave.v1.KickSelectedJobsResponse.cursor:type_name -> conclave.v1.JobCursor
-	9,  // 4: conclave.v1.CancelJobsRequest.request_id:type_name -> conclave.v1.RequestId
-	9,  // 5: conclave.v1.PurgeQueueRequest.request_id:type_name -> conclave.v1.RequestId
-	10, // 6: conclave.v1.PurgeQueueRequest.state:type_name -> conclave.v1.JobState
-	0,  // 7: conclave.v1.PurgeQueueRequest.cursor:type_name -> conclave.v1.JobCursor
-	0,  // 8: conclave.v1.PurgeQueueResponse.cursor:type_name -> conclave.v1.JobCursor
-	9,  // 9: conclave.v1.DeleteQueueRequest.request_id:type_name -> conclave.v1.RequestId
-	0,  // 10: conclave.v1.DeleteQueueRequest.cursor:type_name -> conclave.v1.JobCursor
-	0,  // 11: conclave.v1.DeleteQueueResponse.cursor:type_name -> conclave.v1.JobCursor
-	1,  // 12: conclave.v1.QueueAdminService.KickSelectedJobs:input_type -> conclave.v1.KickSelectedJobsRequest
-	3,  // 13: conclave.v1.QueueAdminService.CancelJobs:input_type -> conclave.v1.CancelJobsRequest
-	5,  // 14: conclave.v1.QueueAdminService.PurgeQueue:input_type -> conclave.v1.PurgeQueueRequest
-	7,  // 15: conclave.v1.QueueAdminService.DeleteQueue:input_type -> conclave.v1.DeleteQueueRequest
-	2,  // 16: conclave.v1.QueueAdminService.KickSelectedJobs:output_type -> conclave.v1.KickSelectedJobsResponse
-	4,  // 17: conclave.v1.QueueAdminService.CancelJobs:output_type -> conclave.v1.CancelJobsResponse
-	6,  // 18: conclave.v1.QueueAdminService.PurgeQueue:output_type -> conclave.v1.PurgeQueueResponse
-	8,  // 19: conclave.v1.QueueAdminService.DeleteQueue:output_type -> conclave.v1.DeleteQueueResponse
-	16, // [16:20] is the sub-list for method output_type
-	12, // [12:16] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	10, // 3: conclave.v1.KickSelectedJobsRequest.only_state:type_name -> conclave.v1.JobState
+	0,  // 4: conclave.v1.KickSelectedJobsResponse.cursor:type_name -> conclave.v1.JobCursor
+	9,  // 5: conclave.v1.CancelJobsRequest.request_id:type_name -> conclave.v1.RequestId
+	10, // 6: conclave.v1.CancelJobsRequest.only_state:type_name -> conclave.v1.JobState
+	9,  // 7: conclave.v1.PurgeQueueRequest.request_id:type_name -> conclave.v1.RequestId
+	10, // 8: conclave.v1.PurgeQueueRequest.state:type_name -> conclave.v1.JobState
+	0,  // 9: conclave.v1.PurgeQueueRequest.cursor:type_name -> conclave.v1.JobCursor
+	0,  // 10: conclave.v1.PurgeQueueResponse.cursor:type_name -> conclave.v1.JobCursor
+	9,  // 11: conclave.v1.DeleteQueueRequest.request_id:type_name -> conclave.v1.RequestId
+	0,  // 12: conclave.v1.DeleteQueueRequest.cursor:type_name -> conclave.v1.JobCursor
+	0,  // 13: conclave.v1.DeleteQueueResponse.cursor:type_name -> conclave.v1.JobCursor
+	1,  // 14: conclave.v1.QueueAdminService.KickSelectedJobs:input_type -> conclave.v1.KickSelectedJobsRequest
+	3,  // 15: conclave.v1.QueueAdminService.CancelJobs:input_type -> conclave.v1.CancelJobsRequest
+	5,  // 16: conclave.v1.QueueAdminService.PurgeQueue:input_type -> conclave.v1.PurgeQueueRequest
+	7,  // 17: conclave.v1.QueueAdminService.DeleteQueue:input_type -> conclave.v1.DeleteQueueRequest
+	2,  // 18: conclave.v1.QueueAdminService.KickSelectedJobs:output_type -> conclave.v1.KickSelectedJobsResponse
+	4,  // 19: conclave.v1.QueueAdminService.CancelJobs:output_type -> conclave.v1.CancelJobsResponse
+	6,  // 20: conclave.v1.QueueAdminService.PurgeQueue:output_type -> conclave.v1.PurgeQueueResponse
+	8,  // 21: conclave.v1.QueueAdminService.DeleteQueue:output_type -> conclave.v1.DeleteQueueResponse
+	18, // [18:22] is the sub-list for method output_type
+	14, // [14:18] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_queueadmin_proto_init() }

@@ -333,9 +333,12 @@ type UpdateInstanceRequest struct {
 	Status  InstanceStatus `protobuf:"varint,6,opt,name=status,proto3,enum=conclave.v1.InstanceStatus" json:"status,omitempty"`
 	Weight  *uint32        `protobuf:"varint,7,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
 	// Entries to set; an empty value removes the entry.
-	Metadata      map[string]string `protobuf:"bytes,8,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Metadata map[string]string `protobuf:"bytes,8,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The registration to change. If the instance has registered again since, the call fails with
+	// WRONG_STATE. 0 changes any.
+	CreateRevision int64 `protobuf:"varint,9,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UpdateInstanceRequest) Reset() {
@@ -422,6 +425,13 @@ func (x *UpdateInstanceRequest) GetMetadata() map[string]string {
 		return x.Metadata
 	}
 	return nil
+}
+
+func (x *UpdateInstanceRequest) GetCreateRevision() int64 {
+	if x != nil {
+		return x.CreateRevision
+	}
+	return 0
 }
 
 type UpdateInstanceResponse struct {
@@ -1141,7 +1151,7 @@ const file_conclave_v1_registry_proto_rawDesc = "" +
 	"\binstance\x18\x03 \x01(\v2\x15.conclave.v1.InstanceR\binstance\"i\n" +
 	"\x18RegisterInstanceResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x121\n" +
-	"\binstance\x18\x02 \x01(\v2\x15.conclave.v1.InstanceR\binstance\"\x99\x03\n" +
+	"\binstance\x18\x02 \x01(\v2\x15.conclave.v1.InstanceR\binstance\"\xc2\x03\n" +
 	"\x15UpdateInstanceRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1151,7 +1161,8 @@ const file_conclave_v1_registry_proto_rawDesc = "" +
 	"\blease_id\x18\x05 \x01(\x03R\aleaseId\x123\n" +
 	"\x06status\x18\x06 \x01(\x0e2\x1b.conclave.v1.InstanceStatusR\x06status\x12\x1b\n" +
 	"\x06weight\x18\a \x01(\rH\x00R\x06weight\x88\x01\x01\x12L\n" +
-	"\bmetadata\x18\b \x03(\v20.conclave.v1.UpdateInstanceRequest.MetadataEntryR\bmetadata\x1a;\n" +
+	"\bmetadata\x18\b \x03(\v20.conclave.v1.UpdateInstanceRequest.MetadataEntryR\bmetadata\x12'\n" +
+	"\x0fcreate_revision\x18\t \x01(\x03R\x0ecreateRevision\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +

@@ -105,7 +105,9 @@ type Schedule struct {
 	MissedTimes int64                  `protobuf:"varint,17,opt,name=missed_times,json=missedTimes,proto3" json:"missed_times,omitempty"`
 	LastMissed  *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=last_missed,json=lastMissed,proto3" json:"last_missed,omitempty"`
 	// With no_overlap, the unfinished jobs that prevent the next one. Only GetSchedule sets it.
-	BlockedBy     []*ScheduledJob `protobuf:"bytes,19,rep,name=blocked_by,json=blockedBy,proto3" json:"blocked_by,omitempty"`
+	BlockedBy []*ScheduledJob `protobuf:"bytes,19,rep,name=blocked_by,json=blockedBy,proto3" json:"blocked_by,omitempty"`
+	// The revision that created or replaced the schedule.
+	Version       int64 `protobuf:"varint,20,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -250,6 +252,13 @@ func (x *Schedule) GetBlockedBy() []*ScheduledJob {
 		return x.BlockedBy
 	}
 	return nil
+}
+
+func (x *Schedule) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
 }
 
 // ScheduledJob identifies a job of a schedule, whose queue may have changed since.
@@ -538,7 +547,9 @@ type PauseScheduleRequest struct {
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// Resume instead. Times that passed during the pause get no job; a next time that is still
 	// ahead is kept.
-	Resume        bool `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	Resume bool `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	// If the schedule has another version, the call fails with WRONG_STATE. 0 accepts any.
+	Version       int64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -601,6 +612,13 @@ func (x *PauseScheduleRequest) GetResume() bool {
 	return false
 }
 
+func (x *PauseScheduleRequest) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 type PauseScheduleResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -646,10 +664,12 @@ func (x *PauseScheduleResponse) GetRevision() int64 {
 }
 
 type RunScheduleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId     *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// As for PauseSchedule.
+	Version       int64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -703,6 +723,13 @@ func (x *RunScheduleRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *RunScheduleRequest) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
 }
 
 type RunScheduleResponse struct {
@@ -993,7 +1020,7 @@ var File_conclave_v1_schedule_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_schedule_proto_rawDesc = "" +
 	"\n" +
-	"\x1aconclave/v1/schedule.proto\x12\vconclave.v1\x1a\x17conclave/v1/queue.proto\x1a\x17conclave/v1/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc4\x04\n" +
+	"\x1aconclave/v1/schedule.proto\x12\vconclave.v1\x1a\x17conclave/v1/queue.proto\x1a\x17conclave/v1/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xde\x04\n" +
 	"\bSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04cron\x18\x02 \x01(\tR\x04cron\x12\x1b\n" +
@@ -1014,7 +1041,8 @@ const file_conclave_v1_schedule_proto_rawDesc = "" +
 	"\vlast_missed\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"lastMissed\x128\n" +
 	"\n" +
-	"blocked_by\x18\x13 \x03(\v2\x19.conclave.v1.ScheduledJobR\tblockedBy\";\n" +
+	"blocked_by\x18\x13 \x03(\v2\x19.conclave.v1.ScheduledJobR\tblockedBy\x12\x18\n" +
+	"\aversion\x18\x14 \x01(\x03R\aversion\";\n" +
 	"\fScheduledJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\"\xb9\x01\n" +
@@ -1033,20 +1061,22 @@ const file_conclave_v1_schedule_proto_rawDesc = "" +
 	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\"4\n" +
 	"\x16DeleteScheduleResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\"\x97\x01\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\"\xb1\x01\n" +
 	"\x14PauseScheduleRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
-	"\x06resume\x18\x04 \x01(\bR\x06resume\"3\n" +
+	"\x06resume\x18\x04 \x01(\bR\x06resume\x12\x18\n" +
+	"\aversion\x18\x05 \x01(\x03R\aversion\"3\n" +
 	"\x15PauseScheduleResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\"}\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\"\x97\x01\n" +
 	"\x12RunScheduleRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"H\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\x03R\aversion\"H\n" +
 	"\x13RunScheduleResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\"F\n" +

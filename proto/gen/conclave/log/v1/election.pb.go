@@ -482,11 +482,13 @@ func (x *CancelCampaignResult) GetResigned() bool {
 // HandOver is an administrator's act: the leader's term ends with a reason and
 // the named candidate (or the first in line) leads.
 type HandOver struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Actor         string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	To     string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor  string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Above 0: only this term.
+	Term          int64 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -549,6 +551,13 @@ func (x *HandOver) GetActor() string {
 	return ""
 }
 
+func (x *HandOver) GetTerm() int64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
 type HandOverResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	EndedTerm     int64                  `protobuf:"varint,1,opt,name=ended_term,json=endedTerm,proto3" json:"ended_term,omitempty"`
@@ -605,7 +614,7 @@ var File_conclave_log_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_election_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/log/v1/election.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"\xaf\x01\n" +
+	"\x1econclave/log/v1/election.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xaf\x01\n" +
 	"\bCampaign\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x14\n" +
@@ -633,12 +642,13 @@ const file_conclave_log_v1_election_proto_rawDesc = "" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\"2\n" +
 	"\x14CancelCampaignResult\x12\x1a\n" +
-	"\bresigned\x18\x01 \x01(\bR\bresigned\"\\\n" +
+	"\bresigned\x18\x01 \x01(\bR\bresigned\"z\n" +
 	"\bHandOver\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05actor\x18\x04 \x01(\tR\x05actor\"L\n" +
+	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x1c\n" +
+	"\x04term\x18\x05 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\x04term\"L\n" +
 	"\x0eHandOverResult\x12\x1d\n" +
 	"\n" +
 	"ended_term\x18\x01 \x01(\x03R\tendedTerm\x12\x1b\n" +
@@ -685,6 +695,7 @@ func file_conclave_log_v1_election_proto_init() {
 	if File_conclave_log_v1_election_proto != nil {
 		return
 	}
+	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

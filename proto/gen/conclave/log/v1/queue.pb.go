@@ -1296,12 +1296,14 @@ func (x *JobCursor) GetSecondPass() bool {
 
 // KickSelectedJobs makes the listed jobs ready, or the next jobs in a state.
 type KickSelectedJobs struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	JobIds        []uint64               `protobuf:"varint,2,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
-	State         JobState               `protobuf:"varint,3,opt,name=state,proto3,enum=conclave.log.v1.JobState" json:"state,omitempty"`
-	Limit         int32                  `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
-	Cursor        *JobCursor             `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Queue  string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	JobIds []uint64               `protobuf:"varint,2,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
+	State  JobState               `protobuf:"varint,3,opt,name=state,proto3,enum=conclave.log.v1.JobState" json:"state,omitempty"`
+	Limit  int32                  `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	Cursor *JobCursor             `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// With job_ids: skip the jobs in other states.
+	OnlyState     JobState `protobuf:"varint,6,opt,name=only_state,json=onlyState,proto3,enum=conclave.log.v1.JobState" json:"only_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1371,6 +1373,13 @@ func (x *KickSelectedJobs) GetCursor() *JobCursor {
 	return nil
 }
 
+func (x *KickSelectedJobs) GetOnlyState() JobState {
+	if x != nil {
+		return x.OnlyState
+	}
+	return JobState_JOB_STATE_UNSPECIFIED
+}
+
 type KickSelectedJobsResult struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Kicked int64                  `protobuf:"varint,1,opt,name=kicked,proto3" json:"kicked,omitempty"`
@@ -1434,10 +1443,12 @@ func (x *KickSelectedJobsResult) GetNext() *JobCursor {
 
 // CancelJobs removes the listed jobs, in any state.
 type CancelJobs struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	JobIds        []uint64               `protobuf:"varint,2,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
-	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Queue  string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	JobIds []uint64               `protobuf:"varint,2,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
+	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Skip the jobs in other states.
+	OnlyState     JobState `protobuf:"varint,4,opt,name=only_state,json=onlyState,proto3,enum=conclave.log.v1.JobState" json:"only_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1491,6 +1502,13 @@ func (x *CancelJobs) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *CancelJobs) GetOnlyState() JobState {
+	if x != nil {
+		return x.OnlyState
+	}
+	return JobState_JOB_STATE_UNSPECIFIED
 }
 
 type CancelJobsResult struct {
@@ -1548,11 +1566,13 @@ func (x *CancelJobsResult) GetSkippedJobIds() []uint64 {
 
 // PurgeQueue removes the next jobs in a state or, without one, the next unclaimed jobs.
 type PurgeQueue struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	State         JobState               `protobuf:"varint,2,opt,name=state,proto3,enum=conclave.log.v1.JobState" json:"state,omitempty"`
-	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Cursor        *JobCursor             `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Queue  string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	State  JobState               `protobuf:"varint,2,opt,name=state,proto3,enum=conclave.log.v1.JobState" json:"state,omitempty"`
+	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cursor *JobCursor             `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Above 0: keep the jobs with higher IDs.
+	LastJobId     uint64 `protobuf:"varint,5,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1613,6 +1633,13 @@ func (x *PurgeQueue) GetCursor() *JobCursor {
 		return x.Cursor
 	}
 	return nil
+}
+
+func (x *PurgeQueue) GetLastJobId() uint64 {
+	if x != nil {
+		return x.LastJobId
+	}
+	return 0
 }
 
 type PurgeQueueResult struct {
@@ -2085,31 +2112,36 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"afterJobId\x12%\n" +
 	"\x0eafter_priority\x18\x04 \x01(\x05R\rafterPriority\x12\x1f\n" +
 	"\vsecond_pass\x18\x05 \x01(\bR\n" +
-	"secondPass\"\xbc\x01\n" +
+	"secondPass\"\x80\x02\n" +
 	"\x10KickSelectedJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x17\n" +
 	"\ajob_ids\x18\x02 \x03(\x04R\x06jobIds\x12/\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\x122\n" +
-	"\x06cursor\x18\x05 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\"\x88\x01\n" +
+	"\x06cursor\x18\x05 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\x12B\n" +
+	"\n" +
+	"only_state\x18\x06 \x01(\x0e2\x19.conclave.log.v1.JobStateB\b\xaa\xf4\xbc\x8e\f\x02\b\vR\tonlyState\"\x88\x01\n" +
 	"\x16KickSelectedJobsResult\x12\x16\n" +
 	"\x06kicked\x18\x01 \x01(\x03R\x06kicked\x12&\n" +
 	"\x0fskipped_job_ids\x18\x02 \x03(\x04R\rskippedJobIds\x12.\n" +
-	"\x04next\x18\x03 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\"S\n" +
+	"\x04next\x18\x03 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\"\x97\x01\n" +
 	"\n" +
 	"CancelJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x17\n" +
 	"\ajob_ids\x18\x02 \x03(\x04R\x06jobIds\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"V\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12B\n" +
+	"\n" +
+	"only_state\x18\x04 \x01(\x0e2\x19.conclave.log.v1.JobStateB\b\xaa\xf4\xbc\x8e\f\x02\b\vR\tonlyState\"V\n" +
 	"\x10CancelJobsResult\x12\x1a\n" +
 	"\bcanceled\x18\x01 \x01(\x03R\bcanceled\x12&\n" +
-	"\x0fskipped_job_ids\x18\x02 \x03(\x04R\rskippedJobIds\"\x9f\x01\n" +
+	"\x0fskipped_job_ids\x18\x02 \x03(\x04R\rskippedJobIds\"\xc9\x01\n" +
 	"\n" +
 	"PurgeQueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12/\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x122\n" +
-	"\x06cursor\x18\x04 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\"\\\n" +
+	"\x06cursor\x18\x04 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\x12(\n" +
+	"\vlast_job_id\x18\x05 \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\tlastJobId\"\\\n" +
 	"\x10PurgeQueueResult\x12\x18\n" +
 	"\aremoved\x18\x01 \x01(\x03R\aremoved\x12.\n" +
 	"\x04next\x18\x02 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\"o\n" +
@@ -2202,18 +2234,20 @@ var file_conclave_log_v1_queue_proto_depIdxs = []int32{
 	31, // 3: conclave.log.v1.ClaimedJob.headers:type_name -> conclave.log.v1.ClaimedJob.HeadersEntry
 	0,  // 4: conclave.log.v1.KickSelectedJobs.state:type_name -> conclave.log.v1.JobState
 	18, // 5: conclave.log.v1.KickSelectedJobs.cursor:type_name -> conclave.log.v1.JobCursor
-	18, // 6: conclave.log.v1.KickSelectedJobsResult.next:type_name -> conclave.log.v1.JobCursor
-	0,  // 7: conclave.log.v1.PurgeQueue.state:type_name -> conclave.log.v1.JobState
-	18, // 8: conclave.log.v1.PurgeQueue.cursor:type_name -> conclave.log.v1.JobCursor
-	18, // 9: conclave.log.v1.PurgeQueueResult.next:type_name -> conclave.log.v1.JobCursor
-	18, // 10: conclave.log.v1.DeleteQueue.cursor:type_name -> conclave.log.v1.JobCursor
-	18, // 11: conclave.log.v1.DeleteQueueResult.next:type_name -> conclave.log.v1.JobCursor
-	32, // 12: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	0,  // 6: conclave.log.v1.KickSelectedJobs.only_state:type_name -> conclave.log.v1.JobState
+	18, // 7: conclave.log.v1.KickSelectedJobsResult.next:type_name -> conclave.log.v1.JobCursor
+	0,  // 8: conclave.log.v1.CancelJobs.only_state:type_name -> conclave.log.v1.JobState
+	0,  // 9: conclave.log.v1.PurgeQueue.state:type_name -> conclave.log.v1.JobState
+	18, // 10: conclave.log.v1.PurgeQueue.cursor:type_name -> conclave.log.v1.JobCursor
+	18, // 11: conclave.log.v1.PurgeQueueResult.next:type_name -> conclave.log.v1.JobCursor
+	18, // 12: conclave.log.v1.DeleteQueue.cursor:type_name -> conclave.log.v1.JobCursor
+	18, // 13: conclave.log.v1.DeleteQueueResult.next:type_name -> conclave.log.v1.JobCursor
+	32, // 14: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_queue_proto_init() }

@@ -413,6 +413,7 @@ func (m *KickSelectedJobs) CloneVT() *KickSelectedJobs {
 	r.State = m.State
 	r.Limit = m.Limit
 	r.Cursor = m.Cursor.CloneVT()
+	r.OnlyState = m.OnlyState
 	if rhs := m.JobIds; rhs != nil {
 		tmpContainer := make([]uint64, len(rhs))
 		copy(tmpContainer, rhs)
@@ -459,6 +460,7 @@ func (m *CancelJobs) CloneVT() *CancelJobs {
 	r := new(CancelJobs)
 	r.Queue = m.Queue
 	r.Reason = m.Reason
+	r.OnlyState = m.OnlyState
 	if rhs := m.JobIds; rhs != nil {
 		tmpContainer := make([]uint64, len(rhs))
 		copy(tmpContainer, rhs)
@@ -506,6 +508,7 @@ func (m *PurgeQueue) CloneVT() *PurgeQueue {
 	r.State = m.State
 	r.Reason = m.Reason
 	r.Cursor = m.Cursor.CloneVT()
+	r.LastJobId = m.LastJobId
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -1176,6 +1179,9 @@ func (this *KickSelectedJobs) EqualVT(that *KickSelectedJobs) bool {
 	if !this.Cursor.EqualVT(that.Cursor) {
 		return false
 	}
+	if this.OnlyState != that.OnlyState {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -1238,6 +1244,9 @@ func (this *CancelJobs) EqualVT(that *CancelJobs) bool {
 	if this.Reason != that.Reason {
 		return false
 	}
+	if this.OnlyState != that.OnlyState {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -1292,6 +1301,9 @@ func (this *PurgeQueue) EqualVT(that *PurgeQueue) bool {
 		return false
 	}
 	if !this.Cursor.EqualVT(that.Cursor) {
+		return false
+	}
+	if this.LastJobId != that.LastJobId {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -2519,6 +2531,11 @@ func (m *KickSelectedJobs) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OnlyState != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OnlyState))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Cursor != nil {
 		size, err := m.Cursor.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -2667,6 +2684,11 @@ func (m *CancelJobs) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OnlyState != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OnlyState))
+		i--
+		dAtA[i] = 0x20
+	}
 	if len(m.Reason) > 0 {
 		i -= len(m.Reason)
 		copy(dAtA[i:], m.Reason)
@@ -2791,6 +2813,11 @@ func (m *PurgeQueue) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LastJobId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastJobId))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.Cursor != nil {
 		size, err := m.Cursor.MarshalToSizedBufferVT(dAtA[:i])
@@ -3579,6 +3606,9 @@ func (m *KickSelectedJobs) SizeVT() (n int) {
 		l = m.Cursor.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.OnlyState != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.OnlyState))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3628,6 +3658,9 @@ func (m *CancelJobs) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.OnlyState != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.OnlyState))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3672,6 +3705,9 @@ func (m *PurgeQueue) SizeVT() (n int) {
 	if m.Cursor != nil {
 		l = m.Cursor.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.LastJobId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastJobId))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6678,6 +6714,25 @@ func (m *KickSelectedJobs) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyState", wireType)
+			}
+			m.OnlyState = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyState |= JobState(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7051,6 +7106,25 @@ func (m *CancelJobs) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Reason = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyState", wireType)
+			}
+			m.OnlyState = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyState |= JobState(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7367,6 +7441,25 @@ func (m *PurgeQueue) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastJobId", wireType)
+			}
+			m.LastJobId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastJobId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -11119,6 +11212,25 @@ func (m *KickSelectedJobs) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyState", wireType)
+			}
+			m.OnlyState = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyState |= JobState(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -11500,6 +11612,25 @@ func (m *CancelJobs) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.Reason = stringValue
 			iNdEx = postIndex
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyState", wireType)
+			}
+			m.OnlyState = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyState |= JobState(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -11824,6 +11955,25 @@ func (m *PurgeQueue) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastJobId", wireType)
+			}
+			m.LastJobId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastJobId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -306,9 +306,11 @@ type UpdateInstance struct {
 	// Absent: unchanged.
 	Weight *uint32 `protobuf:"varint,5,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
 	// Entries to set; an empty value removes one.
-	Metadata      map[string]string `protobuf:"bytes,6,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Metadata map[string]string `protobuf:"bytes,6,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Above 0: only the registration of this revision.
+	CreateRevision int64 `protobuf:"varint,7,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UpdateInstance) Reset() {
@@ -381,6 +383,13 @@ func (x *UpdateInstance) GetMetadata() map[string]string {
 		return x.Metadata
 	}
 	return nil
+}
+
+func (x *UpdateInstance) GetCreateRevision() int64 {
+	if x != nil {
+		return x.CreateRevision
+	}
+	return 0
 }
 
 type UpdateInstanceResult struct {
@@ -548,14 +557,15 @@ const file_conclave_log_v1_registry_proto_rawDesc = "" +
 	"\x10RegisterInstance\x12?\n" +
 	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\binstance\"O\n" +
 	"\x16RegisterInstanceResult\x125\n" +
-	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\"\xc8\x02\n" +
+	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\"\xfb\x02\n" +
 	"\x0eUpdateInstance\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12#\n" +
 	"\blease_id\x18\x03 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02(\x04R\aleaseId\x127\n" +
 	"\x06status\x18\x04 \x01(\x0e2\x1f.conclave.log.v1.InstanceStatusR\x06status\x12\x1b\n" +
 	"\x06weight\x18\x05 \x01(\rH\x00R\x06weight\x88\x01\x01\x12I\n" +
-	"\bmetadata\x18\x06 \x03(\v2-.conclave.log.v1.UpdateInstance.MetadataEntryR\bmetadata\x1a;\n" +
+	"\bmetadata\x18\x06 \x03(\v2-.conclave.log.v1.UpdateInstance.MetadataEntryR\bmetadata\x121\n" +
+	"\x0fcreate_revision\x18\a \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\x0ecreateRevision\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +

@@ -436,7 +436,9 @@ type PauseSchedule struct {
 	Problem string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	DueMs   int64  `protobuf:"varint,4,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
 	// Above 0: only this version, with this due time.
-	Version       int64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
+	Version int64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
+	// Above 0: only this version, whatever its due time.
+	OnlyVersion   int64 `protobuf:"varint,6,opt,name=only_version,json=onlyVersion,proto3" json:"only_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -506,6 +508,13 @@ func (x *PauseSchedule) GetVersion() int64 {
 	return 0
 }
 
+func (x *PauseSchedule) GetOnlyVersion() int64 {
+	if x != nil {
+		return x.OnlyVersion
+	}
+	return 0
+}
+
 type PauseScheduleResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -544,8 +553,10 @@ func (*PauseScheduleResult) Descriptor() ([]byte, []int) {
 
 // RunSchedule makes a job of a schedule now. Its next time stays.
 type RunSchedule struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Above 0: only this version.
+	OnlyVersion   int64 `protobuf:"varint,2,opt,name=only_version,json=onlyVersion,proto3" json:"only_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -585,6 +596,13 @@ func (x *RunSchedule) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *RunSchedule) GetOnlyVersion() int64 {
+	if x != nil {
+		return x.OnlyVersion
+	}
+	return 0
 }
 
 type RunScheduleResult struct {
@@ -827,16 +845,18 @@ const file_conclave_log_v1_schedule_proto_rawDesc = "" +
 	"\aresumed\x18\x03 \x01(\bR\aresumed\"$\n" +
 	"\x0eDeleteSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x16\n" +
-	"\x14DeleteScheduleResult\"\x86\x01\n" +
+	"\x14DeleteScheduleResult\"\xb3\x01\n" +
 	"\rPauseSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x18\n" +
 	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x15\n" +
 	"\x06due_ms\x18\x04 \x01(\x03R\x05dueMs\x12\x18\n" +
-	"\aversion\x18\x05 \x01(\x03R\aversion\"\x15\n" +
-	"\x13PauseScheduleResult\"!\n" +
+	"\aversion\x18\x05 \x01(\x03R\aversion\x12+\n" +
+	"\fonly_version\x18\x06 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\vonlyVersion\"\x15\n" +
+	"\x13PauseScheduleResult\"N\n" +
 	"\vRunSchedule\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"*\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
+	"\fonly_version\x18\x02 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\vonlyVersion\"*\n" +
 	"\x11RunScheduleResult\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\"\xc2\x02\n" +
 	"\fFireSchedule\x12\x12\n" +

@@ -142,6 +142,7 @@ func (m *PauseSchedule) CloneVT() *PauseSchedule {
 	r.Problem = m.Problem
 	r.DueMs = m.DueMs
 	r.Version = m.Version
+	r.OnlyVersion = m.OnlyVersion
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -175,6 +176,7 @@ func (m *RunSchedule) CloneVT() *RunSchedule {
 	}
 	r := new(RunSchedule)
 	r.Name = m.Name
+	r.OnlyVersion = m.OnlyVersion
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -419,6 +421,9 @@ func (this *PauseSchedule) EqualVT(that *PauseSchedule) bool {
 	if this.Version != that.Version {
 		return false
 	}
+	if this.OnlyVersion != that.OnlyVersion {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -452,6 +457,9 @@ func (this *RunSchedule) EqualVT(that *RunSchedule) bool {
 		return false
 	}
 	if this.Name != that.Name {
+		return false
+	}
+	if this.OnlyVersion != that.OnlyVersion {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -913,6 +921,11 @@ func (m *PauseSchedule) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OnlyVersion != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OnlyVersion))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Version != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Version))
 		i--
@@ -1012,6 +1025,11 @@ func (m *RunSchedule) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.OnlyVersion != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OnlyVersion))
+		i--
+		dAtA[i] = 0x10
 	}
 	if len(m.Name) > 0 {
 		i -= len(m.Name)
@@ -1358,6 +1376,9 @@ func (m *PauseSchedule) SizeVT() (n int) {
 	if m.Version != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Version))
 	}
+	if m.OnlyVersion != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.OnlyVersion))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1381,6 +1402,9 @@ func (m *RunSchedule) SizeVT() (n int) {
 	l = len(m.Name)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.OnlyVersion != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.OnlyVersion))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2326,6 +2350,25 @@ func (m *PauseSchedule) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyVersion", wireType)
+			}
+			m.OnlyVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyVersion |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2460,6 +2503,25 @@ func (m *RunSchedule) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Name = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyVersion", wireType)
+			}
+			m.OnlyVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyVersion |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3884,6 +3946,25 @@ func (m *PauseSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyVersion", wireType)
+			}
+			m.OnlyVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyVersion |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4022,6 +4103,25 @@ func (m *RunSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.Name = stringValue
 			iNdEx = postIndex
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyVersion", wireType)
+			}
+			m.OnlyVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyVersion |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

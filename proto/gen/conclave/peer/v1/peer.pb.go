@@ -1073,8 +1073,11 @@ type StatusResponse struct {
 	// other machines could use; then client_urls serve them.
 	EtcdUrls       []string       `protobuf:"bytes,8,rep,name=etcd_urls,json=etcdUrls,proto3" json:"etcd_urls,omitempty"`
 	MemoryPressure MemoryPressure `protobuf:"varint,9,opt,name=memory_pressure,json=memoryPressure,proto3,enum=conclave.peer.v1.MemoryPressure" json:"memory_pressure,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	UptimeMs       int64          `protobuf:"varint,12,opt,name=uptime_ms,json=uptimeMs,proto3" json:"uptime_ms,omitempty"`
+	// The free space on the data directory's disk. Absent if the disk is not monitored.
+	FreeBytes     *int64 `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1168,6 +1171,20 @@ func (x *StatusResponse) GetMemoryPressure() MemoryPressure {
 		return x.MemoryPressure
 	}
 	return MemoryPressure_MEMORY_PRESSURE_UNSPECIFIED
+}
+
+func (x *StatusResponse) GetUptimeMs() int64 {
+	if x != nil {
+		return x.UptimeMs
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetFreeBytes() int64 {
+	if x != nil && x.FreeBytes != nil {
+		return *x.FreeBytes
+	}
+	return 0
 }
 
 type ShardStatus struct {
@@ -1424,7 +1441,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xf4\x02\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xc4\x03\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -1436,8 +1453,12 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"spareBytes\x88\x01\x01\x12%\n" +
 	"\x0esnapshot_bytes\x18\a \x01(\x03R\rsnapshotBytes\x12\x1b\n" +
 	"\tetcd_urls\x18\b \x03(\tR\betcdUrls\x12I\n" +
-	"\x0fmemory_pressure\x18\t \x01(\x0e2 .conclave.peer.v1.MemoryPressureR\x0ememoryPressureB\x0e\n" +
-	"\f_spare_bytes\"\xaa\x01\n" +
+	"\x0fmemory_pressure\x18\t \x01(\x0e2 .conclave.peer.v1.MemoryPressureR\x0ememoryPressure\x12\x1b\n" +
+	"\tuptime_ms\x18\f \x01(\x03R\buptimeMs\x12\"\n" +
+	"\n" +
+	"free_bytes\x18\r \x01(\x03H\x01R\tfreeBytes\x88\x01\x01B\x0e\n" +
+	"\f_spare_bytesB\r\n" +
+	"\v_free_bytes\"\xaa\x01\n" +
 	"\vShardStatus\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x12\n" +

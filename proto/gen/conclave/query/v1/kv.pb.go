@@ -325,11 +325,364 @@ func (x *CountKeysResult) GetKeys() int64 {
 	return 0
 }
 
+// ListKeys is a query for the current keys with a prefix, in order.
+type ListKeys struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Prefix []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// If set, the keys that have it after the prefix are listed as one folder.
+	Delimiter []byte `protobuf:"bytes,2,opt,name=delimiter,proto3" json:"delimiter,omitempty"`
+	// Only the keys that have this text after the prefix, ignoring case.
+	Contains string `protobuf:"bytes,3,opt,name=contains,proto3" json:"contains,omitempty"`
+	// next of the previous page.
+	From  []byte `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
+	Limit int32  `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The most bytes of each value.
+	ValueLimit int32 `protobuf:"varint,6,opt,name=value_limit,json=valueLimit,proto3" json:"value_limit,omitempty"`
+	// Absent: all keys.
+	Visible       *Visible `protobuf:"bytes,10,opt,name=visible,proto3" json:"visible,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListKeys) Reset() {
+	*x = ListKeys{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListKeys) ProtoMessage() {}
+
+func (x *ListKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
+func (*ListKeys) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListKeys) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *ListKeys) GetDelimiter() []byte {
+	if x != nil {
+		return x.Delimiter
+	}
+	return nil
+}
+
+func (x *ListKeys) GetContains() string {
+	if x != nil {
+		return x.Contains
+	}
+	return ""
+}
+
+func (x *ListKeys) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *ListKeys) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListKeys) GetValueLimit() int32 {
+	if x != nil {
+		return x.ValueLimit
+	}
+	return 0
+}
+
+func (x *ListKeys) GetVisible() *Visible {
+	if x != nil {
+		return x.Visible
+	}
+	return nil
+}
+
+type ListKeysResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each ends with the delimiter.
+	Folders [][]byte      `protobuf:"bytes,1,rep,name=folders,proto3" json:"folders,omitempty"`
+	Keys    []*KeyVersion `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Where the next page begins; empty if there is none. A page may be empty and not the last.
+	Next          []byte `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListKeysResult) Reset() {
+	*x = ListKeysResult{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListKeysResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListKeysResult) ProtoMessage() {}
+
+func (x *ListKeysResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListKeysResult.ProtoReflect.Descriptor instead.
+func (*ListKeysResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListKeysResult) GetFolders() [][]byte {
+	if x != nil {
+		return x.Folders
+	}
+	return nil
+}
+
+func (x *ListKeysResult) GetKeys() []*KeyVersion {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *ListKeysResult) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+// KeyVersion is a version of a key whose value may be truncated, or a deletion.
+type KeyVersion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For a deletion, only key and mod_revision are set.
+	Kv            *v1.KeyValue `protobuf:"bytes,1,opt,name=kv,proto3" json:"kv,omitempty"`
+	ValueSize     int64        `protobuf:"varint,2,opt,name=value_size,json=valueSize,proto3" json:"value_size,omitempty"`
+	Deleted       bool         `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyVersion) Reset() {
+	*x = KeyVersion{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyVersion) ProtoMessage() {}
+
+func (x *KeyVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyVersion.ProtoReflect.Descriptor instead.
+func (*KeyVersion) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *KeyVersion) GetKv() *v1.KeyValue {
+	if x != nil {
+		return x.Kv
+	}
+	return nil
+}
+
+func (x *KeyVersion) GetValueSize() int64 {
+	if x != nil {
+		return x.ValueSize
+	}
+	return 0
+}
+
+func (x *KeyVersion) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+// GetKeyHistory is a query for the changes of one key, newest first.
+type GetKeyHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// Above 0: only earlier changes.
+	BeforeRevision int64 `protobuf:"varint,2,opt,name=before_revision,json=beforeRevision,proto3" json:"before_revision,omitempty"`
+	Limit          int32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	ValueLimit     int32 `protobuf:"varint,4,opt,name=value_limit,json=valueLimit,proto3" json:"value_limit,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *GetKeyHistory) Reset() {
+	*x = GetKeyHistory{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetKeyHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetKeyHistory) ProtoMessage() {}
+
+func (x *GetKeyHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetKeyHistory.ProtoReflect.Descriptor instead.
+func (*GetKeyHistory) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *GetKeyHistory) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *GetKeyHistory) GetBeforeRevision() int64 {
+	if x != nil {
+		return x.BeforeRevision
+	}
+	return 0
+}
+
+func (x *GetKeyHistory) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *GetKeyHistory) GetValueLimit() int32 {
+	if x != nil {
+		return x.ValueLimit
+	}
+	return 0
+}
+
+type GetKeyHistoryResult struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Versions []*KeyVersion          `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	More     bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	// -1: never compacted.
+	CompactedRevision int64 `protobuf:"varint,3,opt,name=compacted_revision,json=compactedRevision,proto3" json:"compacted_revision,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *GetKeyHistoryResult) Reset() {
+	*x = GetKeyHistoryResult{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetKeyHistoryResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetKeyHistoryResult) ProtoMessage() {}
+
+func (x *GetKeyHistoryResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetKeyHistoryResult.ProtoReflect.Descriptor instead.
+func (*GetKeyHistoryResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *GetKeyHistoryResult) GetVersions() []*KeyVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *GetKeyHistoryResult) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *GetKeyHistoryResult) GetCompactedRevision() int64 {
+	if x != nil {
+		return x.CompactedRevision
+	}
+	return 0
+}
+
 var File_conclave_query_v1_kv_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x1aconclave/query/v1/kv.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\"&\n" +
+	"\x1aconclave/query/v1/kv.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1cconclave/query/v1/auth.proto\"&\n" +
 	"\bHashKeys\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\"o\n" +
 	"\x0eHashKeysResult\x12\x12\n" +
@@ -346,7 +699,37 @@ const file_conclave_query_v1_kv_proto_rawDesc = "" +
 	"\vTYPE_DELETE\x10\x02\"\v\n" +
 	"\tCountKeys\"%\n" +
 	"\x0fCountKeysResult\x12\x12\n" +
-	"\x04keys\x18\x01 \x01(\x03R\x04keysB\xca\x01\n" +
+	"\x04keys\x18\x01 \x01(\x03R\x04keys\"\xdd\x01\n" +
+	"\bListKeys\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1c\n" +
+	"\tdelimiter\x18\x02 \x01(\fR\tdelimiter\x12\x1a\n" +
+	"\bcontains\x18\x03 \x01(\tR\bcontains\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\fR\x04from\x12\x14\n" +
+	"\x05limit\x18\x05 \x01(\x05R\x05limit\x12\x1f\n" +
+	"\vvalue_limit\x18\x06 \x01(\x05R\n" +
+	"valueLimit\x124\n" +
+	"\avisible\x18\n" +
+	" \x01(\v2\x1a.conclave.query.v1.VisibleR\avisible\"q\n" +
+	"\x0eListKeysResult\x12\x18\n" +
+	"\afolders\x18\x01 \x03(\fR\afolders\x121\n" +
+	"\x04keys\x18\x02 \x03(\v2\x1d.conclave.query.v1.KeyVersionR\x04keys\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\fR\x04next\"p\n" +
+	"\n" +
+	"KeyVersion\x12)\n" +
+	"\x02kv\x18\x01 \x01(\v2\x19.conclave.log.v1.KeyValueR\x02kv\x12\x1d\n" +
+	"\n" +
+	"value_size\x18\x02 \x01(\x03R\tvalueSize\x12\x18\n" +
+	"\adeleted\x18\x03 \x01(\bR\adeleted\"\x81\x01\n" +
+	"\rGetKeyHistory\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12'\n" +
+	"\x0fbefore_revision\x18\x02 \x01(\x03R\x0ebeforeRevision\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\x05R\x05limit\x12\x1f\n" +
+	"\vvalue_limit\x18\x04 \x01(\x05R\n" +
+	"valueLimit\"\x93\x01\n" +
+	"\x13GetKeyHistoryResult\x129\n" +
+	"\bversions\x18\x01 \x03(\v2\x1d.conclave.query.v1.KeyVersionR\bversions\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12-\n" +
+	"\x12compacted_revision\x18\x03 \x01(\x03R\x11compactedRevisionB\xca\x01\n" +
 	"\x15com.conclave.query.v1B\aKvProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
 var (
@@ -362,25 +745,35 @@ func file_conclave_query_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_query_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_query_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_conclave_query_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_conclave_query_v1_kv_proto_goTypes = []any{
-	(KVEvent_Type)(0),       // 0: conclave.query.v1.KVEvent.Type
-	(*HashKeys)(nil),        // 1: conclave.query.v1.HashKeys
-	(*HashKeysResult)(nil),  // 2: conclave.query.v1.HashKeysResult
-	(*KVEvent)(nil),         // 3: conclave.query.v1.KVEvent
-	(*CountKeys)(nil),       // 4: conclave.query.v1.CountKeys
-	(*CountKeysResult)(nil), // 5: conclave.query.v1.CountKeysResult
-	(*v1.KeyValue)(nil),     // 6: conclave.log.v1.KeyValue
+	(KVEvent_Type)(0),           // 0: conclave.query.v1.KVEvent.Type
+	(*HashKeys)(nil),            // 1: conclave.query.v1.HashKeys
+	(*HashKeysResult)(nil),      // 2: conclave.query.v1.HashKeysResult
+	(*KVEvent)(nil),             // 3: conclave.query.v1.KVEvent
+	(*CountKeys)(nil),           // 4: conclave.query.v1.CountKeys
+	(*CountKeysResult)(nil),     // 5: conclave.query.v1.CountKeysResult
+	(*ListKeys)(nil),            // 6: conclave.query.v1.ListKeys
+	(*ListKeysResult)(nil),      // 7: conclave.query.v1.ListKeysResult
+	(*KeyVersion)(nil),          // 8: conclave.query.v1.KeyVersion
+	(*GetKeyHistory)(nil),       // 9: conclave.query.v1.GetKeyHistory
+	(*GetKeyHistoryResult)(nil), // 10: conclave.query.v1.GetKeyHistoryResult
+	(*v1.KeyValue)(nil),         // 11: conclave.log.v1.KeyValue
+	(*Visible)(nil),             // 12: conclave.query.v1.Visible
 }
 var file_conclave_query_v1_kv_proto_depIdxs = []int32{
-	0, // 0: conclave.query.v1.KVEvent.type:type_name -> conclave.query.v1.KVEvent.Type
-	6, // 1: conclave.query.v1.KVEvent.kv:type_name -> conclave.log.v1.KeyValue
-	6, // 2: conclave.query.v1.KVEvent.previous:type_name -> conclave.log.v1.KeyValue
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	0,  // 0: conclave.query.v1.KVEvent.type:type_name -> conclave.query.v1.KVEvent.Type
+	11, // 1: conclave.query.v1.KVEvent.kv:type_name -> conclave.log.v1.KeyValue
+	11, // 2: conclave.query.v1.KVEvent.previous:type_name -> conclave.log.v1.KeyValue
+	12, // 3: conclave.query.v1.ListKeys.visible:type_name -> conclave.query.v1.Visible
+	8,  // 4: conclave.query.v1.ListKeysResult.keys:type_name -> conclave.query.v1.KeyVersion
+	11, // 5: conclave.query.v1.KeyVersion.kv:type_name -> conclave.log.v1.KeyValue
+	8,  // 6: conclave.query.v1.GetKeyHistoryResult.versions:type_name -> conclave.query.v1.KeyVersion
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_kv_proto_init() }
@@ -388,13 +781,14 @@ func file_conclave_query_v1_kv_proto_init() {
 	if File_conclave_query_v1_kv_proto != nil {
 		return
 	}
+	file_conclave_query_v1_auth_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_kv_proto_rawDesc), len(file_conclave_query_v1_kv_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

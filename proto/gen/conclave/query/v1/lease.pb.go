@@ -338,7 +338,9 @@ type LeaseInfo struct {
 	// What it holds, waits for and registers, e.g. "mutex/invoice".
 	Owns []string `protobuf:"bytes,6,rep,name=owns,proto3" json:"owns,omitempty"`
 	// The user whose session it is.
-	Owner         uint64 `protobuf:"varint,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner uint64 `protobuf:"varint,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Only set with ListLeases.counts.
+	Counts        *PossessionCounts `protobuf:"bytes,8,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -422,13 +424,24 @@ func (x *LeaseInfo) GetOwner() uint64 {
 	return 0
 }
 
+func (x *LeaseInfo) GetCounts() *PossessionCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
 // ListLeases is a query for the leases of a namespace, by id.
 type ListLeases struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	AfterLeaseId int64                  `protobuf:"varint,1,opt,name=after_lease_id,json=afterLeaseId,proto3" json:"after_lease_id,omitempty"`
 	Limit        int32                  `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Refuse to leave out the leases of other users: a copy has to be complete.
-	Whole         bool `protobuf:"varint,3,opt,name=whole,proto3" json:"whole,omitempty"`
+	Whole bool `protobuf:"varint,3,opt,name=whole,proto3" json:"whole,omitempty"`
+	// Omit LeaseInfo.owns.
+	Brief bool `protobuf:"varint,4,opt,name=brief,proto3" json:"brief,omitempty"`
+	// Count the possessions of each lease.
+	Counts        bool `protobuf:"varint,5,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -480,6 +493,20 @@ func (x *ListLeases) GetLimit() int32 {
 func (x *ListLeases) GetWhole() bool {
 	if x != nil {
 		return x.Whole
+	}
+	return false
+}
+
+func (x *ListLeases) GetBrief() bool {
+	if x != nil {
+		return x.Brief
+	}
+	return false
+}
+
+func (x *ListLeases) GetCounts() bool {
+	if x != nil {
+		return x.Counts
 	}
 	return false
 }
@@ -812,6 +839,286 @@ func (x *Wait) GetNames() []string {
 	return nil
 }
 
+// PossessionCounts counts what a session owns. Counting stops at 1000 possessions.
+type PossessionCounts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Holds, terms, claims, rounds and memberships.
+	Grants        int64 `protobuf:"varint,1,opt,name=grants,proto3" json:"grants,omitempty"`
+	Waits         int64 `protobuf:"varint,2,opt,name=waits,proto3" json:"waits,omitempty"`
+	Instances     int64 `protobuf:"varint,3,opt,name=instances,proto3" json:"instances,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PossessionCounts) Reset() {
+	*x = PossessionCounts{}
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PossessionCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PossessionCounts) ProtoMessage() {}
+
+func (x *PossessionCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PossessionCounts.ProtoReflect.Descriptor instead.
+func (*PossessionCounts) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *PossessionCounts) GetGrants() int64 {
+	if x != nil {
+		return x.Grants
+	}
+	return 0
+}
+
+func (x *PossessionCounts) GetWaits() int64 {
+	if x != nil {
+		return x.Waits
+	}
+	return 0
+}
+
+func (x *PossessionCounts) GetInstances() int64 {
+	if x != nil {
+		return x.Instances
+	}
+	return 0
+}
+
+// ListPossessions is a query for what a session holds, waits for and has registered, and then for
+// its keys.
+type ListPossessions struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// How many to skip.
+	Offset        int32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Limit         int32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPossessions) Reset() {
+	*x = ListPossessions{}
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPossessions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPossessions) ProtoMessage() {}
+
+func (x *ListPossessions) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPossessions.ProtoReflect.Descriptor instead.
+func (*ListPossessions) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ListPossessions) GetLeaseId() int64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *ListPossessions) GetOffset() int32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *ListPossessions) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ListPossessionsResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Without owns and keys.
+	Lease         *LeaseInfo    `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	Possessions   []*Possession `protobuf:"bytes,2,rep,name=possessions,proto3" json:"possessions,omitempty"`
+	More          bool          `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPossessionsResult) Reset() {
+	*x = ListPossessionsResult{}
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPossessionsResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPossessionsResult) ProtoMessage() {}
+
+func (x *ListPossessionsResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPossessionsResult.ProtoReflect.Descriptor instead.
+func (*ListPossessionsResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ListPossessionsResult) GetLease() *LeaseInfo {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+func (x *ListPossessionsResult) GetPossessions() []*Possession {
+	if x != nil {
+		return x.Possessions
+	}
+	return nil
+}
+
+func (x *ListPossessionsResult) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+// Possession is a resource that a session holds or waits for, an instance, or an attached key.
+type Possession struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Thing v1.Thing               `protobuf:"varint,1,opt,name=thing,proto3,enum=conclave.log.v1.Thing" json:"thing,omitempty"`
+	Name  []byte                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Waits bool                   `protobuf:"varint,3,opt,name=waits,proto3" json:"waits,omitempty"`
+	// The token, term, receipt or round of a grant.
+	Token         int64  `protobuf:"varint,4,opt,name=token,proto3" json:"token,omitempty"`
+	Slot          uint32 `protobuf:"varint,5,opt,name=slot,proto3" json:"slot,omitempty"`
+	JobId         uint64 `protobuf:"varint,6,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	InstanceId    string `protobuf:"bytes,7,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Possession) Reset() {
+	*x = Possession{}
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Possession) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Possession) ProtoMessage() {}
+
+func (x *Possession) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_lease_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Possession.ProtoReflect.Descriptor instead.
+func (*Possession) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_lease_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Possession) GetThing() v1.Thing {
+	if x != nil {
+		return x.Thing
+	}
+	return v1.Thing(0)
+}
+
+func (x *Possession) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Possession) GetWaits() bool {
+	if x != nil {
+		return x.Waits
+	}
+	return false
+}
+
+func (x *Possession) GetToken() int64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *Possession) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *Possession) GetJobId() uint64 {
+	if x != nil {
+		return x.JobId
+	}
+	return 0
+}
+
+func (x *Possession) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
 var File_conclave_query_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_lease_proto_rawDesc = "" +
@@ -841,7 +1148,7 @@ const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x12\n" +
-	"\x04user\x18\x05 \x01(\tR\x04user\"\xc9\x01\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\"\x86\x02\n" +
 	"\tLeaseInfo\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12!\n" +
@@ -849,12 +1156,15 @@ const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\x04card\x18\x04 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x12\n" +
 	"\x04keys\x18\x05 \x03(\fR\x04keys\x12\x12\n" +
 	"\x04owns\x18\x06 \x03(\tR\x04owns\x12\x14\n" +
-	"\x05owner\x18\a \x01(\x04R\x05owner\"h\n" +
+	"\x05owner\x18\a \x01(\x04R\x05owner\x12;\n" +
+	"\x06counts\x18\b \x01(\v2#.conclave.query.v1.PossessionCountsR\x06counts\"\x96\x01\n" +
 	"\n" +
 	"ListLeases\x12$\n" +
 	"\x0eafter_lease_id\x18\x01 \x01(\x03R\fafterLeaseId\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12\x1e\n" +
-	"\x05whole\x18\x03 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02 \x01R\x05whole\"\\\n" +
+	"\x05whole\x18\x03 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02 \x01R\x05whole\x12\x14\n" +
+	"\x05brief\x18\x04 \x01(\bR\x05brief\x12\x16\n" +
+	"\x06counts\x18\x05 \x01(\bR\x06counts\"\\\n" +
 	"\x10ListLeasesResult\x124\n" +
 	"\x06leases\x18\x01 \x03(\v2\x1c.conclave.query.v1.LeaseInfoR\x06leases\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"\r\n" +
@@ -873,7 +1183,29 @@ const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\blease_id\x18\x04 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05owner\x18\x05 \x01(\x04R\x05owner\x12\x10\n" +
 	"\x03ask\x18\x06 \x01(\x04R\x03ask\x12\x14\n" +
-	"\x05names\x18\a \x03(\tR\x05namesB\xcd\x01\n" +
+	"\x05names\x18\a \x03(\tR\x05names\"^\n" +
+	"\x10PossessionCounts\x12\x16\n" +
+	"\x06grants\x18\x01 \x01(\x03R\x06grants\x12\x14\n" +
+	"\x05waits\x18\x02 \x01(\x03R\x05waits\x12\x1c\n" +
+	"\tinstances\x18\x03 \x01(\x03R\tinstances\"Z\n" +
+	"\x0fListPossessions\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x05R\x06offset\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\x05R\x05limit\"\xa0\x01\n" +
+	"\x15ListPossessionsResult\x122\n" +
+	"\x05lease\x18\x01 \x01(\v2\x1c.conclave.query.v1.LeaseInfoR\x05lease\x12?\n" +
+	"\vpossessions\x18\x02 \x03(\v2\x1d.conclave.query.v1.PossessionR\vpossessions\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xc6\x01\n" +
+	"\n" +
+	"Possession\x12,\n" +
+	"\x05thing\x18\x01 \x01(\x0e2\x16.conclave.log.v1.ThingR\x05thing\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\fR\x04name\x12\x14\n" +
+	"\x05waits\x18\x03 \x01(\bR\x05waits\x12\x14\n" +
+	"\x05token\x18\x04 \x01(\x03R\x05token\x12\x12\n" +
+	"\x04slot\x18\x05 \x01(\rR\x04slot\x12\x15\n" +
+	"\x06job_id\x18\x06 \x01(\x04R\x05jobId\x12\x1f\n" +
+	"\vinstance_id\x18\a \x01(\tR\n" +
+	"instanceIdB\xcd\x01\n" +
 	"\x15com.conclave.query.v1B\n" +
 	"LeaseProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
@@ -889,39 +1221,47 @@ func file_conclave_query_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_lease_proto_rawDescData
 }
 
-var file_conclave_query_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_conclave_query_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_conclave_query_v1_lease_proto_goTypes = []any{
-	(*GetLease)(nil),          // 0: conclave.query.v1.GetLease
-	(*GetLeaseResult)(nil),    // 1: conclave.query.v1.GetLeaseResult
-	(*Grant)(nil),             // 2: conclave.query.v1.Grant
-	(*LostGrant)(nil),         // 3: conclave.query.v1.LostGrant
-	(*LeaseInfo)(nil),         // 4: conclave.query.v1.LeaseInfo
-	(*ListLeases)(nil),        // 5: conclave.query.v1.ListLeases
-	(*ListLeasesResult)(nil),  // 6: conclave.query.v1.ListLeasesResult
-	(*CountLeases)(nil),       // 7: conclave.query.v1.CountLeases
-	(*CountLeasesResult)(nil), // 8: conclave.query.v1.CountLeasesResult
-	(*ListWaits)(nil),         // 9: conclave.query.v1.ListWaits
-	(*ListWaitsResult)(nil),   // 10: conclave.query.v1.ListWaitsResult
-	(*Wait)(nil),              // 11: conclave.query.v1.Wait
-	(v1.Thing)(0),             // 12: conclave.log.v1.Thing
-	(*v1.Card)(nil),           // 13: conclave.log.v1.Card
+	(*GetLease)(nil),              // 0: conclave.query.v1.GetLease
+	(*GetLeaseResult)(nil),        // 1: conclave.query.v1.GetLeaseResult
+	(*Grant)(nil),                 // 2: conclave.query.v1.Grant
+	(*LostGrant)(nil),             // 3: conclave.query.v1.LostGrant
+	(*LeaseInfo)(nil),             // 4: conclave.query.v1.LeaseInfo
+	(*ListLeases)(nil),            // 5: conclave.query.v1.ListLeases
+	(*ListLeasesResult)(nil),      // 6: conclave.query.v1.ListLeasesResult
+	(*CountLeases)(nil),           // 7: conclave.query.v1.CountLeases
+	(*CountLeasesResult)(nil),     // 8: conclave.query.v1.CountLeasesResult
+	(*ListWaits)(nil),             // 9: conclave.query.v1.ListWaits
+	(*ListWaitsResult)(nil),       // 10: conclave.query.v1.ListWaitsResult
+	(*Wait)(nil),                  // 11: conclave.query.v1.Wait
+	(*PossessionCounts)(nil),      // 12: conclave.query.v1.PossessionCounts
+	(*ListPossessions)(nil),       // 13: conclave.query.v1.ListPossessions
+	(*ListPossessionsResult)(nil), // 14: conclave.query.v1.ListPossessionsResult
+	(*Possession)(nil),            // 15: conclave.query.v1.Possession
+	(v1.Thing)(0),                 // 16: conclave.log.v1.Thing
+	(*v1.Card)(nil),               // 17: conclave.log.v1.Card
 }
 var file_conclave_query_v1_lease_proto_depIdxs = []int32{
 	2,  // 0: conclave.query.v1.GetLease.check:type_name -> conclave.query.v1.Grant
 	4,  // 1: conclave.query.v1.GetLeaseResult.lease:type_name -> conclave.query.v1.LeaseInfo
 	3,  // 2: conclave.query.v1.GetLeaseResult.lost:type_name -> conclave.query.v1.LostGrant
 	2,  // 3: conclave.query.v1.GetLeaseResult.grants:type_name -> conclave.query.v1.Grant
-	12, // 4: conclave.query.v1.Grant.thing:type_name -> conclave.log.v1.Thing
+	16, // 4: conclave.query.v1.Grant.thing:type_name -> conclave.log.v1.Thing
 	2,  // 5: conclave.query.v1.LostGrant.grant:type_name -> conclave.query.v1.Grant
-	13, // 6: conclave.query.v1.LeaseInfo.card:type_name -> conclave.log.v1.Card
-	4,  // 7: conclave.query.v1.ListLeasesResult.leases:type_name -> conclave.query.v1.LeaseInfo
-	11, // 8: conclave.query.v1.ListWaitsResult.waits:type_name -> conclave.query.v1.Wait
-	12, // 9: conclave.query.v1.Wait.thing:type_name -> conclave.log.v1.Thing
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	17, // 6: conclave.query.v1.LeaseInfo.card:type_name -> conclave.log.v1.Card
+	12, // 7: conclave.query.v1.LeaseInfo.counts:type_name -> conclave.query.v1.PossessionCounts
+	4,  // 8: conclave.query.v1.ListLeasesResult.leases:type_name -> conclave.query.v1.LeaseInfo
+	11, // 9: conclave.query.v1.ListWaitsResult.waits:type_name -> conclave.query.v1.Wait
+	16, // 10: conclave.query.v1.Wait.thing:type_name -> conclave.log.v1.Thing
+	4,  // 11: conclave.query.v1.ListPossessionsResult.lease:type_name -> conclave.query.v1.LeaseInfo
+	15, // 12: conclave.query.v1.ListPossessionsResult.possessions:type_name -> conclave.query.v1.Possession
+	16, // 13: conclave.query.v1.Possession.thing:type_name -> conclave.log.v1.Thing
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_lease_proto_init() }
@@ -935,7 +1275,7 @@ func file_conclave_query_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_lease_proto_rawDesc), len(file_conclave_query_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -97,18 +97,26 @@ type Query struct {
 	//	*Query_ReadTxn
 	//	*Query_HashKeys
 	//	*Query_CountKeys
+	//	*Query_ListKeys
+	//	*Query_GetKeyHistory
 	//	*Query_GetLease
 	//	*Query_ListLeases
 	//	*Query_ListWaits
 	//	*Query_CountLeases
+	//	*Query_ListPossessions
 	//	*Query_GetMutex
 	//	*Query_ListMutexes
+	//	*Query_GetWaitGraph
+	//	*Query_ListHolds
 	//	*Query_GetElection
 	//	*Query_ListElections
 	//	*Query_GetJob
 	//	*Query_PeekJobs
 	//	*Query_GetQueue
 	//	*Query_ListQueues
+	//	*Query_SearchJobs
+	//	*Query_GroupDeadJobs
+	//	*Query_ListWorkers
 	//	*Query_ListInstances
 	//	*Query_ListServices
 	//	*Query_ListNodes
@@ -222,6 +230,24 @@ func (x *Query) GetCountKeys() *CountKeys {
 	return nil
 }
 
+func (x *Query) GetListKeys() *ListKeys {
+	if x != nil {
+		if x, ok := x.Body.(*Query_ListKeys); ok {
+			return x.ListKeys
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetGetKeyHistory() *GetKeyHistory {
+	if x != nil {
+		if x, ok := x.Body.(*Query_GetKeyHistory); ok {
+			return x.GetKeyHistory
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetGetLease() *GetLease {
 	if x != nil {
 		if x, ok := x.Body.(*Query_GetLease); ok {
@@ -258,6 +284,15 @@ func (x *Query) GetCountLeases() *CountLeases {
 	return nil
 }
 
+func (x *Query) GetListPossessions() *ListPossessions {
+	if x != nil {
+		if x, ok := x.Body.(*Query_ListPossessions); ok {
+			return x.ListPossessions
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetGetMutex() *GetMutex {
 	if x != nil {
 		if x, ok := x.Body.(*Query_GetMutex); ok {
@@ -271,6 +306,24 @@ func (x *Query) GetListMutexes() *ListMutexes {
 	if x != nil {
 		if x, ok := x.Body.(*Query_ListMutexes); ok {
 			return x.ListMutexes
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetGetWaitGraph() *GetWaitGraph {
+	if x != nil {
+		if x, ok := x.Body.(*Query_GetWaitGraph); ok {
+			return x.GetWaitGraph
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetListHolds() *ListHolds {
+	if x != nil {
+		if x, ok := x.Body.(*Query_ListHolds); ok {
+			return x.ListHolds
 		}
 	}
 	return nil
@@ -325,6 +378,33 @@ func (x *Query) GetListQueues() *ListQueues {
 	if x != nil {
 		if x, ok := x.Body.(*Query_ListQueues); ok {
 			return x.ListQueues
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetSearchJobs() *SearchJobs {
+	if x != nil {
+		if x, ok := x.Body.(*Query_SearchJobs); ok {
+			return x.SearchJobs
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetGroupDeadJobs() *GroupDeadJobs {
+	if x != nil {
+		if x, ok := x.Body.(*Query_GroupDeadJobs); ok {
+			return x.GroupDeadJobs
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetListWorkers() *ListWorkers {
+	if x != nil {
+		if x, ok := x.Body.(*Query_ListWorkers); ok {
+			return x.ListWorkers
 		}
 	}
 	return nil
@@ -540,6 +620,14 @@ type Query_CountKeys struct {
 	CountKeys *CountKeys `protobuf:"bytes,13,opt,name=count_keys,json=countKeys,proto3,oneof"`
 }
 
+type Query_ListKeys struct {
+	ListKeys *ListKeys `protobuf:"bytes,14,opt,name=list_keys,json=listKeys,proto3,oneof"`
+}
+
+type Query_GetKeyHistory struct {
+	GetKeyHistory *GetKeyHistory `protobuf:"bytes,15,opt,name=get_key_history,json=getKeyHistory,proto3,oneof"`
+}
+
 type Query_GetLease struct {
 	GetLease *GetLease `protobuf:"bytes,20,opt,name=get_lease,json=getLease,proto3,oneof"`
 }
@@ -556,12 +644,24 @@ type Query_CountLeases struct {
 	CountLeases *CountLeases `protobuf:"bytes,23,opt,name=count_leases,json=countLeases,proto3,oneof"`
 }
 
+type Query_ListPossessions struct {
+	ListPossessions *ListPossessions `protobuf:"bytes,24,opt,name=list_possessions,json=listPossessions,proto3,oneof"`
+}
+
 type Query_GetMutex struct {
 	GetMutex *GetMutex `protobuf:"bytes,30,opt,name=get_mutex,json=getMutex,proto3,oneof"`
 }
 
 type Query_ListMutexes struct {
 	ListMutexes *ListMutexes `protobuf:"bytes,31,opt,name=list_mutexes,json=listMutexes,proto3,oneof"`
+}
+
+type Query_GetWaitGraph struct {
+	GetWaitGraph *GetWaitGraph `protobuf:"bytes,32,opt,name=get_wait_graph,json=getWaitGraph,proto3,oneof"`
+}
+
+type Query_ListHolds struct {
+	ListHolds *ListHolds `protobuf:"bytes,33,opt,name=list_holds,json=listHolds,proto3,oneof"`
 }
 
 type Query_GetElection struct {
@@ -586,6 +686,18 @@ type Query_GetQueue struct {
 
 type Query_ListQueues struct {
 	ListQueues *ListQueues `protobuf:"bytes,53,opt,name=list_queues,json=listQueues,proto3,oneof"`
+}
+
+type Query_SearchJobs struct {
+	SearchJobs *SearchJobs `protobuf:"bytes,54,opt,name=search_jobs,json=searchJobs,proto3,oneof"`
+}
+
+type Query_GroupDeadJobs struct {
+	GroupDeadJobs *GroupDeadJobs `protobuf:"bytes,55,opt,name=group_dead_jobs,json=groupDeadJobs,proto3,oneof"`
+}
+
+type Query_ListWorkers struct {
+	ListWorkers *ListWorkers `protobuf:"bytes,56,opt,name=list_workers,json=listWorkers,proto3,oneof"`
 }
 
 type Query_ListInstances struct {
@@ -680,6 +792,10 @@ func (*Query_HashKeys) isQuery_Body() {}
 
 func (*Query_CountKeys) isQuery_Body() {}
 
+func (*Query_ListKeys) isQuery_Body() {}
+
+func (*Query_GetKeyHistory) isQuery_Body() {}
+
 func (*Query_GetLease) isQuery_Body() {}
 
 func (*Query_ListLeases) isQuery_Body() {}
@@ -688,9 +804,15 @@ func (*Query_ListWaits) isQuery_Body() {}
 
 func (*Query_CountLeases) isQuery_Body() {}
 
+func (*Query_ListPossessions) isQuery_Body() {}
+
 func (*Query_GetMutex) isQuery_Body() {}
 
 func (*Query_ListMutexes) isQuery_Body() {}
+
+func (*Query_GetWaitGraph) isQuery_Body() {}
+
+func (*Query_ListHolds) isQuery_Body() {}
 
 func (*Query_GetElection) isQuery_Body() {}
 
@@ -703,6 +825,12 @@ func (*Query_PeekJobs) isQuery_Body() {}
 func (*Query_GetQueue) isQuery_Body() {}
 
 func (*Query_ListQueues) isQuery_Body() {}
+
+func (*Query_SearchJobs) isQuery_Body() {}
+
+func (*Query_GroupDeadJobs) isQuery_Body() {}
+
+func (*Query_ListWorkers) isQuery_Body() {}
 
 func (*Query_ListInstances) isQuery_Body() {}
 
@@ -761,18 +889,26 @@ type Answer struct {
 	//	*Answer_ReadTxn
 	//	*Answer_HashKeys
 	//	*Answer_CountKeys
+	//	*Answer_ListKeys
+	//	*Answer_GetKeyHistory
 	//	*Answer_GetLease
 	//	*Answer_ListLeases
 	//	*Answer_ListWaits
 	//	*Answer_CountLeases
+	//	*Answer_ListPossessions
 	//	*Answer_GetMutex
 	//	*Answer_ListMutexes
+	//	*Answer_GetWaitGraph
+	//	*Answer_ListHolds
 	//	*Answer_GetElection
 	//	*Answer_ListElections
 	//	*Answer_GetJob
 	//	*Answer_PeekJobs
 	//	*Answer_GetQueue
 	//	*Answer_ListQueues
+	//	*Answer_SearchJobs
+	//	*Answer_GroupDeadJobs
+	//	*Answer_ListWorkers
 	//	*Answer_ListInstances
 	//	*Answer_ListServices
 	//	*Answer_ListNodes
@@ -900,6 +1036,24 @@ func (x *Answer) GetCountKeys() *CountKeysResult {
 	return nil
 }
 
+func (x *Answer) GetListKeys() *ListKeysResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_ListKeys); ok {
+			return x.ListKeys
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetGetKeyHistory() *GetKeyHistoryResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_GetKeyHistory); ok {
+			return x.GetKeyHistory
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetGetLease() *GetLeaseResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_GetLease); ok {
@@ -936,6 +1090,15 @@ func (x *Answer) GetCountLeases() *CountLeasesResult {
 	return nil
 }
 
+func (x *Answer) GetListPossessions() *ListPossessionsResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_ListPossessions); ok {
+			return x.ListPossessions
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetGetMutex() *GetMutexResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_GetMutex); ok {
@@ -949,6 +1112,24 @@ func (x *Answer) GetListMutexes() *ListMutexesResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_ListMutexes); ok {
 			return x.ListMutexes
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetGetWaitGraph() *GetWaitGraphResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_GetWaitGraph); ok {
+			return x.GetWaitGraph
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetListHolds() *ListHoldsResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_ListHolds); ok {
+			return x.ListHolds
 		}
 	}
 	return nil
@@ -1003,6 +1184,33 @@ func (x *Answer) GetListQueues() *ListQueuesResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_ListQueues); ok {
 			return x.ListQueues
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetSearchJobs() *SearchJobsResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_SearchJobs); ok {
+			return x.SearchJobs
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetGroupDeadJobs() *GroupDeadJobsResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_GroupDeadJobs); ok {
+			return x.GroupDeadJobs
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetListWorkers() *ListWorkersResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_ListWorkers); ok {
+			return x.ListWorkers
 		}
 	}
 	return nil
@@ -1217,6 +1425,14 @@ type Answer_CountKeys struct {
 	CountKeys *CountKeysResult `protobuf:"bytes,13,opt,name=count_keys,json=countKeys,proto3,oneof"`
 }
 
+type Answer_ListKeys struct {
+	ListKeys *ListKeysResult `protobuf:"bytes,14,opt,name=list_keys,json=listKeys,proto3,oneof"`
+}
+
+type Answer_GetKeyHistory struct {
+	GetKeyHistory *GetKeyHistoryResult `protobuf:"bytes,15,opt,name=get_key_history,json=getKeyHistory,proto3,oneof"`
+}
+
 type Answer_GetLease struct {
 	GetLease *GetLeaseResult `protobuf:"bytes,20,opt,name=get_lease,json=getLease,proto3,oneof"`
 }
@@ -1233,12 +1449,24 @@ type Answer_CountLeases struct {
 	CountLeases *CountLeasesResult `protobuf:"bytes,23,opt,name=count_leases,json=countLeases,proto3,oneof"`
 }
 
+type Answer_ListPossessions struct {
+	ListPossessions *ListPossessionsResult `protobuf:"bytes,24,opt,name=list_possessions,json=listPossessions,proto3,oneof"`
+}
+
 type Answer_GetMutex struct {
 	GetMutex *GetMutexResult `protobuf:"bytes,30,opt,name=get_mutex,json=getMutex,proto3,oneof"`
 }
 
 type Answer_ListMutexes struct {
 	ListMutexes *ListMutexesResult `protobuf:"bytes,31,opt,name=list_mutexes,json=listMutexes,proto3,oneof"`
+}
+
+type Answer_GetWaitGraph struct {
+	GetWaitGraph *GetWaitGraphResult `protobuf:"bytes,32,opt,name=get_wait_graph,json=getWaitGraph,proto3,oneof"`
+}
+
+type Answer_ListHolds struct {
+	ListHolds *ListHoldsResult `protobuf:"bytes,33,opt,name=list_holds,json=listHolds,proto3,oneof"`
 }
 
 type Answer_GetElection struct {
@@ -1263,6 +1491,18 @@ type Answer_GetQueue struct {
 
 type Answer_ListQueues struct {
 	ListQueues *ListQueuesResult `protobuf:"bytes,53,opt,name=list_queues,json=listQueues,proto3,oneof"`
+}
+
+type Answer_SearchJobs struct {
+	SearchJobs *SearchJobsResult `protobuf:"bytes,54,opt,name=search_jobs,json=searchJobs,proto3,oneof"`
+}
+
+type Answer_GroupDeadJobs struct {
+	GroupDeadJobs *GroupDeadJobsResult `protobuf:"bytes,55,opt,name=group_dead_jobs,json=groupDeadJobs,proto3,oneof"`
+}
+
+type Answer_ListWorkers struct {
+	ListWorkers *ListWorkersResult `protobuf:"bytes,56,opt,name=list_workers,json=listWorkers,proto3,oneof"`
 }
 
 type Answer_ListInstances struct {
@@ -1357,6 +1597,10 @@ func (*Answer_HashKeys) isAnswer_Body() {}
 
 func (*Answer_CountKeys) isAnswer_Body() {}
 
+func (*Answer_ListKeys) isAnswer_Body() {}
+
+func (*Answer_GetKeyHistory) isAnswer_Body() {}
+
 func (*Answer_GetLease) isAnswer_Body() {}
 
 func (*Answer_ListLeases) isAnswer_Body() {}
@@ -1365,9 +1609,15 @@ func (*Answer_ListWaits) isAnswer_Body() {}
 
 func (*Answer_CountLeases) isAnswer_Body() {}
 
+func (*Answer_ListPossessions) isAnswer_Body() {}
+
 func (*Answer_GetMutex) isAnswer_Body() {}
 
 func (*Answer_ListMutexes) isAnswer_Body() {}
+
+func (*Answer_GetWaitGraph) isAnswer_Body() {}
+
+func (*Answer_ListHolds) isAnswer_Body() {}
 
 func (*Answer_GetElection) isAnswer_Body() {}
 
@@ -1380,6 +1630,12 @@ func (*Answer_PeekJobs) isAnswer_Body() {}
 func (*Answer_GetQueue) isAnswer_Body() {}
 
 func (*Answer_ListQueues) isAnswer_Body() {}
+
+func (*Answer_SearchJobs) isAnswer_Body() {}
+
+func (*Answer_GroupDeadJobs) isAnswer_Body() {}
+
+func (*Answer_ListWorkers) isAnswer_Body() {}
 
 func (*Answer_ListInstances) isAnswer_Body() {}
 
@@ -1573,6 +1829,7 @@ type Event struct {
 	//	*Event_Lease
 	//	*Event_Mutex
 	//	*Event_System
+	//	*Event_HoldEnded
 	Body          isEvent_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1701,6 +1958,15 @@ func (x *Event) GetSystem() *SystemEvent {
 	return nil
 }
 
+func (x *Event) GetHoldEnded() *EndedHold {
+	if x != nil {
+		if x, ok := x.Body.(*Event_HoldEnded); ok {
+			return x.HoldEnded
+		}
+	}
+	return nil
+}
+
 type isEvent_Body interface {
 	isEvent_Body()
 }
@@ -1738,6 +2004,11 @@ type Event_System struct {
 	System *SystemEvent `protobuf:"bytes,17,opt,name=system,proto3,oneof"`
 }
 
+type Event_HoldEnded struct {
+	// It has no subscribers: the replica keeps it for ListHolds.
+	HoldEnded *EndedHold `protobuf:"bytes,18,opt,name=hold_ended,json=holdEnded,proto3,oneof"`
+}
+
 func (*Event_Kv) isEvent_Body() {}
 
 func (*Event_Ticket) isEvent_Body() {}
@@ -1753,6 +2024,8 @@ func (*Event_Lease) isEvent_Body() {}
 func (*Event_Mutex) isEvent_Body() {}
 
 func (*Event_System) isEvent_Body() {}
+
+func (*Event_HoldEnded) isEvent_Body() {}
 
 // LostEvent reports a hold that ended without being released by its holder.
 type LostEvent struct {
@@ -2188,7 +2461,7 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xae\x16\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xb2\x1b\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2199,21 +2472,31 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\thash_keys\x18\f \x01(\v2\x1b.conclave.query.v1.HashKeysB\b\xaa\xf4\xbc\x8e\f\x02 \x04H\x00R\bhashKeys\x12G\n" +
 	"\n" +
 	"count_keys\x18\r \x01(\v2\x1c.conclave.query.v1.CountKeysB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\tcountKeys\x12D\n" +
+	"\tlist_keys\x18\x0e \x01(\v2\x1b.conclave.query.v1.ListKeysB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\blistKeys\x12T\n" +
+	"\x0fget_key_history\x18\x0f \x01(\v2 .conclave.query.v1.GetKeyHistoryB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rgetKeyHistory\x12D\n" +
 	"\tget_lease\x18\x14 \x01(\v2\x1b.conclave.query.v1.GetLeaseB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\bgetLease\x12J\n" +
 	"\vlist_leases\x18\x15 \x01(\v2\x1d.conclave.query.v1.ListLeasesB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\n" +
 	"listLeases\x12G\n" +
 	"\n" +
 	"list_waits\x18\x16 \x01(\v2\x1c.conclave.query.v1.ListWaitsB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\tlistWaits\x12M\n" +
-	"\fcount_leases\x18\x17 \x01(\v2\x1e.conclave.query.v1.CountLeasesB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\vcountLeases\x12D\n" +
+	"\fcount_leases\x18\x17 \x01(\v2\x1e.conclave.query.v1.CountLeasesB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\vcountLeases\x12Y\n" +
+	"\x10list_possessions\x18\x18 \x01(\v2\".conclave.query.v1.ListPossessionsB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\x0flistPossessions\x12D\n" +
 	"\tget_mutex\x18\x1e \x01(\v2\x1b.conclave.query.v1.GetMutexB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetMutex\x12M\n" +
-	"\flist_mutexes\x18\x1f \x01(\v2\x1e.conclave.query.v1.ListMutexesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vlistMutexes\x12M\n" +
+	"\flist_mutexes\x18\x1f \x01(\v2\x1e.conclave.query.v1.ListMutexesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vlistMutexes\x12Q\n" +
+	"\x0eget_wait_graph\x18  \x01(\v2\x1f.conclave.query.v1.GetWaitGraphB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\fgetWaitGraph\x12G\n" +
+	"\n" +
+	"list_holds\x18! \x01(\v2\x1c.conclave.query.v1.ListHoldsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\tlistHolds\x12M\n" +
 	"\fget_election\x18( \x01(\v2\x1e.conclave.query.v1.GetElectionB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vgetElection\x12S\n" +
 	"\x0elist_elections\x18) \x01(\v2 .conclave.query.v1.ListElectionsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rlistElections\x12>\n" +
 	"\aget_job\x182 \x01(\v2\x19.conclave.query.v1.GetJobB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\x06getJob\x12D\n" +
 	"\tpeek_jobs\x183 \x01(\v2\x1b.conclave.query.v1.PeekJobsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bpeekJobs\x12D\n" +
 	"\tget_queue\x184 \x01(\v2\x1b.conclave.query.v1.GetQueueB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetQueue\x12J\n" +
 	"\vlist_queues\x185 \x01(\v2\x1d.conclave.query.v1.ListQueuesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
-	"listQueues\x12S\n" +
+	"listQueues\x12J\n" +
+	"\vsearch_jobs\x186 \x01(\v2\x1d.conclave.query.v1.SearchJobsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
+	"searchJobs\x12T\n" +
+	"\x0fgroup_dead_jobs\x187 \x01(\v2 .conclave.query.v1.GroupDeadJobsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rgroupDeadJobs\x12M\n" +
+	"\flist_workers\x188 \x01(\v2\x1e.conclave.query.v1.ListWorkersB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vlistWorkers\x12S\n" +
 	"\x0elist_instances\x18< \x01(\v2 .conclave.query.v1.ListInstancesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rlistInstances\x12P\n" +
 	"\rlist_services\x18= \x01(\v2\x1f.conclave.query.v1.ListServicesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\flistServices\x12G\n" +
 	"\n" +
@@ -2245,7 +2528,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"\xe2\x15\n" +
+	"\x04body\"\xc6\x1a\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2257,21 +2540,31 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\thash_keys\x18\f \x01(\v2!.conclave.query.v1.HashKeysResultH\x00R\bhashKeys\x12C\n" +
 	"\n" +
 	"count_keys\x18\r \x01(\v2\".conclave.query.v1.CountKeysResultH\x00R\tcountKeys\x12@\n" +
+	"\tlist_keys\x18\x0e \x01(\v2!.conclave.query.v1.ListKeysResultH\x00R\blistKeys\x12P\n" +
+	"\x0fget_key_history\x18\x0f \x01(\v2&.conclave.query.v1.GetKeyHistoryResultH\x00R\rgetKeyHistory\x12@\n" +
 	"\tget_lease\x18\x14 \x01(\v2!.conclave.query.v1.GetLeaseResultH\x00R\bgetLease\x12F\n" +
 	"\vlist_leases\x18\x15 \x01(\v2#.conclave.query.v1.ListLeasesResultH\x00R\n" +
 	"listLeases\x12C\n" +
 	"\n" +
 	"list_waits\x18\x16 \x01(\v2\".conclave.query.v1.ListWaitsResultH\x00R\tlistWaits\x12I\n" +
-	"\fcount_leases\x18\x17 \x01(\v2$.conclave.query.v1.CountLeasesResultH\x00R\vcountLeases\x12@\n" +
+	"\fcount_leases\x18\x17 \x01(\v2$.conclave.query.v1.CountLeasesResultH\x00R\vcountLeases\x12U\n" +
+	"\x10list_possessions\x18\x18 \x01(\v2(.conclave.query.v1.ListPossessionsResultH\x00R\x0flistPossessions\x12@\n" +
 	"\tget_mutex\x18\x1e \x01(\v2!.conclave.query.v1.GetMutexResultH\x00R\bgetMutex\x12I\n" +
-	"\flist_mutexes\x18\x1f \x01(\v2$.conclave.query.v1.ListMutexesResultH\x00R\vlistMutexes\x12I\n" +
+	"\flist_mutexes\x18\x1f \x01(\v2$.conclave.query.v1.ListMutexesResultH\x00R\vlistMutexes\x12M\n" +
+	"\x0eget_wait_graph\x18  \x01(\v2%.conclave.query.v1.GetWaitGraphResultH\x00R\fgetWaitGraph\x12C\n" +
+	"\n" +
+	"list_holds\x18! \x01(\v2\".conclave.query.v1.ListHoldsResultH\x00R\tlistHolds\x12I\n" +
 	"\fget_election\x18( \x01(\v2$.conclave.query.v1.GetElectionResultH\x00R\vgetElection\x12O\n" +
 	"\x0elist_elections\x18) \x01(\v2&.conclave.query.v1.ListElectionsResultH\x00R\rlistElections\x12:\n" +
 	"\aget_job\x182 \x01(\v2\x1f.conclave.query.v1.GetJobResultH\x00R\x06getJob\x12@\n" +
 	"\tpeek_jobs\x183 \x01(\v2!.conclave.query.v1.PeekJobsResultH\x00R\bpeekJobs\x12@\n" +
 	"\tget_queue\x184 \x01(\v2!.conclave.query.v1.GetQueueResultH\x00R\bgetQueue\x12F\n" +
 	"\vlist_queues\x185 \x01(\v2#.conclave.query.v1.ListQueuesResultH\x00R\n" +
-	"listQueues\x12O\n" +
+	"listQueues\x12F\n" +
+	"\vsearch_jobs\x186 \x01(\v2#.conclave.query.v1.SearchJobsResultH\x00R\n" +
+	"searchJobs\x12P\n" +
+	"\x0fgroup_dead_jobs\x187 \x01(\v2&.conclave.query.v1.GroupDeadJobsResultH\x00R\rgroupDeadJobs\x12I\n" +
+	"\flist_workers\x188 \x01(\v2$.conclave.query.v1.ListWorkersResultH\x00R\vlistWorkers\x12O\n" +
 	"\x0elist_instances\x18< \x01(\v2&.conclave.query.v1.ListInstancesResultH\x00R\rlistInstances\x12L\n" +
 	"\rlist_services\x18= \x01(\v2%.conclave.query.v1.ListServicesResultH\x00R\flistServices\x12C\n" +
 	"\n" +
@@ -2312,7 +2605,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\x05token\x18\x03 \x01(\x03R\x05token\x12/\n" +
 	"\x04jobs\x18\x04 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x14\n" +
-	"\x05slots\x18\x06 \x03(\rR\x05slots\"\x92\x04\n" +
+	"\x05slots\x18\x06 \x03(\rR\x05slots\"\xd1\x04\n" +
 	"\x05Event\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12,\n" +
@@ -2324,7 +2617,9 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\binstance\x18\x0e \x01(\v2 .conclave.query.v1.InstanceEventH\x00R\binstance\x125\n" +
 	"\x05lease\x18\x0f \x01(\v2\x1d.conclave.query.v1.LeaseEventH\x00R\x05lease\x125\n" +
 	"\x05mutex\x18\x10 \x01(\v2\x1d.conclave.query.v1.MutexEventH\x00R\x05mutex\x128\n" +
-	"\x06system\x18\x11 \x01(\v2\x1e.conclave.query.v1.SystemEventH\x00R\x06systemB\x06\n" +
+	"\x06system\x18\x11 \x01(\v2\x1e.conclave.query.v1.SystemEventH\x00R\x06system\x12=\n" +
+	"\n" +
+	"hold_ended\x18\x12 \x01(\v2\x1c.conclave.query.v1.EndedHoldH\x00R\tholdEndedB\x06\n" +
 	"\x04body\"\x82\x03\n" +
 	"\tLostEvent\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.conclave.query.v1.LostEvent.KindR\x04kind\x12\x12\n" +
@@ -2403,181 +2698,215 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*v1.Txn)(nil),                 // 13: conclave.log.v1.Txn
 	(*HashKeys)(nil),               // 14: conclave.query.v1.HashKeys
 	(*CountKeys)(nil),              // 15: conclave.query.v1.CountKeys
-	(*GetLease)(nil),               // 16: conclave.query.v1.GetLease
-	(*ListLeases)(nil),             // 17: conclave.query.v1.ListLeases
-	(*ListWaits)(nil),              // 18: conclave.query.v1.ListWaits
-	(*CountLeases)(nil),            // 19: conclave.query.v1.CountLeases
-	(*GetMutex)(nil),               // 20: conclave.query.v1.GetMutex
-	(*ListMutexes)(nil),            // 21: conclave.query.v1.ListMutexes
-	(*GetElection)(nil),            // 22: conclave.query.v1.GetElection
-	(*ListElections)(nil),          // 23: conclave.query.v1.ListElections
-	(*GetJob)(nil),                 // 24: conclave.query.v1.GetJob
-	(*PeekJobs)(nil),               // 25: conclave.query.v1.PeekJobs
-	(*GetQueue)(nil),               // 26: conclave.query.v1.GetQueue
-	(*ListQueues)(nil),             // 27: conclave.query.v1.ListQueues
-	(*ListInstances)(nil),          // 28: conclave.query.v1.ListInstances
-	(*ListServices)(nil),           // 29: conclave.query.v1.ListServices
-	(*ListNodes)(nil),              // 30: conclave.query.v1.ListNodes
-	(*ListNamespaces)(nil),         // 31: conclave.query.v1.ListNamespaces
-	(*GetStatus)(nil),              // 32: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 33: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 34: conclave.query.v1.GetHead
-	(*GetImport)(nil),              // 35: conclave.query.v1.GetImport
-	(*ExportKeys)(nil),             // 36: conclave.query.v1.ExportKeys
-	(*GetRate)(nil),                // 37: conclave.query.v1.GetRate
-	(*ListRates)(nil),              // 38: conclave.query.v1.ListRates
-	(*GetCounter)(nil),             // 39: conclave.query.v1.GetCounter
-	(*ListCounters)(nil),           // 40: conclave.query.v1.ListCounters
-	(*GetBarrier)(nil),             // 41: conclave.query.v1.GetBarrier
-	(*ListBarriers)(nil),           // 42: conclave.query.v1.ListBarriers
-	(*GetSchedule)(nil),            // 43: conclave.query.v1.GetSchedule
-	(*ListSchedules)(nil),          // 44: conclave.query.v1.ListSchedules
-	(*ListDueSchedules)(nil),       // 45: conclave.query.v1.ListDueSchedules
-	(*GetGroup)(nil),               // 46: conclave.query.v1.GetGroup
-	(*ListGroups)(nil),             // 47: conclave.query.v1.ListGroups
-	(*v1.Refusal)(nil),             // 48: conclave.log.v1.Refusal
-	(*v1.RangeResult)(nil),         // 49: conclave.log.v1.RangeResult
-	(*v1.TxnResult)(nil),           // 50: conclave.log.v1.TxnResult
-	(*HashKeysResult)(nil),         // 51: conclave.query.v1.HashKeysResult
-	(*CountKeysResult)(nil),        // 52: conclave.query.v1.CountKeysResult
-	(*GetLeaseResult)(nil),         // 53: conclave.query.v1.GetLeaseResult
-	(*ListLeasesResult)(nil),       // 54: conclave.query.v1.ListLeasesResult
-	(*ListWaitsResult)(nil),        // 55: conclave.query.v1.ListWaitsResult
-	(*CountLeasesResult)(nil),      // 56: conclave.query.v1.CountLeasesResult
-	(*GetMutexResult)(nil),         // 57: conclave.query.v1.GetMutexResult
-	(*ListMutexesResult)(nil),      // 58: conclave.query.v1.ListMutexesResult
-	(*GetElectionResult)(nil),      // 59: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 60: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 61: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 62: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 63: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 64: conclave.query.v1.ListQueuesResult
-	(*ListInstancesResult)(nil),    // 65: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 66: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 67: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 68: conclave.query.v1.ListNamespacesResult
-	(*GetStatusResult)(nil),        // 69: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 70: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 71: conclave.query.v1.GetHeadResult
-	(*GetImportResult)(nil),        // 72: conclave.query.v1.GetImportResult
-	(*ExportKeysResult)(nil),       // 73: conclave.query.v1.ExportKeysResult
-	(*GetRateResult)(nil),          // 74: conclave.query.v1.GetRateResult
-	(*ListRatesResult)(nil),        // 75: conclave.query.v1.ListRatesResult
-	(*GetCounterResult)(nil),       // 76: conclave.query.v1.GetCounterResult
-	(*ListCountersResult)(nil),     // 77: conclave.query.v1.ListCountersResult
-	(*GetBarrierResult)(nil),       // 78: conclave.query.v1.GetBarrierResult
-	(*ListBarriersResult)(nil),     // 79: conclave.query.v1.ListBarriersResult
-	(*GetScheduleResult)(nil),      // 80: conclave.query.v1.GetScheduleResult
-	(*ListSchedulesResult)(nil),    // 81: conclave.query.v1.ListSchedulesResult
-	(*ListDueSchedulesResult)(nil), // 82: conclave.query.v1.ListDueSchedulesResult
-	(*GetGroupResult)(nil),         // 83: conclave.query.v1.GetGroupResult
-	(*ListGroupsResult)(nil),       // 84: conclave.query.v1.ListGroupsResult
-	(v1.TicketOutcome)(0),          // 85: conclave.log.v1.TicketOutcome
-	(*v1.ClaimedJob)(nil),          // 86: conclave.log.v1.ClaimedJob
-	(*KVEvent)(nil),                // 87: conclave.query.v1.KVEvent
-	(*Leader)(nil),                 // 88: conclave.query.v1.Leader
-	(*v1.Instance)(nil),            // 89: conclave.log.v1.Instance
-	(*MutexHold)(nil),              // 90: conclave.query.v1.MutexHold
-	(*v1.Namespace)(nil),           // 91: conclave.log.v1.Namespace
-	(*v1.Node)(nil),                // 92: conclave.log.v1.Node
+	(*ListKeys)(nil),               // 16: conclave.query.v1.ListKeys
+	(*GetKeyHistory)(nil),          // 17: conclave.query.v1.GetKeyHistory
+	(*GetLease)(nil),               // 18: conclave.query.v1.GetLease
+	(*ListLeases)(nil),             // 19: conclave.query.v1.ListLeases
+	(*ListWaits)(nil),              // 20: conclave.query.v1.ListWaits
+	(*CountLeases)(nil),            // 21: conclave.query.v1.CountLeases
+	(*ListPossessions)(nil),        // 22: conclave.query.v1.ListPossessions
+	(*GetMutex)(nil),               // 23: conclave.query.v1.GetMutex
+	(*ListMutexes)(nil),            // 24: conclave.query.v1.ListMutexes
+	(*GetWaitGraph)(nil),           // 25: conclave.query.v1.GetWaitGraph
+	(*ListHolds)(nil),              // 26: conclave.query.v1.ListHolds
+	(*GetElection)(nil),            // 27: conclave.query.v1.GetElection
+	(*ListElections)(nil),          // 28: conclave.query.v1.ListElections
+	(*GetJob)(nil),                 // 29: conclave.query.v1.GetJob
+	(*PeekJobs)(nil),               // 30: conclave.query.v1.PeekJobs
+	(*GetQueue)(nil),               // 31: conclave.query.v1.GetQueue
+	(*ListQueues)(nil),             // 32: conclave.query.v1.ListQueues
+	(*SearchJobs)(nil),             // 33: conclave.query.v1.SearchJobs
+	(*GroupDeadJobs)(nil),          // 34: conclave.query.v1.GroupDeadJobs
+	(*ListWorkers)(nil),            // 35: conclave.query.v1.ListWorkers
+	(*ListInstances)(nil),          // 36: conclave.query.v1.ListInstances
+	(*ListServices)(nil),           // 37: conclave.query.v1.ListServices
+	(*ListNodes)(nil),              // 38: conclave.query.v1.ListNodes
+	(*ListNamespaces)(nil),         // 39: conclave.query.v1.ListNamespaces
+	(*GetStatus)(nil),              // 40: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 41: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 42: conclave.query.v1.GetHead
+	(*GetImport)(nil),              // 43: conclave.query.v1.GetImport
+	(*ExportKeys)(nil),             // 44: conclave.query.v1.ExportKeys
+	(*GetRate)(nil),                // 45: conclave.query.v1.GetRate
+	(*ListRates)(nil),              // 46: conclave.query.v1.ListRates
+	(*GetCounter)(nil),             // 47: conclave.query.v1.GetCounter
+	(*ListCounters)(nil),           // 48: conclave.query.v1.ListCounters
+	(*GetBarrier)(nil),             // 49: conclave.query.v1.GetBarrier
+	(*ListBarriers)(nil),           // 50: conclave.query.v1.ListBarriers
+	(*GetSchedule)(nil),            // 51: conclave.query.v1.GetSchedule
+	(*ListSchedules)(nil),          // 52: conclave.query.v1.ListSchedules
+	(*ListDueSchedules)(nil),       // 53: conclave.query.v1.ListDueSchedules
+	(*GetGroup)(nil),               // 54: conclave.query.v1.GetGroup
+	(*ListGroups)(nil),             // 55: conclave.query.v1.ListGroups
+	(*v1.Refusal)(nil),             // 56: conclave.log.v1.Refusal
+	(*v1.RangeResult)(nil),         // 57: conclave.log.v1.RangeResult
+	(*v1.TxnResult)(nil),           // 58: conclave.log.v1.TxnResult
+	(*HashKeysResult)(nil),         // 59: conclave.query.v1.HashKeysResult
+	(*CountKeysResult)(nil),        // 60: conclave.query.v1.CountKeysResult
+	(*ListKeysResult)(nil),         // 61: conclave.query.v1.ListKeysResult
+	(*GetKeyHistoryResult)(nil),    // 62: conclave.query.v1.GetKeyHistoryResult
+	(*GetLeaseResult)(nil),         // 63: conclave.query.v1.GetLeaseResult
+	(*ListLeasesResult)(nil),       // 64: conclave.query.v1.ListLeasesResult
+	(*ListWaitsResult)(nil),        // 65: conclave.query.v1.ListWaitsResult
+	(*CountLeasesResult)(nil),      // 66: conclave.query.v1.CountLeasesResult
+	(*ListPossessionsResult)(nil),  // 67: conclave.query.v1.ListPossessionsResult
+	(*GetMutexResult)(nil),         // 68: conclave.query.v1.GetMutexResult
+	(*ListMutexesResult)(nil),      // 69: conclave.query.v1.ListMutexesResult
+	(*GetWaitGraphResult)(nil),     // 70: conclave.query.v1.GetWaitGraphResult
+	(*ListHoldsResult)(nil),        // 71: conclave.query.v1.ListHoldsResult
+	(*GetElectionResult)(nil),      // 72: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 73: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 74: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 75: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 76: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 77: conclave.query.v1.ListQueuesResult
+	(*SearchJobsResult)(nil),       // 78: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobsResult)(nil),    // 79: conclave.query.v1.GroupDeadJobsResult
+	(*ListWorkersResult)(nil),      // 80: conclave.query.v1.ListWorkersResult
+	(*ListInstancesResult)(nil),    // 81: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 82: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 83: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 84: conclave.query.v1.ListNamespacesResult
+	(*GetStatusResult)(nil),        // 85: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 86: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 87: conclave.query.v1.GetHeadResult
+	(*GetImportResult)(nil),        // 88: conclave.query.v1.GetImportResult
+	(*ExportKeysResult)(nil),       // 89: conclave.query.v1.ExportKeysResult
+	(*GetRateResult)(nil),          // 90: conclave.query.v1.GetRateResult
+	(*ListRatesResult)(nil),        // 91: conclave.query.v1.ListRatesResult
+	(*GetCounterResult)(nil),       // 92: conclave.query.v1.GetCounterResult
+	(*ListCountersResult)(nil),     // 93: conclave.query.v1.ListCountersResult
+	(*GetBarrierResult)(nil),       // 94: conclave.query.v1.GetBarrierResult
+	(*ListBarriersResult)(nil),     // 95: conclave.query.v1.ListBarriersResult
+	(*GetScheduleResult)(nil),      // 96: conclave.query.v1.GetScheduleResult
+	(*ListSchedulesResult)(nil),    // 97: conclave.query.v1.ListSchedulesResult
+	(*ListDueSchedulesResult)(nil), // 98: conclave.query.v1.ListDueSchedulesResult
+	(*GetGroupResult)(nil),         // 99: conclave.query.v1.GetGroupResult
+	(*ListGroupsResult)(nil),       // 100: conclave.query.v1.ListGroupsResult
+	(v1.TicketOutcome)(0),          // 101: conclave.log.v1.TicketOutcome
+	(*v1.ClaimedJob)(nil),          // 102: conclave.log.v1.ClaimedJob
+	(*KVEvent)(nil),                // 103: conclave.query.v1.KVEvent
+	(*EndedHold)(nil),              // 104: conclave.query.v1.EndedHold
+	(*Leader)(nil),                 // 105: conclave.query.v1.Leader
+	(*v1.Instance)(nil),            // 106: conclave.log.v1.Instance
+	(*MutexHold)(nil),              // 107: conclave.query.v1.MutexHold
+	(*v1.Namespace)(nil),           // 108: conclave.log.v1.Namespace
+	(*v1.Node)(nil),                // 109: conclave.log.v1.Node
 }
 var file_conclave_query_v1_query_proto_depIdxs = []int32{
-	12, // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
-	13, // 1: conclave.query.v1.Query.read_txn:type_name -> conclave.log.v1.Txn
-	14, // 2: conclave.query.v1.Query.hash_keys:type_name -> conclave.query.v1.HashKeys
-	15, // 3: conclave.query.v1.Query.count_keys:type_name -> conclave.query.v1.CountKeys
-	16, // 4: conclave.query.v1.Query.get_lease:type_name -> conclave.query.v1.GetLease
-	17, // 5: conclave.query.v1.Query.list_leases:type_name -> conclave.query.v1.ListLeases
-	18, // 6: conclave.query.v1.Query.list_waits:type_name -> conclave.query.v1.ListWaits
-	19, // 7: conclave.query.v1.Query.count_leases:type_name -> conclave.query.v1.CountLeases
-	20, // 8: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
-	21, // 9: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
-	22, // 10: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
-	23, // 11: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
-	24, // 12: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
-	25, // 13: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
-	26, // 14: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
-	27, // 15: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
-	28, // 16: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
-	29, // 17: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
-	30, // 18: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
-	31, // 19: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
-	32, // 20: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	33, // 21: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	34, // 22: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
-	3,  // 23: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
-	35, // 24: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
-	36, // 25: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
-	37, // 26: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
-	38, // 27: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
-	39, // 28: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
-	40, // 29: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
-	41, // 30: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
-	42, // 31: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
-	43, // 32: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
-	44, // 33: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
-	45, // 34: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
-	46, // 35: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
-	47, // 36: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
-	48, // 37: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
-	49, // 38: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
-	50, // 39: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
-	51, // 40: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
-	52, // 41: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
-	53, // 42: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
-	54, // 43: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
-	55, // 44: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
-	56, // 45: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
-	57, // 46: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
-	58, // 47: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
-	59, // 48: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	60, // 49: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	61, // 50: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	62, // 51: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	63, // 52: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	64, // 53: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	65, // 54: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	66, // 55: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	67, // 56: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	68, // 57: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	69, // 58: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	70, // 59: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	71, // 60: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
-	4,  // 61: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
-	72, // 62: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
-	73, // 63: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
-	74, // 64: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
-	75, // 65: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
-	76, // 66: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
-	77, // 67: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
-	78, // 68: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
-	79, // 69: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
-	80, // 70: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
-	81, // 71: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
-	82, // 72: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
-	83, // 73: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
-	84, // 74: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
-	85, // 75: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
-	86, // 76: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
-	87, // 77: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
-	4,  // 78: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
-	6,  // 79: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
-	7,  // 80: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
-	8,  // 81: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
-	9,  // 82: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
-	10, // 83: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
-	11, // 84: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	0,  // 85: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
-	88, // 86: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
-	89, // 87: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
-	90, // 88: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
-	91, // 89: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
-	92, // 90: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
-	91, // [91:91] is the sub-list for method output_type
-	91, // [91:91] is the sub-list for method input_type
-	91, // [91:91] is the sub-list for extension type_name
-	91, // [91:91] is the sub-list for extension extendee
-	0,  // [0:91] is the sub-list for field type_name
+	12,  // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
+	13,  // 1: conclave.query.v1.Query.read_txn:type_name -> conclave.log.v1.Txn
+	14,  // 2: conclave.query.v1.Query.hash_keys:type_name -> conclave.query.v1.HashKeys
+	15,  // 3: conclave.query.v1.Query.count_keys:type_name -> conclave.query.v1.CountKeys
+	16,  // 4: conclave.query.v1.Query.list_keys:type_name -> conclave.query.v1.ListKeys
+	17,  // 5: conclave.query.v1.Query.get_key_history:type_name -> conclave.query.v1.GetKeyHistory
+	18,  // 6: conclave.query.v1.Query.get_lease:type_name -> conclave.query.v1.GetLease
+	19,  // 7: conclave.query.v1.Query.list_leases:type_name -> conclave.query.v1.ListLeases
+	20,  // 8: conclave.query.v1.Query.list_waits:type_name -> conclave.query.v1.ListWaits
+	21,  // 9: conclave.query.v1.Query.count_leases:type_name -> conclave.query.v1.CountLeases
+	22,  // 10: conclave.query.v1.Query.list_possessions:type_name -> conclave.query.v1.ListPossessions
+	23,  // 11: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
+	24,  // 12: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
+	25,  // 13: conclave.query.v1.Query.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraph
+	26,  // 14: conclave.query.v1.Query.list_holds:type_name -> conclave.query.v1.ListHolds
+	27,  // 15: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
+	28,  // 16: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
+	29,  // 17: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
+	30,  // 18: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
+	31,  // 19: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
+	32,  // 20: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
+	33,  // 21: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
+	34,  // 22: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
+	35,  // 23: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
+	36,  // 24: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
+	37,  // 25: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
+	38,  // 26: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
+	39,  // 27: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
+	40,  // 28: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	41,  // 29: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	42,  // 30: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	3,   // 31: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
+	43,  // 32: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
+	44,  // 33: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
+	45,  // 34: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
+	46,  // 35: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
+	47,  // 36: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
+	48,  // 37: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
+	49,  // 38: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
+	50,  // 39: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
+	51,  // 40: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
+	52,  // 41: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
+	53,  // 42: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
+	54,  // 43: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
+	55,  // 44: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
+	56,  // 45: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
+	57,  // 46: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
+	58,  // 47: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
+	59,  // 48: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
+	60,  // 49: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
+	61,  // 50: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
+	62,  // 51: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
+	63,  // 52: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
+	64,  // 53: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
+	65,  // 54: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
+	66,  // 55: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
+	67,  // 56: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
+	68,  // 57: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
+	69,  // 58: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
+	70,  // 59: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
+	71,  // 60: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
+	72,  // 61: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	73,  // 62: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	74,  // 63: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	75,  // 64: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	76,  // 65: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	77,  // 66: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	78,  // 67: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
+	79,  // 68: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
+	80,  // 69: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
+	81,  // 70: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	82,  // 71: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	83,  // 72: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	84,  // 73: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	85,  // 74: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	86,  // 75: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	87,  // 76: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	4,   // 77: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
+	88,  // 78: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
+	89,  // 79: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
+	90,  // 80: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
+	91,  // 81: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
+	92,  // 82: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
+	93,  // 83: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
+	94,  // 84: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
+	95,  // 85: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
+	96,  // 86: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
+	97,  // 87: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
+	98,  // 88: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
+	99,  // 89: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
+	100, // 90: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
+	101, // 91: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
+	102, // 92: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
+	103, // 93: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
+	4,   // 94: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
+	6,   // 95: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
+	7,   // 96: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
+	8,   // 97: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
+	9,   // 98: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
+	10,  // 99: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
+	11,  // 100: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
+	104, // 101: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
+	0,   // 102: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
+	105, // 103: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
+	106, // 104: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
+	107, // 105: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
+	108, // 106: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
+	109, // 107: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
+	108, // [108:108] is the sub-list for method output_type
+	108, // [108:108] is the sub-list for method input_type
+	108, // [108:108] is the sub-list for extension type_name
+	108, // [108:108] is the sub-list for extension extendee
+	0,   // [0:108] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_query_proto_init() }
@@ -2604,18 +2933,26 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_ReadTxn)(nil),
 		(*Query_HashKeys)(nil),
 		(*Query_CountKeys)(nil),
+		(*Query_ListKeys)(nil),
+		(*Query_GetKeyHistory)(nil),
 		(*Query_GetLease)(nil),
 		(*Query_ListLeases)(nil),
 		(*Query_ListWaits)(nil),
 		(*Query_CountLeases)(nil),
+		(*Query_ListPossessions)(nil),
 		(*Query_GetMutex)(nil),
 		(*Query_ListMutexes)(nil),
+		(*Query_GetWaitGraph)(nil),
+		(*Query_ListHolds)(nil),
 		(*Query_GetElection)(nil),
 		(*Query_ListElections)(nil),
 		(*Query_GetJob)(nil),
 		(*Query_PeekJobs)(nil),
 		(*Query_GetQueue)(nil),
 		(*Query_ListQueues)(nil),
+		(*Query_SearchJobs)(nil),
+		(*Query_GroupDeadJobs)(nil),
+		(*Query_ListWorkers)(nil),
 		(*Query_ListInstances)(nil),
 		(*Query_ListServices)(nil),
 		(*Query_ListNodes)(nil),
@@ -2643,18 +2980,26 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_ReadTxn)(nil),
 		(*Answer_HashKeys)(nil),
 		(*Answer_CountKeys)(nil),
+		(*Answer_ListKeys)(nil),
+		(*Answer_GetKeyHistory)(nil),
 		(*Answer_GetLease)(nil),
 		(*Answer_ListLeases)(nil),
 		(*Answer_ListWaits)(nil),
 		(*Answer_CountLeases)(nil),
+		(*Answer_ListPossessions)(nil),
 		(*Answer_GetMutex)(nil),
 		(*Answer_ListMutexes)(nil),
+		(*Answer_GetWaitGraph)(nil),
+		(*Answer_ListHolds)(nil),
 		(*Answer_GetElection)(nil),
 		(*Answer_ListElections)(nil),
 		(*Answer_GetJob)(nil),
 		(*Answer_PeekJobs)(nil),
 		(*Answer_GetQueue)(nil),
 		(*Answer_ListQueues)(nil),
+		(*Answer_SearchJobs)(nil),
+		(*Answer_GroupDeadJobs)(nil),
+		(*Answer_ListWorkers)(nil),
 		(*Answer_ListInstances)(nil),
 		(*Answer_ListServices)(nil),
 		(*Answer_ListNodes)(nil),
@@ -2686,6 +3031,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Event_Lease)(nil),
 		(*Event_Mutex)(nil),
 		(*Event_System)(nil),
+		(*Event_HoldEnded)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

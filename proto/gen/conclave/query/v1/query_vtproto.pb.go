@@ -96,6 +96,30 @@ func (m *Query_CountKeys) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Query_ListKeys) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ListKeys != nil {
+		l = m.ListKeys.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Query_GetKeyHistory) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.GetKeyHistory != nil {
+		l = m.GetKeyHistory.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Query_GetLease) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -144,6 +168,18 @@ func (m *Query_CountLeases) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Query_ListPossessions) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ListPossessions != nil {
+		l = m.ListPossessions.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Query_GetMutex) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -164,6 +200,30 @@ func (m *Query_ListMutexes) SizeVT() (n int) {
 	_ = l
 	if m.ListMutexes != nil {
 		l = m.ListMutexes.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Query_GetWaitGraph) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.GetWaitGraph != nil {
+		l = m.GetWaitGraph.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Query_ListHolds) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ListHolds != nil {
+		l = m.ListHolds.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -236,6 +296,42 @@ func (m *Query_ListQueues) SizeVT() (n int) {
 	_ = l
 	if m.ListQueues != nil {
 		l = m.ListQueues.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Query_SearchJobs) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.SearchJobs != nil {
+		l = m.SearchJobs.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Query_GroupDeadJobs) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.GroupDeadJobs != nil {
+		l = m.GroupDeadJobs.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Query_ListWorkers) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ListWorkers != nil {
+		l = m.ListWorkers.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -587,6 +683,30 @@ func (m *Answer_CountKeys) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Answer_ListKeys) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ListKeys != nil {
+		l = m.ListKeys.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Answer_GetKeyHistory) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.GetKeyHistory != nil {
+		l = m.GetKeyHistory.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Answer_GetLease) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -635,6 +755,18 @@ func (m *Answer_CountLeases) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Answer_ListPossessions) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ListPossessions != nil {
+		l = m.ListPossessions.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Answer_GetMutex) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -655,6 +787,30 @@ func (m *Answer_ListMutexes) SizeVT() (n int) {
 	_ = l
 	if m.ListMutexes != nil {
 		l = m.ListMutexes.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Answer_GetWaitGraph) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.GetWaitGraph != nil {
+		l = m.GetWaitGraph.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Answer_ListHolds) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ListHolds != nil {
+		l = m.ListHolds.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -727,6 +883,42 @@ func (m *Answer_ListQueues) SizeVT() (n int) {
 	_ = l
 	if m.ListQueues != nil {
 		l = m.ListQueues.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Answer_SearchJobs) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.SearchJobs != nil {
+		l = m.SearchJobs.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Answer_GroupDeadJobs) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.GroupDeadJobs != nil {
+		l = m.GroupDeadJobs.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Answer_ListWorkers) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ListWorkers != nil {
+		l = m.ListWorkers.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -1149,6 +1341,18 @@ func (m *Event_System) SizeVT() (n int) {
 	_ = l
 	if m.System != nil {
 		l = m.System.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Event_HoldEnded) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.HoldEnded != nil {
+		l = m.HoldEnded.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n

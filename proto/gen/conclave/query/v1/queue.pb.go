@@ -47,6 +47,7 @@ type JobInfo struct {
 	AnyOrder bool   `protobuf:"varint,18,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
 	// CLAIMED: the session of its worker.
 	LeaseId       int64 `protobuf:"varint,19,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	BodySize      int64 `protobuf:"varint,20,opt,name=body_size,json=bodySize,proto3" json:"body_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -210,6 +211,13 @@ func (x *JobInfo) GetAnyOrder() bool {
 func (x *JobInfo) GetLeaseId() int64 {
 	if x != nil {
 		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *JobInfo) GetBodySize() int64 {
+	if x != nil {
+		return x.BodySize
 	}
 	return 0
 }
@@ -459,7 +467,8 @@ type QueueStats struct {
 	// Age of the first ready job by the log clock.
 	OldestReadyMs int64 `protobuf:"varint,13,opt,name=oldest_ready_ms,json=oldestReadyMs,proto3" json:"oldest_ready_ms,omitempty"`
 	// The sessions that wait for a job or have claimed one. Only set with count_workers.
-	Workers       int64 `protobuf:"varint,14,opt,name=workers,proto3" json:"workers,omitempty"`
+	Workers       int64  `protobuf:"varint,14,opt,name=workers,proto3" json:"workers,omitempty"`
+	LastJobId     uint64 `protobuf:"varint,15,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -588,6 +597,13 @@ func (x *QueueStats) GetOldestReadyMs() int64 {
 func (x *QueueStats) GetWorkers() int64 {
 	if x != nil {
 		return x.Workers
+	}
+	return 0
+}
+
+func (x *QueueStats) GetLastJobId() uint64 {
+	if x != nil {
+		return x.LastJobId
 	}
 	return 0
 }
@@ -810,11 +826,574 @@ func (x *ListQueuesResult) GetMore() bool {
 	return false
 }
 
+// SearchJobs is a query for the jobs in one state that match a filter: ready ones in claim order,
+// others newest first. It examines a limited number of jobs.
+type SearchJobs struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Queue string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	State v1.JobState            `protobuf:"varint,2,opt,name=state,proto3,enum=conclave.log.v1.JobState" json:"state,omitempty"`
+	// Text in the ID, group, last error or body, ignoring case.
+	Contains string `protobuf:"bytes,3,opt,name=contains,proto3" json:"contains,omitempty"`
+	// The whole last error.
+	Error *string `protobuf:"bytes,4,opt,name=error,proto3,oneof" json:"error,omitempty"`
+	// next of the previous page.
+	After *JobPosition `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	Limit int32        `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The most bytes of each body.
+	BodyLimit     int32 `protobuf:"varint,7,opt,name=body_limit,json=bodyLimit,proto3" json:"body_limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchJobs) Reset() {
+	*x = SearchJobs{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchJobs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchJobs) ProtoMessage() {}
+
+func (x *SearchJobs) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchJobs.ProtoReflect.Descriptor instead.
+func (*SearchJobs) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SearchJobs) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *SearchJobs) GetState() v1.JobState {
+	if x != nil {
+		return x.State
+	}
+	return v1.JobState(0)
+}
+
+func (x *SearchJobs) GetContains() string {
+	if x != nil {
+		return x.Contains
+	}
+	return ""
+}
+
+func (x *SearchJobs) GetError() string {
+	if x != nil && x.Error != nil {
+		return *x.Error
+	}
+	return ""
+}
+
+func (x *SearchJobs) GetAfter() *JobPosition {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *SearchJobs) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *SearchJobs) GetBodyLimit() int32 {
+	if x != nil {
+		return x.BodyLimit
+	}
+	return 0
+}
+
+// JobPosition is a position in the jobs of one state. Only ready jobs are ordered by priority.
+type JobPosition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	JobId         uint64                 `protobuf:"varint,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Priority      int32                  `protobuf:"varint,2,opt,name=priority,proto3" json:"priority,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobPosition) Reset() {
+	*x = JobPosition{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobPosition) ProtoMessage() {}
+
+func (x *JobPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobPosition.ProtoReflect.Descriptor instead.
+func (*JobPosition) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *JobPosition) GetJobId() uint64 {
+	if x != nil {
+		return x.JobId
+	}
+	return 0
+}
+
+func (x *JobPosition) GetPriority() int32 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
+}
+
+type SearchJobsResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Without headers and results, and with only the last attempt.
+	Jobs []*JobInfo `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	// Absent after the last page. A page may be empty and not the last.
+	Next          *JobPosition `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchJobsResult) Reset() {
+	*x = SearchJobsResult{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchJobsResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchJobsResult) ProtoMessage() {}
+
+func (x *SearchJobsResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchJobsResult.ProtoReflect.Descriptor instead.
+func (*SearchJobsResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *SearchJobsResult) GetJobs() []*JobInfo {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+func (x *SearchJobsResult) GetNext() *JobPosition {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+// GroupDeadJobs is a query for the last errors of the newest dead jobs.
+type GroupDeadJobs struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Queue string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	// The most jobs to examine.
+	Limit         int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupDeadJobs) Reset() {
+	*x = GroupDeadJobs{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupDeadJobs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupDeadJobs) ProtoMessage() {}
+
+func (x *GroupDeadJobs) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupDeadJobs.ProtoReflect.Descriptor instead.
+func (*GroupDeadJobs) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *GroupDeadJobs) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *GroupDeadJobs) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type GroupDeadJobsResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The largest first.
+	Groups        []*JobErrorGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	Examined      int64            `protobuf:"varint,2,opt,name=examined,proto3" json:"examined,omitempty"`
+	Dead          int64            `protobuf:"varint,3,opt,name=dead,proto3" json:"dead,omitempty"`
+	LastJobId     uint64           `protobuf:"varint,4,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupDeadJobsResult) Reset() {
+	*x = GroupDeadJobsResult{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupDeadJobsResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupDeadJobsResult) ProtoMessage() {}
+
+func (x *GroupDeadJobsResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupDeadJobsResult.ProtoReflect.Descriptor instead.
+func (*GroupDeadJobsResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *GroupDeadJobsResult) GetGroups() []*JobErrorGroup {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *GroupDeadJobsResult) GetExamined() int64 {
+	if x != nil {
+		return x.Examined
+	}
+	return 0
+}
+
+func (x *GroupDeadJobsResult) GetDead() int64 {
+	if x != nil {
+		return x.Dead
+	}
+	return 0
+}
+
+func (x *GroupDeadJobsResult) GetLastJobId() uint64 {
+	if x != nil {
+		return x.LastJobId
+	}
+	return 0
+}
+
+type JobErrorGroup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Error string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	Jobs  int64                  `protobuf:"varint,2,opt,name=jobs,proto3" json:"jobs,omitempty"`
+	// When the first and the last of them died, in Unix milliseconds.
+	FirstMs       int64 `protobuf:"varint,3,opt,name=first_ms,json=firstMs,proto3" json:"first_ms,omitempty"`
+	LastMs        int64 `protobuf:"varint,4,opt,name=last_ms,json=lastMs,proto3" json:"last_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobErrorGroup) Reset() {
+	*x = JobErrorGroup{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobErrorGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobErrorGroup) ProtoMessage() {}
+
+func (x *JobErrorGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobErrorGroup.ProtoReflect.Descriptor instead.
+func (*JobErrorGroup) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *JobErrorGroup) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *JobErrorGroup) GetJobs() int64 {
+	if x != nil {
+		return x.Jobs
+	}
+	return 0
+}
+
+func (x *JobErrorGroup) GetFirstMs() int64 {
+	if x != nil {
+		return x.FirstMs
+	}
+	return 0
+}
+
+func (x *JobErrorGroup) GetLastMs() int64 {
+	if x != nil {
+		return x.LastMs
+	}
+	return 0
+}
+
+// ListWorkers is a query for the sessions that have claimed a job of a queue, or wait for one.
+type ListWorkers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWorkers) Reset() {
+	*x = ListWorkers{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWorkers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWorkers) ProtoMessage() {}
+
+func (x *ListWorkers) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
+func (*ListWorkers) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ListWorkers) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+type ListWorkersResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workers       []*Worker              `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
+	Truncated     bool                   `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWorkersResult) Reset() {
+	*x = ListWorkersResult{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWorkersResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWorkersResult) ProtoMessage() {}
+
+func (x *ListWorkersResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWorkersResult.ProtoReflect.Descriptor instead.
+func (*ListWorkersResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ListWorkersResult) GetWorkers() []*Worker {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *ListWorkersResult) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+type Worker struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// The card of its oldest claim or, without one, of its wait.
+	Card          *v1.Card `protobuf:"bytes,2,opt,name=card,proto3" json:"card,omitempty"`
+	Claimed       int64    `protobuf:"varint,3,opt,name=claimed,proto3" json:"claimed,omitempty"`
+	Waiting       bool     `protobuf:"varint,4,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Worker) Reset() {
+	*x = Worker{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Worker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Worker) ProtoMessage() {}
+
+func (x *Worker) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Worker.ProtoReflect.Descriptor instead.
+func (*Worker) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Worker) GetLeaseId() int64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *Worker) GetCard() *v1.Card {
+	if x != nil {
+		return x.Card
+	}
+	return nil
+}
+
+func (x *Worker) GetClaimed() int64 {
+	if x != nil {
+		return x.Claimed
+	}
+	return 0
+}
+
+func (x *Worker) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
+}
+
 var File_conclave_query_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/queue.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xa7\x05\n" +
+	"\x1dconclave/query/v1/queue.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xc4\x05\n" +
 	"\aJobInfo\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12/\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x12\n" +
@@ -836,7 +1415,8 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\aheaders\x18\x10 \x03(\v2'.conclave.query.v1.JobInfo.HeadersEntryR\aheaders\x12\x16\n" +
 	"\x06behind\x18\x11 \x01(\x04R\x06behind\x12\x1b\n" +
 	"\tany_order\x18\x12 \x01(\bR\banyOrder\x12\x19\n" +
-	"\blease_id\x18\x13 \x01(\x03R\aleaseId\x1a:\n" +
+	"\blease_id\x18\x13 \x01(\x03R\aleaseId\x12\x1b\n" +
+	"\tbody_size\x18\x14 \x01(\x03R\bbodySize\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"5\n" +
@@ -854,7 +1434,7 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\x0eafter_priority\x18\x05 \x01(\x05R\rafterPriority\"T\n" +
 	"\x0ePeekJobsResult\x12.\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1a.conclave.query.v1.JobInfoR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\xa9\x03\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xc9\x03\n" +
 	"\n" +
 	"QueueStats\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
@@ -872,7 +1452,8 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\fnacked_total\x18\v \x01(\x03R\vnackedTotal\x12#\n" +
 	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\x12&\n" +
 	"\x0foldest_ready_ms\x18\r \x01(\x03R\roldestReadyMs\x12\x18\n" +
-	"\aworkers\x18\x0e \x01(\x03R\aworkers\" \n" +
+	"\aworkers\x18\x0e \x01(\x03R\aworkers\x12\x1e\n" +
+	"\vlast_job_id\x18\x0f \x01(\x04R\tlastJobId\" \n" +
 	"\bGetQueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\"E\n" +
 	"\x0eGetQueueResult\x123\n" +
@@ -887,7 +1468,47 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	" \x01(\v2\x1a.conclave.query.v1.VisibleR\avisible\"]\n" +
 	"\x10ListQueuesResult\x125\n" +
 	"\x06queues\x18\x01 \x03(\v2\x1d.conclave.query.v1.QueueStatsR\x06queues\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04moreB\xcd\x01\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xff\x01\n" +
+	"\n" +
+	"SearchJobs\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12/\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x1a\n" +
+	"\bcontains\x18\x03 \x01(\tR\bcontains\x12\x19\n" +
+	"\x05error\x18\x04 \x01(\tH\x00R\x05error\x88\x01\x01\x124\n" +
+	"\x05after\x18\x05 \x01(\v2\x1e.conclave.query.v1.JobPositionR\x05after\x12\x14\n" +
+	"\x05limit\x18\x06 \x01(\x05R\x05limit\x12\x1d\n" +
+	"\n" +
+	"body_limit\x18\a \x01(\x05R\tbodyLimitB\b\n" +
+	"\x06_error\"@\n" +
+	"\vJobPosition\x12\x15\n" +
+	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x1a\n" +
+	"\bpriority\x18\x02 \x01(\x05R\bpriority\"v\n" +
+	"\x10SearchJobsResult\x12.\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x1a.conclave.query.v1.JobInfoR\x04jobs\x122\n" +
+	"\x04next\x18\x02 \x01(\v2\x1e.conclave.query.v1.JobPositionR\x04next\";\n" +
+	"\rGroupDeadJobs\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\x9f\x01\n" +
+	"\x13GroupDeadJobsResult\x128\n" +
+	"\x06groups\x18\x01 \x03(\v2 .conclave.query.v1.JobErrorGroupR\x06groups\x12\x1a\n" +
+	"\bexamined\x18\x02 \x01(\x03R\bexamined\x12\x12\n" +
+	"\x04dead\x18\x03 \x01(\x03R\x04dead\x12\x1e\n" +
+	"\vlast_job_id\x18\x04 \x01(\x04R\tlastJobId\"m\n" +
+	"\rJobErrorGroup\x12\x14\n" +
+	"\x05error\x18\x01 \x01(\tR\x05error\x12\x12\n" +
+	"\x04jobs\x18\x02 \x01(\x03R\x04jobs\x12\x19\n" +
+	"\bfirst_ms\x18\x03 \x01(\x03R\afirstMs\x12\x17\n" +
+	"\alast_ms\x18\x04 \x01(\x03R\x06lastMs\"#\n" +
+	"\vListWorkers\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\"f\n" +
+	"\x11ListWorkersResult\x123\n" +
+	"\aworkers\x18\x01 \x03(\v2\x19.conclave.query.v1.WorkerR\aworkers\x12\x1c\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\"\x82\x01\n" +
+	"\x06Worker\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12)\n" +
+	"\x04card\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x18\n" +
+	"\aclaimed\x18\x03 \x01(\x03R\aclaimed\x12\x18\n" +
+	"\awaiting\x18\x04 \x01(\bR\awaitingB\xcd\x01\n" +
 	"\x15com.conclave.query.v1B\n" +
 	"QueueProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
@@ -903,40 +1524,56 @@ func file_conclave_query_v1_queue_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_queue_proto_rawDescData
 }
 
-var file_conclave_query_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_conclave_query_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_conclave_query_v1_queue_proto_goTypes = []any{
-	(*JobInfo)(nil),          // 0: conclave.query.v1.JobInfo
-	(*GetJob)(nil),           // 1: conclave.query.v1.GetJob
-	(*GetJobResult)(nil),     // 2: conclave.query.v1.GetJobResult
-	(*PeekJobs)(nil),         // 3: conclave.query.v1.PeekJobs
-	(*PeekJobsResult)(nil),   // 4: conclave.query.v1.PeekJobsResult
-	(*QueueStats)(nil),       // 5: conclave.query.v1.QueueStats
-	(*GetQueue)(nil),         // 6: conclave.query.v1.GetQueue
-	(*GetQueueResult)(nil),   // 7: conclave.query.v1.GetQueueResult
-	(*ListQueues)(nil),       // 8: conclave.query.v1.ListQueues
-	(*ListQueuesResult)(nil), // 9: conclave.query.v1.ListQueuesResult
-	nil,                      // 10: conclave.query.v1.JobInfo.HeadersEntry
-	(v1.JobState)(0),         // 11: conclave.log.v1.JobState
-	(*v1.Card)(nil),          // 12: conclave.log.v1.Card
-	(*v1.JobAttempt)(nil),    // 13: conclave.log.v1.JobAttempt
-	(*Visible)(nil),          // 14: conclave.query.v1.Visible
+	(*JobInfo)(nil),             // 0: conclave.query.v1.JobInfo
+	(*GetJob)(nil),              // 1: conclave.query.v1.GetJob
+	(*GetJobResult)(nil),        // 2: conclave.query.v1.GetJobResult
+	(*PeekJobs)(nil),            // 3: conclave.query.v1.PeekJobs
+	(*PeekJobsResult)(nil),      // 4: conclave.query.v1.PeekJobsResult
+	(*QueueStats)(nil),          // 5: conclave.query.v1.QueueStats
+	(*GetQueue)(nil),            // 6: conclave.query.v1.GetQueue
+	(*GetQueueResult)(nil),      // 7: conclave.query.v1.GetQueueResult
+	(*ListQueues)(nil),          // 8: conclave.query.v1.ListQueues
+	(*ListQueuesResult)(nil),    // 9: conclave.query.v1.ListQueuesResult
+	(*SearchJobs)(nil),          // 10: conclave.query.v1.SearchJobs
+	(*JobPosition)(nil),         // 11: conclave.query.v1.JobPosition
+	(*SearchJobsResult)(nil),    // 12: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobs)(nil),       // 13: conclave.query.v1.GroupDeadJobs
+	(*GroupDeadJobsResult)(nil), // 14: conclave.query.v1.GroupDeadJobsResult
+	(*JobErrorGroup)(nil),       // 15: conclave.query.v1.JobErrorGroup
+	(*ListWorkers)(nil),         // 16: conclave.query.v1.ListWorkers
+	(*ListWorkersResult)(nil),   // 17: conclave.query.v1.ListWorkersResult
+	(*Worker)(nil),              // 18: conclave.query.v1.Worker
+	nil,                         // 19: conclave.query.v1.JobInfo.HeadersEntry
+	(v1.JobState)(0),            // 20: conclave.log.v1.JobState
+	(*v1.Card)(nil),             // 21: conclave.log.v1.Card
+	(*v1.JobAttempt)(nil),       // 22: conclave.log.v1.JobAttempt
+	(*Visible)(nil),             // 23: conclave.query.v1.Visible
 }
 var file_conclave_query_v1_queue_proto_depIdxs = []int32{
-	11, // 0: conclave.query.v1.JobInfo.state:type_name -> conclave.log.v1.JobState
-	12, // 1: conclave.query.v1.JobInfo.worker:type_name -> conclave.log.v1.Card
-	13, // 2: conclave.query.v1.JobInfo.history:type_name -> conclave.log.v1.JobAttempt
-	10, // 3: conclave.query.v1.JobInfo.headers:type_name -> conclave.query.v1.JobInfo.HeadersEntry
+	20, // 0: conclave.query.v1.JobInfo.state:type_name -> conclave.log.v1.JobState
+	21, // 1: conclave.query.v1.JobInfo.worker:type_name -> conclave.log.v1.Card
+	22, // 2: conclave.query.v1.JobInfo.history:type_name -> conclave.log.v1.JobAttempt
+	19, // 3: conclave.query.v1.JobInfo.headers:type_name -> conclave.query.v1.JobInfo.HeadersEntry
 	0,  // 4: conclave.query.v1.GetJobResult.job:type_name -> conclave.query.v1.JobInfo
-	11, // 5: conclave.query.v1.PeekJobs.state:type_name -> conclave.log.v1.JobState
+	20, // 5: conclave.query.v1.PeekJobs.state:type_name -> conclave.log.v1.JobState
 	0,  // 6: conclave.query.v1.PeekJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
 	5,  // 7: conclave.query.v1.GetQueueResult.stats:type_name -> conclave.query.v1.QueueStats
-	14, // 8: conclave.query.v1.ListQueues.visible:type_name -> conclave.query.v1.Visible
+	23, // 8: conclave.query.v1.ListQueues.visible:type_name -> conclave.query.v1.Visible
 	5,  // 9: conclave.query.v1.ListQueuesResult.queues:type_name -> conclave.query.v1.QueueStats
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	20, // 10: conclave.query.v1.SearchJobs.state:type_name -> conclave.log.v1.JobState
+	11, // 11: conclave.query.v1.SearchJobs.after:type_name -> conclave.query.v1.JobPosition
+	0,  // 12: conclave.query.v1.SearchJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
+	11, // 13: conclave.query.v1.SearchJobsResult.next:type_name -> conclave.query.v1.JobPosition
+	15, // 14: conclave.query.v1.GroupDeadJobsResult.groups:type_name -> conclave.query.v1.JobErrorGroup
+	18, // 15: conclave.query.v1.ListWorkersResult.workers:type_name -> conclave.query.v1.Worker
+	21, // 16: conclave.query.v1.Worker.card:type_name -> conclave.log.v1.Card
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_queue_proto_init() }
@@ -945,13 +1582,14 @@ func file_conclave_query_v1_queue_proto_init() {
 		return
 	}
 	file_conclave_query_v1_auth_proto_init()
+	file_conclave_query_v1_queue_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_queue_proto_rawDesc), len(file_conclave_query_v1_queue_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

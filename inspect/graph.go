@@ -1,0 +1,138 @@
+package inspect
+
+import (
+	"slices"
+	"time"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// A hold with waiters is stuck once it has lasted stuckFactor times as long as the median of the
+// recent ones, twice as long as the longest that was released, and minStuck.
+const (
+	stuckFactor = 10
+	minStuck    = 10 * time.Second
+)
+
+// Graph is a wait-for graph of mutexes. An edge means that a holder of one waits for another.
+type Graph struct {
+	Revision int64
+	// Locks begins with the named mutex, if there is one.
+	Locks     []*Lock
+	Waits     []*logv1.Blocked
+	Truncated bool
+}
+
+// Lock is a mutex in a Graph.
+type Lock struct {
+	*queryv1.MutexInfo
+	// WaitedSinceMs is when its first waiter began to wait.
+	WaitedSinceMs int64
+	// Blocked counts its waiters, and those of the mutexes that wait for it, directly or not.
+	Blocked int64
+	// Usual is the median of its recent holds. It is only set if HasUsual is.
+	Usual    time.Duration
+	HasUsual bool
+	Stuck    bool
+
+	waitsFor []*Lock
+}
+
+// Root reports whether no holder of the lock waits for another one.
+func (l *Lock) Root() bool { return len(l.waitsFor) == 0 }
+
+// Graph reads the graph around a mutex or, without a name, that of all mutexes with waiters.
+func (r *Reader) Graph(name string, now time.Time) *Graph {
+	answer := r.Ask(&queryv1.Query{Body: &queryv1.Query_GetWaitGraph{GetWaitGraph: &queryv1.GetWaitGraph{Name: name}}})
+	g := newGraph(answer.GetGetWaitGraph())
+	g.Revision = answer.GetRevision()
+	for _, l := range g.Locks {
+		if l.GetWaiting() > 0 {
+			holds := r.Ask(&queryv1.Query{Body: &queryv1.Query_ListHolds{ListHolds: &queryv1.ListHolds{Name: l.GetName()}}})
+			l.judge(holds.GetListHolds().GetHolds(), now)
+		}
+	}
+	return g
+}
+
+func newGraph(read *queryv1.GetWaitGraphResult) *Graph {
+	g, byName := &Graph{Waits: read.GetWaits(), Truncated: read.GetTruncated()}, make(map[string]*Lock)
+	for _, node := range read.GetMutexes() {
+		l := &Lock{MutexInfo: node.GetMutex(), WaitedSinceMs: node.GetWaitedSinceMs()}
+		g.Locks, byName[l.GetName()] = append(g.Locks, l), l
+	}
+	for _, wait := range g.Waits {
+		if from, to := byName[wait.GetHolds()], byName[wait.GetWaitsFor()]; from != nil && to != nil && !slices.Contains(from.waitsFor, to) {
+			from.waitsFor = append(from.waitsFor, to)
+		}
+	}
+	for _, l := range g.Locks {
+		for _, reached := range l.Reach() {
+			reached.Blocked += l.GetWaiting()
+		}
+	}
+	return g
+}
+
+// Reach returns the lock and those that it waits for, directly or not, the closest first.
+func (l *Lock) Reach() []*Lock {
+	reached, seen := []*Lock{l}, map[*Lock]bool{l: true}
+	for i := 0; i < len(reached); i++ {
+		for _, next := range reached[i].waitsFor {
+			if !seen[next] {
+				seen[next], reached = true, append(reached, next)
+			}
+		}
+	}
+	return reached
+}
+
+// Cycles returns disjoint cycles that some locks are in or wait for. In a cycle, each lock waits for
+// the next, and the last for the first.
+func Cycles(from ...*Lock) (cycles [][]*Lock) {
+	const onPath, done = 1, 2
+	state, inCycle := make(map[*Lock]int), make(map[*Lock]bool)
+	var path []*Lock
+	var visit func(*Lock)
+	visit = func(l *Lock) {
+		switch state[l] {
+		case onPath:
+			if cycle := path[slices.Index(path, l):]; !slices.ContainsFunc(cycle, func(l *Lock) bool { return inCycle[l] }) {
+				cycles = append(cycles, slices.Clone(cycle))
+				for _, member := range cycle {
+					inCycle[member] = true
+				}
+			}
+		case 0:
+			state[l], path = onPath, append(path, l)
+			for _, next := range l.waitsFor {
+				visit(next)
+			}
+			state[l], path = done, path[:len(path)-1]
+		}
+	}
+	for _, l := range from {
+		visit(l)
+	}
+	return cycles
+}
+
+// judge compares the current hold with recent ones. A long hold alone is no fault, so a lock without
+// recorded holds is never stuck.
+func (l *Lock) judge(holds []*queryv1.EndedHold, now time.Time) {
+	if len(holds) == 0 {
+		return
+	}
+	var durations []time.Duration
+	var longest time.Duration
+	for _, hold := range holds {
+		took := since(hold.GetCard().GetSinceMs(), time.UnixMilli(hold.GetEndedMs()))
+		if durations = append(durations, took); hold.GetCause() == "" {
+			longest = max(longest, took)
+		}
+	}
+	slices.Sort(durations)
+	l.Usual, l.HasUsual = durations[(len(durations)-1)/2], true
+	l.Stuck = l.GetHold().GetLeaseId() != 0 && since(l.GetHold().GetCard().GetSinceMs(), now) > max(stuckFactor*l.Usual, 2*longest, minStuck)
+}

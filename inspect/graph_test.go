@@ -1,0 +1,62 @@
+package inspect
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+func TestGraphCountsEachWaiterOnce(t *testing.T) {
+	read := &queryv1.GetWaitGraphResult{}
+	for _, name := range "abcdxyz" {
+		read.Mutexes = append(read.Mutexes, &queryv1.WaitGraphMutex{Mutex: &queryv1.MutexInfo{Name: string(name), Waiting: 1}})
+	}
+	for edge := range strings.FieldsSeq("ab ac bd cd cd xy yz zy qx") {
+		read.Waits = append(read.Waits, &logv1.Blocked{Holds: edge[:1], WaitsFor: edge[1:]})
+	}
+	g, got := newGraph(read), ""
+	for _, l := range g.Locks {
+		got += fmt.Sprint(l.Name, l.Blocked, map[bool]string{true: "* ", false: " "}[l.Root()])
+	}
+	if want := "a1 b2 c2 d4* x1 y3 z3 "; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+	if cycles := Cycles(g.Locks...); len(cycles) != 1 || len(cycles[0]) != 2 || cycles[0][0].Name != "y" {
+		t.Errorf("cycles: %v", cycles)
+	}
+	if cycles := Cycles(g.Locks[0]); cycles != nil {
+		t.Errorf("a diamond has the cycles %v", cycles)
+	}
+}
+
+func TestOnlyAnUnusualHoldIsStuck(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	for _, c := range []struct {
+		held   time.Duration
+		recent []time.Duration // negative: broken
+		stuck  bool
+	}{
+		{time.Hour, nil, false},
+		{9 * time.Second, []time.Duration{time.Millisecond}, false},
+		{11 * time.Second, []time.Duration{time.Millisecond}, true},
+		{9 * time.Minute, []time.Duration{time.Minute}, false},
+		{time.Minute, []time.Duration{time.Second, time.Second, time.Minute}, false},
+		{time.Minute, []time.Duration{time.Second, -time.Hour}, true},
+	} {
+		var holds []*queryv1.EndedHold
+		for _, d := range c.recent {
+			hold := &queryv1.EndedHold{Card: &logv1.Card{SinceMs: 1}, EndedMs: 1 + d.Abs().Milliseconds()}
+			if holds = append(holds, hold); d < 0 {
+				hold.Cause = "broken"
+			}
+		}
+		l := &Lock{MutexInfo: &queryv1.MutexInfo{Hold: &queryv1.MutexHold{LeaseId: 1, Card: &logv1.Card{SinceMs: now.Add(-c.held).UnixMilli()}}}}
+		if l.judge(holds, now); l.Stuck != c.stuck {
+			t.Errorf("held for %v after %v: stuck is %v", c.held, c.recent, l.Stuck)
+		}
+	}
+}

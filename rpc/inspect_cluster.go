@@ -1,0 +1,105 @@
+package rpc
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/translate"
+)
+
+// membersViewFor is how long the status of the other members is reused.
+const membersViewFor = time.Second
+
+// membersView is the last status of the members.
+type membersView struct {
+	mu      sync.Mutex // held while they are asked, which has a timeout
+	members []cluster.Member
+	taken   time.Time
+}
+
+// currentMembers asks the members for their status, at most once in membersViewFor.
+func (h *inspectHandler) currentMembers(ctx context.Context) (_ []cluster.Member, err error) {
+	if _, err := h.rights.Viewer(ctx); err != nil {
+		return nil, err
+	}
+	v := &h.members
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if time.Since(v.taken) > membersViewFor {
+		// Others share the result, so a caller that leaves must not make members look unreachable.
+		if v.members, err = h.rights.MembersView(context.WithoutCancel(ctx)); err == nil {
+			v.taken = time.Now()
+		}
+	}
+	return v.members, err
+}
+
+func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetClusterViewRequest) (*conclavev1.GetClusterViewResponse, error) {
+	members, err := h.currentMembers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	status := h.cluster.Status()
+	out := &conclavev1.GetClusterViewResponse{
+		Now: timestamppb.New(h.clock.Now()), Node: status.Name, ClusterId: status.ClusterID,
+		Shards: translate.Each(status.Shards, shardStatus), Problems: append(h.health(status), alarms(status)...),
+	}
+	leader, newest := "", make(map[uint64]uint64)
+	for _, shard := range status.Shards {
+		if shard.Shard == systemShard {
+			leader = shard.Leader
+		}
+	}
+	for _, m := range members {
+		for _, shard := range m.Shards {
+			newest[shard.Shard] = max(newest[shard.Shard], shard.Applied)
+		}
+	}
+	var voters, reached int32
+	for _, m := range members {
+		view := &conclavev1.MemberView{Member: member(m, leader), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}
+		if m.Uptime > 0 {
+			view.Uptime = durationpb.New(m.Uptime.Truncate(time.Millisecond))
+		}
+		for _, shard := range m.Shards {
+			view.Lag = max(view.Lag, newest[shard.Shard]-shard.Applied)
+		}
+		if out.Members = append(out.Members, view); m.Node.GetLearner() || m.Node.GetStage() == logv1.Node_STAGE_ADDING {
+			continue
+		}
+		if voters++; m.Reachable {
+			reached++
+		}
+	}
+	spare := reached - (voters/2 + 1)
+	out.HasQuorum, out.ToleratedFailures = spare >= 0 && len(leaderless(status)) == 0, max(0, spare)
+	return out, nil
+}
+
+func (h *inspectHandler) GetPermissions(ctx context.Context, _ *conclavev1.GetPermissionsRequest) (*conclavev1.GetPermissionsResponse, error) {
+	namespaces, err := h.cluster.ListNamespaces(ctx) // this also reads the latest permissions
+	if err != nil {
+		return nil, apierror.Unanswered(ctx, err)
+	}
+	viewer, err := h.rights.Viewer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names := make(map[uint32]string)
+	for _, ns := range namespaces {
+		names[ns.GetId()] = ns.GetName()
+	}
+	own := viewer.Permissions()
+	return &conclavev1.GetPermissionsResponse{
+		AuthEnabled: own.Enabled, User: own.User, Roles: own.Roles, Root: own.Root,
+		Permissions: translate.Each(own.Granted, func(p *logv1.Permission) *conclavev1.Permission { return translate.Permission(p, names) }),
+	}, nil
+}

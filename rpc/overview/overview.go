@@ -1,0 +1,46 @@
+package overview
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/conclavehq/conclave/inspect"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/rpc/translate"
+)
+
+const (
+	maxFindings = 20
+	// topRows is the number of locks, and of queues, in an overview.
+	topRows = 5
+)
+
+// Overview counts the resources other than keys, and finds what needs attention.
+func (s *Scan) Overview() *conclavev1.GetOverviewResponse {
+	out := &conclavev1.GetOverviewResponse{ReadAt: timestamppb.New(s.Now)}
+	f, queues := newFinder(s), top[row]{limit: topRows, compare: byLoad}
+	for _, kind := range kinds {
+		count := &conclavev1.ResourceCount{Kind: kind}
+		count.Truncated = s.rows(kind, false, func(r row) {
+			count.Count++
+			if f.check(r); kind == queue {
+				queues.add(r)
+			}
+		})
+		if out.Counts = append(out.Counts, count); !count.Truncated {
+			f.checkVanished(kind)
+		}
+	}
+	graph := s.Reader.Graph("", s.Now)
+	f.checkLocks(graph)
+	locks := top[*inspect.Lock]{limit: topRows, compare: func(a, b *inspect.Lock) int {
+		return cmp.Or(cmp.Compare(b.Blocked, a.Blocked), cmp.Compare(a.GetName(), b.GetName()))
+	}}
+	for _, l := range graph.Locks {
+		locks.add(l)
+	}
+	out.Findings, out.TotalFindings = f.finish()
+	out.Locks, out.Queues = translate.Each(locks.sorted(), translate.LockNode), translate.Each(queues.sorted(), s.resource)
+	return out
+}
