@@ -33,16 +33,21 @@ func WithStepTimeout(d time.Duration) BulkOption { return stepTimeout(d) }
 
 // bulkStep sends one step of a bulk operation.
 func bulkStep[Req, Res any](ctx context.Context, c *Client, opts []BulkOption, m procedures.Procedure[Req, Res], req *Req, slot **conclavev1.RequestId) (*Res, error) {
+	ctx, cancel := stepContext(ctx, opts)
+	defer cancel()
+	return mutate(ctx, c, m, req, slot)
+}
+
+// stepContext returns the context for one step of a bulk operation.
+func stepContext(ctx context.Context, opts []BulkOption) (context.Context, context.CancelFunc) {
 	var cfg bulkConfig
 	for _, opt := range opts {
 		opt.applyBulk(&cfg)
 	}
 	if cfg.stepTimeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, cfg.stepTimeout)
-		defer cancel()
+		return context.WithTimeout(ctx, cfg.stepTimeout)
 	}
-	return mutate(ctx, c, m, req, slot)
+	return ctx, func() {}
 }
 
 // KickByState makes the jobs in the state JobDead or JobDelayed ready, and returns how many. It

@@ -42,7 +42,6 @@ var equivalents = map[string]string{
 	"brpop":             "conclave queue take QUEUE -- COMMAND",
 	"subscribe":         "conclave watch KEY",
 	"monitor":           "conclave watch --prefix ''",
-	"status":            "conclave endpoint status",
 	"info":              "conclave endpoint status",
 	"ping":              "conclave endpoint health",
 	"health":            "conclave endpoint health",

@@ -95,8 +95,9 @@ func observe(ctx context.Context, a *cli.App, name string, count int) error {
 
 func newElectionResignCommand(a *cli.App) *cobra.Command {
 	var to, reason, actor string
+	var term int64
 	cmd := &cobra.Command{
-		Use:   "resign NAME --reason TEXT [--to IDENTITY]",
+		Use:   "resign NAME --reason TEXT [--to IDENTITY] [--term TERM]",
 		Short: "Force the leader to resign",
 		Long: `Force the current leader to resign. The next leader is the first candidate in the wait
 queue, or the candidate with the identity in --to. The old leader's command is
@@ -107,8 +108,11 @@ terminated, and the reason is recorded.`,
 			if reason == "" {
 				return cli.UsageErrorf("--reason is missing: set a reason to record and show to the leader")
 			}
+			if cmd.Flags().Changed("term") && term < 1 {
+				return cli.UsageErrorf("--term %d: must be 1 or more", term)
+			}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				next, err := c.Election(args[0]).HandOver(ctx, to, reason, cli.Actor(actor))
+				next, err := c.Election(args[0]).HandOverTerm(ctx, conclave.Token(term), to, reason, cli.Actor(actor))
 				if err != nil {
 					return err
 				}
@@ -121,6 +125,7 @@ terminated, and the reason is recorded.`,
 			})
 		},
 	}
+	cmd.Flags().Int64Var(&term, "term", 0, "end only this term (default: any)")
 	cmd.Flags().StringVar(&to, "to", "", "identity of the next leader (default: the first candidate)")
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for this action (required)")
 	cmd.Flags().StringVar(&actor, "actor", "", "name to record for this action (default: USER@HOST)")

@@ -19,8 +19,9 @@ kicked, the others still are, and the exit code is 1.`
 
 func newQueueKickCommand(a *cli.App) *cobra.Command {
 	var (
-		limit int
-		names []string
+		limit     int
+		names     []string
+		lastError string
 	)
 	cmd := &cobra.Command{
 		Use:   "kick QUEUE [JOB...]",
@@ -28,7 +29,8 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 		Long:  queueKickHelp,
 		Example: `  conclave queue kick emails
   conclave queue kick emails 17 18 23
-  conclave queue kick emails --state delayed --limit 100`,
+  conclave queue kick emails --state delayed --limit 100
+  conclave queue kick emails --error "smtp: 421 too many connections"`,
 		Args:              takesJobs,
 		ValidArgsFunction: a.Complete(queues.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -44,6 +46,9 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 			}
 			return runBulk(cmd.Context(), a, args[0], "kicked", "ready", func(ctx context.Context, b *bulk) error {
 				switch {
+				case cmd.Flags().Changed("error"):
+					b.done, err = b.queue.KickByError(ctx, lastError, b.timeout)
+					return b.finish(err)
 				case len(ids) == 1:
 					return b.one(ctx, ids[0], b.queue.KickJob)
 				case len(ids) > 1:
@@ -59,6 +64,7 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of jobs (default: all)")
 	cmd.Flags().StringSliceVar(&names, "state", nil, "dead, delayed or both (default: dead)")
 	cli.CompleteFlag(cmd, "state", "dead", "delayed")
+	defineError(cmd, &lastError)
 	return cmd
 }
 
@@ -97,8 +103,8 @@ func (b *bulk) kick(ctx context.Context, states []conclave.JobState, limit int) 
 
 func newQueueCancelCommand(a *cli.App) *cobra.Command {
 	var (
-		reason string
-		names  []string
+		reason, lastError string
+		names             []string
 	)
 	cmd := &cobra.Command{
 		Use:   "cancel QUEUE [JOB...]",
@@ -115,11 +121,14 @@ still removed, and the exit code is 1.`,
 			if err != nil {
 				return err
 			}
-			if len(ids) == 0 && len(states) == 0 {
+			if len(ids) == 0 && len(states) == 0 && !cmd.Flags().Changed("error") {
 				return cli.UsageErrorf("%s: JOB is missing: list jobs or set --state; %s", cli.CommandName(cmd), cli.HelpHint(cmd))
 			}
 			return runBulk(cmd.Context(), a, args[0], "canceled", "canceled", func(ctx context.Context, b *bulk) error {
 				switch {
+				case cmd.Flags().Changed("error"):
+					b.done, err = b.queue.CancelByError(ctx, lastError, reason, b.timeout)
+					return b.finish(err)
 				case len(ids) == 1:
 					return b.one(ctx, ids[0], func(ctx context.Context, id conclave.JobID) error { return b.queue.Cancel(ctx, id, reason) })
 				case len(ids) > 1:
@@ -131,7 +140,12 @@ still removed, and the exit code is 1.`,
 		},
 	}
 	defineRemoval(cmd, &names, &reason)
+	defineError(cmd, &lastError)
 	return cmd
+}
+
+func defineError(cmd *cobra.Command, lastError *string) {
+	cmd.Flags().StringVar(lastError, "error", "", "select the dead-lettered jobs whose last attempt failed with exactly this text")
 }
 
 func newQueuePurgeCommand(a *cli.App) *cobra.Command {

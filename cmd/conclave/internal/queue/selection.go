@@ -28,6 +28,9 @@ func selectJobs(cmd *cobra.Command, args, names []string, allowed []conclave.Job
 		}
 		ids = append(ids, conclave.JobID(id))
 	}
+	if flags := cmd.Flags(); flags.Changed("error") && (len(ids) > 0 || flags.Changed("state") || flags.Changed("limit")) {
+		return nil, nil, cli.UsageErrorf("--error cannot be combined with JOB, --state or --limit")
+	}
 	if !cmd.Flags().Changed("state") {
 		return ids, nil, nil
 	}

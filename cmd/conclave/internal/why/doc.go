@@ -1,5 +1,3 @@
-// Package why implements why, which explains what a resource is waiting for by following holders
-// and waiters.
-//
-// It may call cli, output and the SDK, and reuses the formatting of mutex, queue, barrier and rate.
+// Package why implements conclave why and conclave status, which print what the server has found out
+// about a resource or a namespace.
 package why

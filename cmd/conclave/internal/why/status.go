@@ -1,0 +1,189 @@
+package why
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+func newStatusCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the cluster's health, and what needs attention in a namespace",
+		Long: `Show the members, the number of resources in a namespace, and what needs attention: dead
+jobs, queues without workers, stuck locks, wait-for cycles, elections without a leader,
+services without a serving instance, and schedules that failed or missed a run.
+
+Findings do not change the exit code. Without a quorum, this shows only the members, and
+exits with code 3. A login with --user needs a quorum.`,
+		Args: cli.Args(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				view, err := c.ClusterView(ctx)
+				if err != nil {
+					return err
+				}
+				s := newStatus(view, c.Namespace())
+				if view.HasQuorum {
+					overview, err := c.Overview(ctx)
+					if err != nil {
+						return err
+					}
+					s.add(a, overview)
+				}
+				if err := a.Print(output.Result{Data: s, Header: []string{"LEVEL", "FINDING", "DETAIL"}, Rows: s.rows(), Plain: s.print}); err != nil || view.HasQuorum {
+					return err
+				}
+				return cli.Exit(cli.ExitUnavailable, "the cluster has no quorum; start the unreachable members")
+			})
+		},
+	}
+}
+
+type status struct {
+	Node              string           `json:"node"`
+	HasQuorum         bool             `json:"has_quorum"`
+	ToleratedFailures int              `json:"tolerated_failures"`
+	Problems          []string         `json:"problems"`
+	Members           []member         `json:"members"`
+	Namespace         string           `json:"namespace"`
+	Counts            map[string]int64 `json:"counts"`
+	Findings          []finding        `json:"findings"`
+	TotalFindings     int64            `json:"total_findings"`
+
+	counts []string
+}
+
+type member struct {
+	Name      string          `json:"name"`
+	Status    string          `json:"status"`
+	IsLeader  bool            `json:"is_leader"`
+	Lag       uint64          `json:"lag"`
+	Uptime    output.Duration `json:"uptime,omitempty"`
+	FreeBytes *int64          `json:"free_bytes,omitempty"`
+}
+
+type finding struct {
+	Level    string    `json:"level"`
+	Kind     string    `json:"kind"`
+	Resource string    `json:"resource"`
+	Name     string    `json:"name"`
+	Summary  string    `json:"summary"`
+	Detail   string    `json:"detail,omitempty"`
+	Since    time.Time `json:"since,omitzero"`
+}
+
+func newStatus(view *conclave.ClusterView, namespace string) *status {
+	s := &status{
+		Node: view.Node, HasQuorum: view.HasQuorum, ToleratedFailures: view.ToleratedFailures, Problems: append([]string{}, view.Problems...),
+		Namespace: namespace, Counts: map[string]int64{}, Findings: []finding{},
+	}
+	for _, m := range view.Members {
+		s.Members = append(s.Members, member{
+			Name: m.Name, Status: m.Status, IsLeader: m.IsLeader, Lag: m.Lag, Uptime: output.Duration(m.Uptime.Round(time.Second)), FreeBytes: m.FreeBytes,
+		})
+	}
+	return s
+}
+
+// nouns has the kinds of resources that people call differently.
+var nouns = map[string]string{"mutex": "lock", "rate": "rate limit", "partition": "partition group"}
+
+func (s *status) add(a *cli.App, o *conclave.Overview) {
+	for _, n := range o.Counts {
+		noun, renamed := nouns[n.Kind]
+		if !renamed {
+			noun = n.Kind
+		}
+		switch s.Counts[n.Kind] = n.Count; {
+		case n.Truncated:
+			s.counts = append(s.counts, "over "+output.Count(n.Count, noun))
+		case n.Count > 0:
+			s.counts = append(s.counts, output.Count(n.Count, noun))
+		}
+	}
+	s.TotalFindings = o.TotalFindings
+	for _, f := range o.Findings {
+		level := "warning"
+		if f.Critical {
+			level = "critical"
+		}
+		s.Findings = append(s.Findings, finding{
+			Level: level, Kind: f.Kind, Resource: f.Resource.Kind, Name: f.Resource.Name,
+			Summary: format(a, f.Summary), Detail: format(a, f.Detail), Since: f.Since,
+		})
+	}
+}
+
+func (s *status) rows() (rows [][]string) {
+	for _, problem := range s.Problems {
+		rows = append(rows, []string{"critical", problem, ""})
+	}
+	for _, f := range s.Findings {
+		rows = append(rows, []string{f.Level, f.Summary, f.Detail})
+	}
+	return rows
+}
+
+func (s *status) print(w io.Writer) {
+	if s.HasQuorum {
+		fmt.Fprintf(w, "cluster: has a quorum, and tolerates %s\n", output.Count(int64(s.ToleratedFailures), "failure"))
+	} else {
+		fmt.Fprintf(w, "cluster: no quorum, as seen by %s\n", s.Node)
+	}
+	for _, m := range s.Members {
+		fmt.Fprintf(w, "  %s: %s\n", m.Name, m.describe())
+	}
+	for _, problem := range s.Problems {
+		fmt.Fprintf(w, "  problem: %s\n", problem)
+	}
+	if !s.HasQuorum {
+		return
+	}
+	if len(s.counts) == 0 {
+		s.counts = []string{"no locks, queues, services or sessions"}
+	}
+	fmt.Fprintf(w, "namespace %s: %s\n", s.Namespace, strings.Join(s.counts, ", "))
+	if len(s.Findings) == 0 {
+		fmt.Fprintln(w, "  nothing needs attention")
+	}
+	for _, f := range s.Findings {
+		if fmt.Fprintf(w, "  %s: %s\n", f.Level, f.Summary); f.Detail != "" {
+			fmt.Fprintf(w, "    %s\n", f.Detail)
+		}
+	}
+	if more := s.TotalFindings - int64(len(s.Findings)); more > 0 {
+		fmt.Fprintf(w, "  and %s\n", output.Count(more, "more finding"))
+	}
+}
+
+// inSyncLag is the lag that a busy member shows because the members are not asked at the same instant.
+const inSyncLag = 100
+
+func (m member) describe() string {
+	if m.Status != "started" {
+		return m.Status
+	}
+	parts := []string{"in sync"}
+	switch {
+	case m.IsLeader:
+		parts[0] = "leader"
+	case m.Lag > inSyncLag:
+		parts[0] = fmt.Sprintf("%d entries behind", m.Lag)
+	}
+	if m.Uptime > 0 {
+		parts = append(parts, "up "+output.FormatDuration(time.Duration(m.Uptime)))
+	}
+	if m.FreeBytes != nil {
+		parts = append(parts, output.FormatSize(*m.FreeBytes)+" free")
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,189 @@
+package conclave
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/procedures"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+)
+
+// ResourceRef identifies a resource of a namespace.
+type ResourceRef struct {
+	// Kind is mutex, election, queue, schedule, rate, counter, barrier, partition, service, session
+	// or key.
+	Kind string
+	Name string
+}
+
+// Sentence is text for people, with parts that the program formats.
+type Sentence struct {
+	// Depth is its indentation in an explanation.
+	Depth int
+	// Phrases are of the types string, ResourceRef, Card, time.Time, ZonedTime, time.Duration and
+	// CommandLine.
+	Phrases []any
+}
+
+// ZonedTime is a time of a schedule, with the name of the schedule's time zone.
+type ZonedTime struct {
+	Time time.Time
+	Zone string
+}
+
+// CommandLine is a suggested command of the CLI, without the program's name and the namespace.
+type CommandLine struct {
+	// Command is the subcommand, such as "mutex break".
+	Command string
+	// Arguments are not quoted.
+	Arguments []string
+	// Rest follows the arguments, and has placeholders in capitals.
+	Rest string
+}
+
+// Explanation describes what a resource is waiting for.
+type Explanation struct {
+	// Sentences is empty if nothing holds or waits for it.
+	Sentences []Sentence
+	// RootBlockers are the mutexes that a mutex waits for, directly or not, and whose holders wait
+	// for no other. Cycle is a wait-for cycle that it is in or waits for.
+	RootBlockers, Cycle []string
+	// Restricted reports that the user may not read some kinds of resources with this name, and
+	// Truncated that there is more to explain than one response holds.
+	Restricted, Truncated bool
+}
+
+// Explain describes the resources of all kinds that have a name. If part is not empty, it describes
+// that job of the queue or instance of the service.
+func (c *Client) Explain(ctx context.Context, name, part string) (*Explanation, error) {
+	res, err := read(ctx, c, procedures.Explain, &conclavev1.ExplainRequest{Namespace: c.namespaceAddress(), Name: name, Part: part})
+	if err != nil {
+		return nil, withOp(err, "explain %q", name)
+	}
+	return &Explanation{
+		Sentences: each(res.GetSentences(), sentenceFrom), RootBlockers: res.GetGraph().GetRootBlockers(), Cycle: res.GetGraph().GetCycle(),
+		Restricted: res.GetRestricted(), Truncated: res.GetTruncated(),
+	}, nil
+}
+
+// Overview summarizes a namespace for an operator.
+type Overview struct {
+	ReadAt time.Time
+	// Counts has the resources that the user may read. Keys are missing until the node has counted them.
+	Counts []ResourceCount
+	// Findings has the 20 most severe of TotalFindings.
+	Findings      []Finding
+	TotalFindings int64
+}
+
+// ResourceCount is the number of resources of one kind, or a lower bound if Truncated is set.
+type ResourceCount struct {
+	Kind      string
+	Count     int64
+	Truncated bool
+}
+
+// Finding is something that needs an operator's attention.
+type Finding struct {
+	// Kind is dead_jobs, no_worker, stuck_lock, wait_cycle, no_leader, no_instance, schedule_failing or
+	// schedule_missed.
+	Kind string
+	// Critical reports that work has failed or cannot continue, rather than being delayed.
+	Critical        bool
+	Resource        ResourceRef
+	Summary, Detail Sentence
+	// Since is zero if unknown.
+	Since time.Time
+}
+
+// Overview counts the resources of the client's namespace, and reports what needs attention.
+func (c *Client) Overview(ctx context.Context) (*Overview, error) {
+	res, err := read(ctx, c, procedures.GetOverview, &conclavev1.GetOverviewRequest{Namespace: c.namespaceAddress()})
+	if err != nil {
+		return nil, withOp(err, "get the overview")
+	}
+	return &Overview{
+		ReadAt: res.GetReadAt().AsTime(), Findings: each(res.GetFindings(), findingFrom), TotalFindings: res.GetTotalFindings(),
+		Counts: each(res.GetCounts(), func(n *conclavev1.ResourceCount) ResourceCount {
+			return ResourceCount{Kind: kindName(n.GetKind()), Count: n.GetCount(), Truncated: n.GetTruncated()}
+		}),
+	}, nil
+}
+
+// ClusterView is one node's view of its cluster.
+type ClusterView struct {
+	// Node is the name of that node.
+	Node      string
+	Members   []MemberView
+	HasQuorum bool
+	// ToleratedFailures is how many more voters may fail without the loss of the quorum.
+	ToleratedFailures int
+	Problems          []string
+}
+
+// MemberView is a member and its status.
+type MemberView struct {
+	Member
+	// Lag is how many log entries it is behind the most advanced member.
+	Lag uint64
+	// Uptime is 0 and FreeBytes nil if the member did not report them.
+	Uptime    time.Duration
+	FreeBytes *int64
+}
+
+// ClusterView returns the view of any node that responds. It needs no quorum.
+func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
+	res, err := read(ctx, c, procedures.GetClusterView, &conclavev1.GetClusterViewRequest{})
+	if err != nil {
+		return nil, withOp(err, "get the cluster's status")
+	}
+	return &ClusterView{
+		Node: res.GetNode(), HasQuorum: res.GetHasQuorum(), ToleratedFailures: int(res.GetToleratedFailures()), Problems: res.GetProblems(),
+		Members: each(res.GetMembers(), func(m *conclavev1.MemberView) MemberView {
+			return MemberView{Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes}
+		}),
+	}, nil
+}
+
+func kindName(kind conclavev1.ResourceKind) string {
+	return strings.ToLower(strings.TrimPrefix(kind.String(), "RESOURCE_KIND_"))
+}
+
+func refFrom(ref *conclavev1.ResourceRef) ResourceRef {
+	return ResourceRef{Kind: kindName(ref.GetKind()), Name: ref.GetName()}
+}
+
+func findingFrom(f *conclavev1.Finding) Finding {
+	out := Finding{
+		Kind: strings.ToLower(strings.TrimPrefix(f.GetKind().String(), "KIND_")), Critical: f.GetCritical(), Resource: refFrom(f.GetResource()),
+		Summary: sentenceFrom(f.GetSummary()), Detail: sentenceFrom(f.GetDetail()),
+	}
+	if f.GetSince() != nil {
+		out.Since = f.GetSince().AsTime()
+	}
+	return out
+}
+
+func sentenceFrom(s *conclavev1.Sentence) Sentence {
+	return Sentence{Depth: int(s.GetDepth()), Phrases: each(s.GetPhrases(), phraseFrom)}
+}
+
+func phraseFrom(p *conclavev1.Phrase) any {
+	switch kind := p.GetKind().(type) {
+	case *conclavev1.Phrase_Resource:
+		return refFrom(kind.Resource)
+	case *conclavev1.Phrase_Holder:
+		return cardFrom(kind.Holder)
+	case *conclavev1.Phrase_Time:
+		if p.GetTimeZone() != "" {
+			return ZonedTime{Time: kind.Time.AsTime(), Zone: p.GetTimeZone()}
+		}
+		return kind.Time.AsTime()
+	case *conclavev1.Phrase_Duration:
+		return kind.Duration.AsDuration()
+	case *conclavev1.Phrase_Command:
+		return CommandLine{Command: kind.Command.GetCommand(), Arguments: kind.Command.GetArguments(), Rest: kind.Command.GetRest()}
+	}
+	return p.GetText()
+}
