@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/console"
 	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/listener"
@@ -175,6 +176,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Sampler:  n.sampler,
 		Series:   n.series,
 		Keys:     n.keys,
+		Console:  consoleHandler(&opts.Settings),
 		Also:     n.etcd.mount,
 		Problems: n.problems,
 		Limits:   n.buffers.nativeLimits(),
@@ -192,6 +194,14 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	n.monitor.http.ErrorLog = httpLog(n.log)
 	n.debug.http.ErrorLog = httpLog(n.log)
 	return clients, nil
+}
+
+// consoleHandler returns the web console, or nil if it is turned off.
+func consoleHandler(s *config.Server) http.Handler {
+	if !s.Console {
+		return nil
+	}
+	return console.Handler()
 }
 
 // clientSockets opens the ports for clients, unless the options have listeners.

@@ -54,6 +54,8 @@ type Server struct {
 	// HostWhitelist are the host names for which HTTP requests are answered, comma-separated,
 	// as in etcd. Default "*", all.
 	HostWhitelist string `flag:"host-whitelist"`
+	// Console serves the web console at /console/ on the client port. Default true.
+	Console bool `flag:"console"`
 	// ListenDebugURL is where profiles of the process are served: one URL on a loopback
 	// address, because there is no authentication. Default: nowhere.
 	ListenDebugURL string `flag:"listen-debug-url"`
@@ -171,6 +173,7 @@ func Default() Server {
 		TLS:           TLS{SelfSignedCertValidity: 1, TLSMinVersion: "TLS1.3"},
 		Auth:          Auth{AuthToken: "simple", AuthTokenTTL: 12 * 60 * 60, BcryptCost: 10},
 		HostWhitelist: "*",
+		Console:       true,
 		Etcd: Etcd{
 			MaxTxnOps: 128, MaxRequestBytes: 3 << 19, MaxConcurrentStreams: mostStreams,
 			KeepaliveMinTime: 5 * time.Second, KeepaliveInterval: time.Minute, KeepaliveTimeout: 20 * time.Second,

@@ -33,6 +33,7 @@ func Flags(flags *pflag.FlagSet, d Server) {
 	flags.String("listen-metrics-urls", "", "additional URLs that serve metrics and health checks (default: only the client port)")
 	flags.String("cors", "", "origins allowed to send cross-origin requests, comma-separated, such as https://app.example.com; * for all (default: none)")
 	flags.String("host-whitelist", d.HostWhitelist, "host names accepted in HTTP requests, comma-separated; does not apply to gRPC")
+	flags.Bool("console", d.Console, "serve the web console at /console/ on the client port")
 	flags.String("listen-debug-url", "", "loopback URL that serves pprof profiles (default: none)")
 	flags.String("initial-cluster", "", "initial members as NAME=PEER-URL,... (default: only this node)")
 	flags.String("initial-cluster-state", d.InitialClusterState, "new to bootstrap a cluster, or existing to join a running one")

@@ -1,0 +1,68 @@
+import { Code, ConnectError, createClient, type Interceptor } from "@connectrpc/connect";
+import { createConnectTransport } from "@connectrpc/connect-web";
+import { AuthService } from "../gen/conclave/v1/auth_pb";
+import { ElectionService } from "../gen/conclave/v1/election_pb";
+import { InspectService } from "../gen/conclave/v1/inspect_pb";
+import { KVService } from "../gen/conclave/v1/kv_pb";
+import { MutexService } from "../gen/conclave/v1/mutex_pb";
+import { NamespaceService } from "../gen/conclave/v1/namespace_pb";
+import { QueueService } from "../gen/conclave/v1/queue_pb";
+import { QueueAdminService } from "../gen/conclave/v1/queueadmin_pb";
+import { RegistryService } from "../gen/conclave/v1/registry_pb";
+import { ScheduleService } from "../gen/conclave/v1/schedule_pb";
+import { needsLogin, token } from "./token";
+
+const identify: Interceptor = (next) => async (request) => {
+  const sent = token.value;
+  const isLogin = request.service.typeName === AuthService.typeName && request.method.name === "Login";
+  if (sent && !isLogin && !request.header.has("Authorization")) request.header.set("Authorization", `Bearer ${sent}`);
+  request.header.set("Conclave-Audit", "console"); // also for commands that need no administrator
+  try {
+    return await next(request);
+  } catch (error) {
+    if (ConnectError.from(error).code === Code.Unauthenticated && sent === token.value) needsLogin.value = true;
+    throw error;
+  }
+};
+
+let changedAt = -Infinity;
+
+/** Notes an action. Responses are current for a moment afterwards, so that they show its effect. */
+export function noteChange(): void {
+  changedAt = performance.now();
+}
+
+const allowStale: Interceptor = (next) => (request) => {
+  if ("allowStale" in request.message) Object.assign(request.message, { allowStale: performance.now() - changedAt > 500 });
+  return next(request);
+};
+
+const transport = createConnectTransport({
+  baseUrl: new URL("..", location.href).href,
+  useBinaryFormat: true,
+  interceptors: [identify, allowStale],
+  defaultTimeoutMs: 10_000,
+});
+
+export const auth = createClient(AuthService, transport);
+export const elections = createClient(ElectionService, transport);
+export const inspect = createClient(InspectService, transport);
+export const kv = createClient(KVService, transport);
+export const mutexes = createClient(MutexService, transport);
+export const namespaces = createClient(NamespaceService, transport);
+export const queues = createClient(QueueService, transport);
+export const queueAdmin = createClient(QueueAdminService, transport);
+export const registry = createClient(RegistryService, transport);
+export const schedules = createClient(ScheduleService, transport);
+
+/** Reports whether a call may succeed if it is repeated, and its outcome may be unknown. */
+export function isTemporary(error: ConnectError): boolean {
+  return [Code.Unknown, Code.Unavailable, Code.DeadlineExceeded, Code.Canceled, Code.ResourceExhausted, Code.Internal, Code.Unauthenticated].includes(error.code);
+}
+
+/** Returns the message of an error for the page. */
+export function describe(error: ConnectError): string {
+  if (error.rawMessage.includes("HTTP 421")) return `the node does not accept the host name ${location.hostname}; add it to --host-whitelist`;
+  if (error.cause instanceof TypeError) return "the node cannot be reached";
+  return error.code === Code.DeadlineExceeded ? "the node did not respond in time" : error.rawMessage;
+}

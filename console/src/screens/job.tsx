@@ -1,0 +1,91 @@
+import { Code } from "@connectrpc/connect";
+import type { JSX } from "preact";
+import { queues } from "../core/api";
+import { clock } from "../core/clock";
+import { capitalize, duration, millis } from "../core/format";
+import { usePoll } from "../core/poll";
+import { commandLine } from "../core/quote";
+import { hrefWith, route } from "../core/route";
+import { type JobAttempt, JobState } from "../gen/conclave/v1/queue_pb";
+import { ActionButton } from "../ui/action";
+import { Icon } from "../ui/icon";
+import { Card, Command, Empty, Facts, Missing, pairs, Tag } from "../ui/parts";
+import { SessionLink, Text, ValueBlock, When } from "../ui/text";
+import { onJob, stateName } from "./jobactions";
+
+function Attempt({ of, latest }: { of: JobAttempt; latest: boolean }): JSX.Element {
+  return (
+    <li>
+      <i class={`dot ${of.outcome === "acked" ? "green" : latest ? "red" : "faint"}`} />
+      <p class="row">
+        <span class="cut">
+          {of.worker ? `Attempt ${of.attempt}` : capitalize(of.outcome)} <span class="faint">{of.worker && <Text of={of.worker.identity} />}</span>
+        </span>
+        <small class="end">{clock(millis(of.ended))}</small>
+      </p>
+      <small>
+        <Text of={of.reason || of.outcome} multiline />
+      </small>
+    </li>
+  );
+}
+
+/** One job, with its body and attempts. */
+export function JobCard({ jobId }: { jobId: bigint }): JSX.Element {
+  const { namespace, name: queue } = route.value;
+  const polled = usePoll([namespace, queue, jobId], (options) => queues.getJob({ namespace, queue, jobId }, options), { everyMs: 2000 });
+  const job = polled.data?.job;
+  if (!job) {
+    return (
+      <Card title={`Job ${jobId}`}>
+        {polled.error?.code === Code.NotFound ? <Empty icon="check" title="This job was finished or removed" /> : <Missing of={polled} />}
+      </Card>
+    );
+  }
+  const { state } = job;
+  const aside = (
+    <>
+      <Tag tone={state === JobState.DEAD ? "red" : "soft"}>{capitalize(stateName(state))}</Tag>
+      <span class="end" />
+      <ActionButton needs={["admin", "queue", queue]} action={() => onJob("cancel", job)}>
+        Cancel…
+      </ActionButton>
+      {(state === JobState.DEAD || state === JobState.DELAYED) && (
+        <ActionButton needs={["admin", "queue", queue]} action={() => onJob("retry", job)}>
+          <Icon name="retry" />
+          Retry…
+        </ActionButton>
+      )}
+    </>
+  );
+  return (
+    <Card title={`Job ${jobId}`} aside={aside} footer={<Command line={commandLine(namespace, "why", [queue, String(jobId)])} />}>
+      <Facts
+        of={[
+          ["Enqueued", <When at={job.enqueued} />],
+          ["Attempts", `${job.attempt} of ${job.maxAttempts}`],
+          ["Worker", job.worker && <SessionLink card={job.worker} leaseId={job.leaseId} />],
+          ["Progress", job.note && <Text of={job.note} multiline />],
+          [state === JobState.CLAIMED ? "Claim ends" : "Ready", job.dueIn && `in ${duration(millis(job.dueIn))}`],
+          ["Waits for", job.behind > 0n && <a href={hrefWith({ job: String(job.behind) })}><b>Job {String(job.behind)}</b></a>],
+          ["Group", job.group && <Text of={job.group} />],
+          ["Priority", job.priority],
+          ["Dedup ID", job.dedupId && <Text of={job.dedupId} />],
+          ["Headers", pairs(job.headers)],
+        ]}
+      />
+      <ValueBlock title="Body" value={job.body} />
+      {job.result && <ValueBlock title="Result" value={job.result} />}
+      {job.history.length > 0 && (
+        <div class="part">
+          <h3>Attempts</h3>
+          <ol class="events">
+            {job.history.toReversed().map((attempt, i) => (
+              <Attempt of={attempt} latest={i === 0} />
+            ))}
+          </ol>
+        </div>
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,227 @@
+import type { ComponentChildren, JSX } from "preact";
+import { inspect, mutexes } from "../core/api";
+import { clock, now } from "../core/clock";
+import { duration, millis, number, plural } from "../core/format";
+import { usePoll } from "../core/poll";
+import { commandLine } from "../core/quote";
+import { href, route } from "../core/route";
+import { type EndedHold, type LockNode, ResourceKind, type WaitGraph } from "../gen/conclave/v1/inspect_pb";
+import type { Mutex, MutexHold, MutexWaiter } from "../gen/conclave/v1/mutex_pb";
+import { type Action, ActionButton, actor } from "../ui/action";
+import { Icon } from "../ui/icon";
+import { Badge, Card, Command, Empty, Facts, MissingPage, More, ownerFacts, ReadAt, Tag, Title, type Tone } from "../ui/parts";
+import { type Column, Table } from "../ui/table";
+import { age, dash, identity, optional, SessionLink, Text, When } from "../ui/text";
+import { Graph, nameOf, pathOf } from "./graph";
+
+function breakHold(mutex: Mutex, hold: MutexHold): Action {
+  const { namespace } = route.value;
+  const [name, token, slot] = [mutex.name, hold.token, mutex.used ? hold.slot : undefined];
+  return {
+    title: <>Break the hold of <Text of={name} chip /></>,
+    body: (
+      <p>
+        <Text of={identity(hold.card, hold.leaseId)} chip /> loses the lock, and writes that are guarded by token {String(token)} are rejected. Work that it does without
+        that guard may go on. If this hold has already ended, nothing is broken.
+      </p>
+    ),
+    confirm: "Break lock",
+    destructive: true,
+    reason: "required",
+    command: (reason) => commandLine(namespace, "mutex break", [name], { token, slot, reason }),
+    run: async (steps, reason) => {
+      await steps.run((requestId) => mutexes.breakMutex({ namespace, requestId, name, token, slot, reason, actor: actor() }));
+      return "The hold was broken.";
+    },
+  };
+}
+
+function holder(lock: LockNode): JSX.Element {
+  const hold = lock.mutex?.hold;
+  return <Text of={identity(hold?.card, hold?.leaseId)} />;
+}
+
+/** Answers why the waiters wait. */
+function answer(graph: WaitGraph, path: LockNode[], here: LockNode, mutex: Mutex): [Tone, title: ComponentChildren, detail: ComponentChildren] {
+  const root = path.at(-1) ?? here;
+  const heldFor = age(root.mutex?.hold?.card?.since);
+  const usual = root.usualHold && ` Recent holds took about ${duration(millis(root.usualHold))}.`;
+  const alive = " Its session is alive, so the lock will not expire.";
+  if (graph.cycle.length) {
+    return ["red", `The holders of ${plural(graph.cycle.length, "lock")} wait for each other`, "If it lasts, this is a deadlock. It ends when a wait times out, a session ends, or a lock is broken."];
+  }
+  if (root !== here) {
+    const title = root.mutex?.hold ? <>This lock is {root.stuck ? "stuck" : "waiting"} behind {holder(root)}</> : "The holder is waiting for another lock";
+    const held = root.mutex?.hold && <>, which {holder(root)} has held for {heldFor}</>;
+    const via = path.length > 2 && `, through ${plural(path.length - 2, "other lock")},`;
+    return [root.stuck ? "amber" : "faint", title, <>The holder is waiting{via} for <Text of={nameOf(root)} chip />{held}.{root.stuck && alive}</>];
+  }
+  if (mutex.delayedFor) return ["amber", `The lock delay ends in ${duration(millis(mutex.delayedFor))}`, "The last holder was lost. The delay gives its work time to stop."];
+  if (!mutex.hold) return ["faint", "This lock is free", mutex.waiting ? "Its waiters need another lock too, or exceed its limit." : "Nobody holds it or waits for it."];
+  const title = mutex.used ? `${plural(mutex.used, "share")} of this lock ${mutex.used === 1n ? "is" : "are"} in use` : <>{holder(here)} has held this lock for {heldFor}</>;
+  const waiting = mutex.waiting ? `It blocks ${plural(here.blocked, "waiter")}.` : "Nobody waits for it.";
+  return [here.stuck ? "amber" : "faint", title, `${waiting}${usual ?? ""}${here.stuck ? alive : ""}`];
+}
+
+function Waiters({ graph, mutex }: { graph: WaitGraph; mutex: Mutex }): JSX.Element {
+  const holds = (waiter: MutexWaiter): JSX.Element => {
+    const names = graph.waits.filter((wait) => wait.waitsFor === mutex.name && wait.leaseId === waiter.leaseId).map((wait) => wait.holds);
+    const [first] = names;
+    if (first === undefined) return dash;
+    return (
+      <a href={href("locks", first)}>
+        <Text of={first} chip /> {names.length > 1 && <small>+{names.length - 1}</small>}
+      </a>
+    );
+  };
+  const columns: Column<MutexWaiter>[] = [
+    { title: "#", class: "faint", cell: (w) => String(w.position) },
+    { title: "Session", class: "text", cell: (w) => <SessionLink card={w.card} leaseId={w.leaseId} /> },
+    { title: "Purpose", class: "text soft wide", cell: (w) => optional(w.card?.purpose) },
+    { title: "Host", class: "text soft wide", cell: (w) => optional(w.card?.host) },
+    { title: "Also holds", class: "text wide", cell: holds },
+    { title: "Waiting", class: "number", cell: (w) => age(w.card?.since) },
+  ];
+  const hidden = Number(mutex.waiting) - mutex.waiters.length;
+  return (
+    <Card title="Waiters" count={mutex.waiting} aside={<small class="end">First come, first served</small>} footer={hidden > 0 && <small>{plural(hidden, "more waiter")} not shown</small>}>
+      <Table columns={columns} rows={mutex.waiters} id={(w) => String(w.ticket)} empty={<Empty icon="check" title="Nobody is waiting" />} />
+    </Card>
+  );
+}
+
+function Sharers({ mutex }: { mutex: Mutex }): JSX.Element {
+  const columns: Column<MutexHold>[] = [
+    { title: "Slot", class: "faint", cell: (h) => h.slot },
+    { title: "Session", class: "text main", cell: (h) => <SessionLink card={h.card} leaseId={h.leaseId} /> },
+    { title: "Units", class: "number soft wide", cell: (h) => number(h.units) },
+    { title: "Held for", class: "number", cell: (h) => (h.delayedFor ? "Lock delay" : age(h.card?.since)) },
+    {
+      title: "Action",
+      class: "number",
+      cell: (h) => (
+        <ActionButton needs={["admin", "mutex", mutex.name]} unless={!h.leaseId && "This hold has already ended."} class="red" action={() => breakHold(mutex, h)}>
+          Break…
+        </ActionButton>
+      ),
+    },
+  ];
+  return (
+    <Card title="Holders" count={mutex.sharers.length}>
+      <Table columns={columns} rows={mutex.sharers} id={(h) => `${h.slot} ${h.token}`} />
+    </Card>
+  );
+}
+
+function PastHold({ hold }: { hold: EndedHold }): JSX.Element {
+  const broken = hold.cause === "broken";
+  const took = duration(millis(hold.ended) - millis(hold.card?.since));
+  return (
+    <li>
+      <i class={`dot ${broken ? "red" : hold.cause.includes("expired") ? "amber" : "faint"}`} />
+      <p class="row">
+        <span class="cut">
+          <Text of={identity(hold.card, hold.leaseId)} /> <span class="faint">{broken ? <Text of={`broken by ${hold.user || hold.actor || "an administrator"}`} /> : `${hold.cause || "released"} after ${took}`}</span>
+        </span>
+        <small class="end">{clock(millis(hold.ended))}</small>
+      </p>
+      {hold.reason && (
+        <small>
+          “<Text of={hold.reason} />”
+        </small>
+      )}
+    </li>
+  );
+}
+
+function PastHolds(): JSX.Element {
+  const { namespace, name } = route.value;
+  const { data } = usePoll([namespace, name], (options) => inspect.listHolds({ namespace, name }, options), { everyMs: 2000 });
+  return (
+    <div class="part">
+      <h3>Previous holders</h3>
+      {data && data.holds.length > 0 && (
+        <ol class="events">
+          {data.holds.map((hold) => (
+            <PastHold hold={hold} />
+          ))}
+        </ol>
+      )}
+      {data && <small>{data.holds.length ? "Recorded" : "None recorded"} by this node since {clock(millis(data.recordedSince), false)}.</small>}
+    </div>
+  );
+}
+
+export function LockScreen(): JSX.Element {
+  const { namespace, name } = route.value;
+  const explained = usePoll([namespace, name], (options) => inspect.explain({ namespace, kind: ResourceKind.MUTEX, name }, options));
+  const graph = explained.data?.graph;
+  const here = graph?.locks[0];
+  if (!explained.data || !graph || !here?.mutex) return <MissingPage name={name} of={explained} />;
+  const { mutex } = here;
+  const hold = mutex.used ? undefined : mutex.hold;
+  const path = pathOf(graph);
+  const root = graph.cycle.length ? undefined : path.slice(1).at(-1);
+  const [tone, title, detail] = answer(graph, path, here, mutex);
+  const left = millis(hold?.expiresIn) - Math.max(0, now.value - millis(explained.data.readAt));
+  const tags = (
+    <>
+      <Tag>{mutex.used ? "Shared" : mutex.hold ? "Held" : "Free"}</Tag>
+      {mutex.waiting > 0n && <Tag tone="amber">{number(mutex.waiting)} waiting</Tag>}
+      <ReadAt at={explained.data.readAt} />
+    </>
+  );
+  return (
+    <>
+      <Title name={name} tags={tags}>
+        {hold && (
+          <ActionButton needs={["admin", "mutex", name]} class="red" action={() => breakHold(mutex, hold)}>
+            Break lock…
+          </ActionButton>
+        )}
+      </Title>
+      <section class="card">
+        <header class="answer">
+          <Badge tone={tone} icon={tone === "red" ? "alert" : mutex.waiting ? "wait" : "lock"} />
+          <div>
+            <h2>{title}</h2>
+            <p class="soft">{detail}</p>
+          </div>
+          {root && (
+            <a class="button primary end" href={href("locks", nameOf(root))}>
+              Open the root blocker
+              <Icon name="right" />
+            </a>
+          )}
+        </header>
+        <Graph graph={graph} />
+        <footer>
+          <Command line={commandLine(namespace, "why", [name])} />
+          <small class="end wide">
+            {graph.truncated ? "Part of a larger graph" : graph.cycle.length ? "Wait-for cycle" : "No deadlock"} · revision {String(explained.data.revision)}
+          </small>
+        </footer>
+      </section>
+      <div class="split">
+        <div class="stack">
+          {mutex.used > 0n && <Sharers mutex={mutex} />}
+          <Waiters graph={graph} mutex={mutex} />
+        </div>
+        <Card title={hold ? "Holder" : "History"} aside={hold && <More to={href("sessions", String(hold.leaseId))}>Open session</More>}>
+          {hold && (
+            <Facts
+              of={[
+                ["Session", <SessionLink card={hold.card} leaseId={hold.leaseId} />],
+                ...ownerFacts(hold.card),
+                ["Since", <When at={hold.card?.since} />],
+                ["Token", <code>{String(hold.token)}</code>],
+                ["Lease", `${duration(left)} left unless renewed`],
+              ]}
+            />
+          )}
+          <PastHolds />
+        </Card>
+      </div>
+    </>
+  );
+}

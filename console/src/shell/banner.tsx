@@ -1,0 +1,61 @@
+import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { describe } from "../core/api";
+import { capitalize, duration } from "../core/format";
+import { failing } from "../core/poll";
+import { cluster, stale } from "../core/state";
+import { needsLogin } from "../core/token";
+import { Badge } from "../ui/parts";
+import { Text } from "../ui/text";
+
+/** Links to this page on the other members, because a page can reach only its own node. */
+function OtherMembers(): JSX.Element | null {
+  const links = (cluster.value?.members ?? []).flatMap(({ member }) => {
+    const url = member?.clientUrls.find((u) => /^https?:\/\/[^/?#]+\/?$/.test(u));
+    return member && url && member.name !== cluster.value?.node ? [{ name: member.name, to: `${url.replace(/\/$/, "")}/console/${location.hash}` }] : [];
+  });
+  if (!links.length) return null;
+  return (
+    <span>
+      {" "}
+      Try another member:{" "}
+      {links.map(({ name, to }) => (
+        <a href={to}>
+          <Text of={name} />
+        </a>
+      ))}
+    </span>
+  );
+}
+
+function Outdated(): JSX.Element {
+  const [since] = useState(performance.now());
+  const [elapsed, setElapsed] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setElapsed(performance.now() - since), 1000);
+    return () => clearInterval(timer);
+  }, [since]);
+  const errors = [...failing.value.values()];
+  const unreachable = errors.find((error) => error.cause instanceof TypeError);
+  const error = unreachable ?? errors[0];
+  const title = unreachable ? `Disconnected from ${cluster.value?.node ?? "the node"}` : cluster.value?.hasQuorum === false ? "The cluster has no quorum" : capitalize(error ? describe(error) : "");
+  return (
+    <div class="banner">
+      <Badge tone="red" icon="alert" />
+      <div>
+        <b role="alert">
+          <Text of={title} />
+        </b>
+        <p class="soft">
+          The data has not been updated for {duration(Math.floor(elapsed / 1000 + 1) * 1000)}, and actions are disabled.
+          <OtherMembers />
+        </p>
+      </div>
+    </div>
+  );
+}
+
+/** Says why the page is not current. */
+export function Banner(): JSX.Element | null {
+  return stale.value && !needsLogin.value ? <Outdated /> : null;
+}
