@@ -8,7 +8,7 @@ SHELL       := bash
 .PHONY: help build packages image run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
 .PHONY: test-hostile test-harness test-packages compat faults-ci faults race race-build
-.PHONY: lint lint-windows check-generated check-breaking
+.PHONY: lint lint-windows check-generated check-breaking console test-console
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again.
@@ -33,6 +33,7 @@ MODULES := . benchmarks deploy test/compat test/compat/gozero/program
 
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
+VITE := console/node_modules/.bin/vite
 
 # Own code, without what is generated or installed.
 GOFILES = $$(find . -name '*.go' -not -path './proto/gen/*' -not -path '*/node_modules/*')
@@ -81,7 +82,7 @@ LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestG
 TESTED  = $(eval TESTED := $(LIST))$(TESTED)
 PRODUCT = $(filter-out ./test/%,$(TESTED))
 HARNESS = $(filter ./test/faults% ./test/fuzz ./test/soak,$(TESTED))
-SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/process ./test/hostile,$(TESTED))
+SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/process ./test/hostile ./test/console,$(TESTED))
 
 # Packages that link a server and have few fast tests are not worth building for `make test`.
 FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./internal/etcdsource ./internal/migrate,$(PRODUCT))
@@ -122,6 +123,9 @@ test-process: build
 test-hostile: build
 	$(TEST) ./test/hostile
 
+test-console: build $(VITE) ## Test the web console in a browser; needs Node.js and chromium
+	$(TEST) ./test/console
+
 test-harness: build ## Test the fault harness, the fuzz runner, the soak and the benchmarks; needs root
 	$(TEST) -p=2 $(HARNESS)
 	cd benchmarks && $(TEST) ./...
@@ -158,10 +162,11 @@ race: ## Run the tests of the concurrent packages under the race detector
 race-build:
 	CGO_ENABLED=1 go list -race -test -export $(CONCURRENT) >/dev/null
 
-lint: $(BUF) ## Check format, protos, go vet, staticcheck and the rules in internal/lint
+lint: $(BUF) $(VITE) ## Check format, protos, go vet, staticcheck, the console and the rules in internal/lint
 	@unformatted=$$(gofmt -l $(GOFILES)); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
+	cd console && npm run --silent generate && npm run --silent lint
 	for module in $(MODULES); do go -C "$$module" vet ./...; done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
 	go test -count=1 ./internal/lint
@@ -169,9 +174,9 @@ lint: $(BUF) ## Check format, protos, go vet, staticcheck and the rules in inter
 lint-windows: ## Vet the SDK and the CLI for Windows
 	GOOS=windows go vet ./sdk/... ./cmd/conclave/...
 
-check-generated: generate ## Check that the generated code and pages are committed
-	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go docs/configuration.md docs/errors.md); \
-		[ -z "$$changed" ] || { printf 'Commit the output of `make generate`:\n%s\n' "$$changed"; exit 1; }
+check-generated: generate console ## Check that the generated code and pages are committed
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go docs/configuration.md docs/errors.md console/dist); \
+		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
 
 check-breaking: $(BUF) ## Check that the protos are compatible with every release
 	.ci/breaking
@@ -182,11 +187,14 @@ generate: $(BUF) ## Generate the Go code from proto/conclave, docs/configuration
 	go run ./internal/generate
 	go test -vet=off -count=1 ./internal/config ./sdk -run='^Test(Error)?Reference$$' -update
 
+console: $(VITE) ## Build console/dist, which the binary embeds, from console/src
+	cd console && npm run --silent generate && npm run --silent build
+
 bench: ## Measure against etcd on this machine; takes long (benchmarks/README.md)
 	go -C benchmarks run . $(ARGS)
 
 clean: ## Remove what was built; data directories stay
-	rm -rf bin dist tools/buf/node_modules
+	rm -rf bin dist tools/buf/node_modules console/node_modules
 
 ci: ## Run what CI runs; needs root on Debian
 	.ci/run
@@ -197,4 +205,8 @@ ci-full: ## Run ci, and then everything else
 # npm carries buf as a prebuilt binary: no install script runs.
 $(BUF): tools/buf/package-lock.json
 	npm ci --prefix tools/buf --ignore-scripts --no-audit --no-fund
+	touch $@
+
+$(VITE): console/package-lock.json
+	npm ci --prefix console --ignore-scripts --no-audit --no-fund
 	touch $@
