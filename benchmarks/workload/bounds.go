@@ -37,7 +37,7 @@ func bounds() []Workload {
 		Name: "bounds-chain", Title: "lock at the end of a chain of 1,000 waits", Alone: true,
 		Run:   func(ctx context.Context, b *Bench) error { return observeScenario(ctx, b, chain, 1000) },
 		Goals: []Goal{atMost(longestWait, 100)},
-	}, overwrite(0), overwrite(256), overwrite(512), shards(0), shards(256), {
+	}, overwrite(0), overwrite(256), overwrite(512), shards(0), shards(256), console(), {
 		Name: "bounds-steady", Title: "3 nodes: 500 puts a second", Nodes: 3, EtcdClient: true, Run: runSteady,
 		Goals: []Goal{ratioUpTo(resident, 2), shown(anonPeak)},
 		Note:  "For 10 s. Memory is the sum over the nodes.",
