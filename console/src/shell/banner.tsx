@@ -3,6 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { describe } from "../core/api";
 import { capitalize, duration } from "../core/format";
 import { failing } from "../core/poll";
+import { href, route } from "../core/route";
 import { cluster, stale } from "../core/state";
 import { needsLogin } from "../core/token";
 import { Badge } from "../ui/parts";
@@ -10,18 +11,19 @@ import { Text } from "../ui/text";
 
 /** Links to this page on the other members, because a page can reach only its own node. */
 function OtherMembers(): JSX.Element | null {
+  const { section, name, params } = route.value;
   const links = (cluster.value?.members ?? []).flatMap(({ member }) => {
     const url = member?.clientUrls.find((u) => /^https?:\/\/[^/?#]+\/?$/.test(u));
-    return member && url && member.name !== cluster.value?.node ? [{ name: member.name, to: `${url.replace(/\/$/, "")}/console/${location.hash}` }] : [];
+    return member && url && member.name !== cluster.value?.node ? [{ name: member.name, to: `${url.replace(/\/$/, "")}/console/${href(section, name, params)}` }] : [];
   });
   if (!links.length) return null;
   return (
     <span>
       {" "}
       Try another member:{" "}
-      {links.map(({ name, to }) => (
-        <a href={to}>
-          <Text of={name} />
+      {links.map((link) => (
+        <a href={link.to}>
+          <Text of={link.name} />
         </a>
       ))}
     </span>
