@@ -44,9 +44,27 @@ func (r *remembered) add(key [sha256.Size]byte, now time.Time) {
 	r.until[key] = now.Add(rememberFor)
 }
 
+// basicLogin returns whose name and password a request has. It checks a rejected password again if a
+// later table has another user or password by that name, because the first may have been outdated.
+func (g *Guard) basicLogin(ctx context.Context, name, password string) func(*table) *user {
+	var mu sync.Mutex
+	var proved, tried *token
+	return func(t *table) *user {
+		mu.Lock()
+		defer mu.Unlock()
+		var named token
+		if u := t.named(name); u != nil {
+			named = token{user: u.GetId(), credentials: u.GetCredentials()}
+		}
+		if proved == nil && (tried == nil || tried.user != named.user || tried.credentials != named.credentials) {
+			proved, tried = g.remember(ctx, t, name, password), &named
+		}
+		return proved.of(t)
+	}
+}
+
 // remember returns what a token would say for a name and a password, nil if they are wrong.
-func (g *Guard) remember(ctx context.Context, name, password string) *token {
-	t := g.table.Load()
+func (g *Guard) remember(ctx context.Context, t *table, name, password string) *token {
 	u := t.named(name)
 	if u == nil {
 		// This takes as long as for a user. Who guesses is remembered by name, and a header is long.

@@ -155,7 +155,7 @@ func TestTokenOfLaterKey(t *testing.T) {
 // A name that no user has takes no more memory than one that a user could have.
 func TestLongNames(t *testing.T) {
 	g := NewGuard(nil, Config{Log: zerolog.Nop()})
-	if g.remember(t.Context(), strings.Repeat("x", 50_000), "password") != nil {
+	if g.remember(t.Context(), g.table.Load(), strings.Repeat("x", 50_000), "password") != nil {
 		t.Error("there is such a user")
 	}
 	for key := range g.logins.guessers {

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/secure"
@@ -42,9 +41,7 @@ func (g *Guard) Caller(ctx context.Context, text string, connection *tls.Connect
 	name, password, basic := basicAuth(text)
 	switch {
 	case basic:
-		asking := with(ctx, c)
-		login := sync.OnceValue(func() *token { return g.remember(asking, name, password) })
-		c.login = func(t *table) *user { return login().of(t) }
+		c.login = g.basicLogin(with(ctx, c), name, password)
 	case g.cfg.JWTs.is(text):
 		c.login = g.recent.shown(text, time.Now(), g.table.Load().GetTokenKey(), g.cfg.JWTs.shown)
 	case text != "":
