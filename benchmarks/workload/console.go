@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,10 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/conclavehq/conclave/benchmarks/measure"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -174,17 +179,38 @@ func (s *stage) repeat(p poll, open *atomic.Bool) error {
 // consoleClient keeps a connection for each poll.
 var consoleClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 100}}
 
+// encoded returns the request in the binary encoding, which the console uses.
+func (p poll) encoded() ([]byte, error) {
+	if p.call == "" {
+		return nil, nil
+	}
+	_, method, _ := strings.Cut(p.call, "/")
+	kind, err := protoregistry.GlobalTypes.FindMessageByName(protoreflect.FullName("conclave.v1." + method + "Request"))
+	if err != nil {
+		return nil, err
+	}
+	req := kind.New().Interface()
+	if err := protojson.Unmarshal([]byte(p.body), req); err != nil {
+		return nil, err
+	}
+	return proto.Marshal(req)
+}
+
 // fetch makes a call, or scrapes the metrics if the poll has none.
 func (s *stage) fetch(p poll) error {
 	method, path := http.MethodPost, "/conclave.v1."+p.call
 	if p.call == "" {
 		method, path = http.MethodGet, "/metrics"
 	}
-	req, err := http.NewRequestWithContext(s.ctx, method, s.bench.Cluster.Endpoints()[0]+path, strings.NewReader(p.body))
+	encoded, err := p.encoded()
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Content-Type", "application/json")
+	req, err := http.NewRequestWithContext(s.ctx, method, s.bench.Cluster.Endpoints()[0]+path, bytes.NewReader(encoded))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Content-Type", "application/proto")
 	res, err := consoleClient.Do(req)
 	if err != nil {
 		return err
