@@ -35,6 +35,7 @@ type mutexID struct {
 
 // ring has the holds of one mutex. next counts all that were added.
 type ring struct {
+	id    mutexID
 	holds [perMutex]hold
 	next  int
 }
@@ -55,20 +56,19 @@ func (g *generations) find(id mutexID) *ring {
 	r := g.old[id]
 	if r != nil {
 		delete(g.old, id)
-		g.add(id, r)
+		g.add(r)
 	}
 	return r
 }
 
-func (g *generations) add(id mutexID, r *ring) {
+func (g *generations) add(r *ring) {
 	if len(g.young) >= perGeneration || g.young == nil {
 		clear(g.old)
 		if g.old, g.young = g.young, g.old; g.young == nil {
 			g.young = make(map[mutexID]*ring)
 		}
 	}
-	id.name = strings.Clone(id.name) // it may be a part of a large command
-	g.young[id] = r
+	g.young[r.id] = r
 }
 
 // find returns the ring of a mutex, or nil. If notable is set, it keeps the ring longer.
@@ -79,7 +79,7 @@ func (h *History) find(id mutexID, notable bool) *ring {
 	r := h.others.find(id)
 	if r != nil && notable {
 		delete(h.others.young, id)
-		h.notable.add(id, r)
+		h.notable.add(r)
 	}
 	return r
 }
@@ -104,7 +104,7 @@ func (h *History) add(namespace uint32, ended *queryv1.EndedHold, lost *queryv1.
 	id, notable := mutexID{namespace, ended.GetName()}, ended.GetContended() || lost != nil
 	next := hold{
 		token: ended.GetToken(), leaseID: ended.GetLeaseId(), sinceMs: ended.GetCard().GetSinceMs(), endedMs: ended.GetEndedMs(),
-		identity: short(ended.GetCard().GetIdentity()),
+		identity: ended.GetCard().GetIdentity(),
 	}
 	if lost != nil {
 		next.lost = &queryv1.LostEvent{Cause: lost.GetCause(), Reason: short(lost.GetReason()), Actor: short(lost.GetActor()), User: short(lost.GetUser())}
@@ -113,11 +113,17 @@ func (h *History) add(namespace uint32, ended *queryv1.EndedHold, lost *queryv1.
 	defer h.mu.Unlock()
 	r := h.find(id, notable)
 	if r == nil {
-		if r = new(ring); notable {
-			h.notable.add(id, r)
+		id.name = strings.Clone(id.name) // it may be a part of a large command
+		if r = (&ring{id: id}); notable {
+			h.notable.add(r)
 		} else {
-			h.others.add(id, r)
+			h.others.add(r)
 		}
+	}
+	if last := r.holds[(r.next+perMutex-1)%perMutex].identity; last == next.identity {
+		next.identity = last // no allocation
+	} else {
+		next.identity = short(next.identity)
 	}
 	r.holds[r.next%perMutex] = next
 	r.next++
