@@ -49,7 +49,7 @@ type Queue struct {
 	Ready, Delayed, Claimed, Blocked, Dead, Done, Workers int64
 	// Unattended is 1 for a queue with ready jobs and no worker.
 	Unattended int64
-	// Oldest is how long the next job has been ready.
+	// Oldest is how long the oldest job has been ready.
 	Oldest time.Duration
 	// These are totals since the queue was created. Plus drops them, because they would fall when one
 	// of the queues is deleted.

@@ -1,6 +1,9 @@
 package recipes
 
 import (
+	"bytes"
+	"slices"
+
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -35,11 +38,11 @@ func PeekJobs(r Reader, query *queryv1.PeekJobs) (*queryv1.PeekJobsResult, *logv
 	}
 
 	result := &queryv1.PeekJobsResult{}
-	var bytes int64
+	var size int64
 	for _, id := range ids {
 		j := mustJob(r, query.GetQueue(), id)
-		bytes += j.rec.BodyBytes + int64(len(j.rec.Result))
-		if len(result.Jobs) == limit || len(result.Jobs) > 0 && bytes > maxBytesPerCall {
+		size += j.rec.BodyBytes + int64(len(j.rec.Result))
+		if len(result.Jobs) == limit || len(result.Jobs) > 0 && size > maxBytesPerCall {
 			result.More = true
 			break
 		}
@@ -179,13 +182,39 @@ func queueStats(r Reader, queue string, rec *storagev1.QueueRecord) *queryv1.Que
 		ExpiredTotal:   rec.GetExpiredTotal(),
 		LastJobId:      rec.GetLastJobId(),
 	}
-	if stats.Ready == 0 {
-		return stats
+	if stats.Ready > 0 {
+		stats.OldestReadyMs = oldestReady(r, queue)
 	}
-	prefix := readyPrefix(r, queue)
-	r.Scan(prefix, keys.After(prefix), func(_, readySince []byte) bool {
-		stats.OldestReadyMs = max(int64(r.Clock())-columnI64(readySince), 0)
-		return false
-	})
 	return stats
+}
+
+// The limits of oldestReady.
+const (
+	oldestPriorities  = 32
+	oldestPerPriority = 8
+)
+
+// oldestReady returns the longest time that one of the first jobs of each priority has been ready. The
+// first one alone is not enough: a job that is retried keeps its ID, and so passes older ready jobs.
+func oldestReady(r Reader, queue string) (ms int64) {
+	prefix := readyPrefix(r, queue)
+	from, end := prefix, keys.After(prefix)
+	for range oldestPriorities {
+		var priority []byte // the key without the job's ID
+		read, more := 0, false
+		r.Scan(from, end, func(key, readySince []byte) bool {
+			if priority == nil {
+				priority = slices.Clone(key[:len(key)-8])
+			}
+			if more = read == oldestPerPriority || !bytes.HasPrefix(key, priority); !more {
+				ms, read = max(ms, int64(r.Clock())-columnI64(readySince)), read+1
+			}
+			return !more
+		})
+		if !more {
+			break
+		}
+		from = keys.After(priority)
+	}
+	return ms
 }

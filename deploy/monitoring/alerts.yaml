@@ -90,7 +90,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The next job of queue {{ $labels.name }} has waited for {{ $value | humanizeDuration }}."
+          summary: "A job of queue {{ $labels.name }} has waited for {{ $value | humanizeDuration }}."
       - alert: ConclaveQueueUnattended
         expr: max by (job, ns, name) (conclave_queue_unattended) > 0
         for: 10m

@@ -464,7 +464,7 @@ type QueueStats struct {
 	AckedTotal     int64                  `protobuf:"varint,10,opt,name=acked_total,json=ackedTotal,proto3" json:"acked_total,omitempty"`
 	NackedTotal    int64                  `protobuf:"varint,11,opt,name=nacked_total,json=nackedTotal,proto3" json:"nacked_total,omitempty"`
 	ExpiredTotal   int64                  `protobuf:"varint,12,opt,name=expired_total,json=expiredTotal,proto3" json:"expired_total,omitempty"`
-	// Age of the first ready job by the log clock.
+	// Age of the oldest of the first ready jobs of each priority, by the log clock.
 	OldestReadyMs int64 `protobuf:"varint,13,opt,name=oldest_ready_ms,json=oldestReadyMs,proto3" json:"oldest_ready_ms,omitempty"`
 	// The sessions that wait for a job or have claimed one. Only set with count_workers.
 	Workers       int64  `protobuf:"varint,14,opt,name=workers,proto3" json:"workers,omitempty"`
