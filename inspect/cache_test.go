@@ -44,6 +44,28 @@ func TestCacheLimitsTheTimeOfScans(t *testing.T) {
 	})
 }
 
+func TestOtherResultsExtendTheAgeOnlyToALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cost = time.Millisecond
+		c, scanned := NewCache[int](), time.Now()
+		for range 100 {
+			for key := range 200 {
+				_, _ = c.Get(t.Context(), key, true, func() (proto.Message, error) {
+					if key == 0 {
+						<-time.After(cost)
+						scanned = time.Now()
+					}
+					return wrapperspb.Bool(true), nil
+				})
+			}
+			if age := time.Since(scanned); age > maxShareFactor*restFactor*cost {
+				t.Fatalf("the result is %v old", age)
+			}
+			<-time.After(100 * time.Millisecond)
+		}
+	})
+}
+
 func TestFreshResultReplacesTheStaleOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, scans := NewCache[int](), int32(0)

@@ -37,6 +37,10 @@ type Lock struct {
 	Stuck    bool
 
 	waitsFor []*Lock
+	// sessions has the sessions of its holders that wait, and for which locks.
+	sessions map[int64][]*Lock
+	// deadlocked is set if its first waiter depends on a wait-for cycle.
+	deadlocked bool
 }
 
 // Root reports whether no holder of the lock waits for another one.
@@ -59,20 +63,51 @@ func (r *Reader) Graph(name string, now time.Time) *Graph {
 func newGraph(read *queryv1.GetWaitGraphResult) *Graph {
 	g, byName := &Graph{Waits: read.GetWaits(), Truncated: read.GetTruncated()}, make(map[string]*Lock)
 	for _, node := range read.GetMutexes() {
-		l := &Lock{MutexInfo: node.GetMutex(), WaitedSinceMs: node.GetWaitedSinceMs()}
+		l := &Lock{MutexInfo: node.GetMutex(), WaitedSinceMs: node.GetWaitedSinceMs(), sessions: make(map[int64][]*Lock)}
 		g.Locks, byName[l.GetName()] = append(g.Locks, l), l
 	}
 	for _, wait := range g.Waits {
-		if from, to := byName[wait.GetHolds()], byName[wait.GetWaitsFor()]; from != nil && to != nil && !slices.Contains(from.waitsFor, to) {
+		from, to := byName[wait.GetHolds()], byName[wait.GetWaitsFor()]
+		if from == nil || to == nil {
+			continue
+		}
+		if from.sessions[wait.GetLeaseId()] = append(from.sessions[wait.GetLeaseId()], to); !slices.Contains(from.waitsFor, to) {
 			from.waitsFor = append(from.waitsFor, to)
 		}
 	}
+	g.findDeadlocked()
 	for _, l := range g.Locks {
 		for _, reached := range l.Reach() {
 			reached.Blocked += l.GetWaiting()
 		}
 	}
 	return g
+}
+
+// findDeadlocked assumes that all locks are deadlocked, and then clears those that can be released. One
+// blocked holder blocks a waiter that needs the whole lock. A semaphore is blocked only by all its holders.
+func (g *Graph) findDeadlocked() {
+	waitedBy := make(map[*Lock][]*Lock)
+	for _, l := range g.Locks {
+		l.deadlocked = true
+		for _, next := range l.waitsFor {
+			waitedBy[next] = append(waitedBy[next], l)
+		}
+	}
+	for pending := slices.Clone(g.Locks); len(pending) > 0; pending = pending[1:] {
+		l, blocked := pending[0], int32(0)
+		if !l.deadlocked {
+			continue
+		}
+		for _, targets := range l.sessions {
+			if slices.ContainsFunc(targets, func(next *Lock) bool { return next.deadlocked }) {
+				blocked++
+			}
+		}
+		if blocked < max(1, l.GetAnyOf()) {
+			l.deadlocked, pending = false, append(pending, waitedBy[l]...)
+		}
+	}
 }
 
 // Reach returns the lock and those that it waits for, directly or not, the closest first.
@@ -89,13 +124,16 @@ func (l *Lock) Reach() []*Lock {
 }
 
 // Cycles returns disjoint cycles that some locks are in or wait for. In a cycle, each lock waits for
-// the next, and the last for the first.
+// the next, and the last for the first. It omits the cycles that another holder of a semaphore can end.
 func Cycles(from ...*Lock) (cycles [][]*Lock) {
 	const onPath, done = 1, 2
 	state, inCycle := make(map[*Lock]int), make(map[*Lock]bool)
 	var path []*Lock
 	var visit func(*Lock)
 	visit = func(l *Lock) {
+		if !l.deadlocked {
+			return
+		}
 		switch state[l] {
 		case onPath:
 			if cycle := path[slices.Index(path, l):]; !slices.ContainsFunc(cycle, func(l *Lock) bool { return inCycle[l] }) {

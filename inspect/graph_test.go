@@ -33,6 +33,32 @@ func TestGraphCountsEachWaiterOnce(t *testing.T) {
 	}
 }
 
+func TestASemaphoreIsInACycleOnlyWithAllItsHolders(t *testing.T) {
+	for _, c := range []struct {
+		anyOf int32
+		edges string // the held lock, the session, and the awaited lock
+		cycle bool
+	}{
+		{0, "s1m m2s", true}, // a writer waits for all readers
+		{1, "s1m m2s", true},
+		{2, "s1m m2s", false},
+		{2, "s1m s1x m2s x4m", false},
+		{2, "s1m s3x m2s", false},
+		{2, "s1m s3x m2s x4m", true},
+	} {
+		read := &queryv1.GetWaitGraphResult{}
+		for _, m := range []*queryv1.MutexInfo{{Name: "s", AnyOf: c.anyOf}, {Name: "m"}, {Name: "x"}} {
+			read.Mutexes = append(read.Mutexes, &queryv1.WaitGraphMutex{Mutex: m})
+		}
+		for edge := range strings.FieldsSeq(c.edges) {
+			read.Waits = append(read.Waits, &logv1.Blocked{Holds: edge[:1], LeaseId: int64(edge[1]), WaitsFor: edge[2:]})
+		}
+		if cycles := Cycles(newGraph(read).Locks...); (len(cycles) > 0) != c.cycle {
+			t.Errorf("%+v: %d cycles", c, len(cycles))
+		}
+	}
+}
+
 func TestOnlyAnUnusualHoldIsStuck(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	for _, c := range []struct {

@@ -11,8 +11,12 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-// keysRestFactor is restFactor for a count of keys, which also reads from disk.
-const keysRestFactor = 500
+// A count of keys also reads from disk. keysRestFactor is restFactor for one namespace, and
+// betweenCountsFactor for all of them together.
+const (
+	keysRestFactor      = 500
+	betweenCountsFactor = 20
+)
 
 // KeyCounter counts the keys of namespaces in the background, and only while someone asks. It is safe for
 // concurrent use.
@@ -22,49 +26,62 @@ type KeyCounter struct {
 	wanted chan cluster.Namespace
 
 	mu     sync.Mutex // protects counts
-	counts map[uint32]int64
+	counts map[uint32]keyCount
+}
+
+type keyCount struct {
+	keys  int64
+	known bool
+	due   time.Time
+	pace  pace
 }
 
 // NewKeyCounter returns a counter that does nothing before Run.
 func NewKeyCounter(from Querier, log zerolog.Logger) *KeyCounter {
-	return &KeyCounter{from: from, log: log, wanted: make(chan cluster.Namespace, 1), counts: make(map[uint32]int64)}
+	return &KeyCounter{from: from, log: log, wanted: make(chan cluster.Namespace, 1), counts: make(map[uint32]keyCount)}
 }
 
-// Count returns the last count of a namespace's keys, if there is one, and requests another.
+// Count returns the last count of a namespace's keys, if there is one, and requests another if that is due.
 func (c *KeyCounter) Count(where cluster.Namespace) (keys int64, known bool) {
-	select {
-	case c.wanted <- where:
-	default:
+	last := c.last(where)
+	if !time.Now().Before(last.due) {
+		select {
+		case c.wanted <- where:
+		default:
+		}
 	}
+	return last.keys, last.known
+}
+
+func (c *KeyCounter) last(where cluster.Namespace) keyCount {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	keys, known = c.counts[where.ID]
-	return keys, known
+	return c.counts[where.ID]
 }
 
 // Run counts until ctx is done.
 func (c *KeyCounter) Run(ctx context.Context) {
-	for rest := (pace{least: time.Second, factor: keysRestFactor}); ; {
+	for rest := (pace{factor: betweenCountsFactor}); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case where := <-c.wanted:
-			began := time.Now()
-			c.count(ctx, where)
-			pause.For(ctx, rest.after(time.Since(began)))
+			if began := time.Now(); !began.Before(c.last(where).due) {
+				c.count(ctx, where)
+				pause.For(ctx, rest.after(time.Since(began)))
+			}
 		}
 	}
 }
 
 func (c *KeyCounter) count(ctx context.Context, where cluster.Namespace) {
-	r := Reader{ctx: ctx, from: c.from, where: where}
-	keys := r.countKeys()
+	began, r := time.Now(), Reader{ctx: ctx, from: c.from, where: where}
+	next := keyCount{keys: r.countKeys(), pace: pace{least: time.Second, factor: keysRestFactor, last: c.last(where).pace.last}}
+	if next.known = r.err == nil; !next.known {
+		c.log.Debug().Err(r.err).Str("namespace", where.Name).Msg("cannot count the keys")
+	}
+	next.due = time.Now().Add(next.pace.after(time.Since(began)))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r.err != nil {
-		c.log.Debug().Err(r.err).Str("namespace", where.Name).Msg("cannot count the keys")
-		delete(c.counts, where.ID)
-		return
-	}
-	c.counts[where.ID] = keys
+	c.counts[where.ID] = next
 }

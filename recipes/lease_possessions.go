@@ -9,16 +9,18 @@ import (
 // maxCountedPossessions limits the counts in a list of leases.
 const maxCountedPossessions = 1000
 
-// ListPossessions returns a page of what a session owns, followed by its keys. The cursor is a count,
-// because a name in it could be one that the caller may not read.
+// ListPossessions returns a page of what a session owns, followed by its keys.
 func ListPossessions(r Reader, q *queryv1.ListPossessions) (*queryv1.ListPossessionsResult, *logv1.Refusal) {
 	leaseID := q.GetLeaseId()
 	if !leaseExists(r, leaseID) {
 		return nil, noLease(leaseID)
 	}
 	page, result := newPage(q.GetLimit()), &queryv1.ListPossessionsResult{Lease: leaseInfo(r, leaseID, false)}
-	var position int32
-	add := func(possession func() *queryv1.Possession) bool {
+	own, position := result.Lease.Owner == q.GetViewer(), int32(0)
+	add := func(thing logv1.Thing, name string, possession func() *queryv1.Possession) bool {
+		if (!own || thing == logv1.Thing_THING_KEY) && !isVisible(q.GetVisible()[int32(thing)], name) {
+			return true
+		}
 		if position++; position <= q.GetOffset() {
 			return true
 		}
@@ -29,28 +31,38 @@ func ListPossessions(r Reader, q *queryv1.ListPossessions) (*queryv1.ListPossess
 	}
 	prefix := keys.I64(keys.Prefix(r.Namespace(), keys.LeaseOwns), leaseID)
 	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
-		entry := key[len(prefix):]
-		return !ownedKind(entry[0]).known() || add(func() *queryv1.Possession { return readPossession(entry).info(r, leaseID) })
+		if !ownedKind(key[len(prefix)]).known() {
+			return true
+		}
+		p := readPossession(key[len(prefix):])
+		return add(p.thing(), p.name, func() *queryv1.Possession { return p.info(r, leaseID) })
 	})
 	scanAttached(r, leaseID, func(key []byte) bool {
-		return add(func() *queryv1.Possession { return &queryv1.Possession{Thing: logv1.Thing_THING_KEY, Name: key} })
+		return add(logv1.Thing_THING_KEY, string(key), func() *queryv1.Possession { return &queryv1.Possession{Thing: logv1.Thing_THING_KEY, Name: key} })
 	})
 	return result, nil
 }
 
-// info returns a possession of a session for display.
-func (p possession) info(r Reader, leaseID int64) *queryv1.Possession {
-	info := &queryv1.Possession{Name: []byte(p.name), JobId: p.job, InstanceId: p.id}
+// thing returns the type of a possession's resource.
+func (p possession) thing() logv1.Thing {
 	switch kind := ownedKinds[p.kind]; {
 	case p.kind == ownedInstance:
-		info.Thing = logv1.Thing_THING_SERVICE
+		return logv1.Thing_THING_SERVICE
 	case p.kind == ownedWait:
-		info.Thing, info.Waits = placeKinds[p.place].thing, true
+		return placeKinds[p.place].thing
 	case kind.drop != nil:
-		info.Thing, info.Waits = lines[p.kind], true
+		return lines[p.kind]
 	default:
-		info.Thing, info.Slot = kind.grant, p.slot
-		info.Token = heldToken(r, leaseID, &queryv1.Grant{Thing: kind.grant, Name: p.name, Token: p.ticket, JobId: p.job, Slot: p.slot})
+		return kind.grant
+	}
+}
+
+// info returns a possession of a session for display.
+func (p possession) info(r Reader, leaseID int64) *queryv1.Possession {
+	info := &queryv1.Possession{Thing: p.thing(), Name: []byte(p.name), JobId: p.job, InstanceId: p.id, Waits: ownedKinds[p.kind].drop != nil}
+	if !info.Waits && p.kind != ownedInstance {
+		info.Slot = p.slot
+		info.Token = heldToken(r, leaseID, &queryv1.Grant{Thing: info.Thing, Name: p.name, Token: p.ticket, JobId: p.job, Slot: p.slot})
 	}
 	return info
 }

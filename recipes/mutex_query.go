@@ -40,6 +40,7 @@ func GetMutex(r Reader, q *queryv1.GetMutex) (*queryv1.GetMutexResult, *logv1.Re
 		return false
 	})
 	tellWaits(r, info, newPage(q.GetWaiters()))
+	info.AnyOf = anyOf(r, info)
 	return &queryv1.GetMutexResult{Mutex: info}, nil
 }
 

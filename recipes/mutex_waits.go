@@ -90,7 +90,7 @@ func (g *graphReader) follow(first string, next func(name string) []string) {
 	}
 }
 
-// add adds a mutex if it is new, and returns false if there is no room for it.
+// add adds a mutex if it is new, and returns false if the graph is full.
 func (g *graphReader) add(name string) bool {
 	if g.added[name] {
 		return true
@@ -104,9 +104,31 @@ func (g *graphReader) add(name string) bool {
 		if head := mutexLine.head(g.r, name); head != nil {
 			node.WaitedSinceMs = head.waiter.GetCard().GetSinceMs()
 		}
+		node.Mutex.AnyOf = anyOf(g.r, node.Mutex)
 	}
 	g.added[name], g.result.Mutexes = true, append(g.result.Mutexes, node)
 	return true
+}
+
+// anyOf returns MutexInfo.any_of. It stops counting just above the number of holders whose waits a
+// graph has.
+func anyOf(r Reader, m *queryv1.MutexInfo) int32 {
+	if m.Used == 0 || m.Waiting == 0 {
+		return 0
+	}
+	if head := mutexLine.head(r, m.Name); head == nil || partOf(m.Name, head.waiter).GetUnits() == 0 {
+		return 0
+	}
+	sessions, read := map[int64]bool{}, 0
+	scanShares(r, m.Name, func(_ uint32, share *storagev1.MutexShareRecord) bool {
+		sessions[share.LeaseId] = true // 0 is a lock delay, which ends by itself
+		read++
+		return read <= maxGraphFanOut
+	})
+	if read > maxGraphFanOut {
+		return int32(read)
+	}
+	return int32(len(sessions))
 }
 
 // step reports whether one more entry of a list may be read, of which *read have been.
@@ -119,7 +141,7 @@ func (g *graphReader) step(read *int) bool {
 	return true
 }
 
-// connect adds an edge, and returns false if it is hidden or there is no room for it.
+// connect adds an edge, and returns false if it is hidden or the graph is full.
 func (g *graphReader) connect(holds, waitsFor string, p *place[*storagev1.MutexWaiterRecord]) bool {
 	// A holder that waits for its own mutex is upgrading, or asks for another share.
 	if p == nil || holds == waitsFor || !isVisible(g.visible, holds) || !isVisible(g.visible, waitsFor) {

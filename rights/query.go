@@ -94,9 +94,7 @@ func (g *Guard) ask(ctx context.Context, shard uint64, read cluster.ReadOptions,
 		if refusal != nil {
 			return &queryv1.Answer{Refusal: refusal}, nil
 		}
-		if thing, visible := listed(q); visible != nil {
-			*visible = by.sees(q.GetNamespaceId(), thing)
-		}
+		by.restrict(q)
 		var out *queryv1.Answer
 		done, err := g.askAll(ctx, t, shard, read, []*queryv1.Query{q}, func(_ int, answer *queryv1.Answer) { out = answer })
 		if err != nil {

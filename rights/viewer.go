@@ -26,14 +26,26 @@ func (g *Guard) Viewer(ctx context.Context) (Viewer, error) {
 		return Viewer{user: theNode}, nil // there are no users
 	}
 	var by *user
-	t, refusal := g.decide(ctx, func(t *table) (refusal *logv1.Refusal) {
+	identify := func(t *table) (refusal *logv1.Refusal) {
 		by, refusal = t.allow(ctx, 0, func(func(entry.Need)) {})
 		return refusal
-	})
+	}
+	t := g.table.Load()
+	refusal := identify(t)
+	if refusal.GetReason() == logv1.Reason_REASON_NOT_LOGGED_IN && g.leaderless() {
+		g.refused(ctx, t, refusal) // a read of newer permissions would only time out
+	} else {
+		t, refusal = g.decide(ctx, identify)
+	}
 	if refusal != nil {
 		return Viewer{}, &cluster.RefusedError{Refusal: refusal}
 	}
 	return Viewer{user: by, enabled: t.GetEnabled(), revision: t.GetRevision()}, nil
+}
+
+// leaderless reports whether this node knows no leader of the shard that has the permissions.
+func (g *Guard) leaderless() bool {
+	return slices.ContainsFunc(g.cluster.Status().Shards, func(s cluster.ShardStatus) bool { return s.Shard == cluster.SystemShard && s.Leader == "" })
 }
 
 // ID returns the viewer's ID, which changes with any user, role or permission.

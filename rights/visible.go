@@ -87,7 +87,6 @@ func (u *user) visible(q *queryv1.Query, answer *queryv1.Answer) *queryv1.Answer
 		if !u.seesLease(ns, body.ListPossessions.GetLease()) {
 			return notOwner()
 		}
-		u.hidePossessions(ns, body.ListPossessions)
 	case *queryv1.Answer_GetWaitGraph:
 		for _, node := range body.GetWaitGraph.GetMutexes() {
 			u.hideMutexes(ns, node.GetMutex())
@@ -123,13 +122,17 @@ var owned = []logv1.Thing{
 	logv1.Thing_THING_COUNTER, logv1.Thing_THING_BARRIER, logv1.Thing_THING_PARTITION,
 }
 
-// hidePossessions omits what the user may not read, except the grants and waits of its own session.
-func (u *user) hidePossessions(namespace uint32, page *queryv1.ListPossessionsResult) {
-	own := page.GetLease().GetOwner() == u.GetId()
-	page.Possessions = slices.DeleteFunc(page.Possessions, func(p *queryv1.Possession) bool {
-		return (!own || p.GetThing() == logv1.Thing_THING_KEY) &&
-			!u.may(namespace, entry.Need{Right: logv1.Right_RIGHT_READ, Thing: p.GetThing(), Name: p.GetName()})
-	})
+// restrict makes a query omit the names that the user may not read.
+func (u *user) restrict(q *queryv1.Query) {
+	if thing, visible := listed(q); visible != nil {
+		*visible = u.sees(q.GetNamespaceId(), thing)
+	}
+	if list := q.GetListPossessions(); list != nil && !u.root {
+		list.Viewer, list.Visible = u.GetId(), make(map[int32]*queryv1.Visible)
+		for _, thing := range append([]logv1.Thing{logv1.Thing_THING_KEY}, owned...) {
+			list.Visible[int32(thing)] = u.sees(q.GetNamespaceId(), thing)
+		}
+	}
 }
 
 // hideMutexes leaves out the other mutexes that holders and waiters of one wait for, if the user may

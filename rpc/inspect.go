@@ -2,10 +2,12 @@ package rpc
 
 import (
 	"context"
+	"crypto/sha256"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -42,7 +44,8 @@ type inspectHandler struct {
 type scanKey struct {
 	viewer    rights.ViewerID
 	namespace uint32
-	request   string
+	call      protoreflect.FullName
+	request   [sha256.Size]byte
 }
 
 func newInspectHandler(nodes clusterHandler, config Config) *inspectHandler {
@@ -114,7 +117,7 @@ func share[Res proto.Message](ctx context.Context, h *inspectHandler, s *overvie
 	if err != nil {
 		return res, err
 	}
-	key := scanKey{s.Viewer.ID(), s.Reader.Namespace().ID, string(proto.MessageName(req)) + "\x00" + string(encoded)}
+	key := scanKey{s.Viewer.ID(), s.Reader.Namespace().ID, proto.MessageName(req), sha256.Sum256(encoded)}
 	shared, err := h.scans.Get(ctx, key, req.GetAllowStale(), func() (proto.Message, error) {
 		s.Now = h.clock.Now()
 		res, err := scan()

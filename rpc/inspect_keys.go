@@ -11,20 +11,14 @@ import (
 	"github.com/conclavehq/conclave/rpc/translate"
 )
 
-// keyOrBytes accepts a key or a prefix in one of its two fields, and returns it.
+// keyOrBytes accepts a key or a prefix in one of its two fields, and returns it. Only the size of a
+// request limits the bytes, as it does for the keys of etcd's API.
 func (c *check) keyOrBytes(field, text string, data []byte) []byte {
 	if text != "" && len(data) > 0 {
 		c.invalid(field, "and %s_bytes cannot both be set", field)
 	}
 	c.boundedKey(field, text)
-	c.keyBytes(field+"_bytes", data)
 	return append([]byte(text), data...)
-}
-
-func (c *check) keyBytes(field string, data []byte) {
-	if len(data) > maxKeyBytes {
-		c.tooLarge(field, "must have at most %d bytes, not %d", maxKeyBytes, len(data))
-	}
 }
 
 func (h *inspectHandler) ListKeys(ctx context.Context, req *conclavev1.ListKeysRequest) (*conclavev1.ListKeysResponse, error) {
@@ -36,7 +30,6 @@ func (h *inspectHandler) ListKeys(ctx context.Context, req *conclavev1.ListKeysR
 		q.Prefix = c.keyOrBytes("prefix", req.GetPrefix(), req.GetPrefixBytes())
 		c.text("delimiter", req.GetDelimiter(), maxDelimiterBytes)
 		c.boundedKey("contains", req.GetContains())
-		c.keyBytes("from", req.GetFrom())
 		c.page("limit", req.GetLimit())
 		between(c, "value_limit", req.GetValueLimit(), 0, maxPreviewBytes)
 	}, func(s *overview.Scan) *conclavev1.ListKeysResponse {

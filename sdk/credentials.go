@@ -154,7 +154,9 @@ func (c *Client) logIn(ctx context.Context, at *node, timeout time.Duration, sin
 	return loginTimedOut()
 }
 
-func loginTimedOut() error { return noAnswer("the login timed out", connection.ErrUnsent) }
+func loginTimedOut() error {
+	return noAnswer("the login timed out; it needs a quorum", connection.ErrUnsent)
+}
 
 // runLogin sends a login after a delay, and publishes its result.
 func (c *Client) runLogin(at *node, l *login, delay time.Duration) {

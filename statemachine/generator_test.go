@@ -73,6 +73,16 @@ func (g *generator) job() claimed {
 func (g *generator) maybe() int64      { return int64(g.rng.IntN(2)) * g.lease() }
 func (g *generator) small(n int) int32 { return int32(g.rng.IntN(n)) }
 
+// sometimes returns the value of an optional condition, or more often 0.
+func (g *generator) sometimes(value int64) int64 {
+	if g.rng.IntN(4) == 0 {
+		return value
+	}
+	return 0
+}
+
+func (g *generator) onlyState() logv1.JobState { return logv1.JobState(g.sometimes(g.rng.Int64N(7))) }
+
 // card has several labels: their order on disk is random.
 func (g *generator) card() *logv1.Card {
 	return &logv1.Card{Identity: g.name("worker", 5), Labels: map[string]string{
@@ -217,10 +227,10 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 		c.Body = &logv1.Command_DeleteSchedule{DeleteSchedule: &logv1.DeleteSchedule{Name: g.queue()}}
 	},
 	"pause_schedule": func(g *generator, c *logv1.Command) {
-		c.Body = &logv1.Command_PauseSchedule{PauseSchedule: &logv1.PauseSchedule{Name: g.queue(), Paused: g.chance(), DueMs: 3}}
+		c.Body = &logv1.Command_PauseSchedule{PauseSchedule: &logv1.PauseSchedule{Name: g.queue(), Paused: g.chance(), DueMs: 3, OnlyVersion: g.sometimes(g.token())}}
 	},
 	"run_schedule": func(g *generator, c *logv1.Command) {
-		c.Body = &logv1.Command_RunSchedule{RunSchedule: &logv1.RunSchedule{Name: g.queue()}}
+		c.Body = &logv1.Command_RunSchedule{RunSchedule: &logv1.RunSchedule{Name: g.queue(), OnlyVersion: g.sometimes(g.token())}}
 	},
 	"fire_schedule": func(g *generator, c *logv1.Command) {
 		due := 1 + int64(g.small(5))
@@ -277,7 +287,8 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 		c.Body = &logv1.Command_CancelCampaign{CancelCampaign: &logv1.CancelCampaign{Name: g.vote(), Ticket: g.token()}}
 	},
 	"hand_over": func(g *generator, c *logv1.Command) {
-		c.Body = &logv1.Command_HandOver{HandOver: &logv1.HandOver{Name: g.vote(), Reason: "upgrade", Actor: "me"}}
+		name := g.vote()
+		c.Body = &logv1.Command_HandOver{HandOver: &logv1.HandOver{Name: name, Reason: "upgrade", Actor: "me", Term: g.sometimes(g.hold(name))}}
 	},
 	"enqueue": func(g *generator, c *logv1.Command) { c.Body = &logv1.Command_Enqueue{Enqueue: g.enqueue()} },
 	"claim_jobs": func(g *generator, c *logv1.Command) {
@@ -309,7 +320,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	},
 	"kick_selected_jobs": func(g *generator, c *logv1.Command) {
 		job := g.job()
-		kick := &logv1.KickSelectedJobs{Queue: job.queue, JobIds: []uint64{job.id, job.id + 1}}
+		kick := &logv1.KickSelectedJobs{Queue: job.queue, JobIds: []uint64{job.id, job.id + 1}, OnlyState: g.onlyState()}
 		if g.rng.IntN(2) == 0 {
 			kick = &logv1.KickSelectedJobs{Queue: g.queue(), State: logv1.JobState(g.rng.IntN(7)), Limit: 2}
 		}
@@ -317,11 +328,11 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	},
 	"cancel_jobs": func(g *generator, c *logv1.Command) {
 		job := g.job()
-		c.Body = &logv1.Command_CancelJobs{CancelJobs: &logv1.CancelJobs{Queue: job.queue, JobIds: []uint64{job.id + 1, job.id + 2}}}
+		c.Body = &logv1.Command_CancelJobs{CancelJobs: &logv1.CancelJobs{Queue: job.queue, JobIds: []uint64{job.id + 1, job.id + 2}, OnlyState: g.onlyState()}}
 	},
 	"purge_queue": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_PurgeQueue{PurgeQueue: &logv1.PurgeQueue{
-			Queue: g.queue(), State: logv1.JobState(g.rng.IntN(7)), Cursor: g.jobCursor()}}
+			Queue: g.queue(), State: logv1.JobState(g.rng.IntN(7)), Cursor: g.jobCursor(), LastJobId: uint64(g.sometimes(int64(g.job().id)))}}
 	},
 	"delete_queue": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_DeleteQueue{DeleteQueue: &logv1.DeleteQueue{Queue: g.queue(), Cursor: g.jobCursor()}}
@@ -337,7 +348,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	},
 	"update_instance": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{
-			Service: g.name("s", 2), Id: g.name("i", 3), LeaseId: g.maybe(),
+			Service: g.name("s", 2), Id: g.name("i", 3), LeaseId: g.maybe(), CreateRevision: g.sometimes(g.token()),
 			Metadata: map[string]string{"a": "", "d": "4", "e": "5"}}}
 	},
 	"deregister_instance": func(g *generator, c *logv1.Command) {

@@ -80,6 +80,12 @@ test("the page survives its leader, and says when the quorum or its node is gone
   await page.reload();
   await page.getByRole("link", { name: /^Members/ }).click();
   await until(async () => (await page.getByText("Unreachable").count()) === 2);
+  const newcomer = await open(t, { origin: own.url, failures: /status of (401|50[234])|ERR_/ });
+  await newcomer.visit("default");
+  await newcomer.getByLabel("User", { exact: true }).fill("root");
+  await newcomer.getByLabel("Password", { exact: true }).fill(site.password);
+  await newcomer.keyboard.press("Enter");
+  await newcomer.sees("A login needs a quorum", "body");
 
   process.kill(own.pid, "SIGKILL");
   await page.sees(`Disconnected from ${own.name}`);

@@ -35,14 +35,16 @@ type Explainer struct {
 	name    string
 	out     *conclavev1.ExplainResponse
 	queries int
-	// path has the sessions whose waits are being followed.
-	path map[int64]bool
+	// path has the sessions whose waits are being followed. A cycle cannot include those before
+	// cycleFrom, because they wait for a semaphore that has other holders.
+	path      []int64
+	cycleFrom int
 }
 
 // Explain answers a valid request. The caller checks the reader's error.
 func (e *Explainer) Explain(req *conclavev1.ExplainRequest) (*conclavev1.ExplainResponse, error) {
 	// The response may be kept, and the request of a pipeline shares the memory of others.
-	e.name, e.path, e.out = strings.Clone(req.GetName()), make(map[int64]bool), &conclavev1.ExplainResponse{ReadAt: timestamppb.New(e.Now)}
+	e.name, e.out = strings.Clone(req.GetName()), &conclavev1.ExplainResponse{ReadAt: timestamppb.New(e.Now)}
 	if req.GetPart() != "" {
 		return e.out, e.part(req.GetKind(), strings.Clone(req.GetPart()))
 	}

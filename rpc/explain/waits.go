@@ -25,6 +25,11 @@ func (e *Explainer) mutex() {
 	e.holders(0, m)
 	for _, w := range m.GetWaiters() {
 		e.say(1, "{} has been waiting since {}, at position {}", w.GetCard(), began(w.GetCard()), w.GetPosition())
+		for _, part := range w.GetParts() {
+			if part.GetName() != e.name {
+				e.say(2, "it also needs mutex {}", translate.ResourceRef(logv1.Thing_THING_MUTEX, part.GetName()))
+			}
+		}
 	}
 	if m.GetHold() != nil {
 		e.say(0, "to force its release: {}", sentence.Command("mutex break", "--reason TEXT", e.name))
@@ -57,6 +62,10 @@ func (e *Explainer) holders(depth int, m *queryv1.MutexInfo) {
 	if len(holds) == 0 && m.GetHold() != nil {
 		holds = append(holds, m.GetHold())
 	}
+	if m.GetAnyOf() > 1 {
+		defer func(before int) { e.cycleFrom = before }(e.cycleFrom)
+		e.cycleFrom = len(e.path)
+	}
 	for _, hold := range holds {
 		e.say(depth, "mutex {} is held by {} since {}, and expires in {} unless renewed",
 			ref, hold.GetCard(), began(hold.GetCard()), sentence.Millis(max(0, hold.GetExpiresInMs())))
@@ -86,12 +95,16 @@ func (e *Explainer) session(leaseID int64) *queryv1.ListPossessionsResult {
 // waits describes the resources that a session waits for, and their holders. A nested command waits
 // with its own session; mutexes lists those waits.
 func (e *Explainer) waits(depth int, leaseID int64, card *logv1.Card, mutexes []string) {
-	if e.path[leaseID] {
+	switch i := slices.Index(e.path, leaseID); {
+	case i >= e.cycleFrom && i < len(e.path)-1: // a session that waits for itself may have several tasks
 		e.say(depth, "{} is listed above: this is a wait-for cycle", card)
 		return
+	case i >= 0:
+		e.say(depth, "{} is listed above", card)
+		return
 	}
-	e.path[leaseID] = true
-	defer delete(e.path, leaseID)
+	e.path = append(e.path, leaseID)
+	defer func() { e.path = e.path[:len(e.path)-1] }()
 	var targets []target
 	add := func(t target) {
 		if !slices.Contains(targets, t) {

@@ -96,7 +96,7 @@ func (f *finder) checkQueue(q *queryv1.QueueStats, readySinceMs int64) {
 		f.add(q.GetReady(), &conclavev1.Finding{
 			Kind: conclavev1.Finding_KIND_NO_WORKER, Resource: ref, Since: translate.Timestamp(readySinceMs),
 			Summary: sentence.New("No worker is taking jobs from {}", ref),
-			Detail:  sentence.New("{} ready, and the next one has waited {}", sentence.Choose(q.GetReady(), "job is", "jobs are"), waited),
+			Detail:  sentence.New("{} ready, and the oldest has waited {}", sentence.Choose(q.GetReady(), "job is", "jobs are"), waited),
 		})
 	}
 }
@@ -134,9 +134,6 @@ func (f *finder) checkVanished(kind conclavev1.ResourceKind) {
 func (f *finder) checkLocks(g *inspect.Graph) {
 	cyclic := make(map[*inspect.Lock]bool)
 	for _, cycle := range inspect.Cycles(g.Locks...) {
-		if slices.ContainsFunc(cycle, func(l *inspect.Lock) bool { return l.GetUsed() > 1 }) {
-			continue // another holder may release its share
-		}
 		first, sinceMs := cycle[0], int64(0)
 		for _, l := range cycle {
 			cyclic[l], sinceMs = true, max(sinceMs, l.WaitedSinceMs, l.GetHold().GetCard().GetSinceMs())

@@ -59,6 +59,7 @@ func mixVersions(t *testing.T, release string, auth bool) {
 		check(first, first)
 		if node == first && !auth {
 			c.client(first).bulkOperations()
+			c.client(first).inspectMixed(now)
 		}
 		if node != last {
 			check(first, last)

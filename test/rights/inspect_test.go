@@ -50,6 +50,30 @@ func TestInspectionShowsOnlyWhatIsReadable(t *testing.T) {
 			t.Errorf("%s %s: want %s and no payroll, got %s", test.call, test.body, test.shown, got)
 		}
 	}
+	if page := s.expect(narrow, "InspectService/ListPossessions", `{"leaseId":"`+alice+`","limit":2}`, "app/q/key"); strings.Contains(page.body, "nextOffset") {
+		t.Errorf("hidden possessions make another page: %s", page.body)
+	}
 	s.must("MutexService/BreakMutex", `{"name":"payroll","reason":"done"}`)
 	<-ended
+}
+
+// etcd's API accepts longer keys than the native one, and negative lease IDs.
+func TestInspectionCoversWhatEtcdClientsStore(t *testing.T) {
+	slow(t)
+	s := newGuarded(t)
+	s.dialEtcd(s.node.EtcdURLs()[0])
+	etcd := func(call, body string) {
+		if a := s.grpc(s.root, "etcdserverpb."+call, body); a.code != "" {
+			t.Fatalf("%s: %s %s", call, a.code, a.body)
+		}
+	}
+	long := encode("b" + strings.Repeat("x", 10_000))
+	etcd("Lease/LeaseGrant", `{"ID":"-5","TTL":"600"}`)
+	for _, key := range []string{encode("a"), long} {
+		etcd("KV/Put", `{"key":"`+key+`","lease":"-5"}`)
+	}
+	next := s.must("InspectService/ListKeys", `{"limit":1}`).text("next")
+	s.expect(s.root, "InspectService/ListKeys", `{"from":"`+next+`"}`, "bxxx")
+	s.expect(s.root, "InspectService/GetKeyHistory", `{"keyBytes":"`+long+`"}`, "bxxx")
+	s.expect(s.root, "InspectService/ListPossessions", `{"leaseId":"-5"}`, "bxxx")
 }

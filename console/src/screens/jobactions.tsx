@@ -107,7 +107,7 @@ export function purge(state: JobState, count: bigint, lastJobId: bigint): Action
   let removed = 0n;
   return {
     title: <>Purge {what} of <Text of={queue} chip /></>,
-    body: `The ${stateName(state)} jobs up to ID ${lastJobId} are removed${state === JobState.CLAIMED ? ", and their workers are told to stop" : ""}. Newer jobs are kept. This cannot be undone.`,
+    body: `The ${stateName(state)} jobs up to ID ${lastJobId} are removed${state === JobState.CLAIMED ? ", and their workers are told to stop" : ""}, also those that become ${stateName(state)} before you confirm. Newer jobs are kept. This cannot be undone.`,
     confirm: `Purge ${what}`,
     destructive: true,
     reason: "optional",

@@ -907,8 +907,13 @@ type ListPossessions struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// How many to skip.
-	Offset        int32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Limit         int32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	Offset int32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Limit  int32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The visible names, by Thing. A type without an entry is all visible. Hidden possessions do not
+	// count for offset and limit.
+	Visible map[int32]*Visible `protobuf:"bytes,4,rep,name=visible,proto3" json:"visible,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The user who asks. In its own session, only keys are hidden.
+	Viewer        uint64 `protobuf:"varint,5,opt,name=viewer,proto3" json:"viewer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -960,6 +965,20 @@ func (x *ListPossessions) GetOffset() int32 {
 func (x *ListPossessions) GetLimit() int32 {
 	if x != nil {
 		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListPossessions) GetVisible() map[int32]*Visible {
+	if x != nil {
+		return x.Visible
+	}
+	return nil
+}
+
+func (x *ListPossessions) GetViewer() uint64 {
+	if x != nil {
+		return x.Viewer
 	}
 	return 0
 }
@@ -1123,7 +1142,7 @@ var File_conclave_query_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/lease.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xa2\x01\n" +
+	"\x1dconclave/query/v1/lease.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xa2\x01\n" +
 	"\bGetLease\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\bR\x04keys\x12.\n" +
@@ -1187,11 +1206,16 @@ const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\x10PossessionCounts\x12\x16\n" +
 	"\x06grants\x18\x01 \x01(\x03R\x06grants\x12\x14\n" +
 	"\x05waits\x18\x02 \x01(\x03R\x05waits\x12\x1c\n" +
-	"\tinstances\x18\x03 \x01(\x03R\tinstances\"Z\n" +
+	"\tinstances\x18\x03 \x01(\x03R\tinstances\"\x95\x02\n" +
 	"\x0fListPossessions\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x05R\x06offset\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\x05R\x05limit\"\xa0\x01\n" +
+	"\x05limit\x18\x03 \x01(\x05R\x05limit\x12I\n" +
+	"\avisible\x18\x04 \x03(\v2/.conclave.query.v1.ListPossessions.VisibleEntryR\avisible\x12\x16\n" +
+	"\x06viewer\x18\x05 \x01(\x04R\x06viewer\x1aV\n" +
+	"\fVisibleEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x05R\x03key\x120\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.conclave.query.v1.VisibleR\x05value:\x028\x01\"\xa0\x01\n" +
 	"\x15ListPossessionsResult\x122\n" +
 	"\x05lease\x18\x01 \x01(\v2\x1c.conclave.query.v1.LeaseInfoR\x05lease\x12?\n" +
 	"\vpossessions\x18\x02 \x03(\v2\x1d.conclave.query.v1.PossessionR\vpossessions\x12\x12\n" +
@@ -1221,7 +1245,7 @@ func file_conclave_query_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_lease_proto_rawDescData
 }
 
-var file_conclave_query_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_conclave_query_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_conclave_query_v1_lease_proto_goTypes = []any{
 	(*GetLease)(nil),              // 0: conclave.query.v1.GetLease
 	(*GetLeaseResult)(nil),        // 1: conclave.query.v1.GetLeaseResult
@@ -1239,29 +1263,33 @@ var file_conclave_query_v1_lease_proto_goTypes = []any{
 	(*ListPossessions)(nil),       // 13: conclave.query.v1.ListPossessions
 	(*ListPossessionsResult)(nil), // 14: conclave.query.v1.ListPossessionsResult
 	(*Possession)(nil),            // 15: conclave.query.v1.Possession
-	(v1.Thing)(0),                 // 16: conclave.log.v1.Thing
-	(*v1.Card)(nil),               // 17: conclave.log.v1.Card
+	nil,                           // 16: conclave.query.v1.ListPossessions.VisibleEntry
+	(v1.Thing)(0),                 // 17: conclave.log.v1.Thing
+	(*v1.Card)(nil),               // 18: conclave.log.v1.Card
+	(*Visible)(nil),               // 19: conclave.query.v1.Visible
 }
 var file_conclave_query_v1_lease_proto_depIdxs = []int32{
 	2,  // 0: conclave.query.v1.GetLease.check:type_name -> conclave.query.v1.Grant
 	4,  // 1: conclave.query.v1.GetLeaseResult.lease:type_name -> conclave.query.v1.LeaseInfo
 	3,  // 2: conclave.query.v1.GetLeaseResult.lost:type_name -> conclave.query.v1.LostGrant
 	2,  // 3: conclave.query.v1.GetLeaseResult.grants:type_name -> conclave.query.v1.Grant
-	16, // 4: conclave.query.v1.Grant.thing:type_name -> conclave.log.v1.Thing
+	17, // 4: conclave.query.v1.Grant.thing:type_name -> conclave.log.v1.Thing
 	2,  // 5: conclave.query.v1.LostGrant.grant:type_name -> conclave.query.v1.Grant
-	17, // 6: conclave.query.v1.LeaseInfo.card:type_name -> conclave.log.v1.Card
+	18, // 6: conclave.query.v1.LeaseInfo.card:type_name -> conclave.log.v1.Card
 	12, // 7: conclave.query.v1.LeaseInfo.counts:type_name -> conclave.query.v1.PossessionCounts
 	4,  // 8: conclave.query.v1.ListLeasesResult.leases:type_name -> conclave.query.v1.LeaseInfo
 	11, // 9: conclave.query.v1.ListWaitsResult.waits:type_name -> conclave.query.v1.Wait
-	16, // 10: conclave.query.v1.Wait.thing:type_name -> conclave.log.v1.Thing
-	4,  // 11: conclave.query.v1.ListPossessionsResult.lease:type_name -> conclave.query.v1.LeaseInfo
-	15, // 12: conclave.query.v1.ListPossessionsResult.possessions:type_name -> conclave.query.v1.Possession
-	16, // 13: conclave.query.v1.Possession.thing:type_name -> conclave.log.v1.Thing
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	17, // 10: conclave.query.v1.Wait.thing:type_name -> conclave.log.v1.Thing
+	16, // 11: conclave.query.v1.ListPossessions.visible:type_name -> conclave.query.v1.ListPossessions.VisibleEntry
+	4,  // 12: conclave.query.v1.ListPossessionsResult.lease:type_name -> conclave.query.v1.LeaseInfo
+	15, // 13: conclave.query.v1.ListPossessionsResult.possessions:type_name -> conclave.query.v1.Possession
+	17, // 14: conclave.query.v1.Possession.thing:type_name -> conclave.log.v1.Thing
+	19, // 15: conclave.query.v1.ListPossessions.VisibleEntry.value:type_name -> conclave.query.v1.Visible
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_lease_proto_init() }
@@ -1269,13 +1297,14 @@ func file_conclave_query_v1_lease_proto_init() {
 	if File_conclave_query_v1_lease_proto != nil {
 		return
 	}
+	file_conclave_query_v1_auth_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_lease_proto_rawDesc), len(file_conclave_query_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

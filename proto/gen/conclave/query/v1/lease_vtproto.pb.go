@@ -350,6 +350,22 @@ func (m *ListPossessions) SizeVT() (n int) {
 	if m.Limit != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Limit))
 	}
+	if len(m.Visible) > 0 {
+		for k, v := range m.Visible {
+			_ = k
+			_ = v
+			l = 0
+			if v != nil {
+				l = v.SizeVT()
+			}
+			l += 1 + protohelpers.SizeOfVarint(uint64(l))
+			mapEntrySize := 1 + protohelpers.SizeOfVarint(uint64(k)) + l
+			n += mapEntrySize + 1 + protohelpers.SizeOfVarint(uint64(mapEntrySize))
+		}
+	}
+	if m.Viewer != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Viewer))
+	}
 	n += len(m.unknownFields)
 	return n
 }

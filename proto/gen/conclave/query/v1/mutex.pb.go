@@ -237,7 +237,10 @@ type MutexInfo struct {
 	// How many units they have.
 	Used int64 `protobuf:"varint,8,opt,name=used,proto3" json:"used,omitempty"`
 	// Absent: no limit but that of each request.
-	Limit         *int64 `protobuf:"varint,9,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	Limit *int64 `protobuf:"varint,9,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	// Above 0: the first waiter needs only some units, which any of this many sessions may release.
+	// Only GetWaitGraph, and GetMutex with waiters, set it.
+	AnyOf         int32 `protobuf:"varint,10,opt,name=any_of,json=anyOf,proto3" json:"any_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -331,6 +334,13 @@ func (x *MutexInfo) GetUsed() int64 {
 func (x *MutexInfo) GetLimit() int64 {
 	if x != nil && x.Limit != nil {
 		return *x.Limit
+	}
+	return 0
+}
+
+func (x *MutexInfo) GetAnyOf() int32 {
+	if x != nil {
+		return x.AnyOf
 	}
 	return 0
 }
@@ -964,7 +974,7 @@ const file_conclave_query_v1_mutex_proto_rawDesc = "" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\x03R\bposition\x12)\n" +
 	"\x04card\x18\x04 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12/\n" +
-	"\x05parts\x18\x05 \x03(\v2\x19.conclave.log.v1.LockPartR\x05parts\"\xf8\x02\n" +
+	"\x05parts\x18\x05 \x03(\v2\x19.conclave.log.v1.LockPartR\x05parts\"\x8f\x03\n" +
 	"\tMutexInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\x04hold\x18\x02 \x01(\v2\x1c.conclave.query.v1.MutexHoldR\x04hold\x128\n" +
@@ -975,7 +985,9 @@ const file_conclave_query_v1_mutex_proto_rawDesc = "" +
 	"last_break\x18\x06 \x01(\v2\x1b.conclave.log.v1.MutexBreakR\tlastBreak\x126\n" +
 	"\asharers\x18\a \x03(\v2\x1c.conclave.query.v1.MutexHoldR\asharers\x12\x12\n" +
 	"\x04used\x18\b \x01(\x03R\x04used\x12\x19\n" +
-	"\x05limit\x18\t \x01(\x03H\x00R\x05limit\x88\x01\x01B\b\n" +
+	"\x05limit\x18\t \x01(\x03H\x00R\x05limit\x88\x01\x01\x12\x15\n" +
+	"\x06any_of\x18\n" +
+	" \x01(\x05R\x05anyOfB\b\n" +
 	"\x06_limit\"8\n" +
 	"\bGetMutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +

@@ -156,6 +156,9 @@ func (m *MutexInfo) SizeVT() (n int) {
 	if m.Limit != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.Limit))
 	}
+	if m.AnyOf != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.AnyOf))
+	}
 	n += len(m.unknownFields)
 	return n
 }
