@@ -1,10 +1,12 @@
 package monitoring
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -97,16 +99,27 @@ func TestNodeAlerts(t *testing.T) {
 	p.fires("ConclaveMemoryLow")
 	p.fires("ConclaveNoMemory")
 
-	for range 160 {
-		if conn, err := tls.Dial("tcp", strings.TrimPrefix(n.URL(profile.ClientPort), "https://"), c.TLS()); err == nil {
-			t.Cleanup(func() { _ = conn.Close() })
-		}
-	}
+	exhaustConnections(t, c, n)
 	p.fires("ConclaveConnectionsRejected")
 
 	c.Nodes[1].Flags = []string{"--quota-backend-bytes=1048576"}
 	must(t, c.Nodes[1].Restart())
 	p.fires("ConclaveNoSpace", `member="n2"`)
+}
+
+// exhaustConnections opens connections until a node rejects one, and then closes them, so that the
+// scraper can reconnect. Each makes a request, because the node closes a silent one after a few seconds.
+func exhaustConnections(t *testing.T, c *profile.Cluster, n *profile.Node) {
+	for range 300 {
+		conn := result(tls.Dial("tcp", strings.TrimPrefix(n.URL(profile.ClientPort), "https://"), c.TLS()))(t)
+		defer conn.Close()
+		must(t, conn.SetDeadline(time.Now().Add(launch.Patience)))
+		result(io.WriteString(conn, "GET /version HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"))(t)
+		if status := result(bufio.NewReader(conn).ReadString('\n'))(t); strings.Contains(status, "503") {
+			return
+		}
+	}
+	t.Fatalf("%s has rejected no connection", n.Name)
 }
 
 // shortenCertificates replaces the CA's certificate, and that of a node, by ones that expire in a week.
