@@ -69,7 +69,12 @@ type attempts struct {
 	last    *Error    // its error
 	unknown bool      // whether an attempt may have taken effect
 	resent  bool      // whether one before the latest may have
+	// queued is set if a node ended a wait that may still have its position in the wait queue.
+	queued bool
 }
+
+// inDoubt reports whether the request may have taken effect, or may still be granted.
+func (a *attempts) inDoubt() bool { return a.unknown || a.queued }
 
 // ended returns the error to stop with, or nil if another attempt should be made.
 func (a *attempts) ended(ctx context.Context) error {
@@ -79,7 +84,7 @@ func (a *attempts) ended(ctx context.Context) error {
 	case a.client.ctx.Err() != nil:
 		return context.Cause(a.client.ctx)
 	}
-	a.began, a.resent = time.Now(), a.unknown
+	a.began, a.resent = time.Now(), a.inDoubt()
 	return nil
 }
 
@@ -111,7 +116,7 @@ func (a *attempts) silence() time.Duration {
 func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	e := fromWire(err).from(at)
 	full := e.Reason == reasonNoSpace
-	if !e.retryable() && !(full && a.unknown) { // an earlier attempt may have taken effect
+	if !e.retryable() && !(full && a.inDoubt()) { // an earlier attempt may have taken effect
 		a.client.answered()
 		if a.unknown && !a.waits && isReason(e, reasonUnauthenticated, reasonPermissionDenied) {
 			// The node rejected the retry without looking up the outcome of the earlier attempt.
