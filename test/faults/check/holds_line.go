@@ -95,7 +95,7 @@ func (h *holds) holder(i int, lock history.Lock) {
 	}
 	switch ask := &h.book.records[q]; {
 	case ask.Outcome == history.Refused:
-		h.violation([]int{i, q}, "a request that was refused has %q", lock.Name)
+		h.violation([]int{i, q}, "a request that was refused has %q; the reason was %s", lock.Name, ask.Reason)
 	case ask.Outcome == history.OK && lock.Token < ask.Locks[0].Token:
 		h.violation([]int{i, q}, "a request had %q before all that it was for", lock.Name)
 	}
