@@ -44,8 +44,15 @@ func Once(tx Tx, cmd *logv1.Command, apply func() *logv1.Result) *logv1.Result {
 	if late != nil { // not kept: the request is not decided
 		result = &logv1.Result{Refusal: late, Revision: int64(tx.Revision())}
 	} else {
+		var asked uint32
+		if since(tx, format12) {
+			asked = fingerprintOf(cmd) // before a rule can change the command
+		}
 		result = apply()
-		c.keep(id.GetSequence(), withoutJobs(cmd, result))
+		kept := withoutJobs(cmd, result)
+		kept.Fingerprint = asked
+		c.keep(id.GetSequence(), kept)
+		kept.Fingerprint = 0
 	}
 	c.save()
 	return result

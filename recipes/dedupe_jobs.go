@@ -39,7 +39,11 @@ func replay(r Reader, cmd *logv1.Command, stored []byte) *logv1.Result {
 		return refusedResult(r, logv1.Reason_REASON_INVALID_ARGUMENT,
 			"this request id was used for a request of another kind; number new requests upwards")
 	}
-	result.Replayed = true
+	if result.Fingerprint != 0 && result.Fingerprint != fingerprintOf(cmd) {
+		return refusedResult(r, logv1.Reason_REASON_INVALID_ARGUMENT,
+			"this request ID was used for a different request; use a new sequence for each request")
+	}
+	result.Replayed, result.Fingerprint = true, 0
 	eachClaim(cmd, result, func(queue string, claim *logv1.ClaimJobsResult) {
 		current := claim.Jobs[:0]
 		for _, job := range claim.GetJobs() {

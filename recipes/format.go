@@ -7,6 +7,7 @@ const (
 	format8  = 8
 	format9  = 9
 	format11 = 11
+	format12 = 12
 )
 
 // Versioned is a Tx that knows the command format of its batch. Any other Tx gets the rules of the

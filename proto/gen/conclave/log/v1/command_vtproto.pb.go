@@ -5,6 +5,7 @@
 package logv1
 
 import (
+	binary "encoding/binary"
 	fmt "fmt"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	proto "google.golang.org/protobuf/proto"
@@ -867,6 +868,7 @@ func (m *Result) CloneVT() *Result {
 	r.Revision = m.Revision
 	r.Index = m.Index
 	r.Replayed = m.Replayed
+	r.Fingerprint = m.Fingerprint
 	if m.Body != nil {
 		r.Body = m.Body.(interface{ CloneVT() isResult_Body }).CloneVT()
 	}
@@ -3963,6 +3965,9 @@ func (this *Result) EqualVT(that *Result) bool {
 		return false
 	}
 	if this.Replayed != that.Replayed {
+		return false
+	}
+	if this.Fingerprint != that.Fingerprint {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -8173,6 +8178,12 @@ func (m *Result) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		}
 		i -= size
 	}
+	if m.Fingerprint != 0 {
+		i -= 4
+		binary.LittleEndian.PutUint32(dAtA[i:], uint32(m.Fingerprint))
+		i--
+		dAtA[i] = 0x2d
+	}
 	if m.Replayed {
 		i--
 		if m.Replayed {
@@ -11153,6 +11164,9 @@ func (m *Result) SizeVT() (n int) {
 	}
 	if m.Replayed {
 		n += 2
+	}
+	if m.Fingerprint != 0 {
+		n += 5
 	}
 	if vtmsg, ok := m.Body.(interface{ SizeVT() int }); ok {
 		n += vtmsg.SizeVT()
@@ -16310,6 +16324,16 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Replayed = bool(v != 0)
+		case 5:
+			if wireType != 5 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Fingerprint", wireType)
+			}
+			m.Fingerprint = 0
+			if (iNdEx + 4) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Fingerprint = uint32(binary.LittleEndian.Uint32(dAtA[iNdEx:]))
+			iNdEx += 4
 		case 10:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Put", wireType)
@@ -24008,6 +24032,16 @@ func (m *Result) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Replayed = bool(v != 0)
+		case 5:
+			if wireType != 5 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Fingerprint", wireType)
+			}
+			m.Fingerprint = 0
+			if (iNdEx + 4) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Fingerprint = uint32(binary.LittleEndian.Uint32(dAtA[iNdEx:]))
+			iNdEx += 4
 		case 10:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Put", wireType)
