@@ -70,7 +70,7 @@ func (b browsers) cross(next http.Handler) http.Handler {
 		AllowedOrigins: b.origins,
 		AllowedMethods: []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete},
 		AllowedHeaders: []string{"*"},
-		ExposedHeaders: []string{"Grpc-Status", "Grpc-Message", "Grpc-Status-Details-Bin"},
+		ExposedHeaders: []string{"Grpc-Status", "Grpc-Message", "Grpc-Status-Details-Bin", "Retry-After", leaderHeader},
 	})
 	return allowed.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if allowed.OriginAllowed(r) {

@@ -2,6 +2,9 @@ package rpc
 
 import (
 	"context"
+	"strings"
+
+	"connectrpc.com/connect"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -69,7 +72,19 @@ func (s *core) propose(ctx context.Context, req mutation, cmd *logv1.Command) (*
 	cmd.RequestId = translate.RequestID(req.GetRequestId())
 	result, err := s.cluster.Propose(ctx, where.Shard, cmd)
 	result, err = apierror.Decided(ctx, result, err)
+	s.nameLeader(ctx, where.Shard)
 	return result, where, err
+}
+
+// leaderHeader has the client URLs of the leader in the response to a write, if that is another node.
+const leaderHeader = "Conclave-Leader"
+
+func (s *core) nameLeader(ctx context.Context, shard uint64) {
+	if call, unary := connect.CallInfoForHandlerContext(ctx); unary && call.Spec().StreamType == connect.StreamTypeUnary {
+		if urls := s.cluster.LeaderURLs(shard); len(urls) > 0 {
+			call.ResponseHeader().Set(leaderHeader, strings.Join(urls, ","))
+		}
+	}
 }
 
 // query queries the request's namespace. It returns an error if the query is refused.

@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/pipeline"
 	"github.com/conclavehq/conclave/rpc/translate"
@@ -29,6 +30,19 @@ type change[Res any] struct {
 	// response once it is granted.
 	ticket  func(*logv1.Result) int64
 	granted func(*logv1.Result, *queryv1.TicketEvent) *Res
+	// allowEmpty makes the timeout of a wait an empty response.
+	allowEmpty bool
+}
+
+// waited returns the outcome of a call whose wait has ended.
+func (c change[Res]) waited(result *logv1.Result, grant *queryv1.TicketEvent, err error) (*Res, error) {
+	switch {
+	case err == nil:
+		return c.granted(result, grant), nil
+	case c.allowEmpty && apierror.From(err).Info.GetReason() == conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT:
+		return new(Res), nil
+	}
+	return nil, err
 }
 
 // mutate proposes one change and, if it has to wait in line, waits.
@@ -54,10 +68,7 @@ func mutate[Req, Res any](ctx context.Context, s *core, req *Req, plan func(*Req
 		return c.respond(result), nil
 	}
 	grant, err := s.await(ctx, where, c.command, ticket, result.GetIndex())
-	if err != nil {
-		return nil, err
-	}
-	return c.granted(result, grant), nil
+	return c.waited(result, grant, err)
 }
 
 // question is a read in two halves, like change.
@@ -128,8 +139,12 @@ func (c change[Res]) Response(result *logv1.Result) proto.Message {
 	return any(c.respond(result)).(proto.Message)
 }
 
-func (c change[Res]) Granted(result *logv1.Result, end *queryv1.TicketEvent) proto.Message {
-	return any(c.granted(result, end)).(proto.Message)
+func (c change[Res]) Waited(result *logv1.Result, end *queryv1.TicketEvent, err error) (proto.Message, error) {
+	res, err := c.waited(result, end, err)
+	if err != nil {
+		return nil, err
+	}
+	return any(res).(proto.Message), nil
 }
 
 func (q question[Res]) Namespace() string { return q.namespace }

@@ -41,9 +41,7 @@ func changing[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], p
 			return plan(req)
 		}},
 		handler: func(s *core, options ...connect.HandlerOption) http.Handler {
-			return connect.NewUnaryHandlerSimple(of.Path, func(ctx context.Context, req *Req) (*Res, error) {
-				return mutate(ctx, s, req, plan)
-			}, options...)
+			return unary(of.Path, func(ctx context.Context, req *Req) (*Res, error) { return mutate(ctx, s, req, plan) }, options)
 		},
 	}
 }
@@ -66,9 +64,7 @@ func asking[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], pla
 			return plan(req)
 		}},
 		handler: func(s *core, options ...connect.HandlerOption) http.Handler {
-			return connect.NewUnaryHandlerSimple(of.Path, func(ctx context.Context, req *Req) (*Res, error) {
-				return inquire(ctx, s, req, plan)
-			}, options...)
+			return unary(of.Path, func(ctx context.Context, req *Req) (*Res, error) { return inquire(ctx, s, req, plan) }, options)
 		},
 	}
 }
@@ -94,7 +90,7 @@ func calling[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], ha
 			return any(res).(proto.Message), nil
 		}},
 		handler: func(_ *core, options ...connect.HandlerOption) http.Handler {
-			return connect.NewUnaryHandlerSimple(of.Path, handle, options...)
+			return unary(of.Path, handle, options)
 		},
 	}
 }

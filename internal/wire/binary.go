@@ -35,7 +35,11 @@ func (Binary) MarshalAppend(dst []byte, message any) ([]byte, error) {
 func (Binary) MarshalStable(message any) ([]byte, error) { return Codec{}.MarshalStable(message) }
 
 // Unmarshal decodes a message.
-func (Binary) Unmarshal(data []byte, message any) error {
+func (c Binary) Unmarshal(data []byte, message any) error {
+	if r, ok := message.(receiver); ok {
+		r.fail(c.Unmarshal(data, r.Message()))
+		return nil
+	}
 	m, ok := message.(proto.Message)
 	if !ok {
 		return errNoMessage

@@ -44,6 +44,10 @@ func (c JSON) MarshalAppend(dst []byte, message any) ([]byte, error) {
 
 // Unmarshal decodes a message.
 func (c JSON) Unmarshal(data []byte, message any) error {
+	if r, ok := message.(receiver); ok {
+		r.fail(c.Unmarshal(data, r.Message()))
+		return nil
+	}
 	m, ok := message.(proto.Message)
 	if !ok {
 		return errNoMessage

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -68,6 +69,9 @@ func Connect(err error) *connect.Error {
 	out := connect.NewError(f.Code, errors.New(f.Message))
 	if detail, err := connect.NewErrorDetail(f.Info); err == nil {
 		out.AddDetail(detail)
+	}
+	if after := f.Info.GetRetryAfter().AsDuration(); after > 0 {
+		out.Meta().Set("Retry-After", strconv.FormatInt(int64((after-1)/time.Second)+1, 10))
 	}
 	return out
 }

@@ -55,8 +55,11 @@ func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			e.Answered(procedure, began, codeName(err))
 		}()
 		size := 0
-		if message, ok := req.Any().(proto.Message); ok {
+		switch message := req.Any().(type) {
+		case proto.Message:
 			size = proto.Size(message)
+		case interface{ Message() proto.Message }: // a wire.Received
+			size = proto.Size(message.Message())
 		}
 		calls := cmp.Or(e.separate[procedure], e.unary)
 		if !calls.Reserve(1, size) {

@@ -300,7 +300,7 @@ type ErrorInfo struct {
 	Token      int64                  `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	Holder     *Card                  `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`
 	RetryAfter *durationpb.Duration   `protobuf:"bytes,5,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
-	// The leading node, if calling it helps.
+	// Not set. The response header Conclave-Leader names the leader.
 	Leader string `protobuf:"bytes,6,opt,name=leader,proto3" json:"leader,omitempty"`
 	// Each holds what the one before waits for. The first is the caller.
 	Circle []*Blocked `protobuf:"bytes,7,rep,name=circle,proto3" json:"circle,omitempty"`

@@ -316,7 +316,10 @@ type ClaimJobsRequest struct {
 	Card        *Card                `protobuf:"bytes,9,opt,name=card,proto3" json:"card,omitempty"`
 	// The worker calls ExtendClaim for each job that is marked as unconfirmed before it
 	// starts that job. A job that never reaches the worker then keeps its attempt.
-	Confirms      bool `protobuf:"varint,10,opt,name=confirms,proto3" json:"confirms,omitempty"`
+	Confirms bool `protobuf:"varint,10,opt,name=confirms,proto3" json:"confirms,omitempty"`
+	// Respond without jobs when wait is over, instead of with WAIT_TIMEOUT, which proxies count as a
+	// failure.
+	AllowEmpty    bool `protobuf:"varint,11,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +420,13 @@ func (x *ClaimJobsRequest) GetCard() *Card {
 func (x *ClaimJobsRequest) GetConfirms() bool {
 	if x != nil {
 		return x.Confirms
+	}
+	return false
+}
+
+func (x *ClaimJobsRequest) GetAllowEmpty() bool {
+	if x != nil {
+		return x.AllowEmpty
 	}
 	return false
 }
@@ -2450,7 +2460,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x0fEnqueueResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x1c\n" +
-	"\tduplicate\x18\x03 \x01(\bR\tduplicate\"\xf7\x02\n" +
+	"\tduplicate\x18\x03 \x01(\bR\tduplicate\"\x98\x03\n" +
 	"\x10ClaimJobsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2463,7 +2473,9 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\fwait_forever\x18\b \x01(\bR\vwaitForever\x12%\n" +
 	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\x12\x1a\n" +
 	"\bconfirms\x18\n" +
-	" \x01(\bR\bconfirms\"\\\n" +
+	" \x01(\bR\bconfirms\x12\x1f\n" +
+	"\vallow_empty\x18\v \x01(\bR\n" +
+	"allowEmpty\"\\\n" +
 	"\x11ClaimJobsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12+\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x17.conclave.v1.ClaimedJobR\x04jobs\"\xe2\x03\n" +
