@@ -119,6 +119,20 @@ func (p *Profile) ServerFlags(node string, hosts ...string) ([]string, error) {
 	}, nil
 }
 
+// ProxyTLS returns the TLS configuration of a server on loopback that clients trust like a node. It
+// requires a client certificate.
+func (p *Profile) ProxyTLS() (*tls.Config, error) {
+	pair, err := p.sign(authority.Node("proxy", []string{"127.0.0.1"}, validity))
+	if err != nil {
+		return nil, err
+	}
+	ca, _ := p.files("ca")
+	pem, err := os.ReadFile(ca)
+	cfg := &tls.Config{Certificates: []tls.Certificate{pair.TLS()}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool()}
+	cfg.ClientCAs.AppendCertsFromPEM(pem)
+	return cfg, err
+}
+
 // ClientFiles returns the paths of the PEM files that a client needs.
 func (p *Profile) ClientFiles() (ca, cert, key string) {
 	ca, _ = p.files("ca")

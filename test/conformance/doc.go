@@ -1,0 +1,2 @@
+// Package conformance tests client libraries against docs/client-protocol.md. See README.md.
+package conformance

@@ -1,0 +1,140 @@
+package conformance
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os/exec"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+// fields are those of a request to a driver.
+type fields map[string]any
+
+// message is a driver's response or event.
+type message struct {
+	ID                    int
+	Event, Error, Message string
+	Key, Value            string
+	Token, Revision, Job  int64
+	Attempt               int
+	Held                  bool
+	IDs                   []string
+
+	arrived time.Time
+}
+
+// driver is a running driver. It is safe for concurrent use.
+type driver struct {
+	cmd    *exec.Cmd
+	exited chan struct{}
+
+	writing sync.Mutex
+	input   io.WriteCloser
+
+	mu       sync.Mutex // protects the fields below
+	lastID   int
+	messages map[int][]message
+	changed  chan struct{} // closed at the next message
+	log      bytes.Buffer
+}
+
+// startDriver starts a driver that ends with the test.
+func startDriver(t *testing.T, start command, env []string) *driver {
+	t.Helper()
+	d := &driver{cmd: start(), exited: make(chan struct{}), messages: make(map[int][]message), changed: make(chan struct{})}
+	d.cmd.Env, d.cmd.Stderr, d.cmd.WaitDelay = env, d, time.Second
+	output, err := d.cmd.StdoutPipe()
+	must(t, err)
+	d.input, err = d.cmd.StdinPipe()
+	must(t, err)
+	must(t, d.cmd.Start())
+	go func() {
+		defer close(d.exited)
+		lines := bufio.NewScanner(output)
+		for lines.Buffer(nil, 4<<20); lines.Scan(); {
+			d.receive(lines.Bytes())
+		}
+		d.note("exit", fmt.Append(nil, d.cmd.Wait()))
+	}()
+	t.Cleanup(func() {
+		_ = d.cmd.Process.Kill() // it may have exited
+		<-d.exited
+	})
+	return d
+}
+
+// Write takes the driver's standard error.
+func (d *driver) Write(b []byte) (int, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.log.Write(b)
+}
+
+func (d *driver) note(what string, line []byte) {
+	fmt.Fprintf(d, "%s %s %.300s\n", time.Now().Format("05.000"), what, line)
+}
+
+// transcript returns the end of the conversation.
+func (d *driver) transcript() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.log.String()[max(0, d.log.Len()-6000):]
+}
+
+func (d *driver) receive(line []byte) {
+	m := message{arrived: time.Now()}
+	if d.note("out", line); json.Unmarshal(line, &m) != nil {
+		d.note("invalid", line)
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.messages[m.ID] = append(d.messages[m.ID], m)
+	close(d.changed)
+	d.changed = make(chan struct{})
+}
+
+// send starts a request, and returns its ID.
+func (d *driver) send(op string, with fields) (int, error) {
+	d.mu.Lock()
+	d.lastID++
+	request := fields{"id": d.lastID, "op": op}
+	d.mu.Unlock()
+	for name, value := range with {
+		switch request[name] = value; value := value.(type) {
+		case time.Duration:
+			request[name] = value.Milliseconds()
+		case *operation:
+			request[name] = value.id
+		}
+	}
+	line, err := json.Marshal(request)
+	if err != nil {
+		return 0, err
+	}
+	d.note("in ", line)
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	_, err = d.input.Write(append(line, '\n'))
+	return request["id"].(int), err
+}
+
+// take removes a request's next event of a kind, or with "" its response. If there is none, it returns a
+// channel that is closed at the next message.
+func (d *driver) take(id int, event string) (message, <-chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	i := slices.IndexFunc(d.messages[id], func(m message) bool { return m.Event == event })
+	if i < 0 {
+		return message{}, d.changed
+	}
+	m := d.messages[id][i]
+	d.messages[id] = slices.Delete(d.messages[id], i, i+1)
+	return m, nil
+}

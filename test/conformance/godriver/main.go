@@ -1,0 +1,93 @@
+// Command godriver is the conformance suite's driver for the Go SDK. See ../README.md.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"log"
+	"os"
+	"strings"
+	"sync"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+type request struct {
+	ID, Of, Session, Inside, Guard int
+	Op, Name, Key, Value           string
+	Shared                         bool
+	Slots, Concurrency             int
+	Revision                       conclave.Revision
+	Job                            conclave.JobID
+	TTL                            int64 `json:"ttl_ms"`
+	Timeout                        int64 `json:"timeout_ms"`
+	Claim                          int64 `json:"claim_ms"`
+	Grace                          int64 `json:"grace_ms"`
+}
+
+type fields map[string]any
+
+// operation is a request, and what later ones use of it.
+type operation struct {
+	request
+	ctx     context.Context
+	cancel  context.CancelFunc
+	session *conclave.Session
+	hold    *conclave.Hold
+	release func() error
+	// handlers has a channel for the outcome of each running job.
+	handlers sync.Map
+}
+
+var (
+	client     *conclave.Client
+	operations sync.Map
+	writing    sync.Mutex
+)
+
+func earlier(id int) *operation {
+	o, _ := operations.Load(id)
+	return o.(*operation)
+}
+
+func (o *operation) emit(out fields, err error) {
+	if out == nil {
+		out = fields{}
+	}
+	if out["id"] = o.ID; err != nil {
+		out["error"], out["message"] = "CANCELED", err.Error()
+		if e, ok := errors.AsType[*conclave.Error](err); ok && (o.ctx.Err() == nil || out["event"] != nil) {
+			out["error"] = e.Reason
+		}
+	}
+	writing.Lock()
+	defer writing.Unlock()
+	if err := json.NewEncoder(os.Stdout).Encode(out); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func main() {
+	// The proxy needs to see each call.
+	opts := []conclave.Option{conclave.WithNamespace(os.Getenv("CONCLAVE_NAMESPACE")), conclave.WithoutPipeline()}
+	if user := os.Getenv("CONCLAVE_USER"); user != "" {
+		opts = append(opts, conclave.WithUser(user, os.Getenv("CONCLAVE_PASSWORD")),
+			conclave.WithTLSFiles(os.Getenv("CONCLAVE_CACERT"), os.Getenv("CONCLAVE_CERT"), os.Getenv("CONCLAVE_KEY")))
+	}
+	var err error
+	if client, err = conclave.Dial(context.Background(), strings.Split(os.Getenv("CONCLAVE_ENDPOINTS"), ","), opts...); err != nil {
+		log.Fatal(err)
+	}
+	lines := bufio.NewScanner(os.Stdin)
+	for lines.Buffer(nil, 4<<20); lines.Scan(); {
+		o := &operation{}
+		if err := json.Unmarshal(lines.Bytes(), &o.request); err != nil {
+			log.Fatal(err)
+		}
+		o.ctx, o.cancel = context.WithCancel(context.Background())
+		operations.Store(o.ID, o)
+		go func() { o.emit(o.run()) }()
+	}
+}

@@ -1,0 +1,234 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+
+func (o *operation) run() (fields, error) {
+	switch o.Op {
+	case "put":
+		if o.Guard != 0 {
+			res, err := client.Txn().If(earlier(o.Guard).hold.Guard()).Then(conclave.OpPut(o.Key, o.Value)).Commit(o.ctx)
+			if err != nil {
+				return nil, err
+			}
+			return fields{"revision": res.Revision}, nil
+		}
+		revision, err := client.Put(o.ctx, o.Key, o.Value)
+		return fields{"revision": revision}, err
+	case "add":
+		ctx := o.ctx
+		if o.Timeout > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, millis(o.Timeout))
+			defer cancel()
+		}
+		_, err := client.Counter(o.Name).Add(ctx, 1)
+		return nil, err
+	case "enqueue":
+		id, err := client.Queue(o.Name).Enqueue(o.ctx, []byte(o.Value))
+		return fields{"job": id}, err
+	case "session":
+		return nil, o.openSession()
+	case "lock":
+		return o.lock()
+	case "stall":
+		if err := stall(); err != nil {
+			return nil, err
+		}
+		fallthrough
+	case "check":
+		return fields{"held": earlier(o.Of).hold.Held()}, nil
+	case "release":
+		return nil, earlier(o.Of).release()
+	case "cancel":
+		earlier(o.Of).cancel()
+		return nil, nil
+	case "lead":
+		return nil, client.WithSession(o.ctx, o.lead, o.sessionOptions()...)
+	case "work":
+		return nil, client.WithSession(o.ctx, func(ctx context.Context, s *conclave.Session) error {
+			return s.Worker(o.Name, conclave.WithClaimFor(millis(o.Claim))).Work(ctx, o.Concurrency, o.handle, conclave.FinishWithin(millis(o.Grace)))
+		}, o.sessionOptions()...)
+	case "finish":
+		if outcome, running := earlier(o.Of).handlers.LoadAndDelete(o.Job); running {
+			outcome.(chan string) <- o.Value
+		}
+		return nil, nil
+	case "register":
+		return nil, o.register()
+	case "watch":
+		return nil, o.watch()
+	case "discover":
+		return nil, o.discover()
+	}
+	return nil, fmt.Errorf("unknown op %q", o.Op)
+}
+
+// stall stops the process, and returns once it has continued.
+func stall() error {
+	began := time.Now()
+	if err := syscall.Kill(os.Getpid(), syscall.SIGSTOP); err != nil {
+		return err
+	}
+	for time.Since(began) < time.Second { // another thread may receive the signal
+	}
+	return nil
+}
+
+func (o *operation) sessionOptions() []conclave.SessionOption {
+	if o.TTL == 0 {
+		return nil
+	}
+	return []conclave.SessionOption{conclave.WithTTL(millis(o.TTL))}
+}
+
+// reportLoss sends an event when a context ends, unless the driver has ended it.
+func (o *operation) reportLoss(ctx context.Context) {
+	context.AfterFunc(ctx, func() {
+		if err := context.Cause(ctx); errors.Is(err, conclave.ErrLost) {
+			o.emit(fields{"event": "lost"}, err)
+		}
+	})
+}
+
+func (o *operation) openSession() (err error) {
+	if o.session, err = client.NewSession(o.ctx, o.sessionOptions()...); err == nil {
+		o.release = func() error { return o.session.Close(o.ctx) }
+		o.reportLoss(o.session.Context())
+	}
+	return err
+}
+
+func (o *operation) lock() (_ fields, err error) {
+	ctx, own := o.ctx, o.Session == 0 && o.Inside == 0
+	switch {
+	case o.Inside != 0:
+		o.session, ctx = earlier(o.Inside).session, earlier(o.Inside).hold.Context()
+	case o.Session != 0:
+		o.session = earlier(o.Session).session
+	default:
+		if o.session, err = client.NewSession(ctx, o.sessionOptions()...); err != nil {
+			return nil, err
+		}
+	}
+	closeOwn := func() {
+		if own {
+			_ = o.session.Close(context.Background()) // it expires otherwise
+		}
+	}
+	var opts []conclave.MutexOption
+	if o.Shared {
+		opts = append(opts, conclave.Shared())
+	}
+	if o.Timeout > 0 {
+		opts = append(opts, conclave.WithWait(millis(o.Timeout)))
+	}
+	mutex := o.session.Mutex(o.Name, opts...)
+	if o.Slots > 0 {
+		mutex = o.session.Semaphore(o.Name, o.Slots, opts...)
+	}
+	if o.hold, err = mutex.Lock(ctx); err != nil {
+		closeOwn()
+		return nil, err
+	}
+	o.release = func() error {
+		defer closeOwn()
+		return o.hold.Unlock(o.ctx)
+	}
+	o.reportLoss(o.hold.Context())
+	return fields{"token": o.hold.Token()}, nil
+}
+
+func (o *operation) lead(ctx context.Context, s *conclave.Session) error {
+	for {
+		err := s.Election(o.Name).Lead(ctx, o.Value, func(ctx context.Context, term *conclave.Term) error {
+			o.emit(fields{"event": "elected", "token": term.Number()}, nil)
+			o.reportLoss(term.Context())
+			<-ctx.Done()
+			return nil
+		})
+		if ctx.Err() != nil || !errors.Is(err, conclave.ErrLost) {
+			return err
+		}
+	}
+}
+
+func (o *operation) handle(ctx context.Context, job *conclave.Job) error {
+	outcome := make(chan string, 1)
+	o.handlers.Store(job.ID, outcome)
+	o.emit(fields{"event": "job", "job": job.ID, "value": string(job.Body), "attempt": job.Attempt}, nil)
+	select {
+	case failure := <-outcome:
+		if failure != "" {
+			return errors.New(failure)
+		}
+		return nil
+	case <-ctx.Done():
+		o.emit(fields{"event": "lost", "job": job.ID}, context.Cause(ctx))
+		return context.Cause(ctx)
+	}
+}
+
+func (o *operation) register() error {
+	registered, ended := make(chan struct{}), make(chan error, 1)
+	announce := sync.OnceFunc(func() { close(registered) })
+	o.release = func() error {
+		o.cancel()
+		return <-ended
+	}
+	go func() {
+		ended <- client.WithSession(o.ctx, func(ctx context.Context, s *conclave.Session) error {
+			_, err := s.Register(ctx, conclave.Instance{Service: o.Name, ID: o.Key, Address: o.Value})
+			if err == nil {
+				announce()
+				<-ctx.Done()
+			}
+			return err
+		}, o.sessionOptions()...)
+	}()
+	select {
+	case <-registered:
+		return nil
+	case err := <-ended:
+		return err
+	}
+}
+
+func (o *operation) watch() error {
+	opts := []conclave.WatchOption{conclave.WithPrefix()}
+	if o.Revision > 0 {
+		opts = append(opts, conclave.FromRevision(o.Revision))
+	}
+	for event, err := range client.Watch(o.ctx, o.Key, opts...) {
+		if err != nil {
+			return err
+		}
+		o.emit(fields{"event": "change", "key": event.KV.Key, "value": event.KV.String(), "revision": event.Revision}, nil)
+	}
+	return nil
+}
+
+func (o *operation) discover() error {
+	for update, err := range client.WatchInstances(o.ctx, o.Name) {
+		if err != nil {
+			return err
+		}
+		ids := []string{}
+		for _, instance := range update.Instances {
+			ids = append(ids, instance.ID)
+		}
+		o.emit(fields{"event": "instances", "ids": ids}, nil)
+	}
+	return nil
+}

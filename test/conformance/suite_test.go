@@ -1,0 +1,84 @@
+package conformance
+
+import (
+	"encoding/json"
+	"flag"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "10") // a default: the cases mostly wait
+	os.Exit(m.Run())
+}
+
+// cases has all cases by name.
+var cases = func() map[string]func(*rig) {
+	all := make(map[string]func(*rig))
+	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, queueCases, streamCases} {
+		maps.Copy(all, group)
+	}
+	return all
+}()
+
+func TestOpen(t *testing.T) { runCases(t, openCluster(t)) }
+
+func TestProduction(t *testing.T) {
+	c, _ := productionCluster(t)
+	runCases(t, c)
+}
+
+func runCases(t *testing.T, c *cluster) {
+	for _, client := range clients {
+		t.Run(client.name, func(t *testing.T) {
+			t.Parallel()
+			start := client.driver(t)
+			for _, name := range slices.Sorted(maps.Keys(cases)) {
+				if name == "Fork" && !client.forks || name == "OneLogin" && c.env == nil {
+					continue
+				}
+				t.Run(name, func(t *testing.T) {
+					t.Parallel()
+					r := newRig(t, c, newNamespace(t, c), start)
+					if failure := r.play(cases[name]); failure != "" {
+						t.Errorf("%s\n%s", failure, r.report())
+					}
+				})
+			}
+		})
+	}
+}
+
+func TestMutants(t *testing.T) {
+	c, _ := productionCluster(t)
+	for _, client := range clients {
+		t.Run(client.name, func(t *testing.T) {
+			var mutants []mutant
+			list, err := os.ReadFile(filepath.Join("mutants", client.name+".json"))
+			must(t, err)
+			must(t, json.Unmarshal(list, &mutants))
+			for _, m := range mutants {
+				t.Run(m.Rule, func(t *testing.T) {
+					if cases[m.Case] == nil {
+						t.Fatalf("there is no case %q", m.Case)
+					}
+					start := client.mutated(t, m) // before any case runs, which a compiler would slow down
+					t.Parallel()
+					r := newRig(t, c, newNamespace(t, c), start)
+					if failure := r.play(func(r *rig) { r.do("put", fields{"key": "alive", "value": ""}) }); failure != "" {
+						t.Fatalf("the mutant does not work at all: %s\n%s", failure, r.report())
+					}
+					r = newRig(t, c, newNamespace(t, c), start)
+					if failure := r.play(cases[m.Case]); failure == "" {
+						t.Errorf("the mutant passes %s\n%s", m.Case, r.report())
+					} else {
+						t.Log(failure)
+					}
+				})
+			}
+		})
+	}
+}
