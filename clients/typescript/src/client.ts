@@ -1,0 +1,170 @@
+import type { DescService } from "@bufbuild/protobuf";
+import { type Client, createClient } from "@connectrpc/connect";
+import { type ClientOptions, resolveConfig } from "./config.js";
+import { Counter } from "./counter.js";
+import { type Instance, listInstances, watchInstances } from "./discovery.js";
+import { Election } from "./election.js";
+import * as keys from "./keys.js";
+import { checkTtl, Leases } from "./lease/leases.js";
+import { inOwnSession, Wait } from "./lease/wait.js";
+import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
+import { Queue, type QueueFormat } from "./queue.js";
+import { type Rate, RateLimit } from "./rate.js";
+import { type RegisterOptions, Registration } from "./registration.js";
+import { type CallOptions, callOptions, Rpc } from "./rpc/rpc.js";
+import { createApiTransport } from "./rpc/transport.js";
+import { Schedule } from "./schedule.js";
+import { Session, type SessionOptions } from "./session.js";
+import { type Transaction, type TransactionResult, txn } from "./txn.js";
+import type { Data } from "./values.js";
+import { type WatchEvent, type WatchOptions, watch } from "./watch.js";
+
+export interface ClientLockOptions extends LockOptions, SessionOptions {}
+
+/** A client for one namespace of a Conclave cluster. It connects on first use; share one per process. */
+export class Conclave implements AsyncDisposable {
+  readonly #rpc: Rpc;
+  readonly #leases: Leases;
+  #closed: Promise<void> | undefined;
+
+  constructor(options: ClientOptions = {}) {
+    const config = resolveConfig(options, process.env);
+    this.#rpc = new Rpc(config);
+    this.#leases = new Leases(this.#rpc, config.identity);
+  }
+
+  /**
+   * Waits for a lock, runs `callback` and releases the lock. Concurrent calls exclude each other, also within
+   * one process. It rejects with a `LostError` if the lock was lost before its release.
+   */
+  withLock<T>(name: string, callback: LockCallback<T>): Promise<T>;
+  withLock<T>(name: string, options: ClientLockOptions, callback: LockCallback<T>): Promise<T>;
+  withLock<T>(name: string, second: ClientLockOptions | LockCallback<T>, third?: LockCallback<T>): Promise<T> {
+    return runLocked(this.#rpc, (options?: ClientLockOptions) => this.lock(name, options), second, third);
+  }
+
+  /** Waits for a lock. The caller must release it, for example with `await using`. */
+  async lock(name: string, options: ClientLockOptions = {}): Promise<Hold> {
+    checkLock(name, options);
+    using wait = new Wait(`lock "${name}"`, options);
+    return await inOwnSession(this.#leases, options.ttlMs, wait, (lease, done) =>
+      takeLock(lease, name, options, wait, done),
+    );
+  }
+
+  /** Takes a lock if it is free. */
+  tryLock(name: string, options: Omit<ClientLockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
+    return unlessHeld(this.lock(name, { ...options, timeoutMs: 0 }));
+  }
+
+  /** Opens a session, for ephemeral keys or for many locks under one lease. */
+  async session(options: SessionOptions & CallOptions = {}): Promise<Session> {
+    return new Session(this.#leases, await this.#leases.open(checkTtl(options.ttlMs), callOptions(options)));
+  }
+
+  /** Returns a key, if it exists. */
+  get(key: string, options: keys.GetOptions = {}): Promise<keys.Entry | undefined> {
+    return keys.get(this.#rpc, key, options);
+  }
+
+  /** Writes a key, and returns the revision. */
+  put(key: string, value: Data, options: keys.PutOptions = {}): Promise<bigint> {
+    return keys.put(this.#rpc, key, value, options);
+  }
+
+  /** Deletes one key or many, and returns how many existed. */
+  delete(key: string, options: keys.DeleteOptions = {}): Promise<number> {
+    return keys.remove(this.#rpc, key, options);
+  }
+
+  /** Yields the keys with a prefix in order. It reads them in pages, all at one revision. */
+  async *range(prefix: string, options: keys.RangeOptions = {}): AsyncGenerator<keys.Entry, void> {
+    for await (const page of keys.pages(this.#rpc, prefix, options)) yield* page.entries;
+  }
+
+  /** Returns the keys with a prefix, and the revision at which they were read. */
+  async list(prefix: string, options: keys.RangeOptions = {}): Promise<keys.Snapshot> {
+    const snapshot: keys.Snapshot = { entries: [], revision: 0n };
+    for await (const { entries, revision } of keys.pages(this.#rpc, prefix, options)) {
+      for (const entry of entries) snapshot.entries.push(entry);
+      snapshot.revision = revision;
+    }
+    return snapshot;
+  }
+
+  /** Evaluates comparisons, and applies one of two lists of operations atomically. */
+  txn(transaction: Transaction): Promise<TransactionResult> {
+    return txn(this.#rpc, transaction);
+  }
+
+  /**
+   * Yields each change once and in order, also across reconnects. It throws an error with the reason
+   * `COMPACTED` if the changes to resume from were discarded.
+   */
+  watch(key: string, options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
+    return watch(this.#rpc, key, options);
+  }
+
+  election(name: string): Election {
+    return new Election(this.#leases, name);
+  }
+
+  /** Returns a queue. The data of its jobs is JSON unless `format` says otherwise. */
+  queue(name: string, options: { format: "text" }): Queue<string>;
+  queue(name: string, options: { format: "bytes" }): Queue<Uint8Array>;
+  queue<T = unknown>(name: string, options?: { format?: "json" }): Queue<T>;
+  queue<T>(name: string, options: { format?: QueueFormat } = {}): Queue<T> {
+    return new Queue(this.#leases, name, options.format ?? "json");
+  }
+
+  schedule(name: string): Schedule {
+    return new Schedule(this.#rpc, name);
+  }
+
+  counter(name: string): Counter {
+    return new Counter(this.#rpc, name);
+  }
+
+  /** Returns a rate limit. A rate that an administrator has set takes precedence over `rate`. */
+  rateLimit(name: string, rate?: Rate): RateLimit {
+    return new RateLimit(this.#leases, name, rate);
+  }
+
+  /** Registers an instance of a service, and keeps it registered until the registration is closed. */
+  register(service: string, address: string, options: RegisterOptions = {}): Promise<Registration> {
+    return Registration.open(this.#leases, service, address, options);
+  }
+
+  /** Returns the instances of a service, in any status. */
+  instances(service: string, options: CallOptions = {}): Promise<Instance[]> {
+    return listInstances(this.#rpc, service, options);
+  }
+
+  /** Yields the instances of a service now, and again after each change. */
+  watchInstances(service: string, options: { signal?: AbortSignal } = {}): AsyncGenerator<Instance[], void> {
+    return watchInstances(this.#rpc, service, options.signal);
+  }
+
+  /**
+   * Returns a low-level client for a service from `@conclavehq/client/gen/*`. It adds the namespace, request IDs,
+   * login and failover, and rejects with this package's errors. It does not renew leases, cancel abandoned
+   * waits or resume streams.
+   */
+  api<Service extends DescService>(service: Service): Client<Service> {
+    return createClient(service, createApiTransport(this.#rpc));
+  }
+
+  /**
+   * Aborts all calls, holds and loops without a grace period, and releases what the client holds. For a graceful
+   * shutdown, stop the loops with their signals first.
+   */
+  close(): Promise<void> {
+    this.#rpc.beginClose();
+    this.#closed ??= this.#leases.close().finally(() => this.#rpc.stop());
+    return this.#closed;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,145 @@
+import { readFileSync } from "node:fs";
+import { basename } from "node:path";
+import { createSecureContext, type SecureContext } from "node:tls";
+import { messageOf } from "./errors.js";
+import { checkFunction, checkMs, checkName, checkString, invalid } from "./util/arguments.js";
+
+/** Receives the client's log lines. `console` and most logging libraries fit. */
+export interface Logger {
+  debug(message: string): void;
+  warn(message: string): void;
+}
+
+/** PEM data, not file names. */
+export interface TlsOptions {
+  /** The CA that verifies the nodes. Default: the file in CONCLAVE_CACERT, or Node's trusted roots. */
+  ca?: string | Buffer;
+  /** The client certificate for mTLS. Default: the file in CONCLAVE_CERT. */
+  cert?: string | Buffer;
+  /** Its private key. Default: the file in CONCLAVE_KEY. */
+  key?: string | Buffer;
+}
+
+export interface ClientOptions {
+  /**
+   * Any of the cluster's nodes: `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` or `HOST:PORT`,
+   * which uses TLS if a TLS setting is present. Default: CONCLAVE_ENDPOINTS, or `http://127.0.0.1:7400`.
+   */
+  endpoints?: string | readonly string[];
+  /** Default: CONCLAVE_NAMESPACE, or `default`. */
+  namespace?: string;
+  /** Default: CONCLAVE_USER, which may be `NAME:PASSWORD`. */
+  user?: string;
+  /** Default: CONCLAVE_PASSWORD. */
+  password?: string;
+  tls?: TlsOptions;
+  /** The owner name that others see on this client's locks and claims. Default: the script's file name. */
+  identity?: string;
+  /** How long a call is retried unless it has its own `timeoutMs`. Waits have no default. Default: 15 s. */
+  timeoutMs?: number;
+  /** How long one node may take to respond before the next is tried. Default: 5 s. */
+  attemptTimeoutMs?: number;
+  /** Default: warnings go to `console.warn`. */
+  logger?: Logger;
+}
+
+export interface Config {
+  endpoints: string[];
+  namespace: string;
+  login: { name: string; password: string } | undefined;
+  secureContext: SecureContext | undefined;
+  identity: string;
+  timeoutMs: number;
+  attemptTimeoutMs: number;
+  log: Logger;
+}
+
+/** Validates the options, and fills in defaults from the environment variables of the CLI. */
+export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): Config {
+  if (typeof options !== "object" || options === null || Array.isArray(options)) {
+    throw invalid('the options must be an object, such as { endpoints: "http://127.0.0.1:7400" }');
+  }
+  const secureContext = resolveTls(options.tls, env);
+  const secure = secureContext !== undefined || /^(false|f|0)$/i.test(env.CONCLAVE_INSECURE_TRANSPORT ?? "");
+  const endpoints = options.endpoints ?? (env.CONCLAVE_ENDPOINTS || "127.0.0.1:7400");
+  return {
+    endpoints: parseEndpoints(endpoints, secure ? "https" : "http"),
+    namespace: checkName("namespace", options.namespace ?? (env.CONCLAVE_NAMESPACE || "default")),
+    login: resolveLogin(options, env),
+    secureContext,
+    identity: checkString("identity", options.identity ?? basename(process.argv[1] ?? "node")),
+    timeoutMs: checkMs("timeoutMs", options.timeoutMs ?? 15_000, 1),
+    attemptTimeoutMs: checkMs("attemptTimeoutMs", options.attemptTimeoutMs ?? 5000, 1, 3_600_000),
+    log: resolveLogger(options.logger),
+  };
+}
+
+function parseEndpoints(list: string | readonly string[], scheme: string): string[] {
+  const entries = [list].flat().flatMap((entry) => checkString("an endpoint", entry).split(","));
+  const urls = entries.map((entry) => entry.trim()).filter((entry) => entry !== "");
+  if (urls.length === 0) throw invalid("no endpoints; specify one such as http://127.0.0.1:7400");
+  return [...new Set(urls.map((url) => parseEndpoint(url, scheme)))];
+}
+
+function parseEndpoint(text: string, scheme: string): string {
+  if (/^unix:\/\/./.test(text)) return text;
+  if (text.includes("@")) throw invalid("an endpoint must not contain credentials; set user and password instead");
+  const full = text.includes("://") ? text : `${scheme}://${text}`;
+  const url = URL.canParse(full) ? new URL(full) : undefined;
+  if (!url || !/^https?:$/.test(url.protocol) || !/^\/*$/.test(url.pathname) || url.search !== "") {
+    throw invalid(`endpoint ${JSON.stringify(text)} is not a URL such as http://127.0.0.1:7400`);
+  }
+  return url.origin;
+}
+
+function resolveLogin(options: ClientOptions, env: NodeJS.ProcessEnv): Config["login"] {
+  const [envName, ...envPassword] = options.user === undefined ? (env.CONCLAVE_USER ?? "").split(":") : [];
+  const name = options.user ?? envName;
+  if (!name) {
+    if (options.password) throw invalid("a password requires a user; set user or CONCLAVE_USER");
+    return undefined;
+  }
+  const password = options.password ?? (envPassword.join(":") || env.CONCLAVE_PASSWORD);
+  if (password === undefined) throw invalid("the user has no password; set password or CONCLAVE_PASSWORD");
+  return { name: checkString("user", name), password: checkString("password", password) };
+}
+
+function resolveTls(options: TlsOptions | undefined, env: NodeJS.ProcessEnv): SecureContext | undefined {
+  const read = (variable: string): Buffer | undefined => {
+    const path = env[variable];
+    try {
+      return path ? readFileSync(path) : undefined;
+    } catch (error) {
+      throw invalid(`cannot read the file in ${variable}: ${messageOf(error)}`, error);
+    }
+  };
+  const ca = options?.ca ?? read("CONCLAVE_CACERT");
+  const cert = options?.cert ?? read("CONCLAVE_CERT");
+  const key = options?.key ?? read("CONCLAVE_KEY");
+  if (!options && !ca && !cert && !key) return undefined;
+  if (ca !== undefined && !String(ca).includes("-----BEGIN")) {
+    throw invalid("the CA has no PEM certificate; tls.ca takes a file's content, and CONCLAVE_CACERT its path");
+  }
+  if (!cert !== !key) throw invalid("a client certificate and its key must be set together");
+  try {
+    return createSecureContext({ ca, cert, key });
+  } catch (error) {
+    throw invalid(`cannot load the client certificate and key, which must be PEM data: ${messageOf(error)}`, error);
+  }
+}
+
+function resolveLogger(logger: Logger | undefined): Logger {
+  if (!logger) return { debug: () => {}, warn: (message) => console.warn(`conclave: ${message}`) };
+  const guarded = (level: keyof Logger): ((message: string) => void) => {
+    checkFunction(`logger.${level}`, logger[level]);
+    return (message) => {
+      try {
+        logger[level](message);
+      } catch (error) {
+        // A broken logger must not stop renewals.
+        process.emitWarning(`conclave: the logger failed (${messageOf(error)}) to log: ${message}`);
+      }
+    };
+  };
+  return { debug: guarded("debug"), warn: guarded("warn") };
+}

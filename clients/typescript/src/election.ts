@@ -1,0 +1,201 @@
+import type { Logger } from "./config.js";
+import { hasReason, isTransient, LostError, messageOf } from "./errors.js";
+import { ElectionService, type Leader as LeaderMessage } from "./gen/conclave/v1/election_pb.js";
+import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
+import { acquire, isGone } from "./lease/acquire.js";
+import type { Grant, GrantKey } from "./lease/grants.js";
+import type { Leases } from "./lease/leases.js";
+import { inOwnSession, Wait } from "./lease/wait.js";
+import { type CallOptions, callOptions } from "./rpc/rpc.js";
+import { follow } from "./rpc/stream.js";
+import type { SessionOptions } from "./session.js";
+import { type Fence, Tenure, type TenureInit } from "./tenure.js";
+import { causedBy, onAbort, pause, Scope } from "./util/abort.js";
+import { checkFunction, checkName, checkSignal } from "./util/arguments.js";
+import { Backoff } from "./util/backoff.js";
+import { type Data, textOf, toValue } from "./values.js";
+
+const { method } = ElectionService;
+
+export interface CampaignOptions extends SessionOptions {
+  /** What observers see, such as an address. */
+  value?: Data;
+  /** The candidate with the highest priority leads next; from -1000 to 1000. Default: 0. */
+  priority?: number;
+  /** Ends the wait. It has no effect once the term has begun. */
+  signal?: AbortSignal;
+  /** How long to wait before rejecting with a `BusyError`; 0 does not wait. Default: no limit. */
+  timeoutMs?: number;
+}
+
+export interface RunOptions extends Omit<CampaignOptions, "timeoutMs"> {
+  /** Stops the loop: it aborts `term.signal`, waits for the callback and resigns. */
+  signal?: AbortSignal;
+}
+
+export interface Leader {
+  /** The fencing token of the term. */
+  token: bigint;
+  value: string;
+  /** The `identity` of the leader's client. */
+  identity: string;
+}
+
+/** The leadership of an election. `release` resigns. */
+export class Term extends Tenure {
+  readonly #init: TenureInit;
+  readonly #signal: AbortSignal;
+
+  constructor(init: TenureInit, stop: AbortSignal | undefined) {
+    super(init);
+    const scope = new Scope(init.grant.signal, stop);
+    onAbort(scope.signal, () => scope[Symbol.dispose]());
+    this.#init = init;
+    this.#signal = scope.signal;
+  }
+
+  /** Aborts when the term is lost or resigned, and when `run` is stopped. */
+  override get signal(): AbortSignal {
+    return this.#signal;
+  }
+
+  get guard(): Fence["guard"] {
+    return { hold: { case: "election", value: { name: this.name, term: this.token } } };
+  }
+
+  /** Changes the value that observers see. */
+  async proclaim(value: Data, options: CallOptions = {}): Promise<void> {
+    this.check();
+    const { lease, grant } = this.#init;
+    const request = { name: this.name, term: this.token, value: toValue(value) };
+    try {
+      await lease.rpc.call(method.proclaim, request, callOptions(options));
+    } catch (error) {
+      if (!isGone(error)) throw error;
+      grant.end(new LostError("LOST", `the leadership of "${this.name}" was lost`, { cause: error }));
+      this.check();
+    }
+  }
+}
+
+/** Elects one leader among the candidates. */
+export class Election {
+  readonly name: string;
+  readonly #leases: Leases;
+
+  constructor(leases: Leases, name: string) {
+    this.name = checkName("the name of an election", name);
+    this.#leases = leases;
+  }
+
+  /** Waits to become the leader. The caller must release the term. */
+  campaign(options: CampaignOptions = {}): Promise<Term> {
+    return this.#campaign(options, undefined);
+  }
+
+  /**
+   * Calls `lead` whenever this process is the leader, and campaigns again after a loss or an outage. It
+   * resigns and ends when `lead` returns or throws during its term, the signal aborts or the client closes.
+   */
+  async run(lead: (term: Term) => unknown, options: RunOptions = {}): Promise<void> {
+    checkFunction("the callback", lead);
+    const { log, closing } = this.#leases.rpc;
+    closing.throwIfAborted();
+    using stop = new Scope(checkSignal(options.signal), closing);
+    for (const backoff = new Backoff(); !stop.aborted; await pause(backoff.next(), { signal: stop.signal })) {
+      let term: Term;
+      try {
+        term = await this.#campaign({ ...options, signal: stop.signal, timeoutMs: Infinity }, stop.signal);
+      } catch (error) {
+        if (stop.aborted) return;
+        if (!isTransient(error)) throw error;
+        log.warn(`the campaign for "${this.name}" failed, retrying: ${messageOf(error)}`);
+        continue;
+      }
+      backoff.reset();
+      if (await serve(term, lead, log)) return;
+    }
+  }
+
+  /** Returns the current leader, if there is one. */
+  async leader(options: CallOptions = {}): Promise<Leader | undefined> {
+    const request = { name: this.name, candidates: 1 };
+    const { election } = await this.#leases.rpc.call(method.getElection, request, callOptions(options));
+    return toLeader(election?.leader);
+  }
+
+  /** Yields the current leader, and then each change of the leader or its value. */
+  async *observe({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<Leader | undefined, void> {
+    const request = (): { name: string } => ({ name: this.name });
+    let revision = 0n;
+    let yielded: string | undefined;
+    for await (const { message } of follow(this.#leases.rpc, method.observeElection, request, {
+      signal,
+      idleMs: 30_000,
+    })) {
+      if (message.revision < revision) continue; // the node is behind
+      revision = message.revision;
+      const state = `${message.leader?.term}/${message.leader?.revision}`;
+      if (state === yielded) continue;
+      yielded = state;
+      yield toLeader(message.leader);
+    }
+  }
+
+  async #campaign(options: CampaignOptions, stop: AbortSignal | undefined): Promise<Term> {
+    const { name } = this;
+    const line = `the leadership of "${name}"`;
+    const value = toValue(options.value ?? "");
+    using wait = new Wait(line, options);
+    return await inOwnSession(this.#leases, options.ttlMs, wait, async (lease, done) => {
+      const leaseId = lease.id;
+      const resign = ({ token }: GrantKey): Promise<unknown> => lease.call(method.resign, { name, term: token });
+      const { grants } = await acquire(lease, {
+        method: method.campaign,
+        request: { name, leaseId, value, priority: options.priority, card: lease.card, ...wait.fields },
+        line,
+        signal: wait.signal,
+        cancel: wait.blocks ? () => lease.call(method.cancelCampaign, { name, leaseId }) : undefined,
+        keys: ({ term }) => [{ kind: Lost_Kind.ELECTION, name, token: term }],
+        giveBack: resign,
+      });
+      const grant = grants[0] as Grant;
+      return new Term({ lease, grant, line, done, release: () => resign(grant.key) }, stop);
+    });
+  }
+}
+
+/** Runs one term and resigns. It returns false if the term was lost before the callback had ended. */
+async function serve(term: Term, lead: (term: Term) => unknown, log: Logger): Promise<boolean> {
+  const lost = (): boolean => !term.held && term.signal.reason instanceof LostError;
+  try {
+    if (!term.signal.aborted) await lead(term);
+    return !lost();
+  } catch (error) {
+    const expected = causedBy(error, term.signal);
+    if (!expected && !lost()) {
+      // A fenced write may have detected the loss first. Only resigning can tell.
+      if (error instanceof LostError && !(await resign(term, log))) return false;
+      throw error;
+    }
+    if (!expected) log.warn(`the leader of "${term.name}" failed after its term was lost: ${messageOf(error)}`);
+    return !lost();
+  } finally {
+    await resign(term, log);
+  }
+}
+
+/** Resigns, and returns false if the term had been lost. */
+async function resign(term: Term, log: Logger): Promise<boolean> {
+  try {
+    await term.release();
+  } catch (error) {
+    if (error instanceof LostError) return false;
+    if (!hasReason(error, "CLOSED")) log.warn(`resigning from "${term.name}" failed: ${messageOf(error)}`);
+  }
+  return true;
+}
+
+function toLeader(leader: LeaderMessage | undefined): Leader | undefined {
+  return leader && { token: leader.term, value: textOf(leader.value), identity: leader.card?.identity ?? "" };
+}

@@ -1,0 +1,121 @@
+import type { ErrorInfo, ErrorReason } from "./gen/conclave/v1/errors_pb.js";
+
+/** Identifies an error. Reasons are stable, while messages may change. */
+export type Reason =
+  | Exclude<keyof typeof ErrorReason, "UNSPECIFIED">
+  | "UNAVAILABLE"
+  | "UNIMPLEMENTED"
+  | "SESSION_EXPIRED"
+  | "SESSION_CLOSED"
+  | "LOST"
+  | "BROKEN"
+  | "RELEASED"
+  | "CLOSED";
+
+export interface ConclaveErrorOptions {
+  cause?: unknown;
+  info?: ErrorInfo;
+}
+
+/** The base class of the client's errors. */
+export class ConclaveError extends Error {
+  readonly reason: Reason;
+  readonly #info: ErrorInfo | undefined;
+
+  constructor(reason: Reason, message: string, options: ConclaveErrorOptions = {}) {
+    super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    this.reason = reason;
+    this.#info = options.info;
+  }
+
+  override get name(): string {
+    return this.constructor.name;
+  }
+
+  /** The server's details, such as the `holder` of a lock or the compaction `revision`. */
+  get info(): ErrorInfo | undefined {
+    return this.#info;
+  }
+
+  /** How long the server asks the caller to wait before a retry, or 0. */
+  get retryAfterMs(): number {
+    const after = this.#info?.retryAfter;
+    return after ? Number(after.seconds) * 1000 + Math.ceil(after.nanos / 1e6) : 0;
+  }
+}
+
+/** No node could serve the request in time. It had no effect, so it is safe to retry. */
+export class UnavailableError extends ConclaveError {}
+
+/** A write may or may not have taken effect. Read the state before repeating it. */
+export class OutcomeUnknownError extends ConclaveError {}
+
+/** A session, lock, term, claim or registration was lost. Stop the work that depends on it. */
+export class LostError extends ConclaveError {}
+
+/** A lock or a rate limit was not available in time. Retry later. */
+export class BusyError extends ConclaveError {}
+
+/** The credentials are wrong, or the user lacks a permission. */
+export class AuthError extends ConclaveError {}
+
+/** An argument or a setting is invalid. A retry cannot succeed. */
+export class InvalidArgumentError extends ConclaveError {}
+
+const classes: Partial<Record<Reason, typeof ConclaveError>> = {
+  UNAVAILABLE: UnavailableError,
+  NO_QUORUM: UnavailableError,
+  SHUTTING_DOWN: UnavailableError,
+  OVERLOADED: UnavailableError,
+  OUTCOME_UNKNOWN: OutcomeUnknownError,
+  STALE_REQUEST: OutcomeUnknownError,
+  LOST: LostError,
+  BROKEN: LostError,
+  SESSION_LOST: LostError,
+  SESSION_EXPIRED: LostError,
+  GUARD_FAILED: LostError,
+  STALE_TOKEN: LostError,
+  STALE_RECEIPT: LostError,
+  NOT_HELD: LostError,
+  HELD: BusyError,
+  LOCK_DELAY: BusyError,
+  WAIT_TIMEOUT: BusyError,
+  DEADLOCK: BusyError,
+  RATE_LIMITED: BusyError,
+  UNAUTHENTICATED: AuthError,
+  PERMISSION_DENIED: AuthError,
+  NOT_OWNER: AuthError,
+  INVALID_ARGUMENT: InvalidArgumentError,
+  DUPLICATE_KEY: InvalidArgumentError,
+  TOO_LARGE: InvalidArgumentError,
+  TOO_MANY_OPERATIONS: InvalidArgumentError,
+};
+
+/** Creates an error of the class that belongs to the reason. */
+export function createError(reason: Reason, message: string, options?: ConclaveErrorOptions): ConclaveError {
+  return new (classes[reason] ?? ConclaveError)(reason, message, options);
+}
+
+/** Reports whether `error` is a {@link ConclaveError} with one of the reasons. */
+export function hasReason<R extends Reason>(error: unknown, ...reasons: R[]): error is ConclaveError & { reason: R } {
+  return error instanceof ConclaveError && (reasons as Reason[]).includes(error.reason);
+}
+
+/** Reports whether a long-running loop should pause and continue after `error`. */
+export function isTransient(error: unknown): boolean {
+  return (
+    error instanceof UnavailableError ||
+    error instanceof OutcomeUnknownError ||
+    error instanceof LostError ||
+    hasReason(error, "LEASE_NOT_FOUND", "WAIT_CANCELED", "NO_SPACE", "TOO_MANY")
+  );
+}
+
+/** Returns the message of any thrown value. It never throws. */
+export function messageOf(error: unknown): string {
+  try {
+    return String(error instanceof Error ? error.message || error.name : error);
+  } catch {
+    return "an error that cannot be converted to a string";
+  }
+}

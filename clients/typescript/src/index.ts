@@ -1,0 +1,41 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+
+export { type ClientLockOptions, Conclave } from "./client.js";
+export type { ClientOptions, Logger, TlsOptions } from "./config.js";
+export type { AddOptions, Counter, SetOptions } from "./counter.js";
+export type { Instance, Status } from "./discovery.js";
+export type { CampaignOptions, Election, Leader, RunOptions, Term } from "./election.js";
+export {
+  AuthError,
+  BusyError,
+  ConclaveError,
+  hasReason,
+  InvalidArgumentError,
+  LostError,
+  OutcomeUnknownError,
+  type Reason,
+  UnavailableError,
+} from "./errors.js";
+export { Bury, type Job, type JobHandler, Later } from "./job.js";
+export type {
+  DeleteOptions,
+  Entry,
+  GetOptions,
+  PutOptions,
+  RangeOptions,
+  Snapshot,
+  SpanOptions,
+  WriteOptions,
+} from "./keys.js";
+export type { Hold, LockCallback, LockOptions } from "./lock.js";
+export type { Enqueued, EnqueueOptions, JobOptions, NewJob, Queue, QueueFormat, QueueStats } from "./queue.js";
+export type { Rate, RateLimit, TakeOptions } from "./rate.js";
+export type { InstanceUpdate, RegisterOptions, Registration } from "./registration.js";
+export type { CallOptions } from "./rpc/rpc.js";
+export type { Schedule, ScheduleDefinition, ScheduleInfo } from "./schedule.js";
+export type { Session, SessionOptions } from "./session.js";
+export type { Fence } from "./tenure.js";
+export type { Compare, Operation, OperationResult, Transaction, TransactionResult } from "./txn.js";
+export type { Data } from "./values.js";
+export type { WatchEvent, WatchOptions } from "./watch.js";
+export type { WorkOptions } from "./worker.js";

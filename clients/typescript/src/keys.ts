@@ -1,0 +1,163 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { type KeyValue, KVService, type SpanSchema } from "./gen/conclave/v1/kv_pb.js";
+import type { Value } from "./gen/conclave/v1/types_pb.js";
+import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
+import type { Session } from "./session.js";
+import type { Fence } from "./tenure.js";
+import { checkCount, checkName, checkString, invalid, optionalInt64 } from "./util/arguments.js";
+import { bytesOf, type Data, textOf, toValue } from "./values.js";
+
+const { method } = KVService;
+
+/** Extends a key to many. */
+export interface SpanOptions {
+  /** Select all keys that start with the key. */
+  prefix?: boolean;
+  /** Select the keys from the key up to, but not including, this one. */
+  end?: string;
+}
+
+export interface WriteOptions extends CallOptions {
+  /** Write only if this hold, term or job is still current. Otherwise, the call rejects with a `LostError`. */
+  guard?: Fence | readonly Fence[];
+}
+
+export interface GetOptions extends CallOptions {
+  /** Read a past revision. */
+  revision?: bigint;
+}
+
+export interface PutOptions extends WriteOptions {
+  /** Delete the key when this session ends. */
+  session?: Session;
+}
+
+export interface DeleteOptions extends WriteOptions, SpanOptions {}
+
+export interface RangeOptions extends GetOptions {
+  /** Read up to, but not including, this key. Default: read the keys that start with the first argument. */
+  end?: string;
+  /** The maximum number of keys. Default: all. */
+  limit?: number;
+  /** The number of keys per request, to each of which `timeoutMs` applies. Default: 1000. */
+  pageSize?: number;
+  /** Omit the values. */
+  keysOnly?: boolean;
+}
+
+/** One version of a key. */
+export class Entry {
+  readonly key: string;
+  /** The value as UTF-8 text. Use `bytes` for binary data. */
+  readonly value: string;
+  readonly createRevision: bigint;
+  readonly modRevision: bigint;
+  /** The number of writes since the key was created. */
+  readonly version: bigint;
+  /** The lease that owns the key, or 0. */
+  readonly leaseId: bigint;
+  readonly #value: Value | undefined;
+
+  constructor(kv: KeyValue) {
+    this.key = kv.key || new TextDecoder().decode(kv.keyBytes);
+    this.value = textOf(kv.value);
+    this.createRevision = kv.createRevision;
+    this.modRevision = kv.modRevision;
+    this.version = kv.version;
+    this.leaseId = kv.leaseId;
+    this.#value = kv.value;
+  }
+
+  get bytes(): Uint8Array {
+    return bytesOf(this.#value);
+  }
+
+  /** Parses the value as JSON. `T` is not validated. */
+  json<T = unknown>(): T {
+    return JSON.parse(this.value);
+  }
+}
+
+/** The keys of a range at one revision. */
+export interface Snapshot {
+  entries: Entry[];
+  /** Watch from the next revision to see every later change. */
+  revision: bigint;
+}
+
+export function toSpan(key: string, { prefix, end }: SpanOptions): MessageInitShape<typeof SpanSchema> {
+  if (prefix && end !== undefined) throw invalid("set either prefix or end, not both");
+  if (prefix) return { key: checkString("the prefix", key), extent: { case: "prefix", value: true } };
+  if (end === undefined) return { key: checkName("the key", key) };
+  return { key: checkString("the key", key), extent: { case: "end", value: checkName("end", end) } };
+}
+
+export function toGuards(options: WriteOptions): Fence["guard"][] {
+  // A guard that is present but undefined is usually a tryLock that failed.
+  if (!("guard" in options)) return [];
+  return [options.guard].flat().map((fence) => {
+    if (typeof fence?.check !== "function") throw invalid("guard must be a hold, a term or a job");
+    fence.check();
+    return fence.guard;
+  });
+}
+
+export function leaseOf(session: Session | undefined): bigint | undefined {
+  session?.check();
+  return session?.id;
+}
+
+export async function get(rpc: Rpc, key: string, options: GetOptions): Promise<Entry | undefined> {
+  const request = { key: checkName("the key", key), revision: optionalInt64("revision", options.revision) };
+  const { kv } = await rpc.call(method.get, request, callOptions(options));
+  return kv && new Entry(kv);
+}
+
+export async function put(rpc: Rpc, key: string, value: Data, options: PutOptions): Promise<bigint> {
+  const request = {
+    key: checkName("the key", key),
+    value: toValue(value),
+    leaseId: leaseOf(options.session),
+    guards: toGuards(options),
+  };
+  return (await rpc.call(method.put, request, callOptions(options))).revision;
+}
+
+export async function remove(rpc: Rpc, key: string, options: DeleteOptions): Promise<number> {
+  const request = { span: toSpan(key, options), guards: toGuards(options) };
+  return Number((await rpc.call(method.delete, request, callOptions(options))).deleted);
+}
+
+/** Yields the pages of a range, all at the revision of the first. */
+export async function* pages(rpc: Rpc, key: string, options: RangeOptions): AsyncGenerator<Snapshot, void> {
+  const pageSize = checkCount("pageSize", options.pageSize ?? 1000);
+  let left = options.limit === undefined ? Infinity : checkCount("limit", options.limit);
+  let span = toSpan(key, { prefix: options.end === undefined, end: options.end });
+  let revision = optionalInt64("revision", options.revision);
+  const end = options.end ?? prefixEnd(key);
+  for (;;) {
+    const limit = BigInt(Math.min(left, pageSize));
+    const request = { span, revision, limit, keysOnly: options.keysOnly, skipCount: true };
+    const page = await rpc.call(method.range, request, callOptions(options));
+    revision ||= page.revision;
+    const more = page.more && page.kvs.length < left;
+    // A request can continue only after a key that is valid UTF-8.
+    const kvs = more ? page.kvs.slice(0, page.kvs.findLastIndex((kv) => kv.key !== "") + 1) : page.kvs;
+    yield { entries: kvs.map((kv) => new Entry(kv)), revision };
+    if (!more) return;
+    const last = kvs.at(-1);
+    if (!last) throw invalid("a whole page of keys is not valid UTF-8; raise pageSize");
+    left -= kvs.length;
+    span = { key: `${last.key}\0`, extent: end ? { case: "end", value: end } : { case: "fromKey", value: true } };
+  }
+}
+
+/** Returns the first key after all keys with a prefix, if there is one. UTF-8 sorts by code point. */
+function prefixEnd(prefix: string): string | undefined {
+  const characters = [...prefix];
+  while (characters.length > 0) {
+    const last = characters.pop()?.codePointAt(0) ?? 0;
+    if (last < 0x10ffff) return characters.join("") + String.fromCodePoint(last === 0xd7ff ? 0xe000 : last + 1);
+  }
+  return undefined;
+}

@@ -1,0 +1,194 @@
+import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { BusyError, createError, hasReason, messageOf } from "../errors.js";
+import { Attempts } from "../rpc/attempts.js";
+import { pause, Scope, settles } from "../util/abort.js";
+import { confirm } from "./confirm.js";
+import { marginMs, Stamp } from "./deadline.js";
+import type { Grant, GrantKey } from "./grants.js";
+import type { Lease } from "./lease.js";
+
+/** How long a canceled request waits for its cleanup, which then continues in the background. */
+const undoWaitMs = 1000;
+const cancelIntervalMs = 50;
+
+/** A request for grants. */
+export interface Acquisition<I extends DescMessage, O extends DescMessage> {
+  method: DescMethodUnary<I, O>;
+  request: MessageInitShape<I>;
+  /** Names the wait queue, in which a session has at most one position. */
+  line: string;
+  signal: AbortSignal | undefined;
+  /** Leaves the wait queue. It is absent if the request does not wait. */
+  cancel: (() => Promise<unknown>) | undefined;
+  keys(response: MessageShape<O>): GrantKey[];
+  /** Releases a grant that the application has not received. */
+  giveBack(key: GrantKey): Promise<unknown>;
+}
+
+export interface Acquired<O extends DescMessage> {
+  response: MessageShape<O>;
+  /** Some may already be lost. */
+  grants: Grant[];
+  sent: Stamp;
+}
+
+/** Sends a request, and records its grants. If it fails, it leaves neither a wait nor a grant behind. */
+export async function acquire<I extends DescMessage, O extends DescMessage>(
+  lease: Lease,
+  acquisition: Acquisition<I, O>,
+): Promise<Acquired<O>> {
+  const { method, line } = acquisition;
+  const { rpc } = lease;
+  using scope = new Scope(acquisition.signal, lease.signal, rpc.closing);
+  const blocks = acquisition.cancel !== undefined;
+  const attempts = new Attempts("once");
+  const prepared = await rpc.prepare<I>(method, acquisition.request, { blocks });
+  let entered = false;
+  let response: MessageShape<O> | undefined;
+  try {
+    await enter(lease, line, scope.signal);
+    entered = true;
+    const sent = new Stamp();
+    const options = { signal: scope.signal, timeoutMs: blocks ? Infinity : undefined, blocks, attempts };
+    response = (await rpc.send(method, prepared.message, options)).message;
+    const grants = await admit(lease, acquisition.keys(response), sent, attempts.unknown, scope.signal);
+    prepared[Symbol.dispose]();
+    lease.lines.delete(line);
+    return { response, grants, sent };
+  } catch (error) {
+    lease.loseIfGone(error);
+    const failure = !lease.alive ? lease.signal.reason : scope.aborted ? scope.signal.reason : explain(error);
+    if (lease.alive && (response || hasReason(error, "OUTCOME_UNKNOWN"))) {
+      const undone = undo(lease, acquisition, prepared.message, response).finally(() => prepared[Symbol.dispose]());
+      await settles(occupy(lease, line, undone), undoWaitMs);
+    } else {
+      prepared[Symbol.dispose]();
+      if (entered) lease.lines.delete(line);
+    }
+    throw failure;
+  }
+}
+
+/** The outcome of a request that is undone is not unknown, so the cause is reported instead. */
+function explain(error: unknown): unknown {
+  if (!hasReason(error, "OUTCOME_UNKNOWN")) return error;
+  if (!hasReason(error.cause, "OUTCOME_UNKNOWN")) return error.cause ?? error;
+  return createError("UNAVAILABLE", "the request timed out", { cause: error.cause });
+}
+
+/** Keeps the session out of a wait queue until `cleanup` settles. The result never rejects. */
+export function occupy(lease: Lease, line: string, cleanup: Promise<unknown>): Promise<void> {
+  const leave = (): void => void lease.lines.delete(line);
+  const done = cleanup.then(leave, leave);
+  lease.lines.set(line, done);
+  return done;
+}
+
+/** Waits for earlier cleanup, because a late cancellation would remove the new request. */
+async function enter(lease: Lease, line: string, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    lease.check();
+    signal.throwIfAborted();
+    const state = lease.lines.get(line);
+    if (state === undefined) break;
+    if (typeof state === "string") {
+      const message = `this session already ${state === "held" ? "holds" : "waits for"} ${line}; tasks that exclude each other need a session each`;
+      throw createError(state === "held" ? "ALREADY_HELD" : "ALREADY_WAITING", message);
+    }
+    await settles(state, Infinity, { signal });
+  }
+  lease.lines.set(line, "waiting");
+}
+
+/**
+ * Records the grants of a response, and confirms those that may be outdated: a resent request gets the first
+ * response even after a break, and a renewal that passed a slow response has not checked its grants.
+ */
+async function admit(
+  lease: Lease,
+  keys: GrantKey[],
+  sent: Stamp,
+  resent: boolean,
+  signal: AbortSignal,
+): Promise<Grant[]> {
+  if (keys.some((key) => key.token <= 0n)) throw createError("INTERNAL", "the response has no valid fencing token");
+  lease.check();
+  const grants = keys.map((key) => lease.grants.add(key));
+  const slow = sent.ageMs > marginMs(lease.ttlMs);
+  const doubtful = grants.filter((grant) => resent || (slow && lease.keeper.mayFollow(grant.key.token)));
+  try {
+    if (doubtful.length > 0) await confirm(lease, doubtful, { signal });
+    lease.check();
+  } catch (error) {
+    for (const grant of grants) grant.end(error);
+    throw error;
+  }
+  if (grants.length > 0) lease.watch();
+  return grants;
+}
+
+/** Learns the outcome of an abandoned request, and releases what it has granted. It never rejects. */
+async function undo<I extends DescMessage, O extends DescMessage>(
+  lease: Lease,
+  acquisition: Acquisition<I, O>,
+  message: MessageInitShape<I>,
+  known: MessageShape<O> | undefined,
+): Promise<void> {
+  try {
+    const response = known ?? (await withdraw(lease, acquisition, message));
+    const giveBack = (key: GrantKey): Promise<unknown> =>
+      acquisition.giveBack(key).catch((error) => {
+        if (!isGone(error)) throw error;
+      });
+    await Promise.all(acquisition.keys(response).map(giveBack));
+  } catch (error) {
+    lease.loseIfGone(error);
+    if (!lease.alive || error instanceof BusyError || hasReason(error, "WAIT_CANCELED")) return;
+    lease.tainted = true;
+    const warning = `the canceled request for ${acquisition.line} may keep a grant until session ${lease.id} ends`;
+    lease.rpc.log.warn(`${warning}: ${messageOf(error)}`);
+  }
+}
+
+/** Resends a request, and cancels it until it returns, because it may still be in transit. */
+async function withdraw<I extends DescMessage, O extends DescMessage>(
+  lease: Lease,
+  { method, cancel, line }: Acquisition<I, O>,
+  message: MessageInitShape<I>,
+): Promise<MessageShape<O>> {
+  using pending = new Scope(lease.signal);
+  const cancelRepeatedly = async (): Promise<void> => {
+    while (cancel && !pending.aborted) {
+      let delay = cancelIntervalMs;
+      try {
+        await cancel();
+      } catch (error) {
+        lease.rpc.log.debug(`canceling the wait for ${line} failed, retrying: ${messageOf(error)}`);
+        if (!hasReason(error, "TICKET_NOT_FOUND")) delay *= 10;
+      }
+      await pause(delay, { signal: pending.signal });
+    }
+  };
+  const canceled = cancelRepeatedly();
+  try {
+    const options = { signal: lease.signal, timeoutMs: Infinity, blocks: cancel !== undefined, cleanup: true };
+    return (await lease.rpc.send(method, message, options)).message;
+  } finally {
+    pending.abort();
+    await canceled;
+  }
+}
+
+/** Reports whether the server has rejected a request because its grant has already ended. */
+export function isGone(error: unknown): boolean {
+  return hasReason(
+    error,
+    "NOT_HELD",
+    "STALE_TOKEN",
+    "NO_LEADER",
+    "STALE_RECEIPT",
+    "JOB_NOT_FOUND",
+    "QUEUE_NOT_FOUND",
+    "WRONG_STATE",
+  );
+}

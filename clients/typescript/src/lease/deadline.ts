@@ -1,0 +1,72 @@
+/** A point in time on two clocks, because the monotonic one may stop while the machine is suspended. */
+export class Stamp {
+  readonly #monotonic = performance.now();
+  readonly #wall = Date.now();
+
+  get ageMs(): number {
+    return Math.max(performance.now() - this.#monotonic, Date.now() - this.#wall);
+  }
+}
+
+/** Returns how much earlier than the server the client gives up a lease or a claim. */
+export function marginMs(ttlMs: number): number {
+  return Math.min(ttlMs / 10, 1000);
+}
+
+/** Timers do not count a suspension, so the clock is read at least this often. */
+const tickMs = 1000;
+
+/** The hold-until time of a lease or a claim. Its timer keeps the process alive. */
+export class Deadline {
+  readonly #validMs: number;
+  readonly #onExpiry: (ageMs: number) => void;
+  #since: Stamp;
+  #timer: NodeJS.Timeout | undefined;
+  #keepAlive = true;
+  #ended = false;
+
+  /** `since` is the send time of the request that was acknowledged. */
+  constructor(since: Stamp, ttlMs: number, onExpiry: (ageMs: number) => void) {
+    this.#since = since;
+    this.#validMs = ttlMs - marginMs(ttlMs);
+    this.#onExpiry = onExpiry;
+    this.#schedule();
+  }
+
+  get leftMs(): number {
+    return this.#validMs - this.#since.ageMs;
+  }
+
+  /** Reads the clock, and signals the expiry if it is due. The timer is late after a blocked event loop. */
+  poll(): void {
+    if (this.#ended || this.leftMs > 0) return;
+    this.stop();
+    this.#onExpiry(this.#since.ageMs);
+  }
+
+  /** Counts from a later request. An expiry is final. */
+  extend(since: Stamp): void {
+    this.poll();
+    if (since.ageMs < this.#since.ageMs) this.#since = since;
+  }
+
+  keepAlive(keep: boolean): void {
+    this.#keepAlive = keep;
+    if (keep) this.#timer?.ref();
+    else this.#timer?.unref();
+  }
+
+  stop(): void {
+    this.#ended = true;
+    clearTimeout(this.#timer);
+  }
+
+  #schedule(): void {
+    const tick = (): void => {
+      this.poll();
+      if (!this.#ended) this.#schedule();
+    };
+    this.#timer = setTimeout(tick, Math.max(1, Math.min(this.leftMs, tickMs)));
+    this.keepAlive(this.#keepAlive);
+  }
+}

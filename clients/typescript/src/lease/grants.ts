@@ -1,0 +1,90 @@
+import { type ConclaveError, createError } from "../errors.js";
+import { type Lost, Lost_Kind } from "../gen/conclave/v1/types_pb.js";
+
+/** Identifies a hold, a term or a claim. */
+export interface GrantKey {
+  kind: Lost_Kind;
+  name: string;
+  token: bigint;
+  slot?: number;
+  jobId?: bigint;
+}
+
+/** How many losses of unknown grants are remembered. Renewals detect any that are dropped. */
+const maxEarlyLosses = 1024;
+
+function idOf({ kind, name, token, slot = 0, jobId = 0n }: GrantKey): string {
+  return `${kind}/${token}/${slot}/${jobId}/${name}`;
+}
+
+export function describeGrant({ kind, name, jobId }: GrantKey): string {
+  if (kind === Lost_Kind.CLAIM) return `job ${jobId} of queue "${name}"`;
+  return kind === Lost_Kind.ELECTION ? `the leadership of "${name}"` : `lock "${name}"`;
+}
+
+/** Converts the server's report of a loss. */
+export function lossError(lost: Lost): ConclaveError {
+  const by = lost.actor ? ` by ${lost.actor}` : "";
+  const why = `${lost.cause || "the session no longer holds it"}${by}${lost.reason ? `: ${lost.reason}` : ""}`;
+  if (lost.kind === Lost_Kind.UNSPECIFIED) return createError("SESSION_LOST", `the session was lost (${why})`);
+  const broken = ["broken", "handed over", "canceled", "buried"].includes(lost.cause);
+  return createError(broken ? "BROKEN" : "LOST", `${describeGrant(lost)} was lost (${why})`);
+}
+
+/** Something that a session holds. */
+export class Grant {
+  readonly key: GrantKey;
+  readonly #controller = new AbortController();
+  readonly signal: AbortSignal = this.#controller.signal;
+  readonly #onEnd: () => void;
+
+  constructor(key: GrantKey, onEnd: () => void) {
+    this.key = key;
+    this.#onEnd = onEnd;
+  }
+
+  end(reason: unknown): void {
+    if (this.signal.aborted) return;
+    this.#onEnd();
+    this.#controller.abort(reason);
+  }
+}
+
+/** The open grants of a session. */
+export class Grants {
+  readonly #open = new Map<string, Grant>();
+  /** Losses that may have overtaken the response with their grant. */
+  readonly #early = new Map<string, ConclaveError>();
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  list(): Grant[] {
+    return [...this.#open.values()];
+  }
+
+  find(key: GrantKey): Grant | undefined {
+    return this.#open.get(idOf(key));
+  }
+
+  /** Records a grant. It has already ended if its loss was reported first. */
+  add(key: GrantKey): Grant {
+    const id = idOf(key);
+    const grant = new Grant(key, () => this.#open.delete(id));
+    this.#open.set(id, grant);
+    const loss = this.#early.get(id);
+    if (loss) grant.end(loss);
+    return grant;
+  }
+
+  lose(key: GrantKey, loss: ConclaveError): void {
+    const grant = this.find(key);
+    if (grant) {
+      grant.end(loss);
+      return;
+    }
+    this.#early.set(idOf(key), loss);
+    if (this.#early.size > maxEarlyLosses) this.#early.delete(this.#early.keys().next().value as string);
+  }
+}

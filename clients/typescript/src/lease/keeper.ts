@@ -1,0 +1,100 @@
+import { createError } from "../errors.js";
+import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
+import type { Endpoint } from "../rpc/endpoints.js";
+import { toFailure } from "../rpc/failure.js";
+import { onAbort, pause, Scope, settles } from "../util/abort.js";
+import { Backoff } from "../util/backoff.js";
+import { confirm, endLost, maxChecked } from "./confirm.js";
+import { Stamp } from "./deadline.js";
+import type { Lease } from "./lease.js";
+
+/** Renews a lease until its session ends. */
+export class Keeper {
+  readonly #lease: Lease;
+  #timer: NodeJS.Timeout | undefined;
+  #round: Promise<void> | undefined;
+  /** The namespace's revision at the last renewal; undefined if the node did not report it. */
+  #revision: bigint | undefined = 0n;
+
+  constructor(lease: Lease, granted: Stamp) {
+    this.#lease = lease;
+    this.#schedule(granted);
+    onAbort(lease.signal, () => clearTimeout(this.#timer));
+  }
+
+  /** Reports whether a renewal may have been committed after the grant of a token. */
+  mayFollow(token: bigint): boolean {
+    return this.#round !== undefined || this.#revision === undefined || token <= this.#revision;
+  }
+
+  /** Renews the lease now. It resolves after a success, or when the session has ended. */
+  renew(): Promise<void> {
+    this.#round ??= this.#run().finally(() => {
+      this.#round = undefined;
+    });
+    return this.#round;
+  }
+
+  #schedule(sent: Stamp): void {
+    // The jitter spreads the renewals of sessions that began together.
+    const interval = (this.#lease.ttlMs / 3) * (1 - Math.random() / 10);
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.renew(), Math.max(1, interval - sent.ageMs)).unref();
+  }
+
+  /** Makes attempts until one succeeds. A slow attempt stays open, because the whole cluster may be slow. */
+  async #run(): Promise<void> {
+    const lease = this.#lease;
+    const { endpoints, log } = lease.rpc;
+    const backoff = new Backoff();
+    using round = new Scope(lease.signal);
+    const options = { signal: round.signal, background: true };
+    const report = (problem: string): void => {
+      const level = backoff.failures === endpoints.all.length ? "warn" : "debug";
+      log[level](`session ${lease.id}: retrying a renewal, ${Math.round(lease.deadline.leftMs)} ms left: ${problem}`);
+    };
+    while (lease.alive && !round.aborted) {
+      const node = endpoints.current;
+      const attempt = this.#attempt(node, round).catch((thrown) => {
+        if (round.aborted) return;
+        const failure = toFailure(thrown, node.url);
+        lease.loseIfGone(failure.error);
+        if (failure.failOver) endpoints.failOver(node);
+        if (!round.aborted) report(failure.error.message);
+      });
+      const ended = await settles(attempt, Math.max(lease.ttlMs / 5, 20), options);
+      if (round.aborted) return;
+      const delay = Math.min(backoff.next(1), lease.ttlMs / 10);
+      if (ended) {
+        await pause(delay, options);
+      } else {
+        report(`no response from ${node.url}`);
+        endpoints.failOver(node);
+      }
+    }
+  }
+
+  async #attempt(node: Endpoint, round: Scope): Promise<void> {
+    const lease = this.#lease;
+    const method = LeaseService.method.renewLease;
+    const sent = new Stamp();
+    const grants = lease.grants.list();
+    const listed = grants.slice(0, maxChecked);
+    const check = listed.map((grant) => grant.key);
+    const request = await lease.rpc.prepare<typeof method.input>(method, { leaseId: lease.id, check }, {});
+    const options = { signal: round.signal, timeoutMs: lease.deadline.leftMs };
+    const { message: renewed } = await lease.rpc.attempt(node, method, request.message, options);
+    if (renewed.clusterId !== 0n && renewed.clusterId !== lease.clusterId) {
+      const message = "the session was lost: another cluster responds, such as one restored from a backup";
+      return lease.lose(createError("SESSION_LOST", message));
+    }
+    if (renewed.checked) await endLost(lease, renewed.checked.lost);
+    const unchecked = renewed.checked ? grants.slice(listed.length) : grants;
+    await confirm(lease, unchecked, { signal: round.signal });
+    if (round.aborted) return;
+    lease.deadline.extend(sent);
+    this.#revision = renewed.revision || undefined;
+    if (lease.alive) this.#schedule(sent);
+    round.abort();
+  }
+}

@@ -1,0 +1,130 @@
+import { hostname } from "node:os";
+import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
+import { createError, hasReason } from "../errors.js";
+import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
+import { Attempts } from "../rpc/attempts.js";
+import type { CallOptions, Rpc } from "../rpc/rpc.js";
+import { onAbort, pause, settles } from "../util/abort.js";
+import { checkMs } from "../util/arguments.js";
+import { Backoff } from "../util/backoff.js";
+import { Stamp } from "./deadline.js";
+import { type Card, Lease } from "./lease.js";
+
+const defaultTtlMs = 10_000;
+/** How long an unused session is kept for the next lock, and how many are. */
+const idleMs = 3000;
+const maxIdle = 64;
+/** How long closing the client waits for tasks that return jobs or tokens. */
+const taskWaitMs = 2000;
+
+export function checkTtl(ttlMs: number | undefined): number {
+  return checkMs("ttlMs", ttlMs ?? defaultTtlMs, 100, 86_400_000);
+}
+
+/** The leases of a client, with a pool of idle ones, so that a lock does not cost a new lease and stream. */
+export class Leases {
+  readonly rpc: Rpc;
+  readonly #card: Card;
+  readonly #open = new Set<Lease>();
+  readonly #idle: { lease: Lease; timer: NodeJS.Timeout }[] = [];
+  readonly #tasks = new Set<Promise<unknown>>();
+  readonly #revocations = new Set<Promise<unknown>>();
+
+  constructor(rpc: Rpc, identity: string) {
+    this.rpc = rpc;
+    this.#card = { identity, host: hostname(), pid: BigInt(process.pid) };
+  }
+
+  /** Opens a new session. */
+  async open(ttlMs: number, { signal, timeoutMs = this.rpc.timeoutMs }: CallOptions): Promise<Lease> {
+    const deadline = performance.now() + checkMs("timeoutMs", timeoutMs, 1);
+    const left = (): number => Math.max(1, deadline - performance.now());
+    for (const backoff = new Backoff(); ; await pause(backoff.next(), { signal })) {
+      const sent = new Stamp();
+      const lease = await this.#grant(ttlMs, sent, { signal, timeoutMs: left() });
+      const fresh = sent.ageMs <= ttlMs / 10 || (await settles(lease.keeper.renew(), left(), { signal }));
+      if (fresh && lease.alive && !this.rpc.closing.aborted) return lease;
+      void this.discard(lease);
+      signal?.throwIfAborted();
+      this.rpc.closing.throwIfAborted();
+      const problem = `the cluster responds too slowly for a session with a TTL of ${ttlMs} ms`;
+      if (performance.now() >= deadline) throw createError("UNAVAILABLE", `${problem}; raise ttlMs`);
+      this.rpc.log.warn(`${problem}; opening another`);
+    }
+  }
+
+  /** Takes a session from the pool, if there is one whose renewals are on time. */
+  reuse(ttlMs: number): Lease | undefined {
+    const index = this.#idle.findLastIndex(
+      ({ lease }) => lease.ttlMs === ttlMs && lease.alive && lease.deadline.leftMs > ttlMs / 2,
+    );
+    const [entry] = index < 0 ? [] : this.#idle.splice(index, 1);
+    clearTimeout(entry?.timer);
+    entry?.lease.deadline.keepAlive(true);
+    return entry?.lease;
+  }
+
+  /** Puts a session into the pool if it certainly holds nothing, and otherwise closes it. */
+  recycle(lease: Lease): void {
+    const clean = lease.alive && !lease.tainted && lease.grants.size === 0 && lease.lines.size === 0;
+    if (!clean || this.#idle.length >= maxIdle) {
+      void this.discard(lease);
+      return;
+    }
+    const expire = (): void => {
+      this.#idle.splice(this.#idle.indexOf(entry), 1);
+      void this.discard(lease);
+    };
+    const entry = { lease, timer: setTimeout(expire, idleMs).unref() };
+    lease.deadline.keepAlive(false);
+    this.#idle.push(entry);
+  }
+
+  /** Closes a session. Closing the client waits for that. It never rejects. */
+  discard(lease: Lease, reason?: unknown): Promise<void> {
+    return track(this.#revocations, lease.close(reason));
+  }
+
+  /** Makes closing the client wait briefly for a task that cleans up when `rpc.closing` aborts. */
+  delayClose<T>(task: Promise<T>): Promise<T> {
+    return track(this.#tasks, task);
+  }
+
+  async close(): Promise<void> {
+    for (const { timer } of this.#idle.splice(0)) clearTimeout(timer);
+    await settles(Promise.allSettled(this.#tasks), taskWaitMs);
+    for (const lease of [...this.#open]) void this.discard(lease, this.rpc.closing.reason);
+    await Promise.all(this.#revocations);
+  }
+
+  async #grant(ttlMs: number, sent: Stamp, options: CallOptions): Promise<Lease> {
+    const card = this.#card;
+    const request = { ttl: durationFromMs(ttlMs), card };
+    // An unknown outcome is not reported, because an unused lease expires by itself.
+    const attempts = new Attempts("none");
+    const granted = await this.rpc.call(LeaseService.method.grantLease, request, { ...options, attempts });
+    if (!granted.ttl || granted.leaseId === 0n) throw createError("INTERNAL", "the response has no valid lease");
+    const lease = new Lease(this.rpc, {
+      id: granted.leaseId,
+      clusterId: granted.clusterId,
+      ttlMs: Math.min(ttlMs, durationMs(granted.ttl)),
+      card,
+      sent,
+    });
+    this.#open.add(lease);
+    onAbort(lease.signal, () => this.#open.delete(lease));
+    return lease;
+  }
+}
+
+function track<T>(pending: Set<Promise<unknown>>, task: Promise<T>): Promise<T> {
+  const forget = (): void => void pending.delete(task);
+  pending.add(task);
+  task.then(forget, forget);
+  return task;
+}
+
+/** Reports whether a session was closed by the application, rather than lost. */
+export function wasClosed(reason: unknown): boolean {
+  return hasReason(reason, "CLOSED", "SESSION_CLOSED");
+}

@@ -1,0 +1,70 @@
+import { type Duration, durationFromMs } from "@bufbuild/protobuf/wkt";
+import { createError, hasReason } from "../errors.js";
+import type { CallOptions } from "../rpc/rpc.js";
+import { Scope } from "../util/abort.js";
+import { checkMs, checkSignal } from "../util/arguments.js";
+import type { Lease } from "./lease.js";
+import { checkTtl, type Leases } from "./leases.js";
+
+/** The longest timeout that the server accepts for a wait. */
+const maxServerWaitMs = 600_000;
+/** How long after the timeout the client gives up if the server has not responded. */
+const slackMs = 1000;
+
+/** The time limit of a request for a lock or a term. */
+export class Wait implements Disposable {
+  /** Whether the request joins the wait queue. */
+  readonly blocks: boolean;
+  readonly signal: AbortSignal;
+  readonly #scope: Scope;
+  readonly #deadline: number;
+
+  constructor(what: string, { signal, timeoutMs = Infinity }: CallOptions) {
+    this.blocks = checkMs("timeoutMs", timeoutMs) > 0;
+    this.#deadline = performance.now() + timeoutMs;
+    this.#scope = new Scope(checkSignal(signal));
+    this.signal = this.#scope.signal;
+    if (!this.blocks) return;
+    this.#scope.abortAfter(timeoutMs + slackMs, () =>
+      createError("WAIT_TIMEOUT", `${what} was not granted within ${timeoutMs} ms`),
+    );
+  }
+
+  get leftMs(): number {
+    return Math.max(1, Math.ceil(this.#deadline - performance.now()));
+  }
+
+  /** The fields of the request. */
+  get fields(): { wait?: Duration; waitForever?: boolean } {
+    if (!this.blocks) return {};
+    return this.leftMs > maxServerWaitMs ? { waitForever: true } : { wait: durationFromMs(this.leftMs) };
+  }
+
+  [Symbol.dispose](): void {
+    this.#scope[Symbol.dispose]();
+  }
+}
+
+/** Calls `take` with a session of its own. After a success, `take`'s result must call `done` when it ends. */
+export async function inOwnSession<T>(
+  leases: Leases,
+  ttl: number | undefined,
+  wait: Wait,
+  take: (lease: Lease, done: () => void) => Promise<T>,
+): Promise<T> {
+  const { rpc } = leases;
+  const ttlMs = checkTtl(ttl);
+  wait.signal.throwIfAborted();
+  for (let reused = leases.reuse(ttlMs); ; reused = undefined) {
+    // It ends before the wait does, so that the error describes the outage.
+    const timeoutMs = Math.min(rpc.timeoutMs, wait.blocks ? wait.leftMs + slackMs / 2 : Infinity);
+    const lease = reused ?? (await leases.open(ttlMs, { signal: wait.signal, timeoutMs }));
+    try {
+      return await take(lease, () => leases.recycle(lease));
+    } catch (error) {
+      leases.recycle(lease);
+      if (!reused || !hasReason(error, "SESSION_LOST") || !hasReason(error.cause, "LEASE_NOT_FOUND")) throw error;
+      rpc.log.debug(`idle session ${lease.id} has ended; opening another`);
+    }
+  }
+}

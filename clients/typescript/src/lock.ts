@@ -1,0 +1,151 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { createError, hasReason, LostError, messageOf } from "./errors.js";
+import { MutexService } from "./gen/conclave/v1/mutex_pb.js";
+import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
+import { acquire } from "./lease/acquire.js";
+import type { Grant, GrantKey } from "./lease/grants.js";
+import type { Lease } from "./lease/lease.js";
+import type { Wait } from "./lease/wait.js";
+import type { Rpc } from "./rpc/rpc.js";
+import { type Fence, Tenure, type TenureInit } from "./tenure.js";
+import { checkCount, checkFunction, checkName, invalid, optionalDuration } from "./util/arguments.js";
+
+export interface LockOptions {
+  /** Ends the wait. It has no effect once the lock is held. */
+  signal?: AbortSignal;
+  /** How long to wait before rejecting with a `BusyError`; 0 does not wait. Default: no limit. */
+  timeoutMs?: number;
+  /** Share the lock with other readers. */
+  shared?: boolean;
+  /** Take one slot of a semaphore with this many. */
+  slots?: number;
+  /** How long the lock stays unavailable after its holder's session has expired. Default: 0. */
+  lockDelayMs?: number;
+  /** Shown to operators with the hold. */
+  purpose?: string;
+  /** The holds that the caller keeps while waiting, for deadlock detection. Default: those of enclosing blocks. */
+  keeps?: readonly Hold[];
+}
+
+/** The block of `withLock`. */
+export type LockCallback<T> = (hold: Hold) => T | PromiseLike<T>;
+
+/** A lock that is held. */
+export class Hold extends Tenure {
+  /** The slot of a shared lock or a semaphore; 0 for an exclusive lock. */
+  readonly slot: number;
+
+  constructor(init: TenureInit) {
+    super(init);
+    this.slot = init.grant.key.slot ?? 0;
+  }
+
+  get guard(): Fence["guard"] {
+    return { hold: { case: "mutex", value: { name: this.name, token: this.token, slot: this.slot } } };
+  }
+}
+
+/** The holds of the enclosing `withLock` blocks. */
+const enclosing = new AsyncLocalStorage<{ rpc: Rpc; hold: Hold }[]>();
+
+/** Identifies a request to CancelLocks. */
+let lastAsk = 0n;
+
+export function checkLock(name: string, options: LockOptions): void {
+  checkName("the name of a lock", name);
+  if (options.slots !== undefined) checkCount("slots", options.slots);
+  if (options.shared && options.slots !== undefined) throw invalid("set either shared or slots, not both");
+}
+
+export async function takeLock(
+  lease: Lease,
+  name: string,
+  options: LockOptions,
+  wait: Wait,
+  done?: () => void,
+): Promise<Hold> {
+  const inherited = enclosing.getStore()?.flatMap(({ rpc, hold }) => (rpc === lease.rpc ? [hold] : []));
+  const kept = (options.keeps ?? inherited ?? []).filter((hold) => hold.held);
+  const leaseId = lease.id;
+  const request = {
+    leaseId,
+    ...wait.fields,
+    lockDelay: optionalDuration("lockDelayMs", options.lockDelayMs),
+    card: { ...lease.card, purpose: options.purpose },
+    keeps: kept.map((hold) => ({ name: hold.name, token: hold.token, slot: hold.slot })),
+  };
+  const { signal, blocks } = wait;
+  const { method } = MutexService;
+  const kind = Lost_Kind.MUTEX;
+  const hold = (line: string, grants: Grant[], release: (key: GrantKey) => Promise<unknown>): Hold => {
+    const grant = grants[0] as Grant;
+    return new Hold({ lease, grant, line, done, release: () => release(grant.key) });
+  };
+
+  if (!options.shared && options.slots === undefined) {
+    const line = `lock "${name}"`;
+    const release = ({ token }: GrantKey): Promise<unknown> => lease.call(method.releaseMutex, { name, token });
+    const { grants } = await acquire(lease, {
+      method: method.acquireMutex,
+      request: { ...request, name },
+      line,
+      signal,
+      cancel: blocks ? () => lease.call(method.cancelAcquire, { name, leaseId }) : undefined,
+      keys: ({ token }) => [{ kind, name, token }],
+      giveBack: release,
+    });
+    return hold(line, grants, release);
+  }
+
+  const ask = ++lastAsk;
+  const line = `lock "${name}" (request ${ask})`;
+  const release = ({ token, slot }: GrantKey): Promise<unknown> =>
+    lease.call(method.releaseLocks, { holds: [{ name, token, slot }] });
+  const { grants } = await acquire(lease, {
+    method: method.acquireLocks,
+    request: { ...request, ask, parts: [{ name, units: 1n, room: BigInt(options.slots ?? 0) }] },
+    line,
+    signal,
+    cancel: blocks ? () => lease.call(method.cancelLocks, { leaseId, ask, names: [name] }) : undefined,
+    keys: ({ token, slots }) => [{ kind, name, token, slot: slots[0] }],
+    giveBack: release,
+  });
+  return hold(line, grants, release);
+}
+
+/** Converts the rejection of a lock that is in use to `undefined`. */
+export async function unlessHeld(attempt: Promise<Hold>): Promise<Hold | undefined> {
+  try {
+    return await attempt;
+  } catch (error) {
+    if (hasReason(error, "HELD", "LOCK_DELAY")) return undefined;
+    throw error;
+  }
+}
+
+/** Implements both overloads of `withLock`. */
+export async function runLocked<T, Options extends LockOptions>(
+  rpc: Rpc,
+  lock: (options?: Options) => Promise<Hold>,
+  second: Options | LockCallback<T>,
+  third: LockCallback<T> | undefined,
+): Promise<T> {
+  if (typeof second === "function" && third !== undefined) throw invalid("the options must precede the callback");
+  const callback = (typeof second === "function" ? second : third) as LockCallback<T>;
+  checkFunction("the callback", callback);
+  const hold = await lock(typeof second === "function" ? undefined : second);
+  const outer = enclosing.getStore()?.filter((entry) => entry.hold.held) ?? [];
+  let result: T;
+  try {
+    result = await enclosing.run([...outer, { rpc, hold }], callback, hold);
+  } catch (error) {
+    await hold.release().catch((failure) => {
+      if (failure === error) return;
+      if (failure instanceof LostError) throw createError(failure.reason, failure.message, { cause: error });
+      rpc.log.warn(`releasing lock "${hold.name}" failed: ${messageOf(failure)}`);
+    });
+    throw error;
+  }
+  await hold.release();
+  return result;
+}

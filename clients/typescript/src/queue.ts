@@ -1,0 +1,136 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { hasReason, messageOf } from "./errors.js";
+import { type EnqueueRequestSchema, QueueService } from "./gen/conclave/v1/queue_pb.js";
+import type { Value } from "./gen/conclave/v1/types_pb.js";
+import type { JobHandler } from "./job.js";
+import { toGuards, type WriteOptions } from "./keys.js";
+import type { Leases } from "./lease/leases.js";
+import { type CallOptions, callOptions } from "./rpc/rpc.js";
+import { txn } from "./txn.js";
+import { checkName, describe, invalid, optionalDuration } from "./util/arguments.js";
+import { bytesOf, type Data, textOf, toValue } from "./values.js";
+import { Worker, type WorkOptions } from "./worker.js";
+
+/** How a queue encodes the data of its jobs. */
+export type QueueFormat = "json" | "text" | "bytes";
+
+export interface JobOptions {
+  /** The highest is claimed first; from -1000 to 1000. Default: 0. */
+  priority?: number;
+  delayMs?: number;
+  /** The jobs of a group run one at a time, in order. */
+  group?: string;
+  /** No second job is added while one with this ID is unfinished. */
+  dedupId?: string;
+  /** After this many failures, the job is dead-lettered. Default: 10. */
+  maxAttempts?: number;
+  /** The delay after a failure, which doubles each time. Default: from 1 s up to 1 min. */
+  backoff?: { initialMs?: number; maxMs?: number };
+  /** How long the finished job can still be read. */
+  retainMs?: number;
+  headers?: Record<string, string>;
+}
+
+export interface EnqueueOptions extends JobOptions, WriteOptions {}
+
+export interface Enqueued {
+  id: bigint;
+  /** Whether an unfinished job has the `dedupId`. `id` is then that job's. */
+  duplicate: boolean;
+}
+
+/** A job that has not been enqueued yet, for a transaction or a schedule. */
+export type NewJob = MessageInitShape<typeof EnqueueRequestSchema>;
+
+/** The number of jobs in each state. */
+export type QueueStats = Record<"ready" | "delayed" | "blocked" | "claimed" | "dead", number>;
+
+const codecs: Record<QueueFormat, { encode(data: unknown): Data; decode(body: Value | undefined): unknown }> = {
+  json: { encode: toJson, decode: (body) => JSON.parse(textOf(body)) },
+  text: { encode: (data) => data as Data, decode: textOf },
+  bytes: { encode: (data) => data as Data, decode: bytesOf },
+};
+
+function toJson(data: unknown): string {
+  let text: string | undefined;
+  try {
+    text = JSON.stringify(data);
+  } catch (error) {
+    throw invalid(`cannot encode the job as JSON: ${messageOf(error)}`, error);
+  }
+  if (text === undefined) throw invalid(`cannot encode ${describe(data)} as JSON`);
+  return text;
+}
+
+/** A job queue with at-least-once delivery. `T` is the type of the jobs' data, and is not validated. */
+export class Queue<T> {
+  readonly name: string;
+  readonly #leases: Leases;
+  readonly #codec: (typeof codecs)[QueueFormat];
+
+  constructor(leases: Leases, name: string, format: QueueFormat) {
+    if (!Object.hasOwn(codecs, format)) throw invalid('format must be "json", "text" or "bytes"');
+    this.name = checkName("the name of a queue", name);
+    this.#leases = leases;
+    this.#codec = codecs[format];
+  }
+
+  /** Adds a job, and creates the queue if necessary. */
+  async enqueue(data: T, options: EnqueueOptions = {}): Promise<Enqueued> {
+    const { rpc } = this.#leases;
+    const job = this.job(data, options);
+    if (toGuards(options).length === 0) {
+      const { jobId, duplicate } = await rpc.call(QueueService.method.enqueue, job, callOptions(options));
+      return { id: jobId, duplicate };
+    }
+    const { results } = await txn(rpc, { ...callOptions(options), guard: options.guard, success: [{ enqueue: job }] });
+    const { id, duplicate } = results[0] as Enqueued;
+    return { id, duplicate };
+  }
+
+  /** Describes a job for a transaction or a schedule. It sends nothing. */
+  job(data: T, options: JobOptions = {}): NewJob {
+    const { priority, group, dedupId, maxAttempts, backoff, headers } = options;
+    return {
+      queue: this.name,
+      body: toValue(this.#codec.encode(data)),
+      priority,
+      group,
+      dedupId,
+      maxAttempts,
+      headers,
+      delay: optionalDuration("delayMs", options.delayMs),
+      retain: optionalDuration("retainMs", options.retainMs),
+      backoff: backoff && {
+        initial: optionalDuration("backoff.initialMs", backoff.initialMs),
+        max: optionalDuration("backoff.maxMs", backoff.maxMs),
+      },
+    };
+  }
+
+  /**
+   * Calls `handler` for each job, and continues after outages. It resolves after the signal has aborted or the
+   * client has closed, and rejects if it cannot continue, for example without permission.
+   */
+  async work(handler: JobHandler<T>, options: WorkOptions = {}): Promise<void> {
+    const decode = this.#codec.decode as (body: Value | undefined) => T;
+    await this.#leases.delayClose(new Worker(this.#leases, this.name, decode, handler, options).run());
+  }
+
+  async stats(options: CallOptions = {}): Promise<QueueStats> {
+    const { stats } = await this.#leases.rpc
+      .call(QueueService.method.getQueue, { queue: this.name }, callOptions(options))
+      .catch((error) => {
+        if (hasReason(error, "QUEUE_NOT_FOUND")) return { stats: undefined };
+        throw error;
+      });
+    const count = (state: keyof QueueStats): number => Number(stats?.[state] ?? 0);
+    return {
+      ready: count("ready"),
+      delayed: count("delayed"),
+      blocked: count("blocked"),
+      claimed: count("claimed"),
+      dead: count("dead"),
+    };
+  }
+}

@@ -1,0 +1,95 @@
+import type { SecureContext } from "node:tls";
+import type { Transport } from "@connectrpc/connect";
+import { createTransport } from "@connectrpc/connect/protocol-connect";
+import { Connections } from "./http.js";
+
+const maxMessageBytes = 64 << 20;
+/** The minimum time between two moves to a leader. */
+const followIntervalMs = 1000;
+/** How long a node that has failed is not followed: it may lead, yet be unreachable from here. */
+const distrustMs = 30_000;
+
+/** One node of the cluster. */
+export class Endpoint {
+  readonly url: string;
+  readonly transport: Transport;
+  /** A transport whose calls do not keep the process alive. */
+  readonly background: Transport;
+  readonly connections: Connections;
+  failedAt = -Infinity;
+  #stay = new AbortController();
+
+  constructor(url: string, secureContext: SecureContext | undefined) {
+    this.url = url;
+    this.connections = new Connections(url, secureContext);
+    this.transport = this.#createTransport(false);
+    this.background = this.#createTransport(true);
+  }
+
+  /** Aborts when the client moves to another node. Waits and streams then move too. */
+  get left(): AbortSignal {
+    return this.#stay.signal;
+  }
+
+  leave(): void {
+    const stay = this.#stay;
+    this.#stay = new AbortController();
+    stay.abort();
+  }
+
+  #createTransport(background: boolean): Transport {
+    return createTransport({
+      baseUrl: this.connections.baseUrl,
+      httpClient: (request) => this.connections.send(request, background),
+      useBinaryFormat: true,
+      interceptors: [],
+      acceptCompression: [],
+      sendCompression: null,
+      compressMinBytes: 0,
+      readMaxBytes: maxMessageBytes,
+      writeMaxBytes: maxMessageBytes,
+    });
+  }
+}
+
+/** The configured nodes. All calls go to the current one, until it fails or names another as the leader. */
+export class Endpoints {
+  readonly all: readonly Endpoint[];
+  #index: number;
+  #followedAt = -Infinity;
+
+  constructor(urls: string[], secureContext: SecureContext | undefined) {
+    this.all = urls.map((url) => new Endpoint(url, secureContext));
+    this.#index = Math.floor(Math.random() * urls.length);
+  }
+
+  get current(): Endpoint {
+    return this.all[this.#index] as Endpoint;
+  }
+
+  /** Moves to the next node, unless another call has already left the failed one. */
+  failOver(failed: Endpoint): void {
+    failed.failedAt = performance.now();
+    if (failed === this.current) this.#moveTo((this.#index + 1) % this.all.length);
+  }
+
+  /** Moves to the leader if one of its URLs, from the header Conclave-Leader, is configured. */
+  follow(from: Endpoint, leaderUrls: string | null): void {
+    const now = performance.now();
+    if (!leaderUrls || from !== this.current || now - this.#followedAt < followIntervalMs) return;
+    this.#followedAt = now;
+    const urls = leaderUrls.split(",");
+    const index = this.all.findIndex((node) => urls.includes(node.url) && now - node.failedAt > distrustMs);
+    if (index >= 0) this.#moveTo(index);
+  }
+
+  close(): void {
+    for (const node of this.all) node.connections.close();
+  }
+
+  #moveTo(index: number): void {
+    const previous = this.current;
+    this.#index = index;
+    if (previous !== this.current) previous.leave();
+  }
+}

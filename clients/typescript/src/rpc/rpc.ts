@@ -1,0 +1,212 @@
+import type { DescMessage, DescMethod, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
+import type { UnaryResponse } from "@connectrpc/connect";
+import type { Config, Logger } from "../config.js";
+import { type ConclaveError, createError, hasReason } from "../errors.js";
+import { NamespaceService } from "../gen/conclave/v1/namespace_pb.js";
+import { pause, Scope } from "../util/abort.js";
+import { checkMs, checkSignal } from "../util/arguments.js";
+import { Attempts, type Effect } from "./attempts.js";
+import { type AttemptOptions, Credentials } from "./credentials.js";
+import { type Endpoint, Endpoints } from "./endpoints.js";
+import { toFailure } from "./failure.js";
+import { RequestIds } from "./request-ids.js";
+
+/** How often a wait is resent, to keep its request ID alive. */
+const resendMs = 4 * 60_000;
+/** A shorter attempt would only make the outcome unknown. */
+const minAttemptMs = 50;
+const warnIntervalMs = 5000;
+
+export interface CallOptions {
+  /** Aborts the call, which then rejects with the signal's reason, or with an unknown outcome. */
+  signal?: AbortSignal;
+  /** How long to retry. Default: the client's `timeoutMs`. */
+  timeoutMs?: number;
+}
+
+export interface SendOptions extends CallOptions {
+  /** The node may not respond for a long time, so attempts have no timeout. */
+  blocks?: boolean;
+  /** The call continues while the client is closing. */
+  cleanup?: boolean;
+  /** Receives the history of the call. */
+  attempts?: Attempts;
+  headers?: Headers;
+}
+
+/** A request with its namespace and request ID. It can be resent until it is disposed. */
+export interface Prepared<I extends DescMessage> extends Disposable {
+  message: MessageInitShape<I>;
+}
+
+/** Selects the options that a caller of the public API may set. */
+export function callOptions({ signal, timeoutMs }: CallOptions): CallOptions {
+  return { signal, timeoutMs };
+}
+
+/** Sends calls, with login, failover, retries and request IDs. */
+export class Rpc {
+  readonly endpoints: Endpoints;
+  readonly credentials: Credentials;
+  readonly log: Logger;
+  readonly timeoutMs: number;
+  readonly attemptTimeoutMs: number;
+  readonly #closing = new AbortController();
+  readonly #stopped = new AbortController();
+  /** Aborts when the client begins to close. */
+  readonly closing: AbortSignal = this.#closing.signal;
+  readonly #ids = new RequestIds();
+  /** Waits would hold back the `done_below` of other calls. */
+  readonly #waitIds = new RequestIds();
+  readonly #namespaceName: string;
+  #namespace: string | undefined;
+  #warnedAt = -Infinity;
+
+  constructor(config: Config) {
+    this.endpoints = new Endpoints(config.endpoints, config.secureContext);
+    this.credentials = new Credentials(config, this.#stopped.signal);
+    this.log = config.log;
+    this.timeoutMs = config.timeoutMs;
+    this.attemptTimeoutMs = config.attemptTimeoutMs;
+    this.#namespaceName = config.namespace;
+    if (config.namespace === "default" || config.namespace.includes("@")) this.#namespace = config.namespace;
+  }
+
+  async call<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodUnary<I, O>,
+    request: MessageInitShape<I>,
+    options: SendOptions = {},
+  ): Promise<MessageShape<O>> {
+    return (await this.exchange(method, request, options)).message;
+  }
+
+  /** Like {@link call}, but returns the headers too. */
+  async exchange<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodUnary<I, O>,
+    request: MessageInitShape<I>,
+    options: SendOptions,
+  ): Promise<UnaryResponse<I, O>> {
+    const began = performance.now();
+    const timeoutMs = checkMs("timeoutMs", options.timeoutMs ?? this.timeoutMs, 1);
+    using prepared = await this.prepare<I>(method, request, options);
+    return await this.send(method, prepared.message, { ...options, timeoutMs: began + timeoutMs - performance.now() });
+  }
+
+  /** Sets the namespace and the request ID, if the request has those fields and they are empty. */
+  async prepare<I extends DescMessage>(
+    method: DescMethod,
+    request: MessageInitShape<I>,
+    options: SendOptions,
+  ): Promise<Prepared<I>> {
+    const message: Record<string, unknown> = { ...request };
+    if (method.input.field.namespace && !message.namespace) {
+      message.namespace = this.#namespace ?? (await this.#resolveNamespace(options));
+    }
+    const needsId = method.input.field.requestId && !message.requestId;
+    const open = needsId ? (options.blocks ? this.#waitIds : this.#ids).begin() : undefined;
+    if (open) message.requestId = open.id;
+    return { message: message as MessageInitShape<I>, [Symbol.dispose]: () => open?.end() };
+  }
+
+  /** Sends a prepared request until it has a response or cannot be retried. */
+  async send<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodUnary<I, O>,
+    message: MessageInitShape<I>,
+    options: SendOptions,
+  ): Promise<UnaryResponse<I, O>> {
+    const attempts = options.attempts ?? new Attempts(effectOf(method));
+    const nodes = this.endpoints.all.length;
+    const began = performance.now();
+    const deadline = began + (options.timeoutMs ?? this.timeoutMs);
+    using call = new Scope(checkSignal(options.signal), options.cleanup ? this.#stopped.signal : this.closing);
+    // A node can reject a blocking call after it has joined the wait queue. The wait then continues.
+    const onRejected = options.blocks ? () => attempts.mayHaveApplied() : undefined;
+    while (!call.aborted) {
+      const node = this.endpoints.current;
+      const sent = performance.now();
+      using wait = options.blocks ? new Scope(call.signal, node.left) : undefined;
+      wait?.abortAfter(resendMs);
+      const signal = (wait ?? call).signal;
+      const timeoutMs = wait || attempts.effect === "repeated" ? deadline - sent : this.#share(deadline - sent);
+      try {
+        return await this.attempt(node, method, message, { signal, timeoutMs, onRejected, headers: options.headers });
+      } catch (thrown) {
+        const failure = toFailure(thrown, node.url);
+        if (failure.unknown) attempts.mayHaveApplied();
+        if (hasReason(failure.error, "NO_QUORUM", "SHUTTING_DOWN", "OVERLOADED")) onRejected?.();
+        if (signal.aborted) {
+          if (!call.aborted) this.log.debug(`${method.name}: resending the wait to ${this.endpoints.current.url}`);
+          continue;
+        }
+        if (wait && performance.now() - sent > 1000) attempts.backoff.reset();
+        if (failure.failOver) this.endpoints.failOver(node);
+        const delay = attempts.failed(failure, nodes);
+        const left = deadline - performance.now();
+        const persistent = attempts.backoff.failures >= nodes && performance.now() - began > 1000;
+        this.logRetry(method, failure.error, persistent);
+        const last = delay + minAttemptMs > left;
+        if (delay > 0) await pause(last ? left : delay, { signal: call.signal });
+        if (last && !call.aborted) throw attempts.timedOut();
+      }
+    }
+    throw attempts.aborted(call.signal);
+  }
+
+  /** Sends a prepared request to one node. It throws a Failure. */
+  async attempt<I extends DescMessage, O extends DescMessage>(
+    node: Endpoint,
+    method: DescMethodUnary<I, O>,
+    message: MessageInitShape<I>,
+    options: AttemptOptions & { headers?: Headers },
+  ): Promise<UnaryResponse<I, O>> {
+    const response = await this.credentials.authorize(node, options, (token, timeoutMs) => {
+      const headers = options.headers ? { ...token, ...Object.fromEntries(options.headers) } : token;
+      return node.transport.unary(method, options.signal, timeoutMs, headers, message);
+    });
+    this.endpoints.follow(node, response.header.get("conclave-leader"));
+    return response;
+  }
+
+  /** Logs a retry. Persistent failures are warnings, at a limited rate. */
+  logRetry(method: DescMethod, error: ConclaveError, persistent: boolean): void {
+    const warn = persistent && performance.now() - this.#warnedAt > warnIntervalMs;
+    if (warn) this.#warnedAt = performance.now();
+    this.log[warn ? "warn" : "debug"](`${method.name} failed, retrying: ${error.message}`);
+  }
+
+  /** Rejects all current and future calls, except for cleanup. */
+  beginClose(): void {
+    this.#closing.abort(createError("CLOSED", "the client is closed; create a new one"));
+  }
+
+  stop(): void {
+    this.#stopped.abort(this.closing.reason);
+    this.endpoints.close();
+  }
+
+  /** Returns the timeout of an attempt. Half of the time is kept for other nodes, as this one may be silent. */
+  #share(leftMs: number): number {
+    const share = this.endpoints.all.length > 1 ? Math.max(leftMs / 2, minAttemptMs) : leftMs;
+    return Math.min(share, this.attemptTimeoutMs);
+  }
+
+  /** Resolves the namespace to `name@id`, so that no later request reaches a recreated one. */
+  async #resolveNamespace(options: CallOptions): Promise<string> {
+    const name = this.#namespaceName;
+    const { namespaces } = await this.call(NamespaceService.method.listNamespaces, { name }, callOptions(options));
+    const found = namespaces.find((namespace) => namespace.name === name);
+    if (!found) {
+      const message = `namespace "${name}" does not exist; check CONCLAVE_NAMESPACE, or run: conclave namespace create ${name}`;
+      throw createError("NAMESPACE_NOT_FOUND", message);
+    }
+    this.#namespace ??= `${name}@${found.id}`;
+    return this.#namespace;
+  }
+}
+
+function effectOf(method: DescMethod): Effect {
+  if (method.idempotency === MethodOptions_IdempotencyLevel.NO_SIDE_EFFECTS) return "none";
+  if (method.name === "RenewLease" || method.name === "Login") return "none"; // safe to repeat
+  return method.input.field.requestId ? "once" : "repeated";
+}

@@ -1,0 +1,67 @@
+import type { Lease } from "./lease/lease.js";
+import type { Leases } from "./lease/leases.js";
+import { Wait } from "./lease/wait.js";
+import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
+
+export interface SessionOptions {
+  /** How long the session outlives its last renewal, and so how long a crash blocks others. Default: 10 s. */
+  ttlMs?: number;
+}
+
+/**
+ * A lease that the client renews. Its keys and locks end with it. A session is one holder, so tasks that
+ * exclude each other use the client's `withLock` instead. An open session keeps the process alive.
+ */
+export class Session implements AsyncDisposable {
+  /** The ID of the lease. */
+  readonly id: bigint;
+  /** Aborts when the session is lost or closed. */
+  readonly signal: AbortSignal;
+  readonly #leases: Leases;
+  readonly #lease: Lease;
+
+  constructor(leases: Leases, lease: Lease) {
+    this.id = lease.id;
+    this.signal = lease.signal;
+    this.#leases = leases;
+    this.#lease = lease;
+  }
+
+  /** Reads the clock, and reports whether the session is still valid. */
+  get alive(): boolean {
+    return this.#lease.alive;
+  }
+
+  /** Throws unless the session is still valid. */
+  check(): void {
+    this.#lease.check();
+  }
+
+  /** Waits for a lock in this session. The caller must release it. */
+  async lock(name: string, options: LockOptions = {}): Promise<Hold> {
+    checkLock(name, options);
+    using wait = new Wait(`lock "${name}"`, options);
+    return await takeLock(this.#lease, name, options, wait);
+  }
+
+  /** Takes a lock in this session if it is free. */
+  tryLock(name: string, options: Omit<LockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
+    return unlessHeld(this.lock(name, { ...options, timeoutMs: 0 }));
+  }
+
+  /** Runs `callback` under a lock in this session. It rejects with a `LostError` if the lock was lost. */
+  withLock<T>(name: string, callback: LockCallback<T>): Promise<T>;
+  withLock<T>(name: string, options: LockOptions, callback: LockCallback<T>): Promise<T>;
+  withLock<T>(name: string, second: LockOptions | LockCallback<T>, third?: LockCallback<T>): Promise<T> {
+    return runLocked(this.#lease.rpc, (options?: LockOptions) => this.lock(name, options), second, third);
+  }
+
+  /** Releases everything that the session holds. If the cluster is unreachable, that takes up to the TTL. */
+  close(): Promise<void> {
+    return this.#leases.discard(this.#lease);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

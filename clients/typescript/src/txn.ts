@@ -1,0 +1,130 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { createError } from "./errors.js";
+import {
+  CompareOperator,
+  type CompareSchema,
+  CompareTarget,
+  KVService,
+  type TxnOpResponse,
+  type TxnOpSchema,
+} from "./gen/conclave/v1/kv_pb.js";
+import { Entry, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
+import type { NewJob } from "./queue.js";
+import { callOptions, type Rpc } from "./rpc/rpc.js";
+import type { Session } from "./session.js";
+import { checkName, invalid, toInt64 } from "./util/arguments.js";
+import { type Data, toValue } from "./values.js";
+
+/**
+ * A condition on one attribute of a key, such as `{ key: "k", version: 0 }`. A missing key has version and
+ * revisions 0, and fails every comparison of its value.
+ */
+export type Compare = SpanOptions & {
+  key: string;
+  /** How the stored attribute must relate to the given one. Default: `=`. */
+  is?: "=" | "!=" | "<" | ">";
+} & (
+    | { value: Data }
+    | { version: number | bigint }
+    | { createRevision: number | bigint }
+    | { modRevision: number | bigint }
+    | { leaseId: bigint }
+  );
+
+/** An operation of a transaction. A job comes from `queue.job(data)`. */
+export type Operation =
+  | ({ get: string } & SpanOptions)
+  | { put: string; value: Data; session?: Session }
+  | ({ delete: string } & SpanOptions)
+  | { enqueue: NewJob };
+
+export type OperationResult =
+  | { type: "get"; entries: Entry[] }
+  | { type: "put" }
+  | { type: "delete"; deleted: number }
+  | { type: "enqueue"; id: bigint; duplicate: boolean };
+
+export interface Transaction extends WriteOptions {
+  compare?: readonly Compare[];
+  /** Applied if all comparisons are true. */
+  success?: readonly Operation[];
+  /** Applied otherwise. */
+  failure?: readonly Operation[];
+}
+
+export interface TransactionResult {
+  /** Whether all comparisons were true. */
+  succeeded: boolean;
+  revision: bigint;
+  /** One for each operation that was applied. */
+  results: OperationResult[];
+}
+
+const operators = {
+  "=": CompareOperator.EQUAL,
+  "!=": CompareOperator.NOT_EQUAL,
+  "<": CompareOperator.LESS,
+  ">": CompareOperator.GREATER,
+};
+
+const targets = {
+  value: CompareTarget.VALUE,
+  version: CompareTarget.VERSION,
+  createRevision: CompareTarget.CREATE_REVISION,
+  modRevision: CompareTarget.MOD_REVISION,
+  leaseId: CompareTarget.LEASE,
+};
+
+const fields = ["compare", "success", "failure", "guard", "signal", "timeoutMs"];
+
+export async function txn(rpc: Rpc, transaction: Transaction): Promise<TransactionResult> {
+  // A misspelled field would make the transaction unconditional.
+  const unknown = Object.keys(transaction).find((field) => !fields.includes(field));
+  if (unknown) throw invalid(`a transaction has no field "${unknown}"; it has ${fields.join(", ")}`);
+  const request = {
+    guards: toGuards(transaction),
+    compares: transaction.compare?.map(toCompare),
+    success: transaction.success?.map(toOperation),
+    failure: transaction.failure?.map(toOperation),
+  };
+  const { succeeded, revision, responses } = await rpc.call(KVService.method.txn, request, callOptions(transaction));
+  return { succeeded, revision, results: responses.map(toResult) };
+}
+
+function toCompare(compare: Compare): MessageInitShape<typeof CompareSchema> {
+  const names = Object.keys(targets) as (keyof typeof targets)[];
+  const [name, ...others] = names.filter((candidate) => candidate in compare);
+  if (!name || others.length > 0) throw invalid(`a comparison needs exactly one of ${names.join(", ")}`);
+  const operator = operators[compare.is ?? "="];
+  if (!operator) throw invalid(`the operator of a comparison must be one of ${Object.keys(operators).join(" ")}`);
+  const operand =
+    "value" in compare ? { value: toValue(compare.value) } : { number: toInt64(name, Reflect.get(compare, name)) };
+  return { span: toSpan(compare.key, compare), target: targets[name], operator, ...operand };
+}
+
+function toOperation(operation: Operation): MessageInitShape<typeof TxnOpSchema> {
+  if ("get" in operation) return { op: { case: "range", value: { span: toSpan(operation.get, operation) } } };
+  if ("delete" in operation) return { op: { case: "delete", value: { span: toSpan(operation.delete, operation) } } };
+  if ("enqueue" in operation) return { op: { case: "enqueue", value: operation.enqueue } };
+  if (!("put" in operation)) throw invalid("an operation needs one of get, put, delete and enqueue");
+  const key = checkName("the key", operation.put);
+  return { op: { case: "put", value: { key, value: toValue(operation.value), leaseId: leaseOf(operation.session) } } };
+}
+
+function toResult({ response }: TxnOpResponse): OperationResult {
+  switch (response.case) {
+    case "range":
+      if (response.value.more) {
+        throw createError("TOO_LARGE", "the transaction was applied, but a get exceeds the response size; use range");
+      }
+      return { type: "get", entries: response.value.kvs.map((kv) => new Entry(kv)) };
+    case "put":
+      return { type: "put" };
+    case "delete":
+      return { type: "delete", deleted: Number(response.value.deleted) };
+    case "enqueue":
+      return { type: "enqueue", id: response.value.jobId, duplicate: response.value.duplicate };
+    default:
+      throw createError("INTERNAL", `the transaction has an unexpected result: ${response.case}`);
+  }
+}

@@ -1,0 +1,188 @@
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
+import { Claim, type Outcome } from "./claim.js";
+import { hasReason, isTransient, messageOf } from "./errors.js";
+import { QueueService } from "./gen/conclave/v1/queue_pb.js";
+import { Lost_Kind, type Value } from "./gen/conclave/v1/types_pb.js";
+import { Bury, Job, type JobHandler, Later } from "./job.js";
+import { acquire } from "./lease/acquire.js";
+import type { Stamp } from "./lease/deadline.js";
+import type { Grant } from "./lease/grants.js";
+import type { Lease } from "./lease/lease.js";
+import { checkTtl, type Leases } from "./lease/leases.js";
+import type { SessionOptions } from "./session.js";
+import { causedBy, onAbort, pause, Scope, settles } from "./util/abort.js";
+import { checkCount, checkFunction, checkMs, checkSignal } from "./util/arguments.js";
+import { Backoff } from "./util/backoff.js";
+
+const { method } = QueueService;
+const maxJobsPerCall = 1000;
+const maxWaitMs = 240_000;
+const stopped = { type: "returned", reason: "the worker stopped" } as const;
+
+export interface WorkOptions extends SessionOptions {
+  /** The number of jobs that run at a time. Default: 1. */
+  concurrency?: number;
+  /** Stops the worker: it claims no more jobs, and waits for the running ones. */
+  signal?: AbortSignal;
+  /** How long running jobs get after the signal. Unfinished ones are returned, and keep their attempt. Default: 20 s. */
+  graceMs?: number;
+  /** The visibility timeout of a claim, which the client extends while the handler runs. Default: 30 s. */
+  claimMs?: number;
+}
+
+/** The loop behind `Queue.work`. */
+export class Worker<T> {
+  readonly #leases: Leases;
+  readonly #queue: string;
+  readonly #decode: (body: Value | undefined) => T;
+  readonly #handler: JobHandler<T>;
+  readonly #options: Required<Omit<WorkOptions, "signal">>;
+  readonly #stop: Scope;
+  /** A job occupies its slot until its handler has returned, even if its claim was lost. */
+  readonly #running = new Map<Claim, Promise<void>>();
+  #slotFreed: (() => void) | undefined;
+  #lease: Lease | undefined;
+
+  constructor(
+    leases: Leases,
+    queue: string,
+    decode: (body: Value | undefined) => T,
+    handler: JobHandler<T>,
+    options: WorkOptions,
+  ) {
+    checkFunction("the handler", handler);
+    leases.rpc.closing.throwIfAborted();
+    this.#leases = leases;
+    this.#queue = queue;
+    this.#decode = decode;
+    this.#handler = handler;
+    this.#options = {
+      concurrency: checkCount("concurrency", options.concurrency ?? 1),
+      graceMs: checkMs("graceMs", options.graceMs ?? 20_000),
+      claimMs: checkMs("claimMs", options.claimMs ?? 30_000, 100, 86_400_000),
+      ttlMs: checkTtl(options.ttlMs),
+    };
+    this.#stop = new Scope(checkSignal(options.signal), leases.rpc.closing);
+  }
+
+  async run(): Promise<void> {
+    using stop = this.#stop;
+    onAbort(stop.signal, () => this.#slotFreed?.());
+    try {
+      for (const backoff = new Backoff(); !stop.aborted; ) {
+        try {
+          await this.#step();
+          backoff.reset();
+        } catch (error) {
+          if (stop.aborted) break;
+          if (!isTransient(error)) throw error;
+          this.#leases.rpc.log.warn(`claiming jobs of "${this.#queue}" failed, retrying: ${messageOf(error)}`);
+          await pause(backoff.next(), { signal: stop.signal });
+        }
+      }
+    } finally {
+      await this.#shutDown();
+    }
+  }
+
+  /** Waits for a free slot, or claims jobs for the free slots. */
+  async #step(): Promise<void> {
+    const free = this.#options.concurrency - this.#running.size;
+    if (free <= 0) {
+      return new Promise((resolve) => {
+        this.#slotFreed = resolve;
+      });
+    }
+    if (!this.#lease?.alive) {
+      this.#lease = await this.#leases.open(this.#options.ttlMs, { signal: this.#stop.signal });
+    }
+    try {
+      await this.#claim(this.#lease, Math.min(free, maxJobsPerCall));
+    } catch (error) {
+      if (!hasReason(error, "WAIT_TIMEOUT")) throw error;
+    }
+  }
+
+  async #claim(lease: Lease, max: number): Promise<void> {
+    const queue = this.#queue;
+    const leaseId = lease.id;
+    const { claimMs } = this.#options;
+    // A claim counts from its request, so a long wait would use up its time.
+    const waitMs = Math.floor(Math.min(Math.max(claimMs / 3, 5000), claimMs / 2, maxWaitMs));
+    const { response, grants, sent } = await acquire(lease, {
+      method: method.claimJobs,
+      request: {
+        queue,
+        leaseId,
+        max,
+        claimFor: durationFromMs(claimMs),
+        wait: durationFromMs(waitMs),
+        card: lease.card,
+        confirms: true,
+        allowEmpty: true,
+      },
+      line: `queue "${queue}"`,
+      signal: this.#stop.signal,
+      cancel: () => lease.call(method.cancelClaim, { queue, leaseId }),
+      keys: ({ jobs }) =>
+        jobs.map(({ jobId, receipt }) => ({ kind: Lost_Kind.CLAIM, name: queue, token: receipt, jobId })),
+      giveBack: ({ jobId, token }) =>
+        lease.call(method.nackJob, { queue, jobId, receipt: token, reason: stopped.reason, notFailed: true }),
+    });
+    for (const [index, job] of response.jobs.entries()) {
+      const claim = new Claim(lease, grants[index] as Grant, job, claimMs);
+      const done = this.#process(claim, sent).then(() => {
+        this.#running.delete(claim);
+        this.#slotFreed?.();
+      });
+      this.#running.set(claim, done);
+    }
+  }
+
+  /** Runs a job, and reports its outcome. It never rejects. */
+  async #process(claim: Claim, requested: Stamp): Promise<void> {
+    try {
+      await claim.begin(requested);
+    } catch (error) {
+      if (!claim.held) return;
+      this.#leases.rpc.log.warn(`returning ${claim.description}, whose claim was not confirmed: ${messageOf(error)}`);
+      await claim.finish({ type: "returned", reason: "the claim was not confirmed" });
+      return pause(1000, { signal: this.#stop.signal }); // the next claim may fail in the same way
+    }
+    if (!claim.held) return;
+    await claim.finish(this.#stop.aborted ? stopped : await this.#handle(claim));
+  }
+
+  async #handle(claim: Claim): Promise<Outcome> {
+    const { log } = this.#leases.rpc;
+    let data: T;
+    try {
+      data = this.#decode(claim.job.body);
+    } catch {
+      log.warn(`burying ${claim.description}, which is not JSON; for other data, set the queue's format`);
+      return { type: "buried", reason: "the job's body is not valid JSON" };
+    }
+    try {
+      await this.#handler(new Job(claim, data));
+      return { type: "done" };
+    } catch (error) {
+      const reason = messageOf(error);
+      if (error instanceof Later) return { type: "returned", reason, delayMs: error.delayMs };
+      if (error instanceof Bury) return { type: "buried", reason };
+      if (causedBy(error, this.#stop.signal)) return stopped;
+      if (claim.held) log.warn(`${claim.description} failed in attempt ${claim.job.attempt}: ${reason.slice(0, 1024)}`);
+      return { type: "failed", reason };
+    }
+  }
+
+  async #shutDown(): Promise<void> {
+    const { rpc } = this.#leases;
+    await settles(Promise.all(this.#running.values()), this.#options.graceMs, { signal: rpc.closing });
+    const reports = [...this.#running.keys()].map((claim) => claim.finish(stopped));
+    const lease = this.#lease;
+    if (!lease) return;
+    // Revoking the lease first would cost the jobs an attempt, including those of a canceled request.
+    await settles(Promise.all([...reports, ...lease.lines.values()]), rpc.timeoutMs);
+    await this.#leases.discard(lease);
+  }
+}

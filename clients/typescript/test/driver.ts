@@ -1,0 +1,192 @@
+// The driver of the conformance suite; see test/conformance/README.md in the repository's root.
+
+import { AsyncResource } from "node:async_hooks";
+import { writeSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { Conclave, ConclaveError, type Hold, hasReason, type Session } from "../src/index.js";
+
+interface Request {
+  id: number;
+  op: string;
+  name: string;
+  key: string;
+  value?: string;
+  of?: number;
+  session?: number;
+  inside?: number;
+  guard?: number;
+  job?: number;
+  revision?: number;
+  shared?: boolean;
+  slots?: number;
+  concurrency?: number;
+  ttl_ms?: number;
+  timeout_ms?: number;
+  claim_ms?: number;
+  grace_ms?: number;
+}
+
+/** What later requests can refer to. */
+interface State {
+  controller: AbortController;
+  hold?: Hold;
+  session?: Session;
+  /** Calls a function within the block of the lock. */
+  within?: <T>(run: () => T) => T;
+  release?: () => Promise<unknown>;
+  /** Ends the handlers of running jobs. */
+  jobs: Map<number, (failure?: string) => void>;
+}
+
+type Fields = Record<string, unknown>;
+type Emit = (event: string, fields: Fields) => void;
+type Operation = (request: Request, state: State, emit: Emit) => Promise<Fields>;
+
+const log = (message: string): void => void writeSync(2, `${message}\n`);
+const client = new Conclave({ logger: { debug: log, warn: log } });
+const states = new Map<number | undefined, State>();
+
+function send(fields: Fields): void {
+  console.log(JSON.stringify(fields, (_, value) => (typeof value === "bigint" ? Number(value) : value)));
+}
+
+function describe(error: unknown): Fields {
+  if (error instanceof ConclaveError) return { error: error.reason, message: error.message };
+  return { error: (error as Error).name === "AbortError" ? "CANCELED" : "DRIVER", message: String(error) };
+}
+
+function onAbort(signal: AbortSignal, listener: () => void): void {
+  if (signal.aborted) listener();
+  else signal.addEventListener("abort", listener);
+}
+
+function reportLoss(signal: AbortSignal, emit: Emit): void {
+  onAbort(signal, () => {
+    if (!hasReason(signal.reason, "RELEASED", "SESSION_CLOSED")) emit("lost", describe(signal.reason));
+  });
+}
+
+function lock(request: Request, state: State, emit: Emit): Promise<Fields> {
+  const outer = states.get(request.inside);
+  state.session = (outer ?? states.get(request.session))?.session;
+  const { shared, slots, ttl_ms: ttlMs, timeout_ms: timeoutMs } = request;
+  const options = { shared, slots, ttlMs, timeoutMs, signal: state.controller.signal };
+  return new Promise((resolve, reject) => {
+    const block = (hold: Hold): Promise<void> =>
+      new Promise((leave) => {
+        state.hold = hold;
+        state.within = AsyncResource.bind((run) => run());
+        state.release = () => {
+          leave();
+          return ended;
+        };
+        resolve({ token: hold.token });
+        reportLoss(hold.signal, emit);
+      });
+    const start = (): Promise<void> =>
+      state.session?.withLock(request.name, options, block) ?? client.withLock(request.name, options, block);
+    const ended = outer?.within ? outer.within(start) : start();
+    ended.catch(reject);
+  });
+}
+
+const operations: Record<string, Operation> = {
+  lock,
+  async put({ key, value = "", guard }) {
+    return { revision: await client.put(key, value, guard ? { guard: states.get(guard)?.hold } : {}) };
+  },
+  async add({ name, timeout_ms }) {
+    await client.counter(name).add(1, { timeoutMs: timeout_ms });
+    return {};
+  },
+  async enqueue({ name, value = "" }) {
+    return { job: (await client.queue(name, { format: "text" }).enqueue(value)).id };
+  },
+  async session({ ttl_ms }, state, emit) {
+    const session = await client.session({ ttlMs: ttl_ms, signal: state.controller.signal });
+    state.session = session;
+    state.release = () => session.close();
+    reportLoss(session.signal, emit);
+    return {};
+  },
+  async check({ of }) {
+    return { held: states.get(of)?.hold?.held };
+  },
+  async stall({ of }) {
+    process.kill(process.pid, "SIGSTOP");
+    return { held: states.get(of)?.hold?.held };
+  },
+  async release({ of }) {
+    await states.get(of)?.release?.();
+    return {};
+  },
+  async cancel({ of }) {
+    states.get(of)?.controller.abort();
+    return {};
+  },
+  async lead({ name, value, ttl_ms }, { controller: { signal } }, emit) {
+    await client.election(name).run(
+      async (term) => {
+        emit("elected", { token: term.token });
+        await new Promise<void>((resolve) => onAbort(term.signal, resolve));
+        if (!signal.aborted) emit("lost", describe(term.signal.reason));
+      },
+      { value, ttlMs: ttl_ms, signal },
+    );
+    return {};
+  },
+  async work({ name, concurrency, claim_ms, grace_ms, ttl_ms }, { controller: { signal }, jobs }, emit) {
+    await client.queue(name, { format: "text" }).work(
+      (job) =>
+        new Promise<void>((resolve, reject) => {
+          const lose = (): void => {
+            emit("lost", { job: job.id, ...describe(job.signal.reason) });
+            reject(job.signal.reason);
+          };
+          job.signal.addEventListener("abort", lose);
+          jobs.set(Number(job.id), (failure) => {
+            job.signal.removeEventListener("abort", lose);
+            if (failure) reject(new Error(failure));
+            else resolve();
+          });
+          emit("job", { job: job.id, value: job.data, attempt: job.attempt });
+        }),
+      { concurrency, claimMs: claim_ms, graceMs: grace_ms, ttlMs: ttl_ms, signal },
+    );
+    return {};
+  },
+  async finish({ of, job = 0, value }) {
+    states.get(of)?.jobs.get(job)?.(value);
+    return {};
+  },
+  async register({ name, key, value = "", ttl_ms }, state) {
+    const registration = await client.register(name, value, { id: key, ttlMs: ttl_ms });
+    state.release = () => registration.close();
+    return {};
+  },
+  async watch({ key, revision = 0 }, { controller: { signal } }, emit) {
+    for await (const event of client.watch(key, { prefix: true, fromRevision: BigInt(revision), signal })) {
+      emit("change", { key: event.key, value: event.entry?.value, revision: event.revision });
+    }
+    return {};
+  },
+  async discover({ name }, { controller: { signal } }, emit) {
+    for await (const instances of client.watchInstances(name, { signal })) {
+      emit("instances", { ids: instances.map((instance) => instance.id) });
+    }
+    return {};
+  },
+};
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const request: Request = JSON.parse(line);
+  const { id, op } = request;
+  const state: State = { controller: new AbortController(), jobs: new Map() };
+  states.set(id, state);
+  const operation = operations[op] ?? (() => Promise.reject(new Error(`unknown operation ${op}`)));
+  operation(request, state, (event, fields) => send({ id, event, ...fields })).then(
+    (fields) => send({ id, ...fields }),
+    (error) => send({ id, ...describe(error) }),
+  );
+}
+await client.close();
