@@ -1,0 +1,100 @@
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type ClientOptions, Conclave, ConclaveError, type Reason } from "../src/index.js";
+
+// The tests must never reach the cluster of the developer's environment.
+for (const name of Object.keys(process.env)) {
+  if (name.startsWith("CONCLAVE_") && name !== "CONCLAVE_TEST_BINARY") delete process.env[name];
+}
+
+export const quiet = { debug() {}, warn() {} };
+
+/** Returns loopback URLs on which nothing listens. */
+export async function freeUrls(count: number): Promise<string[]> {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  const urls = servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  return urls;
+}
+
+/** A real node. */
+export class TestNode {
+  url = "";
+  readonly #directory = mkdtempSync(join(tmpdir(), "conclave-"));
+  readonly socket = `unix://${join(this.#directory, "client.sock")}`;
+  #peerUrl = "";
+  #process: ChildProcess | undefined;
+
+  async start(): Promise<void> {
+    const binary = process.env.CONCLAVE_TEST_BINARY;
+    assert(binary, "set CONCLAVE_TEST_BINARY to the path of the conclave binary");
+    if (!this.url) [this.url = "", this.#peerUrl = ""] = await freeUrls(2);
+    const flags = {
+      "data-dir": join(this.#directory, "data"),
+      "listen-client-urls": `${this.url},${this.socket}`,
+      "listen-peer-urls": this.#peerUrl,
+      "listen-etcd-urls": "",
+    };
+    const args = ["server", ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)];
+    const child = spawn(binary, args, { env: {}, stdio: ["ignore", "ignore", "pipe"], timeout: 300_000 });
+    this.#process = child;
+    let log = "";
+    child.stderr.on("data", (chunk) => {
+      log += chunk;
+    });
+    await once(child, "spawn");
+    await until(async () => {
+      assert.equal(child.exitCode, null, `the node has exited:\n${log}`);
+      return (await fetch(`${this.url}/readyz`).catch(() => undefined))?.ok;
+    });
+  }
+
+  async kill(): Promise<void> {
+    if (this.#process?.kill("SIGKILL")) await once(this.#process, "exit");
+  }
+
+  connect(options: ClientOptions = {}): Conclave {
+    return new Conclave({ endpoints: this.url, logger: quiet, ...options });
+  }
+
+  /** Returns a node that runs during the tests of the current file. */
+  static forFile(): TestNode {
+    const node = new TestNode();
+    before(() => node.start());
+    after(async () => {
+      await node.kill();
+      rmSync(node.#directory, { recursive: true, force: true });
+    });
+    return node;
+  }
+}
+
+/** Polls a condition. */
+export async function until(condition: () => unknown): Promise<void> {
+  for (const deadline = Date.now() + 20_000; !(await condition()); await sleep(10)) {
+    assert(Date.now() < deadline, `timed out waiting for ${condition}`);
+  }
+}
+
+/** Returns a validator for `assert.rejects` and `assert.throws`. */
+export function failure(reason: Reason, type = ConclaveError, message = /./): (error: unknown) => true {
+  return (error) => {
+    assert(error instanceof type, `${error} is not a ${type.name}`);
+    assert.equal(error.reason, reason, error.message);
+    assert.match(error.message, message);
+    return true;
+  };
+}
+
+export async function aborted(signal: AbortSignal): Promise<unknown> {
+  if (!signal.aborted) await once(signal, "abort");
+  return signal.reason;
+}
