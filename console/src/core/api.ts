@@ -1,15 +1,15 @@
 import { Code, ConnectError, createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
-import { AuthService } from "../gen/conclave/v1/auth_pb";
-import { ElectionService } from "../gen/conclave/v1/election_pb";
-import { InspectService } from "../gen/conclave/v1/inspect_pb";
-import { KVService } from "../gen/conclave/v1/kv_pb";
-import { MutexService } from "../gen/conclave/v1/mutex_pb";
-import { NamespaceService } from "../gen/conclave/v1/namespace_pb";
-import { QueueService } from "../gen/conclave/v1/queue_pb";
-import { QueueAdminService } from "../gen/conclave/v1/queueadmin_pb";
-import { RegistryService } from "../gen/conclave/v1/registry_pb";
-import { ScheduleService } from "../gen/conclave/v1/schedule_pb";
+import { AuthService } from "@conclavehq/client/gen/auth_pb";
+import { ElectionService } from "@conclavehq/client/gen/election_pb";
+import { InspectService } from "@conclavehq/client/gen/inspect_pb";
+import { KVService } from "@conclavehq/client/gen/kv_pb";
+import { MutexService } from "@conclavehq/client/gen/mutex_pb";
+import { NamespaceService } from "@conclavehq/client/gen/namespace_pb";
+import { QueueService } from "@conclavehq/client/gen/queue_pb";
+import { QueueAdminService } from "@conclavehq/client/gen/queueadmin_pb";
+import { RegistryService } from "@conclavehq/client/gen/registry_pb";
+import { ScheduleService } from "@conclavehq/client/gen/schedule_pb";
 import { needsLogin, token } from "./token";
 
 const identify: Interceptor = (next) => async (request) => {

@@ -1,6 +1,6 @@
 // Every object, tab and filter has a URL: #/NAMESPACE/SECTION/NAME?PARAMETER=VALUE.
 import { signal } from "@preact/signals";
-import { ResourceKind } from "../gen/conclave/v1/inspect_pb";
+import { ResourceKind } from "@conclavehq/client/gen/inspect_pb";
 import { fromURL, toURL } from "./bytes";
 
 export type Params = Record<string, string | undefined>;

@@ -1,7 +1,7 @@
 // What all screens share. The shell keeps it current.
 import { computed, signal } from "@preact/signals";
-import type { Permission } from "../gen/conclave/v1/auth_pb";
-import type { GetClusterViewResponse, GetOverviewResponse, GetPermissionsResponse } from "../gen/conclave/v1/inspect_pb";
+import type { Permission } from "@conclavehq/client/gen/auth_pb";
+import type { GetClusterViewResponse, GetOverviewResponse, GetPermissionsResponse } from "@conclavehq/client/gen/inspect_pb";
 import { compareBytes, toBytes } from "./bytes";
 import { failing, type Polled } from "./poll";
 import { route } from "./route";

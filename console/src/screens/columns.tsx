@@ -2,9 +2,9 @@
 import type { ComponentChildren, JSX } from "preact";
 import { duration, millis, number, plural } from "../core/format";
 import { href, hrefOf } from "../core/route";
-import { type Resource, ResourceKind } from "../gen/conclave/v1/inspect_pb";
-import type { Mutex } from "../gen/conclave/v1/mutex_pb";
-import type { Schedule } from "../gen/conclave/v1/schedule_pb";
+import { type Resource, ResourceKind } from "@conclavehq/client/gen/inspect_pb";
+import type { Mutex } from "@conclavehq/client/gen/mutex_pb";
+import type { Schedule } from "@conclavehq/client/gen/schedule_pb";
 import { Count, Meter, Tag } from "../ui/parts";
 import type { Column } from "../ui/table";
 import { age, dash, identity, Link, optional, Text, When } from "../ui/text";

@@ -4,7 +4,7 @@ import { duration, millis, plural } from "../core/format";
 import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { href, route } from "../core/route";
-import type { Candidate, Leader } from "../gen/conclave/v1/election_pb";
+import type { Candidate, Leader } from "@conclavehq/client/gen/election_pb";
 import { type Action, ActionButton, actor } from "../ui/action";
 import { Badge, Card, Command, Empty, Facts, MissingPage, More, ownerFacts, Tag, Title } from "../ui/parts";
 import { type Column, Table } from "../ui/table";

@@ -3,7 +3,7 @@ import { inspect } from "../core/api";
 import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { route } from "../core/route";
-import type { ResourceKind } from "../gen/conclave/v1/inspect_pb";
+import type { ResourceKind } from "@conclavehq/client/gen/inspect_pb";
 import { Card, Command, Empty, Missing, Title } from "../ui/parts";
 import { Said } from "../ui/text";
 

@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { millis, plural } from "../core/format";
 import { href } from "../core/route";
-import type { LockNode, WaitGraph } from "../gen/conclave/v1/inspect_pb";
+import type { LockNode, WaitGraph } from "@conclavehq/client/gen/inspect_pb";
 import { Icon } from "../ui/icon";
 import { age, Text } from "../ui/text";
 import { holderOf } from "./columns";

@@ -6,7 +6,7 @@ import { capitalize, duration, millis } from "../core/format";
 import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { hrefWith, route } from "../core/route";
-import { type JobAttempt, JobState } from "../gen/conclave/v1/queue_pb";
+import { type JobAttempt, JobState } from "@conclavehq/client/gen/queue_pb";
 import { ActionButton } from "../ui/action";
 import { Icon } from "../ui/icon";
 import { Card, Command, Empty, Facts, Missing, pairs, Tag } from "../ui/parts";

@@ -4,9 +4,9 @@ import { inspect, queueAdmin } from "../core/api";
 import { number, plural } from "../core/format";
 import { commandLine } from "../core/quote";
 import { route } from "../core/route";
-import type { GroupDeadJobsResponse, JobErrorGroup } from "../gen/conclave/v1/inspect_pb";
-import { type Job, JobState } from "../gen/conclave/v1/queue_pb";
-import type { JobCursor } from "../gen/conclave/v1/queueadmin_pb";
+import type { GroupDeadJobsResponse, JobErrorGroup } from "@conclavehq/client/gen/inspect_pb";
+import { type Job, JobState } from "@conclavehq/client/gen/queue_pb";
+import type { JobCursor } from "@conclavehq/client/gen/queueadmin_pb";
 import type { Action, Steps } from "../ui/action";
 import { Text } from "../ui/text";
 

@@ -6,7 +6,7 @@ import { isUTF8 } from "../core/bytes";
 import { plural } from "../core/format";
 import { goQuote, shellQuote } from "../core/quote";
 import { route } from "../core/route";
-import { CompareOperator, CompareTarget, type KeyValue } from "../gen/conclave/v1/kv_pb";
+import { CompareOperator, CompareTarget, type KeyValue } from "@conclavehq/client/gen/kv_pb";
 import { type Action, ActionButton } from "../ui/action";
 import { Card } from "../ui/parts";
 import { Text, textOf } from "../ui/text";

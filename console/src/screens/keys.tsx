@@ -6,7 +6,7 @@ import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { href, hrefWith, route } from "../core/route";
 import { may } from "../core/state";
-import type { KeyVersion } from "../gen/conclave/v1/inspect_pb";
+import type { KeyVersion } from "@conclavehq/client/gen/inspect_pb";
 import { Icon } from "../ui/icon";
 import { Empty, Filter, Forbidden, Heading, Missing, ReadAt } from "../ui/parts";
 import { type Column, Table } from "../ui/table";

@@ -5,7 +5,7 @@ import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { hrefWith, limitOf, route } from "../core/route";
 import { may } from "../core/state";
-import { ResourceKind, ResourceOrder } from "../gen/conclave/v1/inspect_pb";
+import { ResourceKind, ResourceOrder } from "@conclavehq/client/gen/inspect_pb";
 import { sectionFor } from "../shell/sections";
 import { Empty, Filter, Forbidden, Heading, Missing, ReadAt } from "../ui/parts";
 import { Table } from "../ui/table";

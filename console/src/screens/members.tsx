@@ -3,8 +3,8 @@ import { capitalize, duration, millis, number, plural, size } from "../core/form
 import { commandLine } from "../core/quote";
 import { href, route } from "../core/route";
 import { cluster } from "../core/state";
-import type { ShardStatus } from "../gen/conclave/v1/cluster_pb";
-import type { MemberView } from "../gen/conclave/v1/inspect_pb";
+import type { ShardStatus } from "@conclavehq/client/gen/cluster_pb";
+import type { MemberView } from "@conclavehq/client/gen/inspect_pb";
 import { Badge, Card, Command, Facts, Heading, Missing, Tag, type Tone } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { dash, Link, optional, Text } from "../ui/text";

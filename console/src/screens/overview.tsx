@@ -5,7 +5,7 @@ import { duration, millis, number, plural, rate } from "../core/format";
 import { usePoll } from "../core/poll";
 import { href, hrefOf, route } from "../core/route";
 import { cluster, overview } from "../core/state";
-import { type Finding, Finding_Kind, type GetOverviewResponse, type LockNode, ResourceKind } from "../gen/conclave/v1/inspect_pb";
+import { type Finding, Finding_Kind, type GetOverviewResponse, type LockNode, ResourceKind } from "@conclavehq/client/gen/inspect_pb";
 import { sectionFor } from "../shell/sections";
 import { Stat } from "../ui/chart";
 import { Icon } from "../ui/icon";

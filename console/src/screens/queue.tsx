@@ -4,8 +4,8 @@ import { capitalize, compact, duration, number, plural, rate } from "../core/for
 import { type Polled, usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { href, route } from "../core/route";
-import type { ListWorkersResponse, Worker } from "../gen/conclave/v1/inspect_pb";
-import { JobState } from "../gen/conclave/v1/queue_pb";
+import type { ListWorkersResponse, Worker } from "@conclavehq/client/gen/inspect_pb";
+import { JobState } from "@conclavehq/client/gen/queue_pb";
 import { Stat } from "../ui/chart";
 import { Card, Count, Empty, Missing, MissingPage, Tag, Title } from "../ui/parts";
 import { type Column, Table } from "../ui/table";

@@ -4,7 +4,7 @@ import { capitalize, number } from "../core/format";
 import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { hrefWith, route } from "../core/route";
-import { type Instance, InstanceStatus } from "../gen/conclave/v1/registry_pb";
+import { type Instance, InstanceStatus } from "@conclavehq/client/gen/registry_pb";
 import { type Action, ActionButton } from "../ui/action";
 import { Card, Empty, Facts, MissingPage, ownerFacts, pairs, Tag, Title, type Tone } from "../ui/parts";
 import { type Column, Table } from "../ui/table";

@@ -5,7 +5,7 @@ import { fromBytes } from "../core/bytes";
 import { duration, millis } from "../core/format";
 import { usePoll } from "../core/poll";
 import { hrefOf, hrefWith, idOf, route } from "../core/route";
-import { type Possession, ResourceKind } from "../gen/conclave/v1/inspect_pb";
+import { type Possession, ResourceKind } from "@conclavehq/client/gen/inspect_pb";
 import { sectionFor } from "../shell/sections";
 import { Icon } from "../ui/icon";
 import { Card, Empty, Facts, Meter, MissingPage, ownerFacts, Tag, Title } from "../ui/parts";

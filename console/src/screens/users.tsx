@@ -4,7 +4,7 @@ import { fromBytes } from "../core/bytes";
 import { usePoll } from "../core/poll";
 import { href, route } from "../core/route";
 import { may, permissions } from "../core/state";
-import type { Permission, Role, User } from "../gen/conclave/v1/auth_pb";
+import type { Permission, Role, User } from "@conclavehq/client/gen/auth_pb";
 import { Badge, Card, Command, Empty, Forbidden, Heading, Missing } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { Link, optional, Text } from "../ui/text";

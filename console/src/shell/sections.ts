@@ -1,4 +1,4 @@
-import { ResourceKind } from "../gen/conclave/v1/inspect_pb";
+import { ResourceKind } from "@conclavehq/client/gen/inspect_pb";
 import type { IconName } from "../ui/icon";
 
 export interface Section {

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { clock } from "../core/clock";
 import { millis } from "../core/format";
-import type { GetSeriesResponse } from "../gen/conclave/v1/inspect_pb";
+import type { GetSeriesResponse } from "@conclavehq/client/gen/inspect_pb";
 import type { Tone } from "./parts";
 
 /** The fewest steps that a chart spans, so that a node that just started has a short line. */

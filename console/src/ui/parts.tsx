@@ -8,7 +8,7 @@ import { now } from "../core/clock";
 import { capitalize, duration, millis, number } from "../core/format";
 import type { Polled } from "../core/poll";
 import { hrefWith, replace, route } from "../core/route";
-import type { Card as OwnerCard } from "../gen/conclave/v1/types_pb";
+import type { Card as OwnerCard } from "@conclavehq/client/gen/types_pb";
 import { Icon, type IconName } from "./icon";
 import { Text } from "./text";
 

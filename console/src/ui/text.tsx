@@ -6,8 +6,8 @@ import { capitalize, duration, millis, size } from "../core/format";
 import { formatJSON } from "../core/json";
 import { commandLine, escapeChar, invisible, visible } from "../core/quote";
 import { href, hrefOf, route } from "../core/route";
-import type { Phrase, Sentence } from "../gen/conclave/v1/inspect_pb";
-import type { Card, Value } from "../gen/conclave/v1/types_pb";
+import type { Phrase, Sentence } from "@conclavehq/client/gen/inspect_pb";
+import type { Card, Value } from "@conclavehq/client/gen/types_pb";
 
 /** The most characters of a value that are shown. */
 const maxShown = 20_000;
