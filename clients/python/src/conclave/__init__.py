@@ -1,0 +1,116 @@
+"""Client for Conclave: distributed locks, elections, queues and service discovery.
+
+    with conclave.Client() as client, client.lock("invoice/42") as hold:
+        client.put("invoice/42/state", "sent", guard=hold)
+
+conclave.aio has the same API for asyncio.
+"""
+
+import importlib
+from typing import TYPE_CHECKING
+
+from . import api, txn
+from ._client import Client
+from ._counter import Counter
+from ._discovery import Instance, Status
+from ._election import Election, Leader, Term
+from ._job import Bury, Job, Later
+from ._kv import Event, KeyValue
+from ._lock import Hold, Lock
+from ._owned import Loss
+from ._queue import Queue, QueueStats
+from ._rate import RateLimit
+from ._registration import Registration
+from ._schedule import Schedule, ScheduleInfo
+from ._session import Session
+from ._signal import Stop
+from ._stream import Stream
+from .errors import (
+    AlreadyExists,
+    AlreadyHeld,
+    Canceled,
+    ClaimLost,
+    Closed,
+    Compacted,
+    Conflict,
+    Deadlock,
+    Error,
+    GuardFailed,
+    Held,
+    InvalidArgument,
+    LimitExceeded,
+    LockLost,
+    Lost,
+    NotFound,
+    NotUpgraded,
+    OutcomeUnknown,
+    PermissionDenied,
+    RateLimited,
+    SessionLost,
+    Unauthenticated,
+    Unavailable,
+    WaitTimeout,
+)
+
+if TYPE_CHECKING:
+    from . import aio as aio
+else:
+
+    def __getattr__(name):  # synchronous programs need not import asyncio
+        if name == "aio":
+            return importlib.import_module(".aio", __name__)
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+
+__all__ = [
+    "AlreadyExists",
+    "AlreadyHeld",
+    "Bury",
+    "Canceled",
+    "ClaimLost",
+    "Client",
+    "Closed",
+    "Compacted",
+    "Conflict",
+    "Counter",
+    "Deadlock",
+    "Election",
+    "Error",
+    "Event",
+    "GuardFailed",
+    "Held",
+    "Hold",
+    "Instance",
+    "InvalidArgument",
+    "Job",
+    "KeyValue",
+    "Later",
+    "Leader",
+    "LimitExceeded",
+    "Lock",
+    "LockLost",
+    "Loss",
+    "Lost",
+    "NotFound",
+    "NotUpgraded",
+    "OutcomeUnknown",
+    "PermissionDenied",
+    "Queue",
+    "QueueStats",
+    "RateLimit",
+    "RateLimited",
+    "Registration",
+    "Schedule",
+    "ScheduleInfo",
+    "Session",
+    "SessionLost",
+    "Status",
+    "Stop",
+    "Stream",
+    "Term",
+    "Unauthenticated",
+    "Unavailable",
+    "WaitTimeout",
+    "api",
+    "txn",
+]

@@ -1,0 +1,152 @@
+"""Unary calls with retries."""
+
+import math
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from functools import partial
+from typing import Any, Generic, cast
+
+from . import api
+from ._clock import now
+from ._core import Core
+from ._method import Method, Req, Res, Unary
+from ._nodes import Node
+from ._retry import ATTEMPT_TIMEOUT, Retry, had_no_effect, is_transient
+from ._signal import Signal, raise_if_fired
+from ._threads import log
+from ._transport import NoResponse
+from ._values import encode
+from .errors import Error, NotFound, OutcomeUnknown, PermissionDenied, Unauthenticated
+
+_DENIED = (Unauthenticated, PermissionDenied)
+_RESEND_WAIT = 240.0
+"""A wait is resent this often, so that the server keeps its request ID."""
+
+
+class Call(Generic[Req, Res]):
+    """One request with its ID. It can be sent repeatedly, until `close`.
+
+    `wait` is how long the server may block before it responds.
+    """
+
+    def __init__(
+        self, core: Core, method: Unary[Req, Res], request: Req, deadline: float, wait: float = 0
+    ) -> None:
+        self.sends = 0
+        self.in_doubt = False
+        """Whether the request may have taken effect, although no response says so."""
+        self.close: Callable[[], None] = lambda: None
+        self._core = core
+        self._method = method
+        self._wait = wait
+        message = addressed(core, method, request, deadline)
+        if method.request_id and "requestId" not in message:
+            message["requestId"], self.close = (core.wait_ids if wait else core.ids).begin()
+        try:
+            self._body = encode(message)
+        except BaseException:
+            self.close()
+            raise
+
+    def send(self, deadline: float) -> Res:
+        core, signals = self._core, self._core.signals()
+        retry = Retry(core, self._method.name, deadline)
+        while True:
+            raise_if_fired(signals)
+            node, left = core.nodes.current
+            began = now()
+            try:
+                return self._attempt(node, retry, (*signals, left) if self._wait else signals)
+            except Error as error:
+                failure = error
+            if not is_transient(failure) and not (failure.reason == "NO_SPACE" and self.in_doubt):
+                raise self._rejected(failure)
+            raise_if_fired(signals)
+            retry.unknown = self.in_doubt
+            if self.in_doubt and not self._method.request_id:
+                retry.deadline = -math.inf  # a retry could apply it twice
+            if self._wait and now() - began > 1:
+                retry.reset()
+            routine = left.fired or now() - began > _RESEND_WAIT - 1
+            if self._wait and routine and now() < retry.deadline:
+                log.debug("resuming %s", self._method.name)
+            else:
+                retry.failed(node, failure, signals)
+
+    def _rejected(self, error: Error) -> Error:
+        if not isinstance(error, _DENIED):
+            self.in_doubt = self.in_doubt and error.reason in ("INTERNAL", "STALE_REQUEST")
+        elif self.in_doubt and not self._wait:  # the node has not looked up the earlier attempt's outcome
+            return OutcomeUnknown(f"the request may or may not have taken effect; its retry failed: {error}")
+        return error
+
+    def _attempt(self, node: Node, retry: Retry, signals: tuple[Signal, ...]) -> Res:
+        if self._wait:
+            deadline = min(retry.deadline, now() + min(self._wait + ATTEMPT_TIMEOUT, _RESEND_WAIT))
+        elif self._method.read_only or self._method.request_id:
+            deadline = retry.attempt_deadline()
+        else:
+            deadline = retry.deadline
+        return self._core.login.send(node, partial(self._post, node, deadline, signals), deadline, signals)
+
+    def _post(self, node: Node, deadline: float, signals: tuple[Signal, ...], token: str) -> Res:
+        method, doubted, began = self._method, self.in_doubt, now()
+        self.sends += 1
+        self.in_doubt = not method.read_only  # stays set after a KeyboardInterrupt
+        try:
+            response, leader = node.transport.post(
+                method.name, self._body, token, deadline, signals, not self._wait
+            )
+        except Error as error:
+            # A wait may have joined the queue before the node failed or the token was revoked.
+            queued = now() - began > 1 if isinstance(error, _DENIED) else not isinstance(error, NoResponse)
+            if had_no_effect(error) and not (self._wait and queued):
+                self.in_doubt = doubted
+            raise
+        self.in_doubt = False
+        if leader:
+            self._core.nodes.follow(node, leader)
+        return cast(Res, response)
+
+
+def call(core: Core, method: Unary[Req, Res], request: Req, deadline: float, wait: float = 0) -> Res:
+    with closing(Call(core, method, request, deadline, wait)) as pending:
+        return pending.send(deadline)
+
+
+def addressed(core: Core, method: Method[Req, Res], request: Req, deadline: float) -> dict[str, Any]:
+    """Returns a copy of the request with the client's namespace, unless it names one."""
+    message = dict(cast(Mapping[str, Any], request))
+    if method.namespace and "namespace" not in message:
+        message["namespace"] = _resolve(core, deadline)
+    return message
+
+
+def _resolve(core: Core, deadline: float) -> str:
+    """Resolves the namespace once, so that no request reaches a recreated namespace."""
+    name = core.config.namespace
+    if name == "default" or "@" in name:
+        return name
+    if name in core.addresses:
+        return core.addresses[name]
+    for found in call(core, api.LIST_NAMESPACES, api.ListNamespacesRequest(name=name), deadline).get(
+        "namespaces", []
+    ):
+        if found.get("name") == name and found.get("state") == "active":
+            return core.addresses.setdefault(name, f"{name}@{found['id']}")
+    message = f"namespace {name!r} does not exist; create it with `conclave namespace create`"
+    raise NotFound(message, "NAMESPACE_NOT_FOUND")
+
+
+class Caller:
+    """Makes calls with a timeout."""
+
+    def __init__(self, core: Core, timeout: float) -> None:
+        self.core = core
+        self.timeout = timeout
+
+    def deadline(self) -> float:
+        return now() + self.timeout
+
+    def __call__(self, method: Unary[Req, Res], request: Req) -> Res:
+        return call(self.core, method, request, self.deadline())

@@ -1,0 +1,229 @@
+"""The synchronous client."""
+
+import copy
+import math
+import os
+import ssl
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import chain
+from typing import Any, Self, cast
+
+from . import _discovery, _kv, _stream, api, txn
+from ._call import Caller, call
+from ._config import FilePath, configure
+from ._core import Core
+from ._counter import Counter
+from ._discovery import Instance, Status, to_status
+from ._election import Election
+from ._kv import Event, Guards, KeyValue, key_value, to_guards
+from ._lease import DEFAULT_TTL, MIN_TTL
+from ._lock import Lock
+from ._method import ClientStream, Req, Res, ServerStream, Unary
+from ._pool import Pool
+from ._queue import Queue
+from ._rate import RateLimit
+from ._registration import Registration
+from ._schedule import Schedule
+from ._session import Session
+from ._signal import Stop, signal_of
+from ._stream import Feed, Stream
+from ._tenure import Source
+from ._values import Data, check_count, check_name, check_seconds, from_duration, number, to_span, to_value
+from .txn import Compare, Op, Result
+
+
+class Client:
+    """A client of a Conclave cluster. It connects on first use, and is safe across threads and forks.
+
+    Settings that are not given come from CONCLAVE_ENDPOINTS, CONCLAVE_NAMESPACE, CONCLAVE_USER,
+    CONCLAVE_PASSWORD, CONCLAVE_CACERT, CONCLAVE_CERT and CONCLAVE_KEY. All durations are in seconds.
+    `timeout` limits each request with its retries, but not waits, watches or loops.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Iterable[str] | None = None,
+        *,
+        namespace: str | None = None,
+        user: str | None = None,
+        password: str | None = None,
+        cacert: FilePath | None = None,
+        cert: FilePath | None = None,
+        key: FilePath | None = None,
+        ssl_context: ssl.SSLContext | None = None,
+        timeout: float = 10,
+    ) -> None:
+        self._core = Core(configure(endpoints, namespace, user, password, (cacert, cert, key), ssl_context))
+        self._caller = Caller(self._core, check_seconds("timeout", timeout, 0.001))
+        self._pool = Pool(self._core)
+
+    def with_timeout(self, timeout: float) -> Self:
+        """Returns a view of this client with another request timeout. Closing either closes both."""
+        view = copy.copy(self)
+        view._caller = Caller(self._core, check_seconds("timeout", timeout, 0.001))
+        return view
+
+    def close(self) -> None:
+        """Releases everything that the client holds, interrupts its calls, and stops its threads."""
+        self._core.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        config = self._core.config
+        return f"<Client {','.join(each.url for each in config.endpoints)}, namespace {config.namespace!r}>"
+
+    def get(self, key: str, *, revision: int = 0) -> KeyValue | None:
+        """Reads a key, now or at a past revision. Returns None if it does not exist."""
+        found = self._caller(api.GET, api.GetRequest(key=key, revision=revision)).get("kv")
+        return key_value(found) if found else None
+
+    def put(self, key: str, value: Data, *, guard: Guards = None, lease_id: int = 0) -> int:
+        """Writes a key, and returns the revision.
+
+        The write fails with a Lost error unless each `guard` (a hold, term or job) is still current.
+        With the `id` of a session as `lease_id`, the key is deleted when that session ends.
+        """
+        request: api.PutRequest = {"key": key, "value": to_value(value), "leaseId": lease_id}
+        return number(self._caller(api.PUT, request | {"guards": to_guards(guard)}), "revision")
+
+    def delete(self, key: str, *, prefix: bool = False, end: str | None = None, guard: Guards = None) -> int:
+        """Deletes a key, all keys with that prefix, or those in [key, end). Returns their number."""
+        request: api.DeleteRequest = {"span": to_span(key, prefix, end), "guards": to_guards(guard)}
+        return number(self._caller(api.DELETE, request), "deleted")
+
+    def range(
+        self, key: str, *, end: str | None = None, revision: int = 0, page_size: int = 1000
+    ) -> Iterator[KeyValue]:
+        """Yields the keys with the prefix `key`, or those in [key, end), in order and at one revision."""
+        return chain.from_iterable(self._pages(key, end, revision, page_size))
+
+    def _pages(self, key: str, end: str | None, revision: int, page_size: int) -> Iterator[list[KeyValue]]:
+        span = to_span(key, end is None, end)
+        return _kv.pages(self._caller, span, check_count("page_size", page_size), revision)
+
+    def txn(
+        self,
+        *,
+        when: Iterable[Compare] = (),
+        then: Iterable[Op] = (),
+        otherwise: Iterable[Op] = (),
+        guard: Guards = None,
+    ) -> Result:
+        """Atomically runs `then` if all conditions in `when` hold, or else `otherwise`. See conclave.txn."""
+        request = txn._request(when, then, otherwise) | {"guards": to_guards(guard)}
+        return txn._result(self._caller(api.TXN, request))
+
+    def watch(
+        self, key: str, *, prefix: bool = False, start_revision: int = 0, stop: Stop | None = None
+    ) -> Stream[Event]:
+        """Yields each change after this call, or from `start_revision`: once, in order, across failures."""
+        return _kv.watch(self._caller, to_span(key, prefix), start_revision, signal_of(stop))
+
+    def session(self, ttl: float = DEFAULT_TTL) -> Session:
+        """Opens a session, which expires `ttl` seconds after this process has stopped renewing it."""
+        return Session(self._caller, ttl)
+
+    def lock(
+        self,
+        name: str,
+        *,
+        shared: bool = False,
+        slots: int | None = None,
+        timeout: float | None = None,
+        ttl: float = DEFAULT_TTL,
+        lock_delay: float = 0,
+        purpose: str = "",
+        stop: Stop | None = None,
+    ) -> Lock:
+        """Returns a mutex, a read lock (`shared`), or a semaphore with a number of `slots`.
+
+        Each hold has a session of its own, so threads exclude each other too. The wait for the lock ends
+        with WaitTimeout after `timeout`, or with Canceled after `stop`. If the holder dies, the next one
+        gets the lock after `ttl` plus `lock_delay`. `purpose` is shown to administrators.
+        """
+        source = Source(self._caller, self._pool, ttl)
+        return Lock(source, name, shared, slots, timeout, lock_delay, purpose, stop)
+
+    def election(self, name: str, *, ttl: float = DEFAULT_TTL) -> Election:
+        """Returns an election. If its leader dies, the next one takes over after `ttl`."""
+        return Election(Source(self._caller, self._pool, ttl), name)
+
+    def queue(self, name: str) -> Queue:
+        """Returns a job queue."""
+        return Queue(self._caller, name)
+
+    def schedule(self, name: str) -> Schedule:
+        """Returns a schedule, which need not exist yet."""
+        return Schedule(self._caller, name)
+
+    def counter(self, name: str) -> Counter:
+        """Returns a counter."""
+        return Counter(self._caller, name)
+
+    def rate_limit(self, name: str, rate: int, *, per: float = 1, burst: int | None = None) -> RateLimit:
+        """Returns a bucket that gains `rate` tokens every `per` seconds, up to `burst` (default: `rate`)."""
+        return RateLimit(self._caller, name, rate, per, burst)
+
+    def register(
+        self,
+        service: str,
+        address: str,
+        *,
+        id: str | None = None,
+        status: Status = "serving",
+        weight: int = 1,
+        zone: str = "",
+        metadata: Mapping[str, str] | None = None,
+        ttl: float = DEFAULT_TTL,
+    ) -> Registration:
+        """Registers an instance. Raises AlreadyExists if another process has the `id`, by default unique."""
+        instance: api.Instance = {
+            "service": check_name("service", service),
+            "id": f"{self._core.card['identity']}-{os.urandom(3).hex()}" if id is None else id,
+            "address": address,
+            "status": to_status(status),
+            "weight": check_count("weight", weight),
+            "zone": zone,
+            "metadata": dict(metadata or {}),
+        }
+        return Registration(self._caller, instance, check_seconds("ttl", ttl, MIN_TTL))
+
+    def instances(self, service: str) -> list[Instance]:
+        """Returns the instances of a service, in any status."""
+        return _discovery.list_instances(self._caller, check_name("service", service))
+
+    def watch_instances(self, service: str, *, stop: Stop | None = None) -> Stream[list[Instance]]:
+        """Yields the instances of a service now, and again after each change."""
+        return _discovery.watch_instances(self._caller, check_name("service", service), signal_of(stop))
+
+    def call(self, method: Unary[Req, Res], request: Req) -> Res:
+        """Calls any method of conclave.api, with the client's namespace, a request ID and retries.
+
+        For example: `client.call(api.GET_MUTEX, api.GetMutexRequest(name="m"))`.
+        The client neither confirms nor releases what such a call is granted.
+        """
+        if not isinstance(method, Unary):
+            raise TypeError("method must be a unary method of conclave.api, such as api.GET_MUTEX")
+        fields = cast(Mapping[str, Any], request)
+        wait = math.inf if fields.get("waitForever") else from_duration(fields.get("wait", "0s"))
+        if method.name == api.TAKE_RATE.name:  # its caller waits, not the server
+            wait = 0
+        return call(self._core, method, request, self._caller.deadline() + wait, wait)
+
+    def stream(
+        self, method: ServerStream[Req, Res], request: Req, *, stop: Stop | None = None
+    ) -> Stream[Res]:
+        """Yields the responses of a streaming method of conclave.api. It does not resume after a failure."""
+        if not isinstance(method, ServerStream):
+            raise TypeError("method must be a streaming method of conclave.api, such as api.BACKUP")
+        feed = Feed(self._core, method, lambda: request, resumes=False)
+        return Stream(feed, lambda response: [response], signal_of(stop))._fill(self._caller.deadline())
+
+    def upload(self, method: ClientStream[Req, Res], requests: Iterable[Req]) -> Res:
+        """Calls a method with a stream of requests, which are buffered in memory."""
+        return _stream.upload(self._core, method, requests, self._caller.deadline())

@@ -1,0 +1,109 @@
+"""Settings from arguments and from the CLI's environment variables."""
+
+import os
+import ssl
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from urllib.parse import urlsplit
+
+from .errors import InvalidArgument
+
+FilePath = str | os.PathLike[str]
+
+
+@dataclass(frozen=True)
+class Endpoint:
+    url: str
+    host: str = "localhost"
+    port: int = 0
+    authority: str = "localhost"
+    socket_path: str = ""
+
+    @classmethod
+    def parse(cls, text: str, default_scheme: str) -> "Endpoint":
+        text = text.strip()
+        if text.startswith("unix://") and (path := text.removeprefix("unix://")):
+            return cls(text, socket_path=path)
+        if "@" in text:
+            raise InvalidArgument("an endpoint cannot contain credentials; set user and password")
+        invalid = InvalidArgument(f"endpoint {text!r} is not a URL such as http://127.0.0.1:7400")
+        try:
+            url = urlsplit(text if "://" in text else f"{default_scheme}://{text}")
+            port = url.port or (443 if url.scheme == "https" else 80)
+            authority = url.netloc.encode("idna").decode()
+        except ValueError:
+            raise invalid from None
+        extra = url.path.strip("/") or url.query or " " in authority
+        if url.scheme not in ("http", "https") or not url.hostname or extra:
+            raise invalid
+        return cls(f"{url.scheme}://{url.netloc}", url.hostname, port, authority)
+
+    @property
+    def secure(self) -> bool:
+        return self.url.startswith("https://")
+
+
+@dataclass(frozen=True)
+class Config:
+    endpoints: list[Endpoint]
+    namespace: str
+    user: str
+    password: str = field(repr=False)
+    tls: ssl.SSLContext | None
+
+
+def _setting(value: FilePath | None, name: str) -> str:
+    return os.environ.get(f"CONCLAVE_{name}", "") if value is None else os.fspath(value)
+
+
+def configure(
+    endpoints: str | Iterable[str] | None,
+    namespace: str | None,
+    user: str | None,
+    password: str | None,
+    files: tuple[FilePath | None, FilePath | None, FilePath | None],
+    tls: ssl.SSLContext | None,
+) -> Config:
+    if tls is not None and any(files):
+        raise InvalidArgument("set either ssl_context, or cacert, cert and key")
+    cacert, cert, key = map(_setting, files, ("CACERT", "CERT", "KEY"))
+    if tls is None and (cacert or cert or key):
+        tls = _load_tls(cacert, cert, key)
+
+    if endpoints is None:
+        endpoints = _setting(None, "ENDPOINTS") or "127.0.0.1:7400"
+    texts = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+    parsed = list(dict.fromkeys(Endpoint.parse(text, "https" if tls else "http") for text in texts))
+    if not parsed:
+        raise InvalidArgument("no endpoints; specify one such as http://127.0.0.1:7400")
+    for endpoint in parsed:
+        if tls and endpoint.url.startswith("http://"):
+            raise InvalidArgument(f"the TLS settings require https:// endpoints, not {endpoint.url}")
+    if tls is None and any(endpoint.secure for endpoint in parsed):
+        tls = ssl.create_default_context()
+
+    name, secret = _setting(user, "USER"), _setting(password, "PASSWORD")
+    if not secret:
+        name, _, secret = name.partition(":")
+    if name and not secret:
+        raise InvalidArgument(f"user {name!r} has no password; set password or CONCLAVE_PASSWORD")
+    if password and not name:
+        raise InvalidArgument("a password requires a user; set user or CONCLAVE_USER")
+    return Config(parsed, _setting(namespace, "NAMESPACE") or "default", name, secret, tls)
+
+
+def _load_tls(cacert: str, cert: str, key: str) -> ssl.SSLContext:
+    if key and not cert:
+        raise InvalidArgument("a key requires a client certificate; set cert or CONCLAVE_CERT")
+    try:
+        context = ssl.create_default_context(cafile=cacert or None)
+    except OSError as error:
+        raise InvalidArgument(f"cannot load the CA file {cacert!r}: {error}") from None
+    # Python 3.13 sets this flag, which rejects many private CAs that the CLI accepts.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    try:
+        if cert:
+            context.load_cert_chain(cert, key or None, password="")
+    except OSError as error:
+        raise InvalidArgument(f"cannot load the certificate {cert!r} with key {key!r}: {error}") from None
+    return context

@@ -1,0 +1,86 @@
+"""The state that all parts of a client share, and its reset after a fork."""
+
+import math
+import os
+import socket
+import weakref
+from typing import TYPE_CHECKING
+
+from . import api
+from ._config import Config
+from ._ids import RequestIDs
+from ._login import Login
+from ._nodes import Nodes
+from ._signal import Signal, scope
+from ._threads import Threads
+from ._transport import close_inherited_connections
+from .errors import Closed, SessionLost
+
+if TYPE_CHECKING:
+    from ._lease import Lease
+
+_CLOSE_TIMEOUT = 3.0
+
+_cores: weakref.WeakSet["Core"] = weakref.WeakSet()
+
+
+class Core:
+    def __init__(self, config: Config) -> None:
+        self.config = config
+        self.addresses: dict[str, str] = {}
+        """Maps the namespace to `name@id` once it is resolved."""
+        self.closing = Signal()
+        """Fires when no more sessions may open."""
+        self.closed = Signal()
+        """Fires when the sessions are revoked, and interrupts all calls."""
+        self.warned_at = -math.inf
+        self._start()
+        _cores.add(self)
+
+    def _start(self) -> None:
+        host, pid = socket.gethostname(), os.getpid()
+        self.card: api.Card = {"identity": f"{host}-{pid}", "host": host, "pid": pid}
+        self.threads = Threads()
+        self.nodes = Nodes(self.config)
+        self.login = Login(self.config, self.threads, self.closed)
+        self.ids = RequestIDs()
+        self.wait_ids = RequestIDs()  # separate, because a wait holds back done_below
+        self.leases: set[Lease] = set()
+
+    def signals(self) -> tuple[Signal, ...]:
+        """Returns the signals that interrupt a call of the current thread."""
+        return (*scope.get(), self.closed)
+
+    def close(self) -> None:
+        error = Closed("the client is closed; create a new one")
+        if not self.closing.fire(error):
+            return
+        try:
+            leases = self.leases.copy()
+            for lease in leases:
+                lease.ended.fire(error)
+            for revoked in [self.threads.spawn(lease.close) for lease in leases]:
+                revoked.wait()
+        finally:
+            self.closed.fire(error)
+            for node in self.nodes.all:
+                node.transport.close()
+        self.threads.close(_CLOSE_TIMEOUT)
+
+    def _reset_in_child(self) -> None:
+        inherited = self.leases
+        self._start()
+        for lease in inherited.copy():
+            lease.ended.fire(
+                SessionLost("the session belongs to the parent process; acquire it again after a fork")
+            )
+
+
+def _after_fork() -> None:
+    close_inherited_connections()  # first, so that nothing can shut down a socket of the parent
+    for core in list(_cores):
+        core._reset_in_child()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)

@@ -1,0 +1,135 @@
+"""The locks, terms and claims of a session, as the client believes them to be."""
+
+import math
+from collections.abc import Callable
+from typing import NamedTuple
+
+from . import api
+from ._clock import margin, now
+from ._signal import Signal
+from ._threads import log
+from ._values import number
+from .errors import ClaimLost, Error, LockLost, Lost, SessionLost
+
+_MAX_REMEMBERED = 1024
+
+
+class Key(NamedTuple):
+    kind: api.LostKind
+    name: str
+    token: int
+    job: int = 0
+    slot: int = 0
+
+    @classmethod
+    def of(cls, lost: api.Lost) -> "Key":
+        kind, name = lost.get("kind", "KIND_UNSPECIFIED"), lost.get("name", "")
+        return cls(kind, name, number(lost, "token"), number(lost, "jobId"), number(lost, "slot"))
+
+    def message(self) -> api.Grant:
+        return {
+            "kind": self.kind,
+            "name": self.name,
+            "token": self.token,
+            "jobId": self.job,
+            "slot": self.slot,
+        }
+
+    def __str__(self) -> str:
+        if self.kind == "KIND_CLAIM":
+            return f"job {self.job} of queue {self.name!r}"
+        return f"lock {self.name!r}" if self.kind == "KIND_MUTEX" else f"the leadership of {self.name!r}"
+
+    def loss(self, why: object, reason: str = "LOST") -> Lost:
+        return (ClaimLost if self.kind == "KIND_CLAIM" else LockLost)(f"{self} was lost: {why}", reason)
+
+
+def loss_of(lost: api.Lost) -> Lost:
+    """Returns the error for a loss that the server has reported."""
+    cause = lost.get("cause", "")
+    why = {"": "the session no longer holds it", "session closed": "it was revoked"}.get(cause, cause)
+    if actor := lost.get("actor"):
+        why += f" by {actor}"
+    if reason := lost.get("reason"):
+        why += f": {reason}"
+    if "kind" not in lost:
+        return SessionLost(f"the session has ended: {why}")
+    return Key.of(lost).loss(
+        why, "BROKEN" if cause in ("broken", "handed over", "canceled", "buried") else "LOST"
+    )
+
+
+class Expiring:
+    """Something that ends at its hold-until time unless it is extended. The end is final."""
+
+    def __init__(self) -> None:
+        self.ended = Signal()
+        self.until = math.inf
+
+    def expired(self, late: float) -> Error:
+        raise NotImplementedError
+
+    def alive(self) -> bool:
+        """Reads the clock, because the timer may not have run since the process was stopped."""
+        if not self.ended.fired and (late := now() - self.until) >= 0:
+            self.ended.fire(self.expired(late))
+        return not self.ended.fired
+
+    def extend(self, sent: float, ttl: float) -> None:
+        """Moves hold-until after the server has acknowledged a request that was sent at `sent`."""
+        if self.alive():
+            self.until = sent + ttl - margin(ttl)
+
+
+class Grant(Expiring):
+    """Ends with its session. Only a claim has a hold-until time of its own."""
+
+    def __init__(self, key: Key, session: Expiring) -> None:
+        super().__init__()
+        self.key = key
+        self._session = session
+
+    def expired(self, late: float) -> Error:
+        return self.key.loss("its claim could not be extended in time")
+
+    def alive(self) -> bool:
+        if not self._session.alive():
+            self.end_with_session()  # the thread that ended the session may not have got this far
+        return super().alive()
+
+    def end_with_session(self) -> None:
+        error = self._session.ended.error
+        self.ended.fire(self.key.loss(error, error.reason) if isinstance(error, Lost) else error)
+
+
+class Grants:
+    """The open grants of a session. Like Signal, it relies on atomic dict operations."""
+
+    def __init__(self, session: Expiring) -> None:
+        self._session = session
+        self._open: dict[Key, Grant] = {}
+        self._early: dict[Key, Error] = {}  # losses that arrived before the response with their grant
+
+    def add(self, key: Key) -> Grant:
+        grant = self._open[key] = Grant(key, self._session)
+        unsubscribe: Callable[[], bool] = self._session.ended.subscribe(grant.end_with_session)
+        grant.ended.subscribe(lambda: (unsubscribe(), self._open.pop(key, None)))
+        if error := self._early.get(key):
+            grant.ended.fire(error)
+        return grant
+
+    def list(self) -> list[Grant]:
+        return list(self._open.copy().values())
+
+    def lose(self, key: Key, error: Error) -> None:
+        """Ends a grant now, or when it arrives. Only the loss stream's thread may call it."""
+        self._early[key] = error
+        if len(self._early) > _MAX_REMEMBERED:
+            del self._early[next(iter(self._early))]
+        if grant := self._open.get(key):
+            end_lost(grant, error)
+
+
+def end_lost(grant: Grant, error: Error) -> None:
+    if grant.ended.fire(error):
+        log.warning("%s", error)

@@ -1,0 +1,172 @@
+"""A claimed job, and the run of its handler."""
+
+import inspect
+import math
+from collections.abc import Callable
+from typing import Any
+
+from . import api
+from ._call import call
+from ._clock import MAX_SLEEP, margin, now
+from ._grants import Grant, end_lost
+from ._lease import Lease
+from ._method import Unary
+from ._owned import Fenced
+from ._signal import Signal, interrupted_by, wait_any
+from ._threads import log
+from ._values import Payload, check_seconds, from_value, number, to_duration
+from .errors import Canceled, Closed, Error
+
+STOP_PATIENCE = 2.0
+"""How long a handler may take to return after its grace period, before its job is returned anyway."""
+
+_MAX_REASON = 1024
+_MAX_DELAY = 366 * 86400.0
+_CLAIM_ENDED = ("STALE_RECEIPT", "JOB_NOT_FOUND", "WRONG_STATE", "QUEUE_NOT_FOUND")
+
+
+class Later(Exception):
+    """Raised by a handler to run its job again after `delay` seconds. The attempt does not count."""
+
+    def __init__(self, delay: float, reason: str = "postponed") -> None:
+        super().__init__(delay, reason)
+        self.delay = min(check_seconds("delay", delay), _MAX_DELAY)
+        self.reason = reason
+
+
+class Bury(Exception):
+    """Raised by a handler to dead-letter its job without further attempts. The argument is the reason."""
+
+
+class Job(Fenced, Payload):
+    """A job that this worker has claimed. `lost` is set when the handler must stop."""
+
+    def __init__(self, grant: Grant, claimed: api.ClaimedJob) -> None:
+        super().__init__(grant)
+        self.id = grant.key.job
+        self.queue = grant.key.name
+        self.body = from_value(claimed.get("body"))
+        self.headers = claimed.get("headers", {})
+        self.attempt = number(claimed, "attempt")
+        """The number of this attempt, from 1."""
+        self.max_attempts = number(claimed, "maxAttempts")
+
+    def _payload(self) -> bytes:
+        return self.body
+
+
+def _truncate(reason: str) -> str:
+    printable = "".join(c if c.isprintable() else " " for c in reason[:_MAX_REASON])
+    return printable.encode()[:_MAX_REASON].decode(errors="ignore")
+
+
+def _describe(error: BaseException) -> str:
+    try:
+        return f"{type(error).__name__}: {error}"
+    except Exception:
+        return type(error).__name__
+
+
+class Run:
+    """Supervises one job: it keeps the claim while the handler runs, and reports the outcome."""
+
+    def __init__(
+        self, lease: Lease, grant: Grant, claimed: api.ClaimedJob, sent: float, claim_for: float
+    ) -> None:
+        grant.until = sent + claim_for - margin(claim_for)
+        self._lease = lease
+        self._grant = grant
+        self._claim_for = claim_for
+        self._job = Job(grant, claimed)
+        self._doubtful = claimed.get("unconfirmed", False) or now() - sent > claim_for / 3
+        self._failure: BaseException | None = None
+
+    def supervise(self, handler: Callable[[Job], object], stopping: Signal, grace_over: Signal) -> None:
+        grant = self._grant
+        if stopping.fired or (self._doubtful and not self._extend(grace_over)) or not grant.alive():
+            self._return("the worker could not start the job")
+            return
+        finished = self._lease.core.threads.spawn(lambda: self._handle(handler))
+        self._keep_claim(finished, grace_over)
+        if not grant.alive():
+            log.warning("the outcome of a job is discarded: %s", grant.ended.error)
+            wait_any((finished, grace_over))  # the handler still occupies its slot
+            finished.wait(STOP_PATIENCE)
+        elif finished.fired:
+            self._report(stopping)
+        else:
+            self._job.lost._signal.fire(Canceled("the worker is stopping, and the grace period is over"))
+            if not finished.wait(STOP_PATIENCE):
+                log.warning("the handler of %s ignores job.lost, and is still running", grant.key)
+            self._return("the worker was stopped")
+
+    def _handle(self, handler: Callable[[Job], object]) -> None:
+        try:
+            if inspect.iscoroutine(result := handler(self._job)):
+                result.close()
+                raise TypeError("the handler returned a coroutine; use conclave.aio.Client")
+        except BaseException as error:
+            self._failure = error
+
+    def _keep_claim(self, *until: Signal) -> None:
+        """Extends the claim at half of its time. This thread does no I/O, so it signals an expiry on time."""
+        grant, extension, not_before = self._grant, None, 0.0
+        while grant.alive() and not any(signal.fired for signal in until):
+            due = max(grant.until + margin(self._claim_for) - self._claim_for / 2, not_before)
+            if now() >= due:
+                if extension is None or extension.fired:
+                    extension = self._lease.core.threads.spawn(self._extend)
+                due = not_before = now() + self._claim_for / 10
+            wait_any((grant.ended, *until), min(due - now(), grant.until - now(), MAX_SLEEP))
+
+    def _extend(self, *signals: Signal) -> bool:
+        grant, sent = self._grant, now()
+        request: api.ExtendClaimRequest = {
+            "queue": grant.key.name,
+            "jobId": grant.key.job,
+            "receipt": grant.key.token,
+            "claimFor": to_duration(self._claim_for),
+        }
+        try:
+            with interrupted_by(grant.ended, *signals):
+                call(self._lease.core, api.EXTEND_CLAIM, request, grant.until)
+        except Error as error:
+            if error.reason in _CLAIM_ENDED:
+                end_lost(grant, grant.key.loss(error, error.reason))
+            elif not grant.ended.fired:
+                log.warning("cannot extend the claim of %s: %s", grant.key, error)
+            return False
+        grant.extend(sent, self._claim_for)
+        return True
+
+    def _report(self, stopping: Signal) -> None:
+        match self._failure:
+            case None:
+                self._finish(api.ACK_JOB)
+            case Later() as later:
+                delay = to_duration(later.delay)
+                self._finish(api.NACK_JOB, reason=_truncate(str(later.reason)), delay=delay, notFailed=True)
+            case Bury() as bury:
+                self._finish(api.BURY_JOB, reason=_truncate(str(bury) or "buried by its handler"))
+            case Canceled() if stopping.fired:
+                self._return("the worker was stopped")
+            case failure:
+                log.error("%s failed in attempt %d", self._grant.key, self._job.attempt, exc_info=failure)
+                self._finish(api.NACK_JOB, reason=_truncate(_describe(failure)))
+
+    def _return(self, reason: str) -> None:
+        self._finish(api.NACK_JOB, reason=reason, notFailed=True)
+
+    def _finish(self, method: Unary[Any, Any], **fields: object) -> None:
+        key, lease = self._grant.key, self._lease
+        self._grant.ended.fire(Closed(f"{key} is finished", "RELEASED"))
+        try:
+            with interrupted_by(lease.ended):
+                call(
+                    lease.core,
+                    method,
+                    {"queue": key.name, "jobId": key.job, "receipt": key.token, **fields},
+                    math.inf,
+                )
+        except Error as error:
+            log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)

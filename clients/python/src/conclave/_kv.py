@@ -1,0 +1,140 @@
+"""Keys, ranges and watches."""
+
+import base64
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from typing import Literal, Protocol
+
+from . import api
+from ._call import Caller
+from ._signal import Signal
+from ._stream import Feed, Stream
+from ._values import Payload, from_value, number, to_duration
+from .errors import InvalidArgument
+
+_PROGRESS_EVERY = 5.0
+
+
+class Guard(Protocol):
+    """A hold, a term or a job."""
+
+    def _guard(self) -> api.Guard: ...
+
+
+Guards = Guard | Iterable[Guard] | None
+
+
+@dataclass(frozen=True, slots=True)
+class KeyValue(Payload):
+    """One version of a key. A key that is not UTF-8 is decoded with surrogate escapes."""
+
+    key: str
+    value: bytes
+    create_revision: int
+    mod_revision: int
+    version: int
+    lease_id: int
+
+    def _payload(self) -> bytes:
+        return self.value
+
+
+@dataclass(frozen=True, slots=True)
+class Event(Payload):
+    """One change of a key. After a delete, the value is empty."""
+
+    type: Literal["put", "delete"]
+    key: str
+    value: bytes
+    revision: int
+
+    def _payload(self) -> bytes:
+        return self.value
+
+
+def key_value(kv: api.KeyValue) -> KeyValue:
+    key = kv.get("key") or base64.b64decode(kv.get("keyBytes", "")).decode(errors="surrogateescape")
+    numbers = (number(kv, field) for field in ("createRevision", "modRevision", "version", "leaseId"))
+    return KeyValue(key, from_value(kv.get("value")), *numbers)
+
+
+def to_guards(guard: Guards) -> list[api.Guard]:
+    if guard is None:
+        return []
+    guards: list[api.Guard] = []
+    for each in guard if isinstance(guard, Iterable) else [guard]:
+        if not hasattr(each, "_guard"):
+            raise TypeError(f"a guard must be a hold, a term or a job, not {type(each).__name__}")
+        guards.append(each._guard())
+    return guards
+
+
+def pages(caller: Caller, span: api.Span, page_size: int, revision: int) -> Iterator[list[KeyValue]]:
+    """Reads a span in pages, all at the same revision."""
+    rest: api.Span = {"fromKey": True} if span.get("prefix") else span
+    if span.get("prefix") and (end := _prefix_end(span["key"])):
+        rest = {"end": end}
+    while True:
+        request: api.RangeRequest = {
+            "span": span,
+            "limit": page_size,
+            "revision": revision,
+            "skipCount": True,
+        }
+        response = caller(api.RANGE, request)
+        page = [key_value(kv) for kv in response.get("kvs", [])]
+        yield page
+        if not (page and response.get("more")):
+            return
+        if "keyBytes" in response["kvs"][-1]:
+            raise InvalidArgument(f"cannot continue after the key {page[-1].key!r}, which is not UTF-8")
+        revision = revision or number(response, "revision")
+        span = rest.copy()
+        span["key"] = page[-1].key + "\0"
+
+
+def _prefix_end(prefix: str) -> str:
+    """Returns the lowest string above all that have the prefix, or "". UTF-8 sorts by code point."""
+    if not (prefix := prefix.rstrip("\U0010ffff")):
+        return ""
+    following = ord(prefix[-1]) + 1
+    return prefix[:-1] + chr(0xE000 if following == 0xD800 else following)
+
+
+class _Position:
+    """How far a watch has come. A large revision spans several responses."""
+
+    def __init__(self, span: api.Span, start: int) -> None:
+        self._span = span
+        self._start = start
+        self._partial = 0  # the revision of the last event
+        self._delivered = 0  # how many of its events were delivered
+        self._repeated = 0  # how many of them the stream will repeat
+
+    def request(self) -> api.WatchRequest:
+        self._repeated = self._delivered
+        return {
+            "span": self._span,
+            "startRevision": self._start,
+            "progressEvery": to_duration(_PROGRESS_EVERY),
+        }
+
+    def events(self, response: api.WatchResponse) -> Iterator[Event]:
+        for event in response.get("events", []):
+            kv = key_value(event["kv"])
+            if kv.mod_revision != self._partial:
+                self._partial, self._delivered, self._repeated = kv.mod_revision, 0, 0
+            if self._repeated:
+                self._repeated -= 1
+                continue
+            self._delivered += 1
+            yield Event(
+                "delete" if event.get("type") == "TYPE_DELETE" else "put", kv.key, kv.value, self._partial
+            )
+        self._start = max(self._start, number(response, "revision") + 1)
+
+
+def watch(caller: Caller, span: api.Span, start: int, stop: Signal) -> Stream[Event]:
+    position = _Position(span, start)
+    feed = Feed(caller.core, api.WATCH, position.request, idle=3 * _PROGRESS_EVERY)
+    return Stream(feed, position.events, stop)._fill(caller.deadline())

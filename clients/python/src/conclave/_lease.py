@@ -1,0 +1,188 @@
+"""A session's lease: its grant, the confirmation of what it holds, and its end."""
+
+import itertools
+import math
+from collections.abc import Hashable
+from typing import TYPE_CHECKING
+
+from . import api
+from ._call import Caller, call
+from ._clock import Backoff, margin, now
+from ._core import Core
+from ._grants import Expiring, Grant, Grants, Key, end_lost, loss_of
+from ._keeper import MAX_CHECKED, Keeper
+from ._signal import interrupted_by, pause, raise_if_fired, wait_any
+from ._stream import Feed
+from ._threads import log
+from ._values import from_duration, number, to_duration
+from .errors import Closed, Error, NotUpgraded, OutcomeUnknown, SessionLost, Unavailable
+
+if TYPE_CHECKING:
+    from ._waits import Line
+
+DEFAULT_TTL = 10.0
+MIN_TTL = 0.1
+
+_REVOKE_TIMEOUT = 3.0
+
+
+class Lease(Expiring):
+    def __init__(self, core: Core, granted: api.GrantLeaseResponse, sent: float) -> None:
+        super().__init__()
+        self.core = core
+        self.id = number(granted, "leaseId")
+        self.ttl = from_duration(granted["ttl"])
+        self.cluster = number(granted, "clusterId")
+        self.grants = Grants(self)
+        self.lines: dict[Hashable, Line] = {}
+        self.asks = itertools.count(1)
+        self.extend(sent, self.ttl)
+        self.keeper = Keeper(self, sent)
+        self._admissions = itertools.count()
+        self._listening = False
+
+    @classmethod
+    def open(cls, caller: Caller, ttl: float) -> "Lease":
+        core, deadline, backoff = caller.core, caller.deadline(), Backoff()
+        while True:
+            raise_if_fired([core.closing])
+            sent = now()
+            try:
+                granted = call(
+                    core,
+                    api.GRANT_LEASE,
+                    api.GrantLeaseRequest(ttl=to_duration(ttl), card=core.card),
+                    deadline,
+                )
+            except OutcomeUnknown as error:  # an unused lease has no effect
+                raise Unavailable(f"cannot open a session: {error}") from None
+            lease = cls(core, granted, sent)
+            try:
+                if lease._start(deadline):
+                    return lease
+            except BaseException:
+                lease.discard()
+                raise
+            lease.discard()
+            if now() >= deadline:
+                raise Unavailable("cannot open a session: the cluster responds too slowly for its ttl")
+            log.warning("a new session expired before its first renewal; opening another")
+            pause(backoff.next(), core.signals())
+
+    def _start(self, deadline: float) -> bool:
+        self.core.leases.add(self)
+        raise_if_fired([self.core.closing])
+        self.core.threads.spawn(self.keeper.run)
+        signals = self.core.signals()
+        if not self.keeper.fresh.fired:
+            wait_any((self.keeper.fresh, self.ended, *signals), deadline - now())
+            raise_if_fired(signals)
+        return self.keeper.fresh.fired and self.alive()
+
+    def expired(self, late: float) -> Error:
+        message = "the session expired, because no renewal was acknowledged in time"
+        if late > 2:
+            message += f"; this process was stalled or suspended for at least {late:.1f} s"
+        return SessionLost(message, "SESSION_EXPIRED")
+
+    def check(self) -> None:
+        if not self.alive():
+            raise_if_fired([self.ended])
+
+    def end_if_gone(self, error: Error) -> None:
+        if error.reason in ("LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND", "SESSION_LOST"):
+            self.ended.fire(SessionLost(f"the server has ended the session: {error}"))
+
+    def admit(self, keys: list[Key], sent: float, resent: bool) -> list[Grant]:
+        """Records the grants of a response, and confirms those that may have been broken since."""
+        if any(key.token <= 0 for key in keys):
+            raise Error("the response has no valid fencing token")
+        grants = [self.grants.add(key) for key in keys]
+        try:
+            if grants and next(self._admissions) == 0:
+                self.core.threads.spawn(self._listen)
+            slow = now() - sent > margin(self.ttl)
+            self.confirm([g for g in grants if resent or (slow and self.keeper.may_follow(g.key.token))])
+        except BaseException:
+            for grant in grants:
+                grant.ended.fire(grant.key.loss("it could not be confirmed"))
+            raise
+        return grants
+
+    def confirm(self, grants: list[Grant]) -> None:
+        """Returns once each grant is known to be held, or has been ended."""
+        for start in range(0, len(grants), MAX_CHECKED):
+            part = grants[start : start + MAX_CHECKED]
+            request: api.GetLeaseRequest = {"leaseId": self.id, "check": [g.key.message() for g in part]}
+            try:
+                with interrupted_by(self.ended):
+                    response = call(self.core, api.GET_LEASE, request, math.inf)
+            except Error as error:
+                self.end_if_gone(error)
+                raise
+            if "checked" not in response:
+                raise NotUpgraded("the node cannot confirm what a session holds; upgrade it")
+            self.apply_check(part, response["checked"])
+
+    def apply_check(self, grants: list[Grant], checked: api.GrantCheck) -> None:
+        losses = {Key.of(lost): lost for lost in checked.get("lost", [])}
+        explained = now() + min(0.1, margin(self.ttl))
+        for grant in grants:
+            if lost := losses.get(grant.key):
+                if self._listening and "reason" not in lost:
+                    grant.ended.wait(explained - now())  # the stream has the reason for a recent break
+                end_lost(grant, loss_of(lost))
+
+    def _listen(self) -> None:
+        """Learns of losses sooner than the next renewal would. Safety does not depend on it."""
+        feed = Feed(self.core, api.WATCH_LEASE, lambda: {"leaseId": self.id}, optional=True)
+        backoff = Backoff()
+        while not self.ended.fired:
+            try:
+                response = feed.read(math.inf, self.ended) or {}
+            except Error as error:
+                self._listening = False
+                self.end_if_gone(error)
+                if not self.ended.fired:
+                    report = log.warning if backoff.failures == 10 else log.debug
+                    report("the loss stream failed; renewals detect losses until it reopens: %s", error)
+                    self.ended.wait(backoff.next())
+                continue
+            self._listening = True
+            if feed.is_first:
+                self.core.threads.spawn(self._find_missed_losses)
+            for lost in reversed(response.get("lost", [])):  # the end of the session comes last
+                if "kind" in lost:
+                    self.grants.lose(Key.of(lost), loss_of(lost))
+                else:
+                    self.ended.fire(loss_of(lost))
+        feed.close()
+
+    def _find_missed_losses(self) -> None:
+        try:
+            self.confirm(self.grants.list())
+        except Error as error:
+            log.debug("cannot check the grants; the next renewal does: %s", error)
+
+    def close(self) -> None:
+        """Ends the session in this process, and then revokes its lease. A lost lease is left to expire."""
+        self._end()
+        if self not in self.core.leases or isinstance(self.ended.error, SessionLost):
+            return
+        try:
+            deadline = min(now() + _REVOKE_TIMEOUT, self.until + margin(self.ttl))
+            call(self.core, api.REVOKE_LEASE, api.RevokeLeaseRequest(leaseId=self.id), deadline)
+        except Error as error:
+            if not isinstance(error, Closed) and not error.reason.endswith("_NOT_FOUND"):
+                log.warning("cannot revoke session %d; it expires within %g s: %s", self.id, self.ttl, error)
+        self.core.leases.discard(self)
+
+    def discard(self) -> None:
+        """Closes the session without waiting for the server."""
+        self._end()
+        if self in self.core.leases:
+            self.core.threads.spawn(self.close)
+
+    def _end(self) -> None:
+        if self.alive():
+            self.ended.fire(Closed("the session is closed", "SESSION_CLOSED"))

@@ -1,0 +1,156 @@
+"""Mutexes, read-write locks and semaphores."""
+
+from contextvars import ContextVar
+from types import TracebackType
+from typing import Any, Self, cast
+
+from . import api
+from ._grants import Key
+from ._lease import Lease
+from ._method import Req, Res, Unary
+from ._signal import Stop, signal_of
+from ._tenure import Ask, Source, Tenure
+from ._values import check_count, check_name, check_seconds, number, to_duration
+from .errors import InvalidArgument
+
+_MAX_KEPT = 64
+
+_enclosing: ContextVar[tuple["Hold", ...]] = ContextVar("conclave.holds", default=())
+"""The holds whose blocks the current thread or task is in."""
+
+
+class Hold(Tenure):
+    """A lock that is held."""
+
+    _left = False
+    """Whether its block has ended."""
+
+    @property
+    def slot(self) -> int:
+        """The hold's number among those that share the lock, from 0."""
+        return self._grant.key.slot
+
+    def release(self) -> None:
+        """Releases the lock. Raises LockLost if it was lost before. Further calls do nothing."""
+        self._leave()
+
+    def __enter__(self) -> Self:
+        _enclosing.set((*(hold for hold in _enclosing.get() if not hold._left), self))
+        return self
+
+    def _exit(self, raised: BaseException | None) -> None:
+        self._left = True
+        super()._exit(raised)
+
+
+def _reference(key: Key) -> api.HoldRef:
+    return {"name": key.name, "slot": key.slot, "token": key.token}
+
+
+class _LockAsk(Ask[Req, Res]):
+    def __init__(self, lease: Lease, lock: "Lock", line: object) -> None:
+        super().__init__(lease, f"lock {lock.name!r}", line)
+        self.lock = lock
+
+    def common(self, wait: dict[str, Any]) -> dict[str, Any]:
+        core = self.lease.core
+        kept = [hold for hold in _enclosing.get() if hold._ask.lease.core is core and hold.held]
+        request = {"leaseId": self.lease.id, **self.lock._options, **wait}
+        if kept:  # lets the server reject a deadlock
+            request["keeps"] = [_reference(hold._grant.key) for hold in kept[-_MAX_KEPT:]]
+        return request
+
+
+class _Exclusive(_LockAsk[api.AcquireMutexRequest, api.AcquireMutexResponse]):
+    method = api.ACQUIRE_MUTEX
+
+    def __init__(self, lease: Lease, lock: "Lock") -> None:
+        super().__init__(lease, lock, ("mutex", lock.name))
+
+    def request(self, wait: dict[str, Any]) -> api.AcquireMutexRequest:
+        return cast(api.AcquireMutexRequest, {"name": self.lock.name, **self.common(wait)})
+
+    def keys(self, response: api.AcquireMutexResponse) -> list[Key]:
+        return [Key("KIND_MUTEX", self.lock.name, number(response, "token"))]
+
+    def cancel(self) -> None:
+        self.call(api.CANCEL_ACQUIRE, {"name": self.lock.name, "leaseId": self.lease.id})
+
+    def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
+        return api.RELEASE_MUTEX, {"name": key.name, "token": key.token}
+
+
+class _Shared(_LockAsk[api.AcquireLocksRequest, api.AcquireLocksResponse]):
+    method = api.ACQUIRE_LOCKS
+
+    def __init__(self, lease: Lease, lock: "Lock") -> None:
+        self.number = next(lease.asks)
+        super().__init__(lease, lock, self.number)
+
+    def request(self, wait: dict[str, Any]) -> api.AcquireLocksRequest:
+        part = {"name": self.lock.name, "units": 1, "room": self.lock._slots or 0}
+        return cast(api.AcquireLocksRequest, {"parts": [part], "ask": self.number, **self.common(wait)})
+
+    def keys(self, response: api.AcquireLocksResponse) -> list[Key]:
+        slot = response.get("slots", [0])[0]
+        return [Key("KIND_MUTEX", self.lock.name, number(response, "token"), slot=slot)]
+
+    def cancel(self) -> None:
+        self.call(api.CANCEL_LOCKS, {"names": [self.lock.name], "leaseId": self.lease.id, "ask": self.number})
+
+    def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
+        return api.RELEASE_LOCKS, {"holds": [_reference(key)]}
+
+
+class Lock:
+    """A distributed lock. `with lock as hold:` acquires and releases it. Threads may share it."""
+
+    def __init__(
+        self,
+        source: Source,
+        name: str,
+        shared: bool,
+        slots: int | None,
+        timeout: float | None,
+        lock_delay: float,
+        purpose: str,
+        stop: Stop | None,
+    ) -> None:
+        if shared and slots is not None:
+            raise InvalidArgument("set either shared or slots")
+        self.name = check_name("lock", name)
+        self._source = source
+        self._slots = None if slots is None else check_count("slots", slots)
+        self._ask = _Shared if shared or slots else _Exclusive
+        self._timeout = None if timeout is None else check_seconds("timeout", timeout)
+        self._stop = signal_of(stop)
+        self._options: dict[str, Any] = {}
+        if lock_delay:
+            self._options["lockDelay"] = to_duration(lock_delay, "lock_delay")
+        if purpose:
+            self._options["card"] = {**source.caller.core.card, "purpose": purpose}
+        self._entered: list[Hold] = []
+
+    def acquire(self) -> Hold:
+        """Waits for the lock in FIFO order. The caller must release the hold."""
+        return self._source.acquire(Hold, lambda lease: self._ask(lease, self), self._timeout, self._stop)
+
+    def _pop(self) -> Hold:
+        """Returns the hold of the block that is ending. Some frameworks end it in another context."""
+        own = (hold for hold in reversed(_enclosing.get()) if hold in self._entered)
+        hold = next(own, None) or self._entered[0]
+        self._entered.remove(hold)
+        return hold
+
+    def __enter__(self) -> Hold:
+        hold = self.acquire()
+        self._entered.append(hold)
+        return hold.__enter__()
+
+    def __exit__(
+        self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self._pop()._exit(raised)
+
+    def __repr__(self) -> str:
+        return f"<Lock {self.name!r}>"

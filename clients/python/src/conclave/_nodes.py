@@ -1,0 +1,58 @@
+"""The choice of the node that serves a client."""
+
+import math
+import threading
+
+from ._clock import jitter, now
+from ._config import Config, Endpoint
+from ._signal import Signal
+from ._threads import log
+from ._transport import Transport
+
+_FOLLOW_PAUSE = 5.0
+_AVOID_FAILED = 30.0
+
+
+class Node:
+    def __init__(self, endpoint: Endpoint, config: Config) -> None:
+        self.url = endpoint.url
+        self.transport = Transport(endpoint, config.tls)
+        self.failed_at = -math.inf
+
+
+class Nodes:
+    """All calls use the current node. Waits and streams move with them, because they cannot tell a
+    silent node from an idle one."""
+
+    def __init__(self, config: Config) -> None:
+        self.all = [Node(endpoint, config) for endpoint in config.endpoints]
+        self._lock = threading.Lock()  # serializes changes of current
+        self._followed_at = -math.inf
+        self.current = (jitter.choice(self.all), Signal())
+        """The node, and a signal that fires when the client leaves it."""
+
+    def fail_over(self, failed: Node) -> None:
+        """Moves to the next node, unless another call has already done so."""
+        failed.failed_at = now()
+        if failed in self.all:  # otherwise it belongs to the parent of a fork
+            self._move(failed, self.all[(self.all.index(failed) + 1) % len(self.all)])
+
+    def follow(self, node: Node, leader_urls: str) -> None:
+        """Moves to the leader if it is a configured endpoint that has not failed recently."""
+        if now() - self._followed_at < _FOLLOW_PAUSE:
+            return
+        for leader in self.all:
+            if leader.url in leader_urls.split(",") and now() - leader.failed_at > _AVOID_FAILED:
+                self._followed_at = now()
+                self._move(node, leader)
+                return
+
+    def _move(self, source: Node, target: Node) -> None:
+        with self._lock:
+            node, left = self.current
+            if node is not source or target is source:
+                return
+            self.current = (target, Signal())
+        log.debug("moving from %s to %s", source.url, target.url)
+        left.fire()
+        source.transport.close_idle()

@@ -1,0 +1,105 @@
+"""What sessions, holds, terms and jobs have in common."""
+
+import math
+from types import TracebackType
+from typing import Self
+
+from . import api
+from ._clock import MAX_SLEEP, now
+from ._grants import Expiring, Grant
+from ._signal import Signal, raise_if_fired
+from .errors import Error
+
+
+class Loss:
+    """An event that is set when the owner must stop: after a loss, a release, or a request to stop."""
+
+    def __init__(self, source: Expiring) -> None:
+        self._source = source
+        self._signal = Signal()
+        source.ended.subscribe(self._follow_source)
+
+    def _follow_source(self) -> None:
+        self._signal.fire(self._source.ended.error)
+
+    def is_set(self) -> bool:
+        if not self._source.alive() and not self._signal.fired:
+            self._follow_source()
+        return self._signal.fired
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Waits until the event is set. Returns False after the timeout."""
+        deadline = math.inf if timeout is None else now() + timeout
+        while not self.is_set() and (left := deadline - now()) > 0:
+            self._signal.wait(min(left, MAX_SLEEP))
+        return self.is_set()
+
+    @property
+    def error(self) -> Error | None:
+        """Why the event is set, or None."""
+        return self._signal.error if self.is_set() else None
+
+
+class Owned:
+    def __init__(self, source: Expiring) -> None:
+        self.lost = Loss(source)
+
+    @property
+    def held(self) -> bool:
+        """Whether it is still held. This reads the clock, and sends nothing."""
+        return not self.lost.is_set()
+
+    def check(self) -> None:
+        """Raises unless it is still held."""
+        if error := self.lost.error:
+            raise error
+
+
+class Fenced(Owned):
+    """A hold, term or job: something that can be the `guard` of a write."""
+
+    def __init__(self, grant: Grant) -> None:
+        super().__init__(grant)
+        self._grant = grant
+
+    @property
+    def token(self) -> int:
+        """The fencing token, which is higher than that of every earlier holder."""
+        return self._grant.key.token
+
+    def _guard(self) -> api.Guard:
+        if not self._grant.alive():
+            raise_if_fired([self._grant.ended])
+        key = self._grant.key
+        if key.kind == "KIND_MUTEX":
+            return {"mutex": {"name": key.name, "token": key.token, "slot": key.slot}}
+        if key.kind == "KIND_ELECTION":
+            return {"election": {"name": key.name, "term": key.token}}
+        return {"claim": {"queue": key.name, "jobId": key.job, "receipt": key.token}}
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__}: {self._grant.key}, token {self.token}, held={self.held}>"
+
+
+class Block:
+    """A context manager whose exit reports a loss, unless the block has raised an exception itself."""
+
+    def _leave(self) -> None:
+        raise NotImplementedError
+
+    def _exit(self, raised: BaseException | None) -> None:
+        try:
+            self._leave()
+        except Error as error:
+            if raised is None:
+                raise
+            if str(error) != str(raised):
+                raised.add_note(f"conclave: {error}")
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self._exit(raised)

@@ -1,0 +1,60 @@
+"""Rate limits."""
+
+from . import api
+from ._call import Caller
+from ._signal import Stop, interrupted_by, pause, signal_of
+from ._threads import log
+from ._values import check_count, check_name, check_seconds, from_duration, to_duration
+from .errors import Error, RateLimited
+
+_MAX_WAIT = 86400.0
+
+
+class RateLimit:
+    """A token bucket that all clients share."""
+
+    def __init__(self, caller: Caller, name: str, rate: int, per: float, burst: int | None) -> None:
+        self.name = check_name("rate limit", name)
+        self._caller = caller
+        self._rate: api.Rate = {
+            "tokens": check_count("rate", rate),
+            "period": to_duration(check_seconds("per", per, 0.001)),
+            "burst": 0 if burst is None else check_count("burst", burst),
+        }
+
+    def acquire(self, tokens: int = 1, *, timeout: float | None = None, stop: Stop | None = None) -> None:
+        """Takes tokens, and sleeps until they are due.
+
+        Raises RateLimited immediately if that would take longer than `timeout`, or a day.
+        """
+        wait = _MAX_WAIT if timeout is None else min(check_seconds("timeout", timeout), _MAX_WAIT)
+        request: api.TakeRateRequest = {
+            "name": self.name,
+            "tokens": check_count("tokens", tokens),
+            "rate": self._rate,
+            "wait": to_duration(wait),
+        }
+        core = self._caller.core
+        with interrupted_by(signal_of(stop)):
+            taken = self._caller(api.TAKE_RATE, request)
+            try:
+                if "wait" in taken:
+                    pause(from_duration(taken["wait"]), core.signals())
+            except BaseException:
+                if reservation := taken.get("reservation"):
+                    core.threads.spawn(lambda: self._cancel(reservation)).wait(1)
+                raise
+
+    def try_acquire(self, tokens: int = 1) -> bool:
+        """Takes tokens if they are available now."""
+        try:
+            self.acquire(tokens, timeout=0)
+        except RateLimited:
+            return False
+        return True
+
+    def _cancel(self, reservation: str) -> None:
+        try:
+            self._caller(api.CANCEL_RATE, api.CancelRateRequest(name=self.name, reservation=reservation))
+        except Error as error:
+            log.warning("cannot return the tokens of rate limit %r: %s", self.name, error)

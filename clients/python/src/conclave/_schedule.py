@@ -1,0 +1,88 @@
+"""Schedules, which enqueue jobs at the times of a cron expression."""
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Literal
+
+from . import api
+from ._call import Caller
+from ._values import Data, check_name, number, to_value
+from .errors import InvalidArgument
+
+_MISSED: dict[str, api.Missed] = {"one": "MISSED_UNSPECIFIED", "all": "MISSED_ALL", "none": "MISSED_NONE"}
+
+
+@dataclass(frozen=True, slots=True)
+class ScheduleInfo:
+    cron: str
+    time_zone: str
+    queue: str
+    paused: bool
+    next: list[datetime]
+    """Up to ten of the next times."""
+    jobs: int
+    """How many jobs it has enqueued."""
+
+
+class Schedule:
+    """The cluster enqueues one job for each time, whether or not a client is running."""
+
+    def __init__(self, caller: Caller, name: str) -> None:
+        self.name = check_name("schedule", name)
+        self._caller = caller
+
+    def create(
+        self,
+        cron: str,
+        *,
+        queue: str,
+        body: Data = "",
+        time_zone: str = "",
+        missed: Literal["one", "all", "none"] = "one",
+        no_overlap: bool = False,
+        replace: bool = False,
+    ) -> None:
+        """Creates the schedule. `cron` has five fields, or is like "@hourly" or "@every 90s".
+
+        The default time zone is UTC. `missed` is the number of jobs for the times missed in an outage.
+        With `no_overlap`, no job is enqueued while an earlier one is unfinished.
+        """
+        if missed not in _MISSED:
+            raise InvalidArgument(f"missed must be one of {list(_MISSED)}, not {missed!r}")
+        schedule: api.Schedule = {
+            "name": self.name,
+            "cron": cron,
+            "timeZone": time_zone,
+            "job": {"queue": queue, "body": to_value(body)},
+            "missed": _MISSED[missed],
+            "noOverlap": no_overlap,
+        }
+        self._caller(api.CREATE_SCHEDULE, api.CreateScheduleRequest(schedule=schedule, replace=replace))
+
+    def info(self) -> ScheduleInfo:
+        """Returns the definition and the next times."""
+        found = self._caller(api.GET_SCHEDULE, api.GetScheduleRequest(name=self.name))["schedule"]
+        return ScheduleInfo(
+            cron=found["cron"],
+            time_zone=found.get("timeZone", "UTC"),
+            queue=found["job"]["queue"],
+            paused=found.get("paused", False),
+            next=[datetime.fromisoformat(time) for time in found.get("next", [])],
+            jobs=number(found, "jobs"),
+        )
+
+    def run_now(self) -> int:
+        """Enqueues a job now, and returns its ID."""
+        return number(self._caller(api.RUN_SCHEDULE, api.RunScheduleRequest(name=self.name)), "jobId")
+
+    def pause(self) -> None:
+        """Stops enqueuing jobs."""
+        self._caller(api.PAUSE_SCHEDULE, api.PauseScheduleRequest(name=self.name))
+
+    def resume(self) -> None:
+        """Continues with the next time."""
+        self._caller(api.PAUSE_SCHEDULE, api.PauseScheduleRequest(name=self.name, resume=True))
+
+    def delete(self) -> None:
+        """Deletes the schedule, but not its jobs."""
+        self._caller(api.DELETE_SCHEDULE, api.DeleteScheduleRequest(name=self.name))

@@ -1,0 +1,53 @@
+"""Sessions that the application manages."""
+
+from ._call import Caller
+from ._lease import MIN_TTL, Lease
+from ._lock import Lock
+from ._owned import Block, Owned
+from ._signal import Stop
+from ._tenure import Source
+from ._values import check_seconds
+from .errors import Lost
+
+
+class Session(Owned, Block):
+    """A lease that the client renews. Its keys and locks end with it.
+
+    A session is a single holder: threads that compete for a lock need a session each.
+    """
+
+    def __init__(self, caller: Caller, ttl: float) -> None:
+        self._lease = Lease.open(caller, check_seconds("ttl", ttl, MIN_TTL))
+        self._source = Source(caller, self._lease)
+        super().__init__(self._lease)
+
+    @property
+    def id(self) -> int:
+        """The ID of the lease."""
+        return self._lease.id
+
+    def lock(
+        self,
+        name: str,
+        *,
+        shared: bool = False,
+        slots: int | None = None,
+        timeout: float | None = None,
+        lock_delay: float = 0,
+        purpose: str = "",
+        stop: Stop | None = None,
+    ) -> Lock:
+        """Like `Client.lock`, but the lock belongs to this session."""
+        return Lock(self._source, name, shared, slots, timeout, lock_delay, purpose, stop)
+
+    def close(self) -> None:
+        """Ends the session, which releases its locks and deletes its keys."""
+        self._lease.close()
+
+    def _leave(self) -> None:
+        self.close()
+        if isinstance(error := self._lease.ended.error, Lost):
+            raise error
+
+    def __repr__(self) -> str:
+        return f"<Session {self.id}, held={self.held}>"

@@ -1,0 +1,134 @@
+"""Cancellation: one-time signals, and the scope of signals that interrupt the current call."""
+
+import copy
+import math
+import signal
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from queue import Empty, SimpleQueue
+from threading import TIMEOUT_MAX
+from typing import Self
+
+from .errors import Canceled, Error
+
+
+class Signal:
+    """An event that fires once, optionally with an error.
+
+    It uses only atomic dict operations, so it works in signal handlers and after a fork. For the same
+    reason, callbacks must not block or take a non-reentrant lock.
+    """
+
+    __slots__ = ("_callbacks", "_state")
+
+    def __init__(self) -> None:
+        self._state: dict[None, list[Error | None]] = {}
+        self._callbacks: dict[object, Callable[[], object]] = {}
+
+    @property
+    def fired(self) -> bool:
+        return bool(self._state)
+
+    @property
+    def error(self) -> Error | None:
+        """A copy of the error, so that threads do not share a traceback."""
+        return copy.copy(self._state[None][0]) if self._state else None
+
+    def fire(self, error: Error | None = None) -> bool:
+        """Fires the signal, and reports whether this call was the first."""
+        own = [error]
+        if self._state.setdefault(None, own) is not own:
+            return False
+        for key in self._callbacks.copy():
+            self._run(key)
+        return True
+
+    def subscribe(self, callback: Callable[[], object]) -> Callable[[], bool]:
+        """Returns a function that unsubscribes, and reports whether that prevented the callback."""
+        key = object()
+        self._callbacks[key] = callback
+        if self._state:
+            self._run(key)
+        return lambda: self._callbacks.pop(key, None) is not None
+
+    def _run(self, key: object) -> None:
+        if callback := self._callbacks.pop(key, None):
+            callback()
+
+    def wait(self, timeout: float = math.inf) -> bool:
+        return self.fired or wait_any([self], timeout)
+
+
+def wait_any(signals: Iterable[Signal], timeout: float = math.inf) -> bool:
+    """Waits for one of the signals. Returns False after the timeout."""
+    wake: SimpleQueue[None] = SimpleQueue()
+    subscriptions = [each.subscribe(lambda: wake.put(None)) for each in signals]
+    try:
+        with suppress(Empty):
+            wake.get(timeout=None if timeout > TIMEOUT_MAX / 2 else max(timeout, 0))
+            return True
+        return False
+    finally:
+        for unsubscribe in subscriptions:
+            unsubscribe()
+
+
+def raise_if_fired(signals: Iterable[Signal]) -> None:
+    for each in signals:
+        if each.fired:
+            raise each.error or Canceled("the operation was stopped")
+
+
+def pause(seconds: float, signals: tuple[Signal, ...]) -> None:
+    """Sleeps, or raises the error of the signal that interrupts it."""
+    wait_any(signals, seconds)
+    raise_if_fired(signals)
+
+
+scope: ContextVar[tuple[Signal, ...]] = ContextVar("conclave.scope", default=())
+
+
+@contextmanager
+def interrupted_by(*signals: Signal) -> Iterator[None]:
+    """Makes the calls within the block raise the error of a signal that fires."""
+    token = scope.set(scope.get() + signals)
+    try:
+        yield
+    finally:
+        scope.reset(token)
+
+
+class Stop:
+    """Stops waits, watches and loops from another thread or a signal handler.
+
+    It has the methods of `threading.Event`, but cannot be cleared.
+    """
+
+    def __init__(self) -> None:
+        self._signal = Signal()
+
+    @classmethod
+    def on_signals(cls, *signals: signal.Signals) -> Self:
+        """Returns a Stop that these signals set; by default SIGINT and SIGTERM. Main thread only."""
+        stop = cls()
+        for number in signals or (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, lambda *_: stop.set())
+        return stop
+
+    def set(self) -> None:
+        self._signal.fire()
+
+    def is_set(self) -> bool:
+        return self._signal.fired
+
+    def wait(self, timeout: float | None = None) -> bool:
+        return self._signal.wait(math.inf if timeout is None else timeout)
+
+
+def signal_of(stop: Stop | None) -> Signal:
+    if stop is None:
+        return Signal()
+    if not isinstance(stop, Stop):
+        raise TypeError(f"stop must be a conclave.Stop, not {type(stop).__name__}")
+    return stop._signal

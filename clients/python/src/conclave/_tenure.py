@@ -1,0 +1,114 @@
+"""The acquisition and release that locks and elections share."""
+
+import itertools
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+from ._call import Caller
+from ._clock import now
+from ._grants import Grant, Key
+from ._lease import DEFAULT_TTL, MIN_TTL, Lease
+from ._method import Req, Res, Unary
+from ._owned import Block, Fenced
+from ._pool import Pool
+from ._signal import Signal, interrupted_by, raise_if_fired
+from ._threads import log
+from ._values import check_seconds
+from ._waits import Wait, wait_fields
+from .errors import Closed, Deadlock, Error, Lost, WaitTimeout
+
+T = TypeVar("T", bound="Tenure")
+
+
+class Ask(Wait[Req, Res]):
+    """A request for a single grant."""
+
+    def request(self, wait: dict[str, Any]) -> Req:
+        raise NotImplementedError
+
+    def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
+        raise NotImplementedError
+
+    def give_back(self, key: Key) -> None:
+        self.call(*self.release_call(key))
+
+
+@dataclass(frozen=True)
+class Source:
+    """Where a lock or an election gets its session: a fixed one, or one from the pool for each use."""
+
+    caller: Caller
+    sessions: Lease | Pool
+    ttl: float = DEFAULT_TTL
+
+    def __post_init__(self) -> None:
+        check_seconds("ttl", self.ttl, MIN_TTL)
+
+    def acquire(
+        self, tenure: type[T], ask: Callable[[Lease], Ask[Any, Any]], timeout: float | None, stop: Signal
+    ) -> T:
+        began = now()
+        with interrupted_by(stop):
+            while True:
+                raise_if_fired(self.caller.core.signals())
+                if isinstance(self.sessions, Pool):
+                    lease, reused = self.sessions.take(self.caller, self.ttl)
+                else:
+                    lease, reused = self.sessions, False
+                try:
+                    left = timeout and max(timeout - (now() - began), 0.001)
+                    return self._ask(tenure, ask(lease), left)
+                except BaseException as error:
+                    self.give_back(lease, clean=isinstance(error, WaitTimeout | Deadlock))
+                    if not (reused and isinstance(error, Error) and error.reason == "LEASE_NOT_FOUND"):
+                        raise
+                    log.debug("the idle session %d was revoked; using another", lease.id)
+
+    def _ask(self, tenure: type[T], ask: Ask[Any, Any], timeout: float | None) -> T:
+        fields, wait, deadline = wait_fields(timeout, self.caller.deadline())
+        _, (grant,) = ask.run(ask.request(fields), wait, deadline)
+        granted = tenure(self, ask, grant)
+        granted.check()
+        return granted
+
+    def give_back(self, lease: Lease, clean: bool) -> None:
+        if isinstance(self.sessions, Pool):
+            self.sessions.give_back(lease, clean)
+
+
+class Tenure(Fenced, Block):
+    """A hold or a term."""
+
+    def __init__(self, source: Source, ask: Ask[Any, Any], grant: Grant) -> None:
+        super().__init__(grant)
+        self._source = source
+        self._ask = ask
+        self._releases = itertools.count()
+        grant.ended.subscribe(self._free_line)
+
+    def _free_line(self) -> None:
+        if not self._ask.line.leaving:  # otherwise the release does it
+            self._ask.line.leave()
+
+    @property
+    def name(self) -> str:
+        return self._grant.key.name
+
+    def _leave(self) -> None:
+        if next(self._releases):
+            return
+        grant, ask, clean = self._grant, self._ask, False
+        try:
+            ask.line.leaving = True
+            # The next holder may start before the response arrives, so the hold ends here first.
+            if not (grant.alive() and grant.ended.fire(Closed(f"{grant.key} was released", "RELEASED"))):
+                ask.line.leave()
+                raise_if_fired([grant.ended])
+            try:
+                ask.release(*ask.release_call(grant.key), self._source.caller.deadline())
+            except Lost as error:
+                raise grant.key.loss(error, error.reason) from None
+            clean = True
+        finally:
+            self._source.give_back(ask.lease, clean)

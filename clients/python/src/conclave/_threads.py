@@ -1,0 +1,77 @@
+"""The background threads of a client."""
+
+import logging
+import threading
+from collections.abc import Callable
+from contextvars import Context
+from queue import Empty, SimpleQueue
+
+from ._clock import now
+from ._signal import Signal
+
+log = logging.getLogger("conclave")
+
+_IDLE_SECONDS = 10.0
+
+_Inbox = SimpleQueue[tuple[Callable[[], object], Signal] | None]
+
+
+class Threads:
+    """An unbounded pool of daemon threads, so that a renewal never queues behind a wait."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()  # protects the fields below
+        self._idle: list[_Inbox] = []
+        self._threads: list[threading.Thread] = []
+        self._closed = False
+
+    def spawn(self, task: Callable[[], object]) -> Signal:
+        """Runs a task outside the caller's cancellation scope. Returns a signal for its end."""
+        done = Signal()
+        with self._lock:
+            if self._idle:
+                self._idle.pop().put((task, done))
+                return done
+            inbox: _Inbox = SimpleQueue()
+            inbox.put((task, done))
+            thread = threading.Thread(target=self._serve, args=(inbox,), name="conclave", daemon=True)
+            thread.start()
+            self._threads = [*(each for each in self._threads if each.is_alive()), thread]
+        return done
+
+    def _serve(self, inbox: _Inbox) -> None:
+        while work := self._next(inbox):
+            try:
+                Context().run(work[0])
+            except Exception:
+                log.exception("a background task failed")
+            finally:
+                work[1].fire()
+            del work
+            with self._lock:
+                if self._closed:
+                    return
+                self._idle.append(inbox)
+
+    def _next(self, inbox: _Inbox) -> tuple[Callable[[], object], Signal] | None:
+        try:
+            return inbox.get(timeout=_IDLE_SECONDS)
+        except Empty:
+            with self._lock:
+                if inbox in self._idle:
+                    self._idle.remove(inbox)
+                    return None
+            return inbox.get()
+
+    def close(self, timeout: float) -> None:
+        """Waits for the threads to exit. A task that is spawned later gets a thread of its own."""
+        with self._lock:
+            self._closed = True
+            while self._idle:
+                self._idle.pop().put(None)
+            others = [each for each in self._threads if each is not threading.current_thread()]
+        deadline = now() + timeout
+        for thread in others:
+            thread.join(max(deadline - now(), 0))
+        if running := sum(thread.is_alive() for thread in others):
+            log.warning("%d threads, such as job handlers, are still running after close()", running)

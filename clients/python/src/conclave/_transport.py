@@ -1,0 +1,238 @@
+"""The Connect protocol: single attempts at one node, over pooled connections."""
+
+import json
+import math
+import ssl
+import weakref
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from ._clock import now
+from ._config import Endpoint
+from ._http import Connection
+from ._signal import Signal
+from ._values import encode
+from .errors import Error, InvalidArgument, NotUpgraded, Unavailable, _class_for
+
+_MAX_IDLE = 64
+_MAX_IDLE_SECONDS = 60.0
+_END_OF_STREAM = 2
+
+_ADVICE = {
+    "UNAUTHENTICATED": "; check CONCLAVE_USER and CONCLAVE_PASSWORD, or the client certificate",
+    "GUARD_FAILED": "; nothing was written, so stop the guarded work",
+    "COMPACTED": "; read the current state, and continue from its revision",
+}
+
+_connections: weakref.WeakValueDictionary[int, Connection] = weakref.WeakValueDictionary()
+
+
+def close_inherited_connections() -> None:
+    for reference in _connections.valuerefs():
+        if connection := reference():
+            connection.close_inherited()
+
+
+class NoResponse(Unavailable):
+    """An attempt ended without a response from a node."""
+
+    sent = False
+    """Whether the node may have received the request."""
+    timed_out = False
+    misconfigured = False
+    """Whether a retry at the same node is futile."""
+
+
+class ConnectionLimit(Unavailable):
+    """A node is overloaded, but others may not be."""
+
+
+def no_response(message: str, *, sent: bool = False, misconfigured: bool = False) -> NoResponse:
+    error = NoResponse(message)
+    error.sent, error.misconfigured = sent, misconfigured
+    return error
+
+
+class Transport:
+    """Sends requests to one node. It takes no locks: appending to and popping from a list are atomic."""
+
+    def __init__(self, endpoint: Endpoint, tls: ssl.SSLContext | None) -> None:
+        self._endpoint = endpoint
+        self._tls = tls
+        self._idle: list[Connection] = []
+        self._closed = False
+
+    def post(
+        self,
+        name: str,
+        body: bytes,
+        token: str,
+        deadline: float,
+        signals: Iterable[Signal],
+        limit: bool = True,
+    ) -> tuple[Any, str]:
+        """Returns the response and the leader's URLs. With `limit`, the node gets the deadline too."""
+        headers = _headers("application/json", token)
+        if limit:  # slightly earlier, so that the node can report why it failed
+            headers += f"Connect-Timeout-Ms: {min(max(int((deadline - now()) * 950), 1), 10**9)}\r\n"
+        connection = self._take()
+        try:
+            with _interruptible(connection, signals):
+                status, received = connection.request(f"/conclave.v1.{name}", headers, body, deadline)
+                data = connection.read_all(deadline)
+        finally:
+            self._give_back(connection)
+        message = _parse(data)
+        if status != 200 or message is None:
+            raise _rejection(self._endpoint, status, message, data)
+        return message, received.get("conclave-leader", "")
+
+    def open(
+        self, name: str, requests: Iterable[object], token: str, deadline: float, signals: Iterable[Signal]
+    ) -> "Reader":
+        body = b"".join(b"\0" + len(data).to_bytes(4) + data for data in map(encode, requests))
+        headers = _headers("application/connect+json", token)
+        connection = self._take()
+        try:
+            with _interruptible(connection, signals):
+                status, _ = connection.request(f"/conclave.v1.{name}", headers, body, deadline)
+                data = b"" if status == 200 else connection.read_all(deadline)
+            if status != 200:
+                raise _rejection(self._endpoint, status, _parse(data), data)
+        except BaseException:
+            connection.close()
+            raise
+        return Reader(connection)
+
+    def _take(self) -> Connection:
+        while connection := self._pop():
+            idle = now() - connection.idle_since
+            if idle < 0.05 or (idle < _MAX_IDLE_SECONDS and connection.is_open()):
+                return connection
+            connection.close()
+        connection = Connection(self._endpoint, self._tls)
+        _connections[id(connection)] = connection
+        return connection
+
+    def _pop(self) -> Connection | None:
+        try:
+            return self._idle.pop()
+        except IndexError:
+            return None
+
+    def _give_back(self, connection: Connection) -> None:
+        if not connection.reusable or len(self._idle) >= _MAX_IDLE:
+            connection.close()
+            return
+        connection.idle_since = now()
+        self._idle.append(connection)
+        if self._closed:
+            self.close_idle()
+
+    def close_idle(self) -> None:
+        while connection := self._pop():
+            connection.close()
+
+    def close(self) -> None:
+        self._closed = True
+        self.close_idle()
+
+
+class Reader:
+    """The messages of one response stream."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+        self._buffer = bytearray()
+
+    def read(self, signals: Iterable[Signal], deadline: float = math.inf) -> Any:
+        """Returns the next message, or None at the regular end of the stream."""
+        with _interruptible(self._connection, signals):
+            envelope = self._read_exactly(5, deadline)
+            message = _parse(self._read_exactly(int.from_bytes(envelope[1:]), deadline))
+            if message is None:
+                raise ValueError("the stream has a malformed message")
+        if not envelope[0] & _END_OF_STREAM:
+            return message
+        if "error" in message:
+            raise _rejection(self._connection.endpoint, 200, message["error"], b"")
+        return None
+
+    def _read_exactly(self, size: int, deadline: float) -> bytes:
+        while len(self._buffer) < size:
+            if not (data := self._connection.read(deadline)):
+                raise ConnectionError("the stream was cut")
+            self._buffer += data
+        data = bytes(self._buffer[:size])
+        del self._buffer[:size]
+        return data
+
+    def close(self) -> None:
+        self._connection.close()
+
+
+def _headers(content_type: str, token: str) -> str:
+    return f"Content-Type: {content_type}\r\n" + (f"Authorization: Bearer {token}\r\n" if token else "")
+
+
+@contextmanager
+def _interruptible(connection: Connection, signals: Iterable[Signal]) -> Iterator[None]:
+    subscriptions = [signal.subscribe(connection.abort) for signal in signals]
+    try:
+        yield
+    except (OSError, ValueError) as cause:
+        raise _failure(connection, cause) from None
+    finally:
+        for unsubscribe in subscriptions:
+            if not unsubscribe():  # the abort may still be on its way
+                connection.aborted = True
+
+
+def _failure(connection: Connection, cause: Exception) -> NoResponse:
+    url = connection.endpoint.url
+    reason = str(cause.reason) if isinstance(cause, ssl.SSLError) and hasattr(cause, "reason") else ""
+    if isinstance(cause, ssl.SSLCertVerificationError):
+        advice = f"its certificate is not trusted ({cause.verify_message}); check cacert or CONCLAVE_CACERT"
+    elif "ALERT" in reason and ("CERTIFICATE" in reason or "UNKNOWN_CA" in reason):
+        advice = f"it requires a valid client certificate ({reason}); check CONCLAVE_CERT and CONCLAVE_KEY"
+    elif reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE") and not connection.sent:
+        advice = "it does not use TLS; use http://, not https://"
+    else:
+        error = no_response(f"{url}: {cause}", sent=connection.sent)
+        error.timed_out = isinstance(cause, TimeoutError)
+        return error
+    return no_response(f"{url}: {advice}", misconfigured=True)
+
+
+def _parse(data: bytes) -> dict[str, Any] | None:
+    try:
+        message = json.loads(data)
+    except ValueError:
+        return None
+    return message if isinstance(message, dict) else None
+
+
+def _rejection(endpoint: Endpoint, status: int, failure: dict[str, Any] | None, data: bytes) -> Error:
+    failure = failure or {}
+    code, message = failure.get("code"), failure.get("message", "")
+    for detail in failure.get("details") or []:
+        if isinstance(detail, dict) and detail.get("type") == "conclave.v1.ErrorInfo":
+            info = detail.get("debug", {})
+            if reason := str(info.get("reason", "")).removeprefix("ERROR_REASON_"):
+                at_limit = reason == "OVERLOADED" and code == "unavailable"
+                error_type = ConnectionLimit if at_limit else _class_for(reason)
+                return error_type(message + _ADVICE.get(reason, ""), reason, info)
+    if code in ("invalid_argument", "out_of_range"):
+        return InvalidArgument(message)
+    if code == "resource_exhausted" or status == 413:
+        return InvalidArgument(message or "the request is too large", "TOO_LARGE")
+    if code in ("unimplemented", "not_found"):
+        return NotUpgraded(f"{endpoint.url} does not support this call; upgrade it", "UNIMPLEMENTED")
+    if status == 400 and b"HTTPS" in data:
+        return no_response(f"{endpoint.url}: it requires TLS; use https://", misconfigured=True)
+    if code is None and status in (200, 404, 405, 415, 501):
+        message = "it is not a Conclave client port"
+    return no_response(
+        f"{endpoint.url}: HTTP status {status} {message}".strip(), sent=not 400 <= status < 499
+    )

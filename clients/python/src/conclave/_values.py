@@ -1,0 +1,98 @@
+"""Conversions between Python values and the API's JSON, with checks of arguments."""
+
+import base64
+import json
+import math
+from collections.abc import Mapping
+from typing import Any
+
+from . import api
+from .errors import InvalidArgument
+
+Data = str | bytes
+"""A value, job body or election value. Strings are stored as UTF-8."""
+
+
+def encode(message: object) -> bytes:
+    try:
+        return json.dumps(message, separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode()
+    except UnicodeEncodeError:
+        raise InvalidArgument("names, keys and other strings must be valid Unicode") from None
+
+
+def to_value(data: Data) -> api.Value:
+    if isinstance(data, str):
+        return {"text": data}
+    if isinstance(data, bytes | bytearray | memoryview):
+        return {"bytes": base64.b64encode(data).decode()}
+    raise TypeError(f"a value must be str or bytes, not {type(data).__name__}; use str() or json.dumps()")
+
+
+def from_value(value: api.Value | None) -> bytes:
+    if value and "bytes" in value:
+        return base64.b64decode(value["bytes"])
+    return value.get("text", "").encode() if value else b""
+
+
+def check_seconds(name: str, seconds: float, minimum: float = 0) -> float:
+    if isinstance(seconds, bool) or not isinstance(seconds, int | float):
+        raise TypeError(f"{name} must be a number of seconds, not {type(seconds).__name__}")
+    if not minimum <= seconds < math.inf:
+        raise InvalidArgument(f"{name} must be finite and at least {minimum} seconds, not {seconds}")
+    return seconds
+
+
+def check_count(name: str, count: int) -> int:
+    if isinstance(count, bool) or not isinstance(count, int):
+        raise TypeError(f"{name} must be an integer, not {type(count).__name__}")
+    if count < 1:
+        raise InvalidArgument(f"{name} must be at least 1, not {count}")
+    return count
+
+
+def check_name(what: str, name: str) -> str:
+    if not isinstance(name, str):
+        raise TypeError(f"the name of a {what} must be a str, not {type(name).__name__}")
+    if not name:
+        raise InvalidArgument(f"the name of a {what} cannot be empty")
+    return name
+
+
+def to_duration(seconds: float, name: str = "a duration") -> str:
+    """Rounds to milliseconds, but never a positive duration to zero."""
+    return f"{max(seconds, 0.001) if check_seconds(name, seconds) else 0:.3f}s"
+
+
+def from_duration(text: str) -> float:
+    return float(text.removesuffix("s"))
+
+
+def to_span(key: str, prefix: bool = False, end: str | None = None) -> api.Span:
+    if prefix and end is not None:
+        raise InvalidArgument("set either prefix or end")
+    if end is not None:
+        return {"key": key, "end": end}
+    return {"key": key, "prefix": True} if prefix else {"key": key}
+
+
+def number(message: Mapping[str, Any], field: str) -> int:
+    """Returns an integer field, which a response omits if it is 0."""
+    return int(message.get(field, 0))
+
+
+class Payload:
+    """Decodes the bytes of a key, job or leader."""
+
+    __slots__ = ()
+
+    def _payload(self) -> bytes:
+        raise NotImplementedError
+
+    @property
+    def text(self) -> str:
+        """The data decoded as UTF-8."""
+        return self._payload().decode()
+
+    def json(self) -> Any:
+        """Returns the data parsed as JSON."""
+        return json.loads(self._payload())

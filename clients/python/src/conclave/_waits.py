@@ -1,0 +1,181 @@
+"""Requests that wait for a grant, their cancellation, and the release of what they were granted."""
+
+import math
+from collections.abc import Hashable
+from contextlib import closing, suppress
+from typing import Any, Generic
+
+from ._call import Call, call
+from ._clock import now
+from ._grants import Grant, Key
+from ._lease import Lease
+from ._method import Req, Res, Unary
+from ._signal import Signal, interrupted_by, raise_if_fired, wait_any
+from ._threads import log
+from ._values import to_duration
+from .errors import AlreadyHeld, Error, Lost, NotFound, OutcomeUnknown, SessionLost, Unavailable, WaitTimeout
+
+_MAX_SERVER_WAIT = 600.0
+_RESPONSE_TIME = 2.0
+"""How long after its timeout a wait still expects the server's response."""
+_UNDO_PATIENCE = 1.0
+_CANCEL_PAUSE = 0.05
+
+
+class Line:
+    """A session's use of one wait queue, from its request until nothing of it can reach the server.
+
+    A cancellation names only the session, so it would also hit a later request. That one has to wait.
+    """
+
+    def __init__(self, lease: Lease, key: Hashable) -> None:
+        self.leaving = False
+        self._lease = lease
+        self._key = key
+        self._left = Signal()
+
+    def enter(self, what: str, deadline: float) -> None:
+        signals = self._lease.core.signals()
+        while (other := self._lease.lines.setdefault(self._key, self)) is not self:
+            if not other.leaving:
+                raise AlreadyHeld(f"this session already holds or waits for {what}; use another session")
+            if not wait_any((other._left, *signals), deadline - now()):
+                raise WaitTimeout(f"timed out waiting for the end of an earlier request for {what}")
+            raise_if_fired(signals)
+
+    def leave(self) -> None:
+        if self._lease.lines.get(self._key) is self:
+            self._lease.lines.pop(self._key, None)
+        self._left.fire()
+
+
+class Wait(Generic[Req, Res]):
+    """A request for grants. Subclasses describe one kind."""
+
+    method: Unary[Req, Res]
+
+    def __init__(self, lease: Lease, what: str, line: Hashable) -> None:
+        self.lease = lease
+        self.what = what
+        self.line = Line(lease, line)
+        self.sent = 0.0
+
+    def keys(self, response: Res) -> list[Key]:
+        raise NotImplementedError
+
+    def cancel(self) -> None:
+        """Leaves the wait queue."""
+        raise NotImplementedError
+
+    def give_back(self, key: Key) -> None:
+        """Releases a grant that the application has not received."""
+        raise NotImplementedError
+
+    def call(self, method: Unary[Any, Any], request: dict[str, Any]) -> None:
+        """Makes a call that is retried for as long as the session lives."""
+        with interrupted_by(self.lease.ended):
+            call(self.lease.core, method, request, math.inf)
+
+    def run(self, request: Req, wait: float, deadline: float) -> tuple[Res, list[Grant]]:
+        """Sends the request and records its grants. If that fails, nothing stays queued or held.
+
+        After a success, the caller must leave the line.
+        """
+        lease = self.lease
+        lease.check()
+        pending: Call[Req, Res] | None = None
+        response: Res | None = None
+        try:
+            with interrupted_by(lease.ended):
+                self.line.enter(self.what, deadline)
+                pending, self.sent = Call(lease.core, self.method, request, deadline, wait), now()
+                response = pending.send(deadline)
+                grants = lease.admit(self.keys(response), self.sent, resent=pending.sends > 1)
+            pending.close()
+            return response, grants
+        except BaseException as error:
+            if isinstance(error, Error):
+                lease.end_if_gone(error)
+            if pending is not None and (pending.in_doubt or response is not None) and lease.alive():
+                self.line.leaving = True
+                lease.core.threads.spawn(lambda: self._undo(pending, wait)).wait(_UNDO_PATIENCE)
+            else:
+                if pending is not None:
+                    pending.close()
+                self.line.leave()
+            if not isinstance(error, OutcomeUnknown):
+                raise
+            if wait:
+                raise WaitTimeout(f"timed out waiting for {self.what}") from None
+            raise Unavailable(f"the request for {self.what} had no response, and is being undone") from error
+
+    def _undo(self, pending: Call[Req, Res], wait: float) -> None:
+        """Resends the request to learn its outcome, and cancels it until it has one."""
+        lease, responses = self.lease, list[Res]()
+
+        def resend() -> None:
+            try:
+                with interrupted_by(lease.ended):
+                    responses.append(pending.send(math.inf))
+            except Error:
+                if pending.in_doubt:
+                    self._abandon_session("its outcome is unknown")
+
+        try:
+            answered = lease.core.threads.spawn(resend)
+            while wait and not answered.fired:  # the request may still be in transit
+                with suppress(NotFound):
+                    self.cancel()
+                answered.wait(_CANCEL_PAUSE)
+            answered.wait()
+            for key in self.keys(responses[0]) if responses else []:
+                with suppress(Lost, NotFound):  # the cancellation has released it
+                    self.give_back(key)
+        except Error as error:
+            self._abandon_session(error)
+        finally:
+            pending.close()
+            self.line.leave()
+
+    def _abandon_session(self, why: object) -> None:
+        """Stops the renewals, which would otherwise keep a grant that nobody uses."""
+        self.lease.ended.fire(SessionLost(f"a request for {self.what} could not be undone: {why}"))
+
+    def release(self, method: Unary[Any, Any], request: dict[str, Any], deadline: float) -> None:
+        """Releases a grant that has ended in this process. After an interruption or a timeout, the
+        retries continue in the background."""
+        lease, pending = self.lease, Call(self.lease.core, method, request, deadline)
+
+        def finish() -> None:
+            try:
+                with closing(pending), interrupted_by(lease.ended), suppress(Lost):
+                    pending.send(math.inf)
+            except Error as error:
+                self._abandon_session(error)
+            finally:
+                self.line.leave()
+
+        try:
+            with interrupted_by(lease.ended):
+                pending.send(deadline)
+        except Lost:
+            pending.close()
+            self.line.leave()
+            raise
+        except BaseException as error:
+            log.debug("the release of %s continues in the background: %r", self.what, error)
+            lease.core.threads.spawn(finish)
+            raise
+        pending.close()
+        self.line.leave()
+
+
+def wait_fields(timeout: float | None, call_deadline: float) -> tuple[dict[str, Any], float, float]:
+    """Returns the request fields, the server's wait and the client's deadline for a timeout."""
+    if timeout is None:
+        return {"waitForever": True}, math.inf, math.inf
+    if timeout == 0:
+        return {}, 0, call_deadline
+    if timeout > _MAX_SERVER_WAIT:
+        return {"waitForever": True}, math.inf, now() + timeout
+    return {"wait": to_duration(timeout)}, timeout, now() + timeout + _RESPONSE_TIME

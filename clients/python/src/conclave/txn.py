@@ -1,0 +1,139 @@
+"""The conditions and operations of `Client.txn`.
+
+client.txn(when=[Key("color").value == "blue"], then=[Put("color", "green")], otherwise=[Get("color")])
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+from . import api
+from ._kv import KeyValue, key_value
+from ._values import Data, number, to_span, to_value
+
+__all__ = ["Compare", "Delete", "Enqueue", "Get", "Key", "Op", "Put", "Result"]
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Compare:
+    """A condition, made by comparing an attribute of a `Key`."""
+
+    _message: api.Compare
+
+    def __bool__(self) -> bool:
+        raise TypeError("the server evaluates a condition; list conditions in `when` instead of using and/or")
+
+
+class _Attribute(Generic[T]):
+    def __init__(self, key: str, target: api.CompareTarget) -> None:
+        self._key = key
+        self._target = target
+
+    def _compare(self, operator: api.CompareOperator, operand: Any) -> Compare:
+        message: api.Compare = {"span": {"key": self._key}, "target": self._target, "operator": operator}
+        if self._target == "COMPARE_TARGET_VALUE":
+            message["value"] = to_value(operand)
+        else:
+            message["number"] = operand
+        return Compare(message)
+
+    def __eq__(self, other: T) -> Compare:  # type: ignore[override]
+        return self._compare("COMPARE_OPERATOR_EQUAL", other)
+
+    def __ne__(self, other: T) -> Compare:  # type: ignore[override]
+        return self._compare("COMPARE_OPERATOR_NOT_EQUAL", other)
+
+    def __lt__(self, other: T) -> Compare:
+        return self._compare("COMPARE_OPERATOR_LESS", other)
+
+    def __gt__(self, other: T) -> Compare:
+        return self._compare("COMPARE_OPERATOR_GREATER", other)
+
+
+class Key:
+    """The attributes of a key, for ==, !=, < and >. A missing key has no value; its numbers are 0."""
+
+    def __init__(self, key: str) -> None:
+        self.value = _Attribute[Data](key, "COMPARE_TARGET_VALUE")
+        self.version = _Attribute[int](key, "COMPARE_TARGET_VERSION")
+        self.create_revision = _Attribute[int](key, "COMPARE_TARGET_CREATE_REVISION")
+        self.mod_revision = _Attribute[int](key, "COMPARE_TARGET_MOD_REVISION")
+
+
+class Op:
+    """An operation."""
+
+    _message: api.TxnOp
+
+
+class Put(Op):
+    """Writes a key. Its result is the revision."""
+
+    def __init__(self, key: str, value: Data, *, lease_id: int = 0) -> None:
+        self._message = {"put": {"key": key, "value": to_value(value), "leaseId": lease_id}}
+
+
+class Get(Op):
+    """Reads a key. Its result is a KeyValue or None."""
+
+    def __init__(self, key: str) -> None:
+        self._message = {"range": {"span": {"key": key}}}
+
+
+class Delete(Op):
+    """Deletes keys. Its result is their number."""
+
+    def __init__(self, key: str, *, prefix: bool = False, end: str | None = None) -> None:
+        self._message = {"delete": {"span": to_span(key, prefix, end)}}
+
+
+class Enqueue(Op):
+    """Adds a job to a queue. Its result is the job's ID."""
+
+    def __init__(self, queue: str, body: Data) -> None:
+        self._message = {"enqueue": {"queue": queue, "body": to_value(body)}}
+
+
+@dataclass(frozen=True)
+class Result:
+    """The outcome of a transaction. It is true if all conditions held."""
+
+    succeeded: bool
+    revision: int
+    results: list[Any]
+    """One for each operation of the branch that ran."""
+
+    def __bool__(self) -> bool:
+        return self.succeeded
+
+
+def _messages(items: Iterable[Any], kind: type, argument: str) -> list[Any]:
+    items = list(items) if isinstance(items, Iterable) else [None]
+    if not all(isinstance(item, kind) for item in items):
+        raise TypeError(f"{argument} must be a list of conclave.txn.{kind.__name__}")
+    return [item._message for item in items]
+
+
+def _request(when: Iterable[Compare], then: Iterable[Op], otherwise: Iterable[Op]) -> api.TxnRequest:
+    return {
+        "compares": _messages(when, Compare, "when"),
+        "success": _messages(then, Op, "then"),
+        "failure": _messages(otherwise, Op, "otherwise"),
+    }
+
+
+def _op_result(response: api.TxnOpResponse) -> KeyValue | int | None:
+    if "range" in response:
+        return next(map(key_value, response["range"].get("kvs", [])), None)
+    if "delete" in response:
+        return number(response["delete"], "deleted")
+    if "enqueue" in response:
+        return number(response["enqueue"], "jobId")
+    return number(response["put"], "revision")
+
+
+def _result(response: api.TxnResponse) -> Result:
+    results = [_op_result(each) for each in response.get("responses", [])]
+    return Result(response.get("succeeded", False), number(response, "revision"), results)
