@@ -1,0 +1,32 @@
+"""The asyncio client.
+
+    async with conclave.aio.Client() as client, client.lock("invoice/42") as hold:
+        await client.put("invoice/42/state", "sent", guard=hold)
+
+It runs the synchronous client's code on threads, so a blocked event loop does not stop renewals. A loss
+cancels the block, leader or handler that relies on it, and canceling a wait undoes it.
+"""
+
+from ._bridge import Opening, Stream
+from ._client import Client
+from ._holds import Election, Hold, Lock, Registration, Session, Term
+from ._owned import Loss
+from ._recipes import Counter, Job, Queue, RateLimit, Schedule
+
+__all__ = [
+    "Client",
+    "Counter",
+    "Election",
+    "Hold",
+    "Job",
+    "Lock",
+    "Loss",
+    "Opening",
+    "Queue",
+    "RateLimit",
+    "Registration",
+    "Schedule",
+    "Session",
+    "Stream",
+    "Term",
+]

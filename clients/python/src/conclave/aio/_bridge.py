@@ -1,0 +1,229 @@
+"""Runs the synchronous client's calls on its threads, and coroutines on behalf of those threads."""
+
+import asyncio
+import contextvars
+import functools
+from collections.abc import Awaitable, Callable, Coroutine, Generator
+from contextlib import AbstractAsyncContextManager, suppress
+from types import TracebackType
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+
+from .. import _stream
+from .._core import Core
+from .._signal import Signal, Stop, interrupted_by, wait_any
+from .._threads import log
+from ..errors import Canceled, Error
+
+P = ParamSpec("P")
+S = TypeVar("S")
+T = TypeVar("T")
+M = TypeVar("M", bound=AbstractAsyncContextManager[Any])
+
+_UNDO_PATIENCE = 2.0
+
+
+def call_soon(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> bool:
+    """Schedules a callback from any thread. Returns False if the loop is closed."""
+    with suppress(RuntimeError):
+        loop.call_soon_threadsafe(callback)
+        return True
+    return False
+
+
+async def fired(signal: Signal) -> None:
+    """Waits for a signal."""
+    if signal.fired:
+        return
+    loop = asyncio.get_running_loop()
+    future = loop.create_future()
+
+    def wake() -> None:
+        if not future.done():
+            future.set_result(None)
+
+    unsubscribe = signal.subscribe(lambda: call_soon(loop, wake))
+    try:
+        await future
+    finally:
+        unsubscribe()
+
+
+class _Background(Generic[T]):
+    """A function that runs on a thread, with the caller's context variables."""
+
+    def __init__(self, core: Core, function: Callable[[], T]) -> None:
+        self.results: list[T] = []
+        self._failure: BaseException | None = None
+        context = contextvars.copy_context()
+        self.done = core.threads.spawn(lambda: context.run(self._run, function))
+
+    def _run(self, function: Callable[[], T]) -> None:
+        try:
+            self.results.append(function())
+        except BaseException as error:
+            self._failure = error
+
+    def result(self) -> T:
+        if self._failure is not None:
+            raise self._failure
+        return self.results[0]
+
+
+async def run(core: Core, function: Callable[[], T], undo: Callable[[T], object] | None = None) -> T:
+    """Runs a call. Cancellation interrupts it, and passes a result that comes too late to `undo`."""
+    canceled = Signal()
+
+    def interruptible() -> T:
+        with interrupted_by(canceled):
+            return function()
+
+    def clean_up() -> None:
+        call.done.wait()
+        try:
+            if undo is not None and call.results:
+                undo(call.results[0])
+        except Error as error:
+            log.warning("cannot undo a canceled call: %s", error)
+
+    call = _Background(core, interruptible)
+    try:
+        await fired(call.done)
+    except asyncio.CancelledError:
+        canceled.fire(Canceled("the task was canceled"))
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_UNDO_PATIENCE):
+                await fired(core.threads.spawn(clean_up))
+        raise
+    return call.result()
+
+
+async def run_to_end(core: Core, function: Callable[[], T]) -> T:
+    """Runs a call that continues in the background if the task is canceled, such as a release."""
+    call = _Background(core, function)
+    await fired(call.done)
+    return call.result()
+
+
+async def run_loop(core: Core, function: Callable[[Stop], None]) -> None:
+    """Runs a loop. Cancellation stops it, and waits for its shutdown."""
+    stop = Stop()
+    call = _Background(core, lambda: function(stop))
+    try:
+        await fired(call.done)
+    except asyncio.CancelledError:
+        stop.set()
+        await fired(call.done)
+        raise
+    call.result()
+
+
+def as_blocking(function: Callable[[T], Awaitable[object]], closed: Signal) -> Callable[[T, Signal], None]:
+    """Returns a function with which a thread runs `function` as a task, until a signal cancels it."""
+    loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+
+    async def main(argument: T) -> None:
+        await function(argument)
+
+    def blocking(argument: T, lost: Signal) -> None:
+        done, tasks = Signal(), list[asyncio.Task[None]]()
+
+        def start() -> None:
+            tasks.append(loop.create_task(main(argument), context=context.copy()))
+            tasks[0].add_done_callback(lambda _: done.fire())
+            if lost.fired:
+                tasks[0].cancel()
+
+        if not call_soon(loop, start):
+            raise Canceled("the event loop is closed")
+        wait_any((done, lost))
+        if not done.fired:
+            call_soon(loop, lambda: tasks[0].cancel())
+            wait_any((done, closed))
+        if not done.fired or tasks[0].cancelled():
+            raise lost.error or Canceled("the task was canceled")
+        tasks[0].result()
+
+    return blocking
+
+
+class Bridge(Generic[S]):
+    """The asyncio view of an object of the synchronous client."""
+
+    def __init__(self, core: Core, sync: S) -> None:
+        self._core = core
+        self._sync = sync
+
+    def __repr__(self) -> str:
+        return repr(self._sync)
+
+
+def bridged(
+    method: Callable[Concatenate[S, P], T],
+) -> Callable[Concatenate[Bridge[S], P], Coroutine[Any, Any, T]]:
+    """Turns a method into a coroutine method with the same signature and documentation."""
+
+    async def coroutine(self: Bridge[S], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await run(self._core, lambda: method(self._sync, *args, **kwargs))
+
+    functools.update_wrapper(coroutine, method)
+    return coroutine
+
+
+class Opening(Generic[M]):
+    """Use it with `async with`, or await it and close the result yourself."""
+
+    def __init__(self, start: Callable[[], Coroutine[Any, Any, M]]) -> None:
+        self._start = start
+
+    def __await__(self) -> Generator[Any, None, M]:
+        return self._start().__await__()
+
+    async def __aenter__(self) -> M:
+        self._opened = await self._start()
+        await self._opened.__aenter__()
+        return self._opened
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self._opened.__aexit__(kind, raised, traceback)
+
+
+class Stream(Generic[T]):
+    """An asynchronous iterator over changes. It starts at `async with`, or else at the first iteration."""
+
+    def __init__(self, core: Core, start: Callable[[], _stream.Stream[T]]) -> None:
+        self._core = core
+        self._start = start
+        self._sync: _stream.Stream[T] | None = None
+        self._closed = False
+
+    async def _opened(self) -> _stream.Stream[T]:
+        if self._sync is None:
+            self._sync = await run(self._core, self._start, _stream.Stream.close)
+        if self._closed:
+            self._sync.close()
+        return self._sync
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> T:
+        while not self._closed and not (stream := await self._opened())._ended:
+            if stream._items:
+                return stream._items.popleft()
+            await run(self._core, stream._fill)
+        raise StopAsyncIteration
+
+    async def aclose(self) -> None:
+        """Ends the stream."""
+        self._closed = True
+        if self._sync is not None:
+            self._sync.close()
+
+    async def __aenter__(self) -> Self:
+        await self._opened()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()

@@ -1,0 +1,186 @@
+"""The asyncio client."""
+
+import copy
+import ssl
+import threading
+from collections.abc import AsyncIterator, Iterable, Mapping
+from functools import partial
+from typing import Self
+
+from .. import _client, _registration, _session
+from .._config import FilePath
+from .._discovery import Instance, Status
+from .._kv import Event, KeyValue
+from .._lease import DEFAULT_TTL
+from .._method import ClientStream, Req, Res, ServerStream, Unary
+from .._signal import Signal
+from ._bridge import Bridge, Opening, Stream, bridged, fired, run
+from ._holds import Election, Lock, Registration, Session
+from ._recipes import Counter, Queue, RateLimit, Schedule
+
+
+class Client(Bridge[_client.Client]):
+    """The asyncio form of `conclave.Client`, which documents the settings and methods.
+
+    Cancel a task to stop its wait, watch or loop.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Iterable[str] | None = None,
+        *,
+        namespace: str | None = None,
+        user: str | None = None,
+        password: str | None = None,
+        cacert: FilePath | None = None,
+        cert: FilePath | None = None,
+        key: FilePath | None = None,
+        ssl_context: ssl.SSLContext | None = None,
+        timeout: float = 10,
+    ) -> None:
+        sync = _client.Client(
+            endpoints,
+            namespace=namespace,
+            user=user,
+            password=password,
+            cacert=cacert,
+            cert=cert,
+            key=key,
+            ssl_context=ssl_context,
+            timeout=timeout,
+        )
+        super().__init__(sync._core, sync)
+
+    def with_timeout(self, timeout: float) -> Self:
+        """Returns a view of this client with another request timeout. Closing either closes both."""
+        view = copy.copy(self)
+        view._sync = self._sync.with_timeout(timeout)
+        return view
+
+    async def close(self) -> None:
+        """Releases everything that the client holds, interrupts its calls, and stops its threads."""
+        done = Signal()
+
+        def close() -> None:
+            try:
+                self._sync.close()
+            finally:
+                done.fire()
+
+        # Not a daemon, so that the sessions are revoked even if this task is canceled at exit.
+        thread = threading.Thread(target=close, name="conclave-close", daemon=False)
+        thread.start()
+        await fired(done)
+        thread.join()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    get = bridged(_client.Client.get)
+    put = bridged(_client.Client.put)
+    delete = bridged(_client.Client.delete)
+    txn = bridged(_client.Client.txn)
+    instances = bridged(_client.Client.instances)
+
+    async def range(
+        self, key: str, *, end: str | None = None, revision: int = 0, page_size: int = 1000
+    ) -> AsyncIterator[KeyValue]:
+        """Yields the keys with the prefix `key`, or those in [key, end), in order and at one revision."""
+        pages = self._sync._pages(key, end, revision, page_size)
+        while page := await run(self._core, lambda: next(pages, None)):
+            for found in page:
+                yield found
+
+    def watch(self, key: str, *, prefix: bool = False, start_revision: int = 0) -> Stream[Event]:
+        """Yields each change from now, or from `start_revision`: once, in order, across failures."""
+        return Stream(self._core, lambda: self._sync.watch(key, prefix=prefix, start_revision=start_revision))
+
+    def session(self, ttl: float = DEFAULT_TTL) -> Opening[Session]:
+        """Opens a session, which expires `ttl` seconds after this process has stopped renewing it."""
+
+        async def start() -> Session:
+            session = await run(self._core, lambda: self._sync.session(ttl), _session.Session.close)
+            return Session(self._core, session)
+
+        return Opening(start)
+
+    def lock(
+        self,
+        name: str,
+        *,
+        shared: bool = False,
+        slots: int | None = None,
+        timeout: float | None = None,
+        ttl: float = DEFAULT_TTL,
+        lock_delay: float = 0,
+        purpose: str = "",
+    ) -> Lock:
+        """Returns a mutex, a read lock (`shared`), or a semaphore with a number of `slots`."""
+        lock = self._sync.lock(
+            name, shared=shared, slots=slots, timeout=timeout, ttl=ttl, lock_delay=lock_delay, purpose=purpose
+        )
+        return Lock(self._core, lock)
+
+    def election(self, name: str, *, ttl: float = DEFAULT_TTL) -> Election:
+        """Returns an election. If its leader dies, the next one takes over after `ttl`."""
+        return Election(self._core, self._sync.election(name, ttl=ttl))
+
+    def queue(self, name: str) -> Queue:
+        """Returns a job queue."""
+        return Queue(self._core, self._sync.queue(name))
+
+    def schedule(self, name: str) -> Schedule:
+        """Returns a schedule, which need not exist yet."""
+        return Schedule(self._core, self._sync.schedule(name))
+
+    def counter(self, name: str) -> Counter:
+        """Returns a counter."""
+        return Counter(self._core, self._sync.counter(name))
+
+    def rate_limit(self, name: str, rate: int, *, per: float = 1, burst: int | None = None) -> RateLimit:
+        """Returns a bucket that gains `rate` tokens every `per` seconds, up to `burst` (default: `rate`)."""
+        return RateLimit(self._core, self._sync.rate_limit(name, rate, per=per, burst=burst))
+
+    def register(
+        self,
+        service: str,
+        address: str,
+        *,
+        id: str | None = None,
+        status: Status = "serving",
+        weight: int = 1,
+        zone: str = "",
+        metadata: Mapping[str, str] | None = None,
+        ttl: float = DEFAULT_TTL,
+    ) -> Opening[Registration]:
+        """Registers an instance. Raises AlreadyExists if another process has the `id`, by default unique."""
+        register = partial(
+            self._sync.register, id=id, status=status, weight=weight, zone=zone, metadata=metadata
+        )
+
+        async def start() -> Registration:
+            close = _registration.Registration.close
+            return Registration(
+                self._core, await run(self._core, lambda: register(service, address, ttl=ttl), close)
+            )
+
+        return Opening(start)
+
+    def watch_instances(self, service: str) -> Stream[list[Instance]]:
+        """Yields the instances of a service now, and again after each change."""
+        return Stream(self._core, lambda: self._sync.watch_instances(service))
+
+    async def call(self, method: Unary[Req, Res], request: Req) -> Res:
+        """Calls any method of conclave.api, with the client's namespace, a request ID and retries."""
+        return await run(self._core, lambda: self._sync.call(method, request))
+
+    def stream(self, method: ServerStream[Req, Res], request: Req) -> Stream[Res]:
+        """Yields the responses of a streaming method of conclave.api. It does not resume after a failure."""
+        return Stream(self._core, lambda: self._sync.stream(method, request))
+
+    async def upload(self, method: ClientStream[Req, Res], requests: Iterable[Req]) -> Res:
+        """Calls a method with a stream of requests, which are buffered in memory."""
+        return await run(self._core, lambda: self._sync.upload(method, requests))

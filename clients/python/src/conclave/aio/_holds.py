@@ -1,0 +1,168 @@
+"""Locks, elections, sessions and registrations."""
+
+from collections.abc import Awaitable, Callable
+from types import TracebackType
+
+from .. import _election, _lock, _registration, _session
+from .._core import Core
+from .._discovery import Instance
+from .._election import Leader
+from .._values import Data
+from ._bridge import Bridge, Opening, Stream, as_blocking, bridged, run, run_loop, run_to_end
+from ._owned import Block, Fenced, Loss, Owned
+
+
+class Hold(Fenced[_lock.Hold], Block):
+    """A lock that is held."""
+
+    _sync: _lock.Hold
+
+    @property
+    def name(self) -> str:
+        return self._sync.name
+
+    @property
+    def slot(self) -> int:
+        """The hold's number among those that share the lock, from 0."""
+        return self._sync.slot
+
+    async def release(self) -> None:
+        """Releases the lock. Raises LockLost if it was lost before. Further calls do nothing."""
+        self._closing = True
+        await run_to_end(self._core, self._sync.release)
+
+
+class Lock(Bridge[_lock.Lock]):
+    """A distributed lock. A loss cancels the `async with` block, which then raises LockLost."""
+
+    def __init__(self, core: Core, sync: _lock.Lock) -> None:
+        super().__init__(core, sync)
+        self.name = sync.name
+        self._holds: dict[_lock.Hold, Hold] = {}
+
+    async def acquire(self) -> Hold:
+        """Waits for the lock in FIFO order. The caller must release the hold, and watch `hold.lost`."""
+        return Hold(self._core, await run(self._core, self._sync.acquire, _lock.Hold.release))
+
+    async def __aenter__(self) -> Hold:
+        hold = await self.acquire()
+        self._holds[hold._sync] = hold
+        self._sync._entered.append(hold._sync)
+        return await hold.__aenter__()
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self._holds.pop(self._sync._pop()).__aexit__(kind, raised, traceback)
+
+
+class Term(Fenced[_election.Term], Block):
+    """A period of leadership. A loss cancels the `async with` block, which then raises LockLost."""
+
+    _sync: _election.Term
+
+    proclaim = bridged(_election.Term.proclaim)
+
+    @property
+    def name(self) -> str:
+        return self._sync.name
+
+    async def resign(self) -> None:
+        """Ends the term. Raises LockLost if it was lost before. Further calls do nothing."""
+        self._closing = True
+        await run_to_end(self._core, self._sync.resign)
+
+
+class Election(Bridge[_election.Election]):
+    """Elects one leader among the candidates, in FIFO order."""
+
+    leader = bridged(_election.Election.leader)
+
+    def campaign(self, value: Data = "", *, timeout: float | None = None) -> Opening[Term]:
+        """Waits to become the leader."""
+
+        async def start() -> Term:
+            term = await run(
+                self._core, lambda: self._sync.campaign(value, timeout=timeout), _election.Term.resign
+            )
+            return Term(self._core, term)
+
+        return Opening(start)
+
+    async def run(self, lead: Callable[[Term], Awaitable[object]], value: Data = "") -> None:
+        """Awaits `lead(term)` whenever this process is elected, and campaigns again after a loss or outage.
+
+        A loss cancels `lead`. If it returns or raises while it still leads, or the caller is canceled, `run`
+        resigns and does the same.
+        """
+        blocking = as_blocking(lead, self._core.closed)
+
+        def serve(term: _election.Term) -> None:
+            blocking(Term(self._core, term), term.lost._signal)
+
+        await run_loop(self._core, lambda stop: self._sync.run(serve, value, stop=stop))
+
+    def observe(self) -> Stream[Leader | None]:
+        """Yields the current leader or None, and then each change of the leader or its value."""
+        return Stream(self._core, self._sync.observe)
+
+
+class Session(Owned[_session.Session], Block):
+    """A lease that the client renews. A loss cancels the `async with` block, which then raises SessionLost.
+
+    A session is a single holder: tasks that compete for a lock need a session each.
+    """
+
+    _sync: _session.Session
+
+    @property
+    def id(self) -> int:
+        """The ID of the lease."""
+        return self._sync.id
+
+    def lock(
+        self,
+        name: str,
+        *,
+        shared: bool = False,
+        slots: int | None = None,
+        timeout: float | None = None,
+        lock_delay: float = 0,
+        purpose: str = "",
+    ) -> Lock:
+        """Like `Client.lock`, but the lock belongs to this session."""
+        lock = self._sync.lock(
+            name, shared=shared, slots=slots, timeout=timeout, lock_delay=lock_delay, purpose=purpose
+        )
+        return Lock(self._core, lock)
+
+    async def close(self) -> None:
+        """Ends the session, which releases its locks and deletes its keys."""
+        self._closing = True
+        await run_to_end(self._core, self._sync.close)
+
+
+class Registration(Bridge[_registration.Registration], Block):
+    """An instance that stays registered until `close`. After an outage, it registers again.
+
+    If another client deregisters it, the `async with` block is canceled, and raises Lost.
+    """
+
+    _sync: _registration.Registration
+
+    update = bridged(_registration.Registration.update)
+    drain = bridged(_registration.Registration.drain)
+
+    def __init__(self, core: Core, sync: _registration.Registration) -> None:
+        super().__init__(core, sync)
+        self.lost = Loss(sync.lost)
+
+    @property
+    def instance(self) -> Instance:
+        """The last known state. Changes by an administrator show within a third of the TTL."""
+        return self._sync.instance
+
+    async def close(self) -> None:
+        """Deregisters the instance."""
+        self._closing = True
+        await run_to_end(self._core, self._sync.close)
