@@ -1,0 +1,129 @@
+import faulthandler
+import os
+import signal
+import socket
+import subprocess
+import threading
+import time
+import uuid
+from concurrent.futures import Future
+from contextlib import suppress
+
+import pytest
+
+import conclave
+from conclave import api
+
+PATIENCE = 30
+
+
+def until(condition):
+    """Polls until the condition returns something true, and returns that."""
+    deadline = time.monotonic() + PATIENCE
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "timed out"
+        time.sleep(0.01)
+    return result
+
+
+def mutex(client, name="m"):
+    return client.call(api.GET_MUTEX, {"name": name}).get("mutex", {})
+
+
+def leases(client):
+    return [int(lease["leaseId"]) for lease in client.call(api.LIST_LEASES, {}).get("leases", [])]
+
+
+def free_url():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return f"http://127.0.0.1:{listener.getsockname()[1]}"
+
+
+class Node:
+    """A server process, which is ready within its `with` block."""
+
+    def __init__(self, directory):
+        self.url, self.directory = free_url(), directory
+
+    def __enter__(self):
+        binary = os.environ.get("CONCLAVE_TEST_BINARY") or pytest.fail("set CONCLAVE_TEST_BINARY")
+        peer = free_url()
+        command = [binary, "server", "--name", "n", "--data-dir", self.directory / "data"]
+        command += ["--listen-client-urls", self.url, "--listen-etcd-urls", "", "--listen-peer-urls", peer]
+        command += ["--initial-cluster", f"n={peer}"]
+        with open(self.directory / "log", "ab") as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, env={})
+        try:
+            until(self.is_ready)
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def is_ready(self):
+        assert self.process.poll() is None, (self.directory / "log").read_text()
+        with conclave.Client(self.url, timeout=0.5) as client, suppress(conclave.Unavailable):
+            return client.get("ready") is None
+        return False
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+
+
+def pytest_configure():
+    for name in list(os.environ):
+        if name.startswith("CONCLAVE_") and name != "CONCLAVE_TEST_BINARY":
+            del os.environ[name]
+
+
+@pytest.fixture(autouse=True)
+def time_limit():
+    def expire(*_):
+        faulthandler.dump_traceback()
+        pytest.fail("the test timed out")
+
+    signal.signal(signal.SIGALRM, expire)
+    signal.alarm(3 * PATIENCE)
+    yield
+    signal.alarm(0)
+
+
+@pytest.fixture(scope="session")
+def node(tmp_path_factory):
+    with Node(tmp_path_factory.mktemp("node")) as running:
+        yield running
+
+
+@pytest.fixture
+def settings(node):
+    """The arguments for a client of a new namespace."""
+    name = uuid.uuid4().hex
+    with conclave.Client(node.url) as admin:
+        admin.call(api.CREATE_NAMESPACE, {"name": name})
+    return {"endpoints": node.url, "namespace": name}
+
+
+@pytest.fixture
+def client(settings):
+    with conclave.Client(**settings) as opened:
+        yield opened
+
+
+@pytest.fixture
+def background():
+    """Runs functions in threads, and returns their futures."""
+
+    def start(function, *args, **kwargs):
+        future = Future()
+
+        def run():
+            try:
+                future.set_result(function(*args, **kwargs))
+            except BaseException as error:
+                future.set_exception(error)
+
+        threading.Thread(target=run, daemon=True).start()
+        return future
+
+    return start

@@ -1,0 +1,160 @@
+"""The conformance suite's driver for conclave.Client. See test/conformance/README.md."""
+
+import contextvars
+import os
+import sys
+import threading
+from concurrent.futures import Future
+from contextlib import suppress
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
+
+import conclave
+from wire import Request, emit, stall
+
+client = conclave.Client()
+operations = {}
+
+
+def spawn(target):
+    threading.Thread(target=target, daemon=True).start()
+
+
+class Operation(Request):
+    def __init__(self, line):
+        super().__init__(line)
+        self.stop = conclave.Stop()
+        self.handlers = {}
+
+    def earlier(self, field="of"):
+        return operations[self.fields[field]] if field in self.fields else None
+
+    def serve(self):
+        try:
+            emit(self.id, getattr(self, f"do_{self.op}")())
+        except Exception as error:
+            emit(self.id, error=error)
+
+    def report_loss(self, owner):
+        def wait():
+            owner.lost.wait()
+            self.emit_loss(owner.lost.error)
+
+        spawn(wait)
+
+    def do_put(self):
+        guard = self.earlier("guard")
+        return {"revision": client.put(self.key, self.value, guard=guard and guard.hold)}
+
+    def do_add(self):
+        client.with_timeout(self.seconds(timeout="timeout_ms").get("timeout", 10)).counter(self.name).add()
+
+    def do_enqueue(self):
+        return {"job": client.queue(self.name).enqueue(self.value)}
+
+    def do_session(self):
+        self.session = client.session(**self.seconds(ttl="ttl_ms"))
+        self.release = self.session.close
+        self.report_loss(self.session)
+
+    def do_lock(self):
+        outer, owner = self.earlier("inside"), self.earlier("inside") or self.earlier("session")
+        self.session = owner and owner.session
+        ttl = {} if self.session else self.seconds(ttl="ttl_ms")
+        lock = (self.session or client).lock(self.name, stop=self.stop, **self.lock_options(), **ttl)
+        granted, leave, left = Future(), threading.Event(), Future()
+
+        def block():
+            try:
+                with lock as self.hold:
+                    self.context = contextvars.copy_context()
+                    granted.set_result(self.hold.token)
+                    leave.wait()
+                left.set_result(None)
+            except Exception as error:
+                (left if granted.done() else granted).set_exception(error)
+
+        def release():
+            leave.set()
+            left.result()
+
+        self.release = release
+        spawn((lambda: outer.context.copy().run(block)) if outer else block)
+        token = granted.result()
+        self.report_loss(self.hold)
+        return {"token": token}
+
+    def do_check(self):
+        return {"held": self.earlier().hold.held}
+
+    def do_stall(self):
+        return stall(self.earlier().hold)
+
+    def do_fork(self):
+        hold = self.earlier().hold
+        if (child := os.fork()) == 0:
+            status = 2
+            try:
+                held = hold.held
+                client.counter(self.name).add()
+                with suppress(conclave.LockLost):  # what leaving the blocks does at a normal exit
+                    hold.release()
+                client.close()
+                status = int(held)
+            finally:
+                os._exit(status)
+        status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+        if status not in (0, 1):
+            raise RuntimeError(f"the child exited with {status}")
+        return {"held": bool(status)}
+
+    def do_release(self):
+        self.earlier().release()
+
+    def do_cancel(self):
+        self.earlier().stop.set()
+
+    def do_lead(self):
+        def lead(term):
+            emit(self.id, {"event": "elected", "token": term.token})
+            term.lost.wait()
+            self.emit_loss(term.lost.error)
+
+        client.election(self.name, **self.seconds(ttl="ttl_ms")).run(lead, self.value, stop=self.stop)
+
+    def do_work(self):
+        def handle(job):
+            outcome = self.handlers[job.id] = Future()
+            self.emit_job(job)
+            while not outcome.done():
+                if job.lost.wait(0.01):
+                    emit(self.id, {"event": "lost", "job": job.id}, job.lost.error)
+                    job.check()
+            if failure := outcome.result():
+                raise RuntimeError(failure)
+
+        client.queue(self.name).work(handle, stop=self.stop, **self.work_options())
+
+    def do_finish(self):
+        if outcome := self.earlier().handlers.pop(self.fields["job"], None):
+            outcome.set_result(self.value)
+
+    def do_register(self):
+        self.release = client.register(self.name, self.value, id=self.key, **self.seconds(ttl="ttl_ms")).close
+
+    def do_watch(self):
+        start = self.fields.get("revision", 0)
+        for event in client.watch(self.key, prefix=True, start_revision=start, stop=self.stop):
+            self.emit_change(event)
+
+    def do_discover(self):
+        for instances in client.watch_instances(self.name, stop=self.stop):
+            self.emit_instances(instances)
+
+
+with client:
+    for line in sys.stdin:
+        operation = Operation(line)
+        operations[operation.id] = operation
+        spawn(operation.serve)

@@ -1,0 +1,147 @@
+"""The conformance suite's driver for conclave.aio.Client. See test/conformance/README.md.
+
+It reports the loss of a lock, term or job only when the client cancels the code that relies on it.
+"""
+
+import asyncio
+import contextvars
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
+
+import conclave
+from wire import Request, emit, stall
+
+client = conclave.aio.Client()
+operations = {}
+
+
+class Operation(Request):
+    def __init__(self, line):
+        super().__init__(line)
+        self.handlers = {}
+        outer = self.earlier("inside")
+        self.task = asyncio.create_task(self.serve(), context=outer and outer.context.copy())
+
+    def earlier(self, field="of"):
+        return operations[self.fields[field]] if field in self.fields else None
+
+    async def serve(self):
+        try:
+            emit(self.id, await getattr(self, f"do_{self.op}")())
+        except asyncio.CancelledError:
+            emit(self.id, error=conclave.Canceled("canceled"))
+        except Exception as error:
+            emit(self.id, error=error)
+
+    async def hold_open(self, manager):
+        """Enters a block in a task that stays in it until `release`."""
+        entered, leave = asyncio.Future(), asyncio.Event()
+
+        async def block():
+            try:
+                async with manager as owner:
+                    self.context = contextvars.copy_context()
+                    entered.set_result(owner)
+                    await leave.wait()
+            except conclave.Lost as error:
+                if entered.done() and not leave.is_set():
+                    self.emit_loss(error)
+                raise
+
+        async def release():
+            leave.set()
+            await task
+
+        self.release = release
+        self.task = task = asyncio.create_task(block())
+        await asyncio.wait([entered, task], return_when=asyncio.FIRST_COMPLETED)
+        return entered.result() if entered.done() else task.result()
+
+    async def do_put(self):
+        guard = self.earlier("guard")
+        return {"revision": await client.put(self.key, self.value, guard=guard and guard.hold)}
+
+    async def do_add(self):
+        timeout = self.seconds(timeout="timeout_ms").get("timeout", 10)
+        await client.with_timeout(timeout).counter(self.name).add()
+
+    async def do_enqueue(self):
+        return {"job": await client.queue(self.name).enqueue(self.value)}
+
+    async def do_session(self):
+        self.session = await self.hold_open(client.session(**self.seconds(ttl="ttl_ms")))
+
+    async def do_lock(self):
+        owner = self.earlier("inside") or self.earlier("session")
+        self.session = owner and owner.session
+        ttl = {} if self.session else self.seconds(ttl="ttl_ms")
+        self.hold = await self.hold_open(
+            (self.session or client).lock(self.name, **self.lock_options(), **ttl)
+        )
+        return {"token": self.hold.token}
+
+    async def do_check(self):
+        return {"held": self.earlier().hold.held}
+
+    async def do_stall(self):
+        return stall(self.earlier().hold)
+
+    async def do_release(self):
+        await self.earlier().release()
+
+    async def do_cancel(self):
+        self.earlier().task.cancel()
+
+    async def do_lead(self):
+        async def lead(term):
+            emit(self.id, {"event": "elected", "token": term.token})
+            try:
+                await asyncio.Future()
+            finally:
+                self.emit_loss(term.lost.error)
+
+        await client.election(self.name, **self.seconds(ttl="ttl_ms")).run(lead, self.value)
+
+    async def do_work(self):
+        async def handle(job):
+            outcome = self.handlers[job.id] = asyncio.Future()
+            self.emit_job(job)
+            try:
+                failure = await outcome
+            except asyncio.CancelledError:
+                emit(self.id, {"event": "lost", "job": job.id}, job.lost.error)
+                raise
+            if failure:
+                raise RuntimeError(failure)
+
+        await client.queue(self.name).work(handle, **self.work_options())
+
+    async def do_finish(self):
+        outcome = self.earlier().handlers.pop(self.fields["job"], None)
+        if outcome and not outcome.done():
+            outcome.set_result(self.value)
+
+    async def do_register(self):
+        await self.hold_open(
+            client.register(self.name, self.value, id=self.key, **self.seconds(ttl="ttl_ms"))
+        )
+
+    async def do_watch(self):
+        async for event in client.watch(self.key, prefix=True, start_revision=self.fields.get("revision", 0)):
+            self.emit_change(event)
+
+    async def do_discover(self):
+        async for instances in client.watch_instances(self.name):
+            self.emit_instances(instances)
+
+
+async def main():
+    async with client:
+        while line := await asyncio.to_thread(sys.stdin.readline):
+            operation = Operation(line)
+            operations[operation.id] = operation
+
+
+asyncio.run(main())

@@ -1,0 +1,95 @@
+import pytest
+
+import conclave
+from conclave import api
+from conclave.txn import Delete, Enqueue, Get, Key, Put
+
+
+@pytest.mark.parametrize("value", [b"", b"\xff\x00", "grüße".encode(), b"x" * 1_000_000], ids=len)
+def test_values_round_trip(client, value):
+    revision = client.put("k", value)
+    found = client.get("k")
+    assert (found.key, found.value, found.mod_revision, found.version) == ("k", value, revision, 1)
+
+
+def test_history_and_delete(client):
+    first = client.put("k", '{"n": 1.0}')
+    client.put("k", "second")
+    assert client.get("k", revision=first).json() == {"n": 1.0}
+    assert client.delete("k") == 1
+    assert client.get("k") is None
+
+
+@pytest.mark.parametrize("prefix", ["", "a/", "a\U0010ffff", "a\ud7ff"])
+def test_range_pages_read_one_revision(client, prefix):
+    keys = [f"{prefix}{i}" for i in range(7)]
+    client.txn(then=[Put(key, "v") for key in keys + (["b", "a0"] if prefix else [])])
+    found = client.range(prefix, page_size=2)
+    first = next(found)
+    client.delete(keys[-1])
+    assert [kv.key for kv in (first, *found)] == keys
+
+
+def test_spans(client):
+    client.txn(then=[Put(key, "v") for key in ("a", "b", "bb", "c", "d")])
+    assert [kv.key for kv in client.range("b", end="d", page_size=1)] == ["b", "bb", "c"]
+    assert client.delete("b", prefix=True) == 2
+    assert client.delete("a", end="d") == 2
+
+
+def test_txn(client):
+    revision = client.put("color", "blue")
+    conditions = [
+        Key("color").value == "blue",
+        Key("color").mod_revision < revision + 1,
+        Key("x").version == 0,
+    ]
+    result = client.txn(
+        when=conditions, then=[Put("x", "1"), Delete("color"), Enqueue("q", "job"), Get("no")]
+    )
+    assert result
+    assert result.results == [result.revision, 1, 1, None]
+
+    result = client.txn(when=conditions, then=[Put("x", "2")], otherwise=[Get("x")])
+    assert not result
+    assert result.results[0].text == "1"
+
+
+def test_all_guards_apply(client):
+    with client.lock("a") as a, pytest.raises(conclave.Lost), client.election("e").campaign() as term:
+        client.put("k", "v", guard=[a, term])
+        client.call(api.HAND_OVER, {"name": "e", "reason": "test"})
+        client.txn(then=[Delete("k")], guard=[a, term])
+    assert client.get("k").text == "v"
+
+
+def test_key_ends_with_its_session(client):
+    with client.session() as session:
+        client.put("k", "v", lease_id=session.id)
+        assert client.get("k").lease_id == session.id
+    assert client.get("k") is None
+
+
+def test_watch_starts_when_it_is_called(client, background):
+    with client.watch("k") as events:
+        revision = client.put("k", "v")
+        client.put("kk", "other")
+        client.delete("k")
+        assert next(events) == conclave.Event("put", "k", b"v", revision)
+        assert next(events).type == "delete"
+        rest = background(list, events)
+    assert rest.result() == []
+
+
+def test_low_level_streams_restore_a_backup(client, settings):
+    client.put("k", "v")
+    backup = list(client.stream(api.BACKUP_NAMESPACE, {}))
+    copy = settings["namespace"] + "-copy"
+    client.upload(
+        api.RESTORE_NAMESPACE,
+        [
+            {"namespace": copy, "bumpRevision": 1},
+            *({"data": part["data"]} for part in backup if "data" in part),
+        ],
+    )
+    assert client.call(api.GET, {"namespace": copy, "key": "k"})["kv"]["value"] == {"text": "v"}

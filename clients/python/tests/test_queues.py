@@ -1,0 +1,89 @@
+import threading
+from datetime import UTC, datetime
+
+import pytest
+
+import conclave
+from conclave import api
+from conftest import until
+
+
+def job_info(client, job_id):
+    return client.call(api.GET_JOB, {"queue": "q", "jobId": job_id})["job"]
+
+
+def test_outcomes_of_a_handler(client, background):
+    queue, stop, runs = client.queue("q"), conclave.Stop(), []
+
+    def handle(job):
+        runs.append((job.text, job.attempt))
+        first = runs.count((job.text, 1)) == 1 and job.attempt == 1
+        if job.text == "bury":
+            raise conclave.Bury("malformed")
+        if job.text == "later" and first:
+            raise conclave.Later(0.01)
+        if job.text == "fail" and first:
+            raise ValueError("\ud800 is not UTF-8")
+        client.put(job.text, job.headers["h"], guard=job)
+
+    ids = {body: queue.enqueue(body, backoff=0.01, headers={"h": "v"}) for body in ("bury", "later", "fail")}
+    worker = background(queue.work, handle, concurrency=2, stop=stop)
+    until(lambda: queue.stats() == conclave.QueueStats(0, 0, 0, 0, dead=1, done=0))
+    stop.set()
+    worker.result()
+    assert sorted(runs) == [("bury", 1), ("fail", 1), ("fail", 2), ("later", 1), ("later", 1)]
+    assert job_info(client, ids["bury"])["history"][0]["reason"] == "malformed"
+    assert [(kv.key, kv.text) for kv in client.range("")] == [("fail", "v"), ("later", "v")]
+
+
+def test_enqueue_options(client):
+    queue = client.queue("q")
+    assert queue.stats().ready == 0
+    job = queue.enqueue("a", dedup_id="d", priority=5, group="g", max_attempts=2, delay=60)
+    assert queue.enqueue("b", dedup_id="d") == job
+    info = job_info(client, job)
+    assert (info["state"], info["priority"], info["group"], info["maxAttempts"]) == (
+        "JOB_STATE_DELAYED",
+        5,
+        "g",
+        2,
+    )
+
+
+def test_handler_that_returns_after_the_grace_period_is_not_acked(client):
+    queue, stop = client.queue("q"), conclave.Stop()
+    job_id = queue.enqueue("slow")
+    queue.work(lambda job: (stop.set(), job.lost.wait()), grace=0, stop=stop)
+    assert (job_info(client, job_id)["state"], job_info(client, job_id).get("attempt", 0)) == (
+        "JOB_STATE_READY",
+        0,
+    )
+
+
+def test_stuck_handler_does_not_block_the_shutdown(client, monkeypatch):
+    monkeypatch.setattr("conclave._job.STOP_PATIENCE", 0.05)
+    queue, stop, unstuck = client.queue("q"), conclave.Stop(), threading.Event()
+    queue.enqueue("stuck")
+    queue.work(lambda job: (stop.set(), unstuck.wait()), grace=0, stop=stop)
+    unstuck.set()
+    assert queue.stats().ready == 1
+
+
+def test_schedule(client):
+    schedule = client.schedule("nightly")
+    schedule.create("0 3 1 1 *", queue="q", body="all")
+    with pytest.raises(conclave.AlreadyExists):
+        schedule.create("@hourly", queue="q")
+    schedule.create("0 4 1 1 *", queue="q", body="all", replace=True)
+    following = schedule.info().next[0]
+    assert following > datetime.now(UTC)
+    assert (following.month, following.day, following.hour) == (1, 1, 4)
+
+    assert job_info(client, schedule.run_now())["body"] == {"text": "all"}
+    schedule.pause()
+    assert schedule.info().paused
+    schedule.resume()
+    assert not schedule.info().paused
+    schedule.delete()
+    with pytest.raises(conclave.NotFound):
+        schedule.info()

@@ -1,0 +1,37 @@
+import pytest
+
+import conclave
+from conclave import api
+from conftest import leases, until
+
+
+def test_register_update_and_discover(client):
+    with client.watch_instances("web") as updates:
+        assert next(updates) == []
+        with client.register("web", "10.0.0.7:80", id="a", weight=3, zone="z", metadata={"v": "1"}) as web:
+            expected = conclave.Instance("web", "a", "10.0.0.7:80", "serving", 3, "z", {"v": "1"})
+            assert next(updates) == client.instances("web") == [web.instance] == [expected]
+            with pytest.raises(conclave.AlreadyExists):
+                client.register("web", "10.0.0.8:80", id="a")
+            web.drain()
+            assert next(updates)[0].status == "draining"
+        assert next(updates) == []
+
+
+def test_new_registration_keeps_updates_and_a_drain(client):
+    with client.register("web", "10.0.0.7:80", ttl=3) as web:
+        web.update(weight=0, metadata={"v": "2"})
+        web.drain()
+        before = client.instances("web")
+        client.call(api.REVOKE_LEASE, {"leaseId": leases(client)[0]})
+        until(lambda: client.instances("web") == before)
+
+
+def test_deregistration_by_another_client_is_final(client):
+    with (
+        pytest.raises(conclave.Lost, match="deregistered"),
+        client.register("web", "a:1", id="a", ttl=3) as web,
+    ):
+        client.call(api.DEREGISTER_INSTANCE, {"service": "web", "id": "a"})
+        assert web.lost.wait(30)
+    assert client.instances("web") == []

@@ -1,0 +1,59 @@
+"""The JSON lines that both conformance drivers read and write."""
+
+import json
+import signal
+import sys
+import threading
+
+import conclave
+
+_writing = threading.Lock()
+
+
+def emit(request_id, fields=None, error=None):
+    message = {"id": request_id, **(fields or {})}
+    if error is not None:
+        message |= {"error": getattr(error, "reason", type(error).__name__), "message": str(error)}
+    with _writing:
+        print(json.dumps(message), flush=True)
+
+
+def stall(hold):
+    """Stops the process, and checks the hold before any other thread has run again."""
+    interval = sys.getswitchinterval()
+    sys.setswitchinterval(1)
+    signal.pthread_kill(threading.get_ident(), signal.SIGSTOP)
+    held = hold.held
+    sys.setswitchinterval(interval)
+    return {"held": held}
+
+
+class Request:
+    def __init__(self, line):
+        self.fields = json.loads(line)
+        self.id, self.op = self.fields["id"], self.fields["op"]
+        self.name, self.key, self.value = (self.fields.get(field, "") for field in ("name", "key", "value"))
+
+    def seconds(self, **fields):
+        return {name: self.fields[field] / 1000 for name, field in fields.items() if field in self.fields}
+
+    def lock_options(self):
+        modes = {"shared": self.fields.get("shared", False), "slots": self.fields.get("slots")}
+        return modes | self.seconds(timeout="timeout_ms")
+
+    def work_options(self):
+        times = self.seconds(claim_for="claim_ms", grace="grace_ms", ttl="ttl_ms")
+        return times | {"concurrency": self.fields.get("concurrency", 1)}
+
+    def emit_loss(self, error):
+        if isinstance(error, conclave.Lost):
+            emit(self.id, {"event": "lost"}, error)
+
+    def emit_job(self, job):
+        emit(self.id, {"event": "job", "job": job.id, "value": job.text, "attempt": job.attempt})
+
+    def emit_change(self, event):
+        emit(self.id, {"event": "change", "key": event.key, "value": event.text, "revision": event.revision})
+
+    def emit_instances(self, instances):
+        emit(self.id, {"event": "instances", "ids": [instance.id for instance in instances]})
