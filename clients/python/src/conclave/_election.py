@@ -15,7 +15,7 @@ from ._stream import REOPEN_IDLE, Feed, Stream
 from ._tenure import Ask, Source, Tenure
 from ._threads import log
 from ._values import Data, Payload, check_name, check_seconds, from_value, number, to_value
-from .errors import Canceled, Error, Lost, OutcomeUnknown, Unavailable
+from .errors import Canceled, Error, LimitExceeded, Lost, OutcomeUnknown, Unavailable
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +103,7 @@ class Election:
             began = now()
             try:
                 term = self._campaign(encoded, None, stopped)
-            except (Lost, Unavailable, Canceled) as error:
+            except (Lost, Unavailable, LimitExceeded, Canceled) as error:
                 setback: Error | None = error
             else:
                 setback = _serve(term, lead, stopped)

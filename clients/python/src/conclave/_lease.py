@@ -55,7 +55,7 @@ class Lease(Expiring):
                     deadline,
                 )
             except OutcomeUnknown as error:  # an unused lease has no effect
-                raise Unavailable(f"cannot open a session: {error}") from None
+                raise Unavailable("cannot open a session: the cluster did not respond in time") from error
             lease = cls(core, granted, sent)
             try:
                 if lease._start(deadline):

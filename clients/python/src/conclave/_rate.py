@@ -2,7 +2,7 @@
 
 from . import api
 from ._call import Caller
-from ._signal import Stop, interrupted_by, pause, signal_of
+from ._signal import Stop, pause, raise_if_fired, signal_of, uninterrupted
 from ._threads import log
 from ._values import check_count, check_name, check_seconds, from_duration, to_duration
 from .errors import Error, RateLimited
@@ -35,15 +35,17 @@ class RateLimit:
             "wait": to_duration(wait),
         }
         core = self._caller.core
-        with interrupted_by(signal_of(stop)):
+        signals = (*core.signals(), signal_of(stop))
+        raise_if_fired(signals)
+        with uninterrupted():  # only the response identifies the reservation
             taken = self._caller(api.TAKE_RATE, request)
-            try:
-                if "wait" in taken:
-                    pause(from_duration(taken["wait"]), core.signals())
-            except BaseException:
-                if reservation := taken.get("reservation"):
-                    core.threads.spawn(lambda: self._cancel(reservation)).wait(1)
-                raise
+        try:
+            if "wait" in taken:
+                pause(from_duration(taken["wait"]), signals)
+        except BaseException:
+            if reservation := taken.get("reservation"):
+                core.threads.spawn(lambda: self._cancel(reservation)).wait(1)
+            raise
 
     def try_acquire(self, tokens: int = 1) -> bool:
         """Takes tokens if they are available now."""

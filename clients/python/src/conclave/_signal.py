@@ -99,6 +99,16 @@ def interrupted_by(*signals: Signal) -> Iterator[None]:
         scope.reset(token)
 
 
+@contextmanager
+def uninterrupted() -> Iterator[None]:
+    """Lets the calls within the block finish, whatever the enclosing scope."""
+    token = scope.set(())
+    try:
+        yield
+    finally:
+        scope.reset(token)
+
+
 class Stop:
     """Stops waits, watches and loops from another thread or a signal handler.
 

@@ -12,11 +12,12 @@ from ._lease import DEFAULT_TTL, MIN_TTL, Lease
 from ._method import Req, Res, Unary
 from ._owned import Block, Fenced
 from ._pool import Pool
+from ._retry import ATTEMPT_TIMEOUT
 from ._signal import Signal, interrupted_by, raise_if_fired
 from ._threads import log
 from ._values import check_seconds
 from ._waits import Wait, wait_fields
-from .errors import Closed, Deadlock, Error, Lost, WaitTimeout
+from .errors import Closed, Deadlock, Lost, SessionLost, WaitTimeout
 
 T = TypeVar("T", bound="Tenure")
 
@@ -61,7 +62,8 @@ class Source:
                     return self._ask(tenure, ask(lease), left)
                 except BaseException as error:
                     self.give_back(lease, clean=isinstance(error, WaitTimeout | Deadlock))
-                    if not (reused and isinstance(error, Error) and error.reason == "LEASE_NOT_FOUND"):
+                    revoked = isinstance(error, SessionLost) and error.reason != "SESSION_EXPIRED"
+                    if not (reused and revoked and now() - began < ATTEMPT_TIMEOUT):
                         raise
                     log.debug("the idle session %d was revoked; using another", lease.id)
 
