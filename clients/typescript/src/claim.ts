@@ -38,7 +38,7 @@ export class Claim {
 
   get held(): boolean {
     this.#deadline?.poll();
-    return this.#lease.alive && !this.grant.signal.aborted;
+    return this.#lease.alive && !this.grant.lifetime.aborted;
   }
 
   /** Starts the claim's deadline, which counts from the request. The job may run once this has resolved. */
@@ -49,8 +49,8 @@ export class Claim {
       this.#lose("its claim was not extended in time; the cluster was unreachable or the event loop was blocked"),
     );
     this.#deadline = deadline;
-    onAbort(this.grant.signal, () => deadline.stop());
-    if (!this.held) throw this.grant.signal.reason;
+    onAbort(this.grant.lifetime, () => deadline.stop());
+    if (!this.held) throw this.grant.lifetime.reason;
     void this.#keep(deadline);
   }
 
@@ -65,7 +65,7 @@ export class Claim {
 
   async #report(outcome: Outcome): Promise<void> {
     if (!this.held) {
-      if (outcome.type === "done") throw this.grant.signal.reason;
+      if (outcome.type === "done") throw this.grant.lifetime.reason;
       return; // the loss was logged, and the server returns the job
     }
     const why = outcome.type === "returned" ? `was returned: ${outcome.reason}` : "is finished";
@@ -89,7 +89,7 @@ export class Claim {
 
   /** Extends the claim whenever half of its time is left. It never rejects. */
   async #keep(deadline: Deadline): Promise<void> {
-    const { signal } = this.grant;
+    const signal = this.grant.lifetime;
     for (let least = 0; ; least = this.#claimMs / 10) {
       await pause(Math.max(least, deadline.leftMs - this.#claimMs / 2), { signal });
       if (!this.held) return;
@@ -107,7 +107,7 @@ export class Claim {
     const sent = new Stamp();
     const request = { ...this.#receipt, claimFor: durationFromMs(this.#claimMs) };
     try {
-      await this.#lease.call(method.extendClaim, request, { signal: this.grant.signal, timeoutMs });
+      await this.#lease.call(method.extendClaim, request, { signal: this.grant.lifetime, timeoutMs });
     } catch (error) {
       if (isGone(error)) this.#lose(messageOf(error));
       throw error;
@@ -116,7 +116,7 @@ export class Claim {
   }
 
   #lose(why: string): void {
-    if (this.grant.signal.aborted) return;
+    if (this.grant.lifetime.aborted) return;
     const loss = createError("LOST", `${this.description} was lost (${why})`);
     this.grant.end(loss);
     this.#lease.rpc.log.warn(loss.message);

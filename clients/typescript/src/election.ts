@@ -48,7 +48,7 @@ export class Term extends Tenure {
 
   constructor(init: TenureInit, stop: AbortSignal | undefined) {
     super(init);
-    const scope = new Scope(init.grant.signal, stop);
+    const scope = new Scope(init.grant.lifetime, stop);
     onAbort(scope.signal, () => scope[Symbol.dispose]());
     this.#init = init;
     this.#signal = scope.signal;
@@ -152,7 +152,7 @@ export class Election {
       const resign = ({ token }: GrantKey): Promise<unknown> => lease.call(method.resign, { name, term: token });
       const { grants } = await acquire(lease, {
         method: method.campaign,
-        request: { name, leaseId, value, priority: options.priority, card: lease.card, ...wait.fields },
+        request: { name, leaseId, value, priority: options.priority, card: lease.card, ...wait.begin() },
         line,
         signal: wait.signal,
         cancel: wait.blocks ? () => lease.call(method.cancelCampaign, { name, leaseId }) : undefined,
@@ -170,7 +170,7 @@ async function serve(term: Term, lead: (term: Term) => unknown, log: Logger): Pr
   const lost = (): boolean => !term.held && term.signal.reason instanceof LostError;
   try {
     if (!term.signal.aborted) await lead(term);
-    return !lost();
+    return await resign(term, log);
   } catch (error) {
     const expected = causedBy(error, term.signal);
     if (!expected && !lost()) {

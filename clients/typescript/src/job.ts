@@ -49,7 +49,7 @@ export class Job<T> implements Fence {
 
   /** Aborts when the claim is lost, or the worker's grace period is over. Another worker may then get the job. */
   get signal(): AbortSignal {
-    return this.#claim.grant.signal;
+    return this.#claim.grant.lifetime.signal;
   }
 
   /** Reads the clock, and reports whether the job is still claimed. */

@@ -18,7 +18,10 @@ export interface SpanOptions {
 }
 
 export interface WriteOptions extends CallOptions {
-  /** Write only if this hold, term or job is still current. Otherwise, the call rejects with a `LostError`. */
+  /**
+   * Write only if this hold, term or job is still current; otherwise, the call rejects with a `LostError`. An
+   * explicit `undefined` is rejected, because it usually comes from a `tryLock` that failed.
+   */
   guard?: Fence | readonly Fence[];
 }
 
@@ -93,7 +96,6 @@ export function toSpan(key: string, { prefix, end }: SpanOptions): MessageInitSh
 }
 
 export function toGuards(options: WriteOptions): Fence["guard"][] {
-  // A guard that is present but undefined is usually a tryLock that failed.
   if (!("guard" in options)) return [];
   return [options.guard].flat().map((fence) => {
     if (typeof fence?.check !== "function") throw invalid("guard must be a hold, a term or a job");

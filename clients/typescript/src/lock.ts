@@ -69,7 +69,7 @@ export async function takeLock(
   const leaseId = lease.id;
   const request = {
     leaseId,
-    ...wait.fields,
+    ...wait.begin(),
     lockDelay: optionalDuration("lockDelayMs", options.lockDelayMs),
     card: { ...lease.card, purpose: options.purpose },
     keeps: kept.map((hold) => ({ name: hold.name, token: hold.token, slot: hold.slot })),

@@ -84,6 +84,8 @@ export class Registration implements AsyncDisposable {
     const { signal, timeoutMs = this.#leases.rpc.timeoutMs } = options;
     if (this.#restored) await settles(this.#restored, timeoutMs, { signal });
     this.signal.throwIfAborted();
+    signal?.throwIfAborted();
+    if (!this.#lease.alive) throw createError("UNAVAILABLE", `${this.#description} has not been registered again yet`);
     await this.#update(changes, { signal, timeoutMs });
     return structuredClone(this.#instance);
   }
@@ -158,7 +160,7 @@ export class Registration implements AsyncDisposable {
   /** Resolves when the session or the registration ends. It rejects if another client removes the instance. */
   async #monitor(): Promise<void> {
     const lease = this.#lease;
-    using scope = new Scope(this.signal, lease.signal);
+    using scope = new Scope(this.signal, lease.lifetime);
     const { signal } = scope;
     // An empty update changes nothing, and unlike a watch it needs no read permission.
     const removed = async (): Promise<boolean> => {

@@ -22,7 +22,7 @@ export class Session implements AsyncDisposable {
 
   constructor(leases: Leases, lease: Lease) {
     this.id = lease.id;
-    this.signal = lease.signal;
+    this.signal = lease.lifetime.signal;
     this.#leases = leases;
     this.#lease = lease;
   }

@@ -37,12 +37,12 @@ export abstract class Tenure implements Fence, AsyncDisposable {
 
   constructor(init: TenureInit) {
     const { lease, grant, line } = init;
-    grant.signal.throwIfAborted();
+    grant.lifetime.throwIfAborted();
     this.name = grant.key.name;
     this.token = grant.key.token;
     this.#init = init;
     lease.lines.set(line, "held");
-    onAbort(grant.signal, () => {
+    onAbort(grant.lifetime, () => {
       if (lease.lines.get(line) === "held") lease.lines.delete(line);
     });
   }
@@ -51,17 +51,17 @@ export abstract class Tenure implements Fence, AsyncDisposable {
 
   /** Aborts when it is lost or released. After a blocked event loop this is late, while `held` is not. */
   get signal(): AbortSignal {
-    return this.#init.grant.signal;
+    return this.#init.grant.lifetime.signal;
   }
 
   /** Reads the clock, and reports whether it is still held. */
   get held(): boolean {
-    return this.#init.lease.alive && !this.#init.grant.signal.aborted;
+    return this.#init.lease.alive && !this.#init.grant.lifetime.aborted;
   }
 
   /** Throws a `LostError` if it was lost, and another `ConclaveError` if it was released. */
   check(): void {
-    if (!this.held) throw this.#init.grant.signal.reason;
+    if (!this.held) throw this.#init.grant.lifetime.reason;
   }
 
   /** Releases it. The first call rejects with a `LostError` if it was lost before; later calls do nothing. */

@@ -1,7 +1,7 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { BusyError, createError, hasReason, messageOf } from "../errors.js";
 import { Attempts } from "../rpc/attempts.js";
-import { pause, Scope, settles } from "../util/abort.js";
+import { pause, Scope, type Signal, settles } from "../util/abort.js";
 import { confirm } from "./confirm.js";
 import { marginMs, Stamp } from "./deadline.js";
 import type { Grant, GrantKey } from "./grants.js";
@@ -17,7 +17,7 @@ export interface Acquisition<I extends DescMessage, O extends DescMessage> {
   request: MessageInitShape<I>;
   /** Names the wait queue, in which a session has at most one position. */
   line: string;
-  signal: AbortSignal | undefined;
+  signal: Signal | undefined;
   /** Leaves the wait queue. It is absent if the request does not wait. */
   cancel: (() => Promise<unknown>) | undefined;
   keys(response: MessageShape<O>): GrantKey[];
@@ -39,25 +39,25 @@ export async function acquire<I extends DescMessage, O extends DescMessage>(
 ): Promise<Acquired<O>> {
   const { method, line } = acquisition;
   const { rpc } = lease;
-  using scope = new Scope(acquisition.signal, lease.signal, rpc.closing);
+  using scope = new Scope(acquisition.signal, lease.lifetime, rpc.closing);
   const blocks = acquisition.cancel !== undefined;
   const attempts = new Attempts("once");
   const prepared = await rpc.prepare<I>(method, acquisition.request, { blocks });
   let entered = false;
   let response: MessageShape<O> | undefined;
   try {
-    await enter(lease, line, scope.signal);
+    await enter(lease, line, scope);
     entered = true;
     const sent = new Stamp();
-    const options = { signal: scope.signal, timeoutMs: blocks ? Infinity : undefined, blocks, attempts };
+    const options = { signal: scope, timeoutMs: blocks ? Infinity : undefined, blocks, attempts };
     response = (await rpc.send(method, prepared.message, options)).message;
-    const grants = await admit(lease, acquisition.keys(response), sent, attempts.unknown, scope.signal);
+    const grants = await admit(lease, acquisition.keys(response), sent, attempts.unknown, scope);
     prepared[Symbol.dispose]();
     lease.lines.delete(line);
     return { response, grants, sent };
   } catch (error) {
     lease.loseIfGone(error);
-    const failure = !lease.alive ? lease.signal.reason : scope.aborted ? scope.signal.reason : explain(error);
+    const failure = !lease.alive ? lease.lifetime.reason : scope.aborted ? scope.reason : explain(error);
     if (lease.alive && (response || hasReason(error, "OUTCOME_UNKNOWN"))) {
       const undone = undo(lease, acquisition, prepared.message, response).finally(() => prepared[Symbol.dispose]());
       await settles(occupy(lease, line, undone), undoWaitMs);
@@ -85,7 +85,7 @@ export function occupy(lease: Lease, line: string, cleanup: Promise<unknown>): P
 }
 
 /** Waits for earlier cleanup, because a late cancellation would remove the new request. */
-async function enter(lease: Lease, line: string, signal: AbortSignal): Promise<void> {
+async function enter(lease: Lease, line: string, signal: Signal): Promise<void> {
   for (;;) {
     lease.check();
     signal.throwIfAborted();
@@ -104,13 +104,7 @@ async function enter(lease: Lease, line: string, signal: AbortSignal): Promise<v
  * Records the grants of a response, and confirms those that may be outdated: a resent request gets the first
  * response even after a break, and a renewal that passed a slow response has not checked its grants.
  */
-async function admit(
-  lease: Lease,
-  keys: GrantKey[],
-  sent: Stamp,
-  resent: boolean,
-  signal: AbortSignal,
-): Promise<Grant[]> {
+async function admit(lease: Lease, keys: GrantKey[], sent: Stamp, resent: boolean, signal: Signal): Promise<Grant[]> {
   if (keys.some((key) => key.token <= 0n)) throw createError("INTERNAL", "the response has no valid fencing token");
   lease.check();
   const grants = keys.map((key) => lease.grants.add(key));
@@ -156,7 +150,7 @@ async function withdraw<I extends DescMessage, O extends DescMessage>(
   { method, cancel, line }: Acquisition<I, O>,
   message: MessageInitShape<I>,
 ): Promise<MessageShape<O>> {
-  using pending = new Scope(lease.signal);
+  using pending = new Scope(lease.lifetime);
   const cancelRepeatedly = async (): Promise<void> => {
     while (cancel && !pending.aborted) {
       let delay = cancelIntervalMs;
@@ -166,12 +160,12 @@ async function withdraw<I extends DescMessage, O extends DescMessage>(
         lease.rpc.log.debug(`canceling the wait for ${line} failed, retrying: ${messageOf(error)}`);
         if (!hasReason(error, "TICKET_NOT_FOUND")) delay *= 10;
       }
-      await pause(delay, { signal: pending.signal });
+      await pause(delay, { signal: pending });
     }
   };
   const canceled = cancelRepeatedly();
   try {
-    const options = { signal: lease.signal, timeoutMs: Infinity, blocks: cancel !== undefined, cleanup: true };
+    const options = { signal: lease.lifetime, timeoutMs: Infinity, blocks: cancel !== undefined, cleanup: true };
     return (await lease.rpc.send(method, message, options)).message;
   } finally {
     pending.abort();

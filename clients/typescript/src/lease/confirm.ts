@@ -1,7 +1,7 @@
 import { createError } from "../errors.js";
 import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import type { Lost } from "../gen/conclave/v1/types_pb.js";
-import type { CallOptions } from "../rpc/rpc.js";
+import type { Limits } from "../rpc/rpc.js";
 import { pause } from "../util/abort.js";
 import { marginMs } from "./deadline.js";
 import { type Grant, lossError } from "./grants.js";
@@ -13,7 +13,7 @@ export const maxChecked = 1000;
 const explanationMs = 100;
 
 /** Checks grants with linearizable reads. If it resolves, each was held after the call began, or has ended here. */
-export async function confirm(lease: Lease, grants: Grant[], options: CallOptions = {}): Promise<void> {
+export async function confirm(lease: Lease, grants: Grant[], options: Limits = {}): Promise<void> {
   for (let start = 0; start < grants.length; start += maxChecked) {
     const check = grants.slice(start, start + maxChecked).map((grant) => grant.key);
     const { checked } = await lease.call(LeaseService.method.getLease, { leaseId: lease.id, check }, options);
@@ -29,9 +29,9 @@ export async function endLost(lease: Lease, losses: Lost[]): Promise<void> {
       const grant = lease.grants.find(lost);
       if (!grant) return; // released in the meantime
       if (lease.listening && !lost.reason) {
-        await pause(Math.min(explanationMs, marginMs(lease.ttlMs)), { signal: grant.signal });
+        await pause(Math.min(explanationMs, marginMs(lease.ttlMs)), { signal: grant.lifetime });
       }
-      if (grant.signal.aborted) return;
+      if (grant.lifetime.aborted) return;
       const loss = lossError(lost);
       grant.end(loss);
       lease.rpc.log.warn(loss.message);

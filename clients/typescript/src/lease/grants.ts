@@ -1,5 +1,6 @@
 import { type ConclaveError, createError } from "../errors.js";
 import { type Lost, Lost_Kind } from "../gen/conclave/v1/types_pb.js";
+import { Scope } from "../util/abort.js";
 
 /** Identifies a hold, a term or a claim. */
 export interface GrantKey {
@@ -34,8 +35,8 @@ export function lossError(lost: Lost): ConclaveError {
 /** Something that a session holds. */
 export class Grant {
   readonly key: GrantKey;
-  readonly #controller = new AbortController();
-  readonly signal: AbortSignal = this.#controller.signal;
+  /** Aborts when the grant ends. */
+  readonly lifetime = new Scope();
   readonly #onEnd: () => void;
 
   constructor(key: GrantKey, onEnd: () => void) {
@@ -44,9 +45,9 @@ export class Grant {
   }
 
   end(reason: unknown): void {
-    if (this.signal.aborted) return;
+    if (this.lifetime.aborted) return;
     this.#onEnd();
-    this.#controller.abort(reason);
+    this.lifetime.abort(reason);
   }
 }
 

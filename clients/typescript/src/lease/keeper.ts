@@ -19,7 +19,7 @@ export class Keeper {
   constructor(lease: Lease, granted: Stamp) {
     this.#lease = lease;
     this.#schedule(granted);
-    onAbort(lease.signal, () => clearTimeout(this.#timer));
+    onAbort(lease.lifetime, () => clearTimeout(this.#timer));
   }
 
   /** Reports whether a renewal may have been committed after the grant of a token. */
@@ -47,8 +47,8 @@ export class Keeper {
     const lease = this.#lease;
     const { endpoints, log } = lease.rpc;
     const backoff = new Backoff();
-    using round = new Scope(lease.signal);
-    const options = { signal: round.signal, background: true };
+    using round = new Scope(lease.lifetime);
+    const options = { signal: round, background: true };
     const report = (problem: string): void => {
       const level = backoff.failures === endpoints.all.length ? "warn" : "debug";
       log[level](`session ${lease.id}: retrying a renewal, ${Math.round(lease.deadline.leftMs)} ms left: ${problem}`);
@@ -82,7 +82,7 @@ export class Keeper {
     const listed = grants.slice(0, maxChecked);
     const check = listed.map((grant) => grant.key);
     const request = await lease.rpc.prepare<typeof method.input>(method, { leaseId: lease.id, check }, {});
-    const options = { signal: round.signal, timeoutMs: lease.deadline.leftMs };
+    const options = { signal: round, timeoutMs: lease.deadline.leftMs };
     const { message: renewed } = await lease.rpc.attempt(node, method, request.message, options);
     if (renewed.clusterId !== 0n && renewed.clusterId !== lease.clusterId) {
       const message = "the session was lost: another cluster responds, such as one restored from a backup";
@@ -90,7 +90,7 @@ export class Keeper {
     }
     if (renewed.checked) await endLost(lease, renewed.checked.lost);
     const unchecked = renewed.checked ? grants.slice(listed.length) : grants;
-    await confirm(lease, unchecked, { signal: round.signal });
+    await confirm(lease, unchecked, { signal: round });
     if (round.aborted) return;
     lease.deadline.extend(sent);
     this.#revision = renewed.revision || undefined;

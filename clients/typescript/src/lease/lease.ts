@@ -1,7 +1,7 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { type ConclaveError, createError, hasReason, messageOf } from "../errors.js";
 import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
-import type { CallOptions, Rpc } from "../rpc/rpc.js";
+import type { Limits, Rpc } from "../rpc/rpc.js";
 import { Scope } from "../util/abort.js";
 import { Deadline, type Stamp } from "./deadline.js";
 import { Grants } from "./grants.js";
@@ -46,8 +46,8 @@ export class Lease {
   listening = false;
   /** Whether the server may keep a grant or a wait that the client has given up. */
   tainted = false;
-  readonly #controller = new AbortController();
-  readonly signal: AbortSignal = this.#controller.signal;
+  /** Aborts when the session ends. */
+  readonly lifetime = new Scope();
   #watching = false;
   #closed: Promise<void> | undefined;
 
@@ -67,11 +67,11 @@ export class Lease {
   /** Reads the clock, and reports whether the session is still valid. */
   get alive(): boolean {
     this.deadline.poll();
-    return !this.signal.aborted;
+    return !this.lifetime.aborted;
   }
 
   check(): void {
-    if (!this.alive) throw this.signal.reason;
+    if (!this.alive) throw this.lifetime.reason;
   }
 
   /** Opens the loss stream. It is not needed before the first grant. */
@@ -85,11 +85,11 @@ export class Lease {
   async call<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I>,
-    { signal, timeoutMs = Infinity }: CallOptions = {},
+    { signal, timeoutMs = Infinity }: Limits = {},
   ): Promise<MessageShape<O>> {
-    using scope = signal && new Scope(signal, this.signal);
+    using scope = signal && new Scope(signal, this.lifetime);
     try {
-      return await this.rpc.call(method, request, { signal: (scope ?? this).signal, timeoutMs, cleanup: true });
+      return await this.rpc.call(method, request, { signal: scope ?? this.lifetime, timeoutMs, cleanup: true });
     } catch (error) {
       this.loseIfGone(error);
       this.check();
@@ -104,7 +104,7 @@ export class Lease {
   }
 
   lose(loss: ConclaveError): void {
-    if (this.signal.aborted) return;
+    if (this.lifetime.aborted) return;
     this.#end(loss);
     this.rpc.log.warn(`session ${this.id}: ${loss.message}`);
   }
@@ -114,7 +114,7 @@ export class Lease {
     this.#end(reason);
     this.#closed ??= this.revoke().catch((error) => {
       const message = `session ${this.id} was not revoked, and expires with its TTL: ${messageOf(error)}`;
-      this.rpc.log[hasReason(this.signal.reason, "SESSION_EXPIRED") ? "debug" : "warn"](message);
+      this.rpc.log[hasReason(this.lifetime.reason, "SESSION_EXPIRED") ? "debug" : "warn"](message);
     });
     return this.#closed;
   }
@@ -122,7 +122,7 @@ export class Lease {
   /** Revokes the lease of a session that has ended here. */
   async revoke(): Promise<void> {
     // The lease is gone, or its ID belongs to another cluster.
-    if (hasReason(this.signal.reason, "SESSION_LOST")) return;
+    if (hasReason(this.lifetime.reason, "SESSION_LOST")) return;
     try {
       const options = { timeoutMs: Math.min(revokeTimeoutMs, this.rpc.timeoutMs), cleanup: true };
       await this.rpc.call(LeaseService.method.revokeLease, { leaseId: this.id }, options);
@@ -132,9 +132,9 @@ export class Lease {
   }
 
   #end(reason: unknown): void {
-    if (this.signal.aborted) return;
+    if (this.lifetime.aborted) return;
     this.deadline.stop();
-    this.#controller.abort(reason);
+    this.lifetime.abort(reason);
     for (const grant of this.grants.list()) grant.end(reason);
   }
 }

@@ -3,7 +3,7 @@ import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
 import { createError, hasReason } from "../errors.js";
 import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import { Attempts } from "../rpc/attempts.js";
-import type { CallOptions, Rpc } from "../rpc/rpc.js";
+import type { Limits, Rpc } from "../rpc/rpc.js";
 import { onAbort, pause, settles } from "../util/abort.js";
 import { checkMs } from "../util/arguments.js";
 import { Backoff } from "../util/backoff.js";
@@ -36,7 +36,7 @@ export class Leases {
   }
 
   /** Opens a new session. */
-  async open(ttlMs: number, { signal, timeoutMs = this.rpc.timeoutMs }: CallOptions): Promise<Lease> {
+  async open(ttlMs: number, { signal, timeoutMs = this.rpc.timeoutMs }: Limits): Promise<Lease> {
     const deadline = performance.now() + checkMs("timeoutMs", timeoutMs, 1);
     const left = (): number => Math.max(1, deadline - performance.now());
     for (const backoff = new Backoff(); ; await pause(backoff.next(), { signal })) {
@@ -97,7 +97,7 @@ export class Leases {
     await Promise.all(this.#revocations);
   }
 
-  async #grant(ttlMs: number, sent: Stamp, options: CallOptions): Promise<Lease> {
+  async #grant(ttlMs: number, sent: Stamp, options: Limits): Promise<Lease> {
     const card = this.#card;
     const request = { ttl: durationFromMs(ttlMs), card };
     // An unknown outcome is not reported, because an unused lease expires by itself.
@@ -112,7 +112,7 @@ export class Leases {
       sent,
     });
     this.#open.add(lease);
-    onAbort(lease.signal, () => this.#open.delete(lease));
+    onAbort(lease.lifetime, () => this.#open.delete(lease));
     return lease;
   }
 }

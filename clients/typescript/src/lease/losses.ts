@@ -11,8 +11,8 @@ import type { Lease } from "./lease.js";
 /** Reports losses sooner than the next renewal would, and with their reason. It never rejects. */
 export async function watchLosses(lease: Lease): Promise<void> {
   const { rpc } = lease;
-  const options = { signal: lease.signal, background: true };
-  const ended = (): boolean => lease.signal.aborted || rpc.closing.aborted;
+  const options = { signal: lease.lifetime, background: true };
+  const ended = (): boolean => lease.lifetime.aborted || rpc.closing.aborted;
   for (const backoff = new Backoff(); !ended(); await pause(backoff.next(), options)) {
     try {
       const stream = follow(rpc, LeaseService.method.watchLease, () => ({ leaseId: lease.id }), options);

@@ -1,7 +1,7 @@
 import { type Duration, durationFromMs } from "@bufbuild/protobuf/wkt";
-import { createError, hasReason } from "../errors.js";
-import type { CallOptions } from "../rpc/rpc.js";
-import { Scope } from "../util/abort.js";
+import { type ConclaveError, createError, hasReason } from "../errors.js";
+import type { Limits } from "../rpc/rpc.js";
+import { Scope, type Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import type { Lease } from "./lease.js";
 import { checkTtl, type Leases } from "./leases.js";
@@ -10,33 +10,34 @@ import { checkTtl, type Leases } from "./leases.js";
 const maxServerWaitMs = 600_000;
 /** How long after the timeout the client gives up if the server has not responded. */
 const slackMs = 1000;
+/** The minimum time for opening a session, which may include a TLS handshake and a login. */
+const minOpenMs = 3000;
 
 /** The time limit of a request for a lock or a term. */
 export class Wait implements Disposable {
   /** Whether the request joins the wait queue. */
   readonly blocks: boolean;
-  readonly signal: AbortSignal;
+  readonly signal: Signal;
   readonly #scope: Scope;
   readonly #deadline: number;
+  readonly #timedOut: () => ConclaveError;
 
-  constructor(what: string, { signal, timeoutMs = Infinity }: CallOptions) {
+  constructor(what: string, { signal, timeoutMs = Infinity }: Limits) {
     this.blocks = checkMs("timeoutMs", timeoutMs) > 0;
     this.#deadline = performance.now() + timeoutMs;
     this.#scope = new Scope(checkSignal(signal));
-    this.signal = this.#scope.signal;
-    if (!this.blocks) return;
-    this.#scope.abortAfter(timeoutMs + slackMs, () =>
-      createError("WAIT_TIMEOUT", `${what} was not granted within ${timeoutMs} ms`),
-    );
+    this.signal = this.#scope;
+    this.#timedOut = () => createError("WAIT_TIMEOUT", `${what} was not granted within ${timeoutMs} ms`);
   }
 
   get leftMs(): number {
     return Math.max(1, Math.ceil(this.#deadline - performance.now()));
   }
 
-  /** The fields of the request. */
-  get fields(): { wait?: Duration; waitForever?: boolean } {
+  /** Starts the timer, and returns the fields of the request. */
+  begin(): { wait?: Duration; waitForever?: boolean } {
     if (!this.blocks) return {};
+    this.#scope.abortAfter(this.leftMs + slackMs, this.#timedOut);
     return this.leftMs > maxServerWaitMs ? { waitForever: true } : { wait: durationFromMs(this.leftMs) };
   }
 
@@ -56,8 +57,7 @@ export async function inOwnSession<T>(
   const ttlMs = checkTtl(ttl);
   wait.signal.throwIfAborted();
   for (let reused = leases.reuse(ttlMs); ; reused = undefined) {
-    // It ends before the wait does, so that the error describes the outage.
-    const timeoutMs = Math.min(rpc.timeoutMs, wait.blocks ? wait.leftMs + slackMs / 2 : Infinity);
+    const timeoutMs = Math.min(rpc.timeoutMs, wait.blocks ? Math.max(wait.leftMs, minOpenMs) : Infinity);
     const lease = reused ?? (await leases.open(ttlMs, { signal: wait.signal, timeoutMs }));
     try {
       return await take(lease, () => leases.recycle(lease));

@@ -1,4 +1,5 @@
 import { type ConclaveError, createError, hasReason } from "../errors.js";
+import type { Signal } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
 import type { Failure } from "./failure.js";
 
@@ -48,7 +49,7 @@ export class Attempts {
   }
 
   /** Returns the error of a call whose signal has aborted. */
-  aborted(signal: AbortSignal): unknown {
+  aborted(signal: Signal): unknown {
     return this.unknown ? outcomeUnknown(signal.reason) : signal.reason;
   }
 }

@@ -1,10 +1,11 @@
 import type { Config, Logger } from "../config.js";
 import { createError, hasReason } from "../errors.js";
 import { AuthService } from "../gen/conclave/v1/auth_pb.js";
-import { pause, settles } from "../util/abort.js";
+import { pause, type Signal, settles } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
 import type { Endpoint } from "./endpoints.js";
 import { Failure, toFailure } from "./failure.js";
+import { unary } from "./unary.js";
 
 /** Leaves time for the password hash, even if the calls that wait for the login have short timeouts. */
 const loginTimeoutMs = 10_000;
@@ -17,7 +18,7 @@ interface Token {
 }
 
 export interface AttemptOptions {
-  signal: AbortSignal;
+  signal: Signal;
   timeoutMs: number;
   /** Called before a request is resent with a new token. */
   onRejected?: () => void;
@@ -27,12 +28,12 @@ export interface AttemptOptions {
 export class Credentials {
   readonly #login: Config["login"];
   readonly #log: Logger;
-  readonly #stopped: AbortSignal;
+  readonly #stopped: Signal;
   /** One login per node, so that a silent node does not delay the calls that have failed over. */
   readonly #pending = new Map<Endpoint, Promise<Token>>();
   #token: Token | undefined;
 
-  constructor(config: Config, stopped: AbortSignal) {
+  constructor(config: Config, stopped: Signal) {
     this.#login = config.login;
     this.#log = config.log;
     this.#stopped = stopped;
@@ -72,7 +73,7 @@ export class Credentials {
     }
   }
 
-  async #awaitLogin(node: Endpoint, signal: AbortSignal, timeoutMs: number): Promise<Token> {
+  async #awaitLogin(node: Endpoint, signal: Signal, timeoutMs: number): Promise<Token> {
     let login = this.#pending.get(node);
     if (!login && !signal.aborted) {
       login = this.#logIn(node).finally(() => this.#pending.delete(node));
@@ -84,14 +85,8 @@ export class Credentials {
 
   async #logIn(node: Endpoint): Promise<Token> {
     try {
-      const request = { ...this.#login };
-      const { message } = await node.transport.unary(
-        AuthService.method.login,
-        this.#stopped,
-        loginTimeoutMs,
-        undefined,
-        request,
-      );
+      const options = { signal: this.#stopped, timeoutMs: loginTimeoutMs };
+      const { message } = await unary(node.connections, AuthService.method.login, { ...this.#login }, options);
       this.#token = { headers: { authorization: `Bearer ${message.token}` } };
     } catch (thrown) {
       const failure = toFailure(thrown, node.url);

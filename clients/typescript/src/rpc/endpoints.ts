@@ -1,9 +1,9 @@
 import type { SecureContext } from "node:tls";
 import type { Transport } from "@connectrpc/connect";
 import { createTransport } from "@connectrpc/connect/protocol-connect";
-import { Connections } from "./http.js";
+import { Scope } from "../util/abort.js";
+import { Connections, maxMessageBytes } from "./http.js";
 
-const maxMessageBytes = 64 << 20;
 /** The minimum time between two moves to a leader. */
 const followIntervalMs = 1000;
 /** How long a node that has failed is not followed: it may lead, yet be unreachable from here. */
@@ -12,12 +12,13 @@ const distrustMs = 30_000;
 /** One node of the cluster. */
 export class Endpoint {
   readonly url: string;
+  /** For streams. */
   readonly transport: Transport;
-  /** A transport whose calls do not keep the process alive. */
+  /** For streams that do not keep the process alive. */
   readonly background: Transport;
   readonly connections: Connections;
   failedAt = -Infinity;
-  #stay = new AbortController();
+  #stay = new Scope();
 
   constructor(url: string, secureContext: SecureContext | undefined) {
     this.url = url;
@@ -27,20 +28,20 @@ export class Endpoint {
   }
 
   /** Aborts when the client moves to another node. Waits and streams then move too. */
-  get left(): AbortSignal {
-    return this.#stay.signal;
+  get left(): Scope {
+    return this.#stay;
   }
 
   leave(): void {
     const stay = this.#stay;
-    this.#stay = new AbortController();
+    this.#stay = new Scope();
     stay.abort();
   }
 
   #createTransport(background: boolean): Transport {
     return createTransport({
       baseUrl: this.connections.baseUrl,
-      httpClient: (request) => this.connections.send(request, background),
+      httpClient: (request) => this.connections.stream(request, background),
       useBinaryFormat: true,
       interceptors: [],
       acceptCompression: [],
@@ -74,7 +75,7 @@ export class Endpoints {
   }
 
   /** Moves to the leader if one of its URLs, from the header Conclave-Leader, is configured. */
-  follow(from: Endpoint, leaderUrls: string | null): void {
+  follow(from: Endpoint, leaderUrls: string | undefined): void {
     const now = performance.now();
     if (!leaderUrls || from !== this.current || now - this.#followedAt < followIntervalMs) return;
     this.#followedAt = now;

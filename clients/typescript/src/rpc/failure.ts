@@ -34,6 +34,7 @@ const advice: Partial<Record<Reason, string>> = {
 export function toFailure(thrown: unknown, url: string): Failure {
   if (thrown instanceof Failure) return thrown;
   if (thrown instanceof ConclaveError) return new Failure(thrown);
+  if (thrown instanceof NetworkError) return fromNetwork(thrown, url);
   const error = ConnectError.from(thrown);
   const [info] = error.findDetails(ErrorInfoSchema);
   if (info?.reason) return fromServer(error, info);

@@ -3,9 +3,18 @@ import https from "node:https";
 import { Readable } from "node:stream";
 import { type SecureContext, TLSSocket } from "node:tls";
 import type { UniversalClientRequest, UniversalClientResponse } from "@connectrpc/connect/protocol";
+import { messageOf } from "../errors.js";
+import { onAbort, type Signal } from "../util/abort.js";
 
+export const maxMessageBytes = 64 << 20;
 /** Nodes close idle connections after two minutes. Closing them first avoids a race with a new request. */
 const idleTimeoutMs = 60_000;
+
+export interface HttpResponse {
+  status: number;
+  headers: http.IncomingHttpHeaders;
+  body: Uint8Array;
+}
 
 /** A request that failed without a response. */
 export class NetworkError extends Error {
@@ -28,6 +37,8 @@ export class NetworkError extends Error {
 export class Connections {
   readonly baseUrl: string;
   readonly #agent: http.Agent;
+  /** Renewals keep their own connections, so that they need no handshake after a burst of waits. */
+  readonly #renewals: http.Agent;
   readonly #target: http.RequestOptions;
 
   constructor(endpoint: string, secureContext: SecureContext | undefined) {
@@ -35,35 +46,58 @@ export class Connections {
     this.baseUrl = socketPath ? "http://localhost" : endpoint;
     const { protocol, hostname, port } = new URL(this.baseUrl);
     const options = { keepAlive: true, keepAliveMsecs: 15_000, timeout: idleTimeoutMs, noDelay: true };
-    this.#agent = protocol === "https:" ? new https.Agent({ ...options, secureContext }) : new http.Agent(options);
-    this.#target = { agent: this.#agent, protocol, host: hostname.replace(/^\[|\]$/g, ""), port, socketPath };
+    const createAgent = (): http.Agent =>
+      protocol === "https:" ? new https.Agent({ ...options, secureContext }) : new http.Agent(options);
+    this.#agent = createAgent();
+    this.#renewals = createAgent();
+    this.#target = { protocol, host: hostname.replace(/^\[|\]$/g, ""), port, socketPath };
   }
 
-  /** Sends a request. In the background, its connection does not keep the process alive. */
-  async send(request: UniversalClientRequest, background: boolean): Promise<UniversalClientResponse> {
+  /** Sends a request, and reads the whole response. */
+  post(path: string, headers: http.OutgoingHttpHeaders, body: Uint8Array, signal: Signal): Promise<HttpResponse> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const outgoing = this.#request(path, headers, reject);
+      outgoing.on(
+        "close",
+        onAbort(signal, () => outgoing.destroy(new Error(messageOf(signal.reason)))),
+      );
+      outgoing.on("response", (incoming) => {
+        const chunks: Buffer[] = [];
+        let size = 0;
+        incoming.on("data", (chunk: Buffer) => {
+          chunks.push(chunk);
+          size += chunk.length;
+          if (size > maxMessageBytes) outgoing.destroy(new Error("the response is too large"));
+        });
+        incoming.on("error", (error) => reject(new NetworkError(error, true)));
+        incoming.on("end", () => {
+          // Buffer.concat would share its memory with unrelated data, which the values of keys would expose.
+          const whole = new Uint8Array(size);
+          chunks.reduce((offset, chunk) => offset + chunk.copy(whole, offset), 0);
+          resolve({ status: incoming.statusCode ?? 0, headers: incoming.headers, body: whole });
+        });
+      });
+      outgoing.end(body);
+    });
+  }
+
+  /** Opens a stream for Connect. In the background, its connection does not keep the process alive. */
+  async stream(request: UniversalClientRequest, background: boolean): Promise<UniversalClientResponse> {
     const body = await readBody(request.body);
     request.signal?.throwIfAborted();
     return new Promise((resolve, reject) => {
-      const outgoing = http.request({
-        ...this.#target,
-        method: request.method,
-        path: request.url.slice(this.baseUrl.length),
-        headers: Object.fromEntries(request.header),
-      });
-      let connected = false;
+      const outgoing = this.#request(
+        request.url.slice(this.baseUrl.length),
+        Object.fromEntries(request.header),
+        reject,
+      );
       let response: http.IncomingMessage | undefined;
-      outgoing.on("socket", (socket) => {
-        if (background) socket.unref();
-        connected = outgoing.reusedSocket;
-        if (connected) return;
-        socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", () => {
-          connected = true;
-        });
-      });
-      outgoing.on("error", (error) => reject(new NetworkError(error, connected)));
+      if (background) outgoing.on("socket", (socket) => socket.unref());
       outgoing.on("response", (incoming) => {
         response = incoming;
-        resolve({ status: incoming.statusCode ?? 0, header: headersOf(incoming), body: incoming, trailer });
+        const header = toHeaders(incoming.headers);
+        resolve({ status: incoming.statusCode ?? 0, header, body: incoming, trailer: new Headers() });
       });
       // The signal belongs to this call, and Connect also aborts it after a success.
       request.signal?.addEventListener("abort", () => {
@@ -76,16 +110,26 @@ export class Connections {
 
   close(): void {
     this.#agent.destroy();
+    this.#renewals.destroy();
+  }
+
+  #request(path: string, headers: http.OutgoingHttpHeaders, fail: (error: NetworkError) => void): http.ClientRequest {
+    const agent = path.endsWith("/RenewLease") ? this.#renewals : this.#agent;
+    const outgoing = http.request({ ...this.#target, agent, method: "POST", path, headers });
+    let connected = false;
+    outgoing.on("socket", (socket) => {
+      connected = outgoing.reusedSocket;
+      if (connected) return;
+      socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", () => {
+        connected = true;
+      });
+    });
+    return outgoing.on("error", (error) => fail(new NetworkError(error, connected)));
   }
 }
 
-/** The Connect protocol does not use HTTP trailers. */
-const trailer = new Headers();
-
-function headersOf(response: http.IncomingMessage): Headers {
-  const headers = new Headers();
-  for (const [name, value] of Object.entries(response.headers)) headers.set(name, String(value));
-  return headers;
+export function toHeaders(received: http.IncomingHttpHeaders): Headers {
+  return new Headers(Object.entries(received).map(([name, value]): [string, string] => [name, String(value)]));
 }
 
 /** Returns a body of one chunk as bytes, so that it is sent in one packet with the headers. */

@@ -1,16 +1,16 @@
 import type { DescMessage, DescMethod, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
-import type { UnaryResponse } from "@connectrpc/connect";
 import type { Config, Logger } from "../config.js";
 import { type ConclaveError, createError, hasReason } from "../errors.js";
 import { NamespaceService } from "../gen/conclave/v1/namespace_pb.js";
-import { pause, Scope } from "../util/abort.js";
+import { pause, Scope, type Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import { Attempts, type Effect } from "./attempts.js";
 import { type AttemptOptions, Credentials } from "./credentials.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
 import { toFailure } from "./failure.js";
 import { RequestIds } from "./request-ids.js";
+import { type Reply, unary } from "./unary.js";
 
 /** How often a wait is resent, to keep its request ID alive. */
 const resendMs = 4 * 60_000;
@@ -25,7 +25,13 @@ export interface CallOptions {
   timeoutMs?: number;
 }
 
-export interface SendOptions extends CallOptions {
+/** The internal form of {@link CallOptions}. */
+export interface Limits {
+  signal?: Signal;
+  timeoutMs?: number;
+}
+
+export interface SendOptions extends Limits {
   /** The node may not respond for a long time, so attempts have no timeout. */
   blocks?: boolean;
   /** The call continues while the client is closing. */
@@ -52,10 +58,10 @@ export class Rpc {
   readonly log: Logger;
   readonly timeoutMs: number;
   readonly attemptTimeoutMs: number;
-  readonly #closing = new AbortController();
-  readonly #stopped = new AbortController();
+  readonly #closing = new Scope();
+  readonly #stopped = new Scope();
   /** Aborts when the client begins to close. */
-  readonly closing: AbortSignal = this.#closing.signal;
+  readonly closing: Signal = this.#closing;
   readonly #ids = new RequestIds();
   /** Waits would hold back the `done_below` of other calls. */
   readonly #waitIds = new RequestIds();
@@ -65,7 +71,7 @@ export class Rpc {
 
   constructor(config: Config) {
     this.endpoints = new Endpoints(config.endpoints, config.secureContext);
-    this.credentials = new Credentials(config, this.#stopped.signal);
+    this.credentials = new Credentials(config, this.#stopped);
     this.log = config.log;
     this.timeoutMs = config.timeoutMs;
     this.attemptTimeoutMs = config.attemptTimeoutMs;
@@ -86,7 +92,7 @@ export class Rpc {
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I>,
     options: SendOptions,
-  ): Promise<UnaryResponse<I, O>> {
+  ): Promise<Reply<O>> {
     const began = performance.now();
     const timeoutMs = checkMs("timeoutMs", options.timeoutMs ?? this.timeoutMs, 1);
     using prepared = await this.prepare<I>(method, request, options);
@@ -114,20 +120,20 @@ export class Rpc {
     method: DescMethodUnary<I, O>,
     message: MessageInitShape<I>,
     options: SendOptions,
-  ): Promise<UnaryResponse<I, O>> {
+  ): Promise<Reply<O>> {
     const attempts = options.attempts ?? new Attempts(effectOf(method));
     const nodes = this.endpoints.all.length;
     const began = performance.now();
     const deadline = began + (options.timeoutMs ?? this.timeoutMs);
-    using call = new Scope(checkSignal(options.signal), options.cleanup ? this.#stopped.signal : this.closing);
+    using call = new Scope(checkSignal(options.signal), options.cleanup ? this.#stopped : this.closing);
     // A node can reject a blocking call after it has joined the wait queue. The wait then continues.
     const onRejected = options.blocks ? () => attempts.mayHaveApplied() : undefined;
     while (!call.aborted) {
       const node = this.endpoints.current;
       const sent = performance.now();
-      using wait = options.blocks ? new Scope(call.signal, node.left) : undefined;
+      using wait = options.blocks ? new Scope(call, node.left) : undefined;
       wait?.abortAfter(resendMs);
-      const signal = (wait ?? call).signal;
+      const signal = wait ?? call;
       const timeoutMs = wait || attempts.effect === "repeated" ? deadline - sent : this.#share(deadline - sent);
       try {
         return await this.attempt(node, method, message, { signal, timeoutMs, onRejected, headers: options.headers });
@@ -146,11 +152,11 @@ export class Rpc {
         const persistent = attempts.backoff.failures >= nodes && performance.now() - began > 1000;
         this.logRetry(method, failure.error, persistent);
         const last = delay + minAttemptMs > left;
-        if (delay > 0) await pause(last ? left : delay, { signal: call.signal });
+        if (delay > 0) await pause(last ? left : delay, { signal: call });
         if (last && !call.aborted) throw attempts.timedOut();
       }
     }
-    throw attempts.aborted(call.signal);
+    throw attempts.aborted(call);
   }
 
   /** Sends a prepared request to one node. It throws a Failure. */
@@ -159,12 +165,12 @@ export class Rpc {
     method: DescMethodUnary<I, O>,
     message: MessageInitShape<I>,
     options: AttemptOptions & { headers?: Headers },
-  ): Promise<UnaryResponse<I, O>> {
+  ): Promise<Reply<O>> {
     const response = await this.credentials.authorize(node, options, (token, timeoutMs) => {
       const headers = options.headers ? { ...token, ...Object.fromEntries(options.headers) } : token;
-      return node.transport.unary(method, options.signal, timeoutMs, headers, message);
+      return unary(node.connections, method, message, { signal: options.signal, timeoutMs, headers });
     });
-    this.endpoints.follow(node, response.header.get("conclave-leader"));
+    this.endpoints.follow(node, response.headers["conclave-leader"]?.toString());
     return response;
   }
 
@@ -192,9 +198,9 @@ export class Rpc {
   }
 
   /** Resolves the namespace to `name@id`, so that no later request reaches a recreated one. */
-  async #resolveNamespace(options: CallOptions): Promise<string> {
+  async #resolveNamespace({ signal, timeoutMs }: Limits): Promise<string> {
     const name = this.#namespaceName;
-    const { namespaces } = await this.call(NamespaceService.method.listNamespaces, { name }, callOptions(options));
+    const { namespaces } = await this.call(NamespaceService.method.listNamespaces, { name }, { signal, timeoutMs });
     const found = namespaces.find((namespace) => namespace.name === name);
     if (!found) {
       const message = `namespace "${name}" does not exist; check CONCLAVE_NAMESPACE, or run: conclave namespace create ${name}`;

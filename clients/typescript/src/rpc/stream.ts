@@ -8,7 +8,7 @@ import type {
 import type { StreamResponse } from "@connectrpc/connect";
 import { createAsyncIterable } from "@connectrpc/connect/protocol";
 import { createError } from "../errors.js";
-import { pause, Scope } from "../util/abort.js";
+import { pause, Scope, type Signal } from "../util/abort.js";
 import { checkSignal } from "../util/arguments.js";
 import { Backoff } from "../util/backoff.js";
 import type { Endpoint } from "./endpoints.js";
@@ -42,7 +42,7 @@ export function openStream<I extends DescMessage, O extends DescMessage>(
 }
 
 export interface FollowOptions {
-  signal?: AbortSignal;
+  signal?: Signal;
   /** The stream is reopened after this time without a message, to detect a silent node. */
   idleMs?: number;
   /** The stream does not keep the process alive, and relies on other calls to detect a silent node. */

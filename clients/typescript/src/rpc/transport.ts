@@ -5,20 +5,29 @@ import { createError } from "../errors.js";
 import { pause, Scope } from "../util/abort.js";
 import { Attempts } from "./attempts.js";
 import { toFailure } from "./failure.js";
+import { toHeaders } from "./http.js";
 import type { Rpc, SendOptions } from "./rpc.js";
 import { type OpenStream, openStream } from "./stream.js";
 
 /** Returns the Connect transport of the low-level clients. */
 export function createApiTransport(rpc: Rpc): Transport {
   return {
-    unary(method, signal, timeoutMs, header, input) {
+    async unary(method, signal, timeoutMs, header, input) {
       const blocks = isBlocking(method, input);
-      return rpc.exchange(method, input, {
+      const { message, headers } = await rpc.exchange(method, input, {
         signal,
         blocks,
         timeoutMs: timeoutMs ?? (blocks ? Infinity : undefined),
         headers: header ? new Headers(header) : undefined,
       });
+      return {
+        stream: false,
+        service: method.parent,
+        method,
+        message,
+        header: toHeaders(headers),
+        trailer: new Headers(),
+      };
     },
     stream(method, signal, timeoutMs, header, input) {
       return stream(rpc, method, input, { signal, timeoutMs, headers: header ? new Headers(header) : undefined });

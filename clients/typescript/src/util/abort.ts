@@ -1,9 +1,12 @@
 /** Longer delays overflow Node's timers, which then fire at once. */
 const maxTimerMs = 2 ** 31 - 1;
 
-const subscribers = new WeakMap<AbortSignal, Set<() => void>>();
+/** Calls pass scopes to each other, because creating an AbortSignal is expensive in Node 20. */
+export type Signal = AbortSignal | Scope;
 
-function notify(this: AbortSignal): void {
+const subscribers = new WeakMap<Signal, Set<() => void>>();
+
+function notify(this: Signal): void {
   const callbacks = subscribers.get(this) ?? [];
   subscribers.delete(this);
   for (const callback of callbacks) callback();
@@ -13,40 +16,53 @@ function notify(this: AbortSignal): void {
  * Calls `callback` when `signal` aborts, or now if it has, and returns a function that unsubscribes.
  * All subscribers share one listener, so many concurrent calls do not trigger Node's leak warning.
  */
-export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
+export function onAbort(signal: Signal | undefined, callback: () => void): () => void {
   if (signal?.aborted) callback();
   if (!signal || signal.aborted) return () => {};
+  const target = signal instanceof Scope ? undefined : signal;
   const callbacks = subscribers.get(signal) ?? new Set();
   if (callbacks.size === 0) {
     subscribers.set(signal, callbacks);
-    signal.addEventListener("abort", notify, { once: true });
+    target?.addEventListener("abort", notify, { once: true });
   }
   callbacks.add(callback);
   return () => {
-    if (callbacks.delete(callback) && callbacks.size === 0) signal.removeEventListener("abort", notify);
+    if (callbacks.delete(callback) && callbacks.size === 0) target?.removeEventListener("abort", notify);
   };
 }
 
 /**
- * An AbortController that follows other signals until it is disposed. It replaces AbortSignal.any and
+ * An abort controller that follows other signals until it is disposed. It replaces AbortSignal.any and
  * AbortSignal.timeout, which leak or are garbage-collected too early in Node 20.
  */
 export class Scope implements Disposable {
-  readonly #controller = new AbortController();
+  aborted = false;
+  reason: unknown;
   readonly #unsubscribe: (() => void)[];
+  #controller: AbortController | undefined;
   #timer: NodeJS.Timeout | undefined;
-  readonly signal: AbortSignal = this.#controller.signal;
 
-  constructor(...parents: (AbortSignal | undefined)[]) {
+  constructor(...parents: (Signal | undefined)[]) {
     this.#unsubscribe = parents.map((parent) => onAbort(parent, () => this.abort(parent?.reason)));
   }
 
-  get aborted(): boolean {
-    return this.signal.aborted;
+  /** The equivalent AbortSignal, which is created on first use. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.aborted) this.#controller.abort(this.reason);
+    return this.#controller.signal;
   }
 
-  abort(reason?: unknown): void {
-    this.#controller.abort(reason);
+  throwIfAborted(): void {
+    if (this.aborted) throw this.reason;
+  }
+
+  abort(reason: unknown = new DOMException("This operation was aborted", "AbortError")): void {
+    if (this.aborted) return;
+    this.aborted = true;
+    this.reason = reason;
+    notify.call(this);
+    this.#controller?.abort(reason);
   }
 
   /** Aborts after a delay, which replaces any earlier one. Infinity only clears the timer. */
@@ -62,7 +78,7 @@ export class Scope implements Disposable {
 }
 
 export interface WaitOptions {
-  signal?: AbortSignal;
+  signal?: Signal;
   /** The timer does not keep the process alive. */
   background?: boolean;
 }
@@ -94,7 +110,7 @@ export async function pause(ms: number, options: WaitOptions = {}): Promise<void
 }
 
 /** Reports whether `error` is the reason of `signal`, or was caused by it. */
-export function causedBy(error: unknown, signal: AbortSignal | undefined): boolean {
+export function causedBy(error: unknown, signal: Signal | undefined): boolean {
   if (!signal?.aborted) return false;
   for (let depth = 0, cause = error; depth < 10; depth++) {
     if (cause === signal.reason) return true;

@@ -1,5 +1,6 @@
 import { type Duration, durationFromMs } from "@bufbuild/protobuf/wkt";
 import { type ConclaveError, createError } from "../errors.js";
+import type { Signal } from "./abort.js";
 
 export function invalid(message: string, cause?: unknown): ConclaveError {
   return createError("INVALID_ARGUMENT", message, { cause });
@@ -28,8 +29,8 @@ export function checkFunction(what: string, value: unknown): void {
   if (typeof value !== "function") throw invalid(`${what} must be a function, not ${describe(value)}`);
 }
 
-export function checkSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
-  if (signal === undefined || typeof signal?.addEventListener === "function") return signal;
+export function checkSignal(signal: Signal | undefined): Signal | undefined {
+  if (signal === undefined || typeof signal?.aborted === "boolean") return signal;
   throw invalid(`signal must be an AbortSignal, not ${describe(signal)}`);
 }
 
