@@ -2,6 +2,7 @@ import faulthandler
 import os
 import signal
 import socket
+import ssl
 import subprocess
 import threading
 import time
@@ -42,15 +43,18 @@ def free_url():
 class Node:
     """A server process, which is ready within its `with` block."""
 
-    def __init__(self, directory):
-        self.url, self.directory = free_url(), directory
+    def __init__(self, directory, tls=False):
+        self.url, self.directory, self.tls = free_url(), directory, None
+        if tls:  # the node generates its certificate
+            self.url, self.tls = self.url.replace("http", "https"), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
 
     def __enter__(self):
         binary = os.environ.get("CONCLAVE_TEST_BINARY") or pytest.fail("set CONCLAVE_TEST_BINARY")
         peer = free_url()
         command = [binary, "server", "--name", "n", "--data-dir", self.directory / "data"]
         command += ["--listen-client-urls", self.url, "--listen-etcd-urls", "", "--listen-peer-urls", peer]
-        command += ["--initial-cluster", f"n={peer}"]
+        command += ["--initial-cluster", f"n={peer}", *(["--auto-tls"] if self.tls else [])]
         with open(self.directory / "log", "ab") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, env={})
         try:
@@ -62,7 +66,10 @@ class Node:
 
     def is_ready(self):
         assert self.process.poll() is None, (self.directory / "log").read_text()
-        with conclave.Client(self.url, timeout=0.5) as client, suppress(conclave.Unavailable):
+        with (
+            conclave.Client(self.url, ssl_context=self.tls, timeout=0.5) as client,
+            suppress(conclave.Unavailable),
+        ):
             return client.get("ready") is None
         return False
 

@@ -57,6 +57,7 @@ async def coroutine(_):
         (lambda c: c.put("\ud800", "v"), ValueError, "Unicode"),
         (lambda c: c.put("k", b"x" * 2_000_000), ValueError, "bytes|larger"),
         (lambda c: c.put("k", "x" * 20_000_000), ValueError, "bytes|larger"),
+        (lambda c: c.get(b"k"), TypeError, "must be str"),
         (lambda c: c.lock(""), ValueError, "empty"),
         (lambda c: c.lock("x" * 300).acquire(), ValueError, "256"),
         (lambda c: c.lock("m", slots=0), ValueError, "slots"),

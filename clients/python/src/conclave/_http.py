@@ -38,9 +38,11 @@ class Connection:
         head = f"POST {path} HTTP/1.1\r\nHost: {self.endpoint.authority}\r\nContent-Length: {len(body)}\r\n"
         sock = self._until(deadline)
         self.sent = True
-        # A server that rejects a request early stops reading, but its response explains why.
-        with suppress(ConnectionError, ssl.SSLEOFError):
+        try:
             sock.sendall(f"{head}{headers}\r\n".encode() + body)
+        except (ConnectionError, ssl.SSLEOFError):
+            # A server that rejects a request early stops reading, but its response explains why.
+            self.clear_tls_errors()
         return self._read_head(deadline)
 
     def read(self, deadline: float) -> bytes:
@@ -79,6 +81,15 @@ class Connection:
         except OSError as error:
             return isinstance(error, BlockingIOError)
         return False
+
+    def clear_tls_errors(self) -> None:
+        """Must be called after a failure, by the same thread.
+
+        CPython can leave a system error in OpenSSL's per-thread queue, which then fails the thread's
+        reads on healthy connections. Creating a TLS object clears the queue.
+        """
+        if self._tls is not None:
+            self._tls.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname="localhost")
 
     def abort(self) -> None:
         """Makes the current and all later operations fail. Any thread may call it."""

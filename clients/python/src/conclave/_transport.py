@@ -182,6 +182,7 @@ def _interruptible(connection: Connection, signals: Iterable[Signal]) -> Iterato
     try:
         yield
     except (OSError, ValueError) as cause:
+        connection.clear_tls_errors()
         raise _failure(connection, cause) from None
     finally:
         for unsubscribe in subscriptions:
@@ -229,10 +230,10 @@ def _rejection(endpoint: Endpoint, status: int, failure: dict[str, Any] | None, 
         return InvalidArgument(message or "the request is too large", "TOO_LARGE")
     if code in ("unimplemented", "not_found"):
         return NotUpgraded(f"{endpoint.url} does not support this call; upgrade it", "UNIMPLEMENTED")
-    if status == 400 and b"HTTPS" in data:
+    if status == 400 and b"https" in data.lower():
         return no_response(f"{endpoint.url}: it requires TLS; use https://", misconfigured=True)
     if code is None and status in (200, 404, 405, 415, 501):
-        message = "it is not a Conclave client port"
+        message = "(not a Conclave client port)"
     return no_response(
         f"{endpoint.url}: HTTP status {status} {message}".strip(), sent=not 400 <= status < 499
     )

@@ -4,7 +4,7 @@ import base64
 import json
 import math
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, NoReturn
 
 from . import api
 from .errors import InvalidArgument
@@ -13,9 +13,16 @@ Data = str | bytes
 """A value, job body or election value. Strings are stored as UTF-8."""
 
 
+def _reject(argument: object) -> NoReturn:
+    raise TypeError(f"an argument has the type {type(argument).__name__}; keys and names must be str")
+
+
+_encoder = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False, default=_reject)
+
+
 def encode(message: object) -> bytes:
     try:
-        return json.dumps(message, separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode()
+        return _encoder.encode(message).encode()
     except UnicodeEncodeError:
         raise InvalidArgument("names, keys and other strings must be valid Unicode") from None
 

@@ -1,0 +1,37 @@
+import ssl
+
+import pytest
+
+import conclave
+from conclave import api
+from conftest import Node
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with Node(tmp_path_factory.mktemp("tls"), tls=True) as running:
+        yield running
+
+
+def test_misconfiguration_is_explained(node):
+    for url, advice in ((node.url, "CONCLAVE_CACERT"), (node.url.replace("https", "http"), "use https://")):
+        with conclave.Client(url) as client, pytest.raises(conclave.Unavailable, match=advice):
+            client.get("k")
+
+
+def test_interrupted_write_does_not_break_other_connections(node, monkeypatch):
+    stop, sendall = conclave.Stop(), ssl.SSLSocket.sendall
+
+    def stop_and_send(connection, data):
+        stop.set()
+        sendall(connection, data)
+
+    with conclave.Client(node.url, ssl_context=node.tls) as client:
+        with conclave.Client(node.url, ssl_context=node.tls) as other:
+            client.get("k")
+            other.get("k")
+            with monkeypatch.context() as patch:
+                patch.setattr(ssl.SSLSocket, "sendall", stop_and_send)
+                assert list(client.watch("k", stop=stop)) == []
+            # This call has no request ID, so no retry hides a failure.
+            assert other.call(api.CREATE_NAMESPACE, {"name": "n"})["namespace"]["name"] == "n"
