@@ -1,5 +1,6 @@
 import type { DescService } from "@bufbuild/protobuf";
-import { type Client, createClient } from "@connectrpc/connect";
+import { createClient } from "@connectrpc/connect";
+import type { ApiClient } from "./api.js";
 import { type ClientOptions, resolveConfig } from "./config.js";
 import { Counter } from "./counter.js";
 import { type Instance, listInstances, watchInstances } from "./discovery.js";
@@ -150,8 +151,8 @@ export class Conclave implements AsyncDisposable {
    * login and failover, and rejects with this package's errors. It does not renew leases, cancel abandoned
    * waits or resume streams.
    */
-  api<Service extends DescService>(service: Service): Client<Service> {
-    return createClient(service, createApiTransport(this.#rpc));
+  api<Service extends DescService>(service: Service): ApiClient<Service> {
+    return createClient(service, createApiTransport(this.#rpc)) as ApiClient<Service>;
   }
 
   /**

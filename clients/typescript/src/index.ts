@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
+export type { ApiClient, ApiOptions } from "./api.js";
 export { type ClientLockOptions, Conclave } from "./client.js";
 export type { ClientOptions, Logger, TlsOptions } from "./config.js";
 export type { AddOptions, Counter, SetOptions } from "./counter.js";

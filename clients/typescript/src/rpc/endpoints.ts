@@ -12,9 +12,9 @@ const distrustMs = 30_000;
 /** One node of the cluster. */
 export class Endpoint {
   readonly url: string;
-  /** For streams. */
+  /** @internal For streams. */
   readonly transport: Transport;
-  /** For streams that do not keep the process alive. */
+  /** @internal For streams that do not keep the process alive. */
   readonly background: Transport;
   readonly connections: Connections;
   failedAt = -Infinity;

@@ -82,7 +82,7 @@ export class Connections {
     });
   }
 
-  /** Opens a stream for Connect. In the background, its connection does not keep the process alive. */
+  /** @internal Opens a stream for Connect. In the background, its connection does not keep the process alive. */
   async stream(request: UniversalClientRequest, background: boolean): Promise<UniversalClientResponse> {
     const body = await readBody(request.body);
     request.signal?.throwIfAborted();
