@@ -167,3 +167,16 @@ def test_stopped_leader_keeps_its_term_until_it_returns(client):
     client.election("e").run(lead, stop=stop)
     assert client.get("checkpoint").text == "saved"
     assert client.election("e").leader() is None
+
+
+def test_run_campaigns_again_if_only_the_resignation_reveals_the_loss(client, monkeypatch):
+    monkeypatch.setattr("conclave._lease.Lease._listen", lambda _: None)
+    tokens = []
+
+    def lead(term):
+        tokens.append(term.token)
+        if len(tokens) == 1:
+            client.call(api.HAND_OVER, {"name": "e", "reason": "test"})
+
+    client.election("e", ttl=300).run(lead)
+    assert len(tokens) == 2

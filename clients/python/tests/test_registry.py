@@ -35,3 +35,14 @@ def test_deregistration_by_another_client_is_final(client):
         client.call(api.DEREGISTER_INSTANCE, {"service": "web", "id": "a"})
         assert web.lost.wait(30)
     assert client.instances("web") == []
+
+
+def test_instance_of_a_lapsed_session_is_replaced(client):
+    def owners():
+        return [each["leaseId"] for each in client.call(api.LIST_INSTANCES, {}).get("instances", [])]
+
+    with client.register("web", "a:1", ttl=300) as web:
+        before = owners()
+        web._lease.ended.fire(conclave.SessionLost("expired in the client, but not yet in the server"))
+        until(lambda: owners() not in ([], before))
+    assert owners() == []

@@ -146,7 +146,7 @@ _REASONS: dict[type[Error], str] = {
     AlreadyHeld: "ALREADY_HELD ALREADY_WAITING",
     Deadlock: "DEADLOCK",
     Canceled: "WAIT_CANCELED",
-    LockLost: "STALE_TOKEN NOT_HELD",
+    LockLost: "STALE_TOKEN NOT_HELD NO_LEADER",
     ClaimLost: "STALE_RECEIPT",
     SessionLost: "SESSION_LOST LEASE_NOT_FOUND",
     GuardFailed: "GUARD_FAILED",

@@ -48,6 +48,13 @@ async def fired(signal: Signal) -> None:
         unsubscribe()
 
 
+async def _briefly(done: Signal) -> None:
+    """Waits for the cleanup of a canceled task, so that its next request does not overtake that."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_UNDO_PATIENCE):
+            await fired(done)
+
+
 class _Background(Generic[T]):
     """A function that runs on a thread, with the caller's context variables."""
 
@@ -90,9 +97,7 @@ async def run(core: Core, function: Callable[[], T], undo: Callable[[T], object]
         await fired(call.done)
     except asyncio.CancelledError:
         canceled.fire(Canceled("the task was canceled"))
-        with suppress(TimeoutError):
-            async with asyncio.timeout(_UNDO_PATIENCE):
-                await fired(core.threads.spawn(clean_up))
+        await _briefly(core.threads.spawn(clean_up))
         raise
     return call.result()
 
@@ -100,7 +105,11 @@ async def run(core: Core, function: Callable[[], T], undo: Callable[[T], object]
 async def run_to_end(core: Core, function: Callable[[], T]) -> T:
     """Runs a call that continues in the background if the task is canceled, such as a release."""
     call = _Background(core, function)
-    await fired(call.done)
+    try:
+        await fired(call.done)
+    except asyncio.CancelledError:
+        await _briefly(call.done)
+        raise
     return call.result()
 
 
