@@ -1,4 +1,4 @@
-import { type ConclaveError, createError, hasReason } from "../errors.js";
+import { type ConclaveError, createError, hasReason, messageOf } from "../errors.js";
 import type { Signal } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
 import type { Failure } from "./failure.js";
@@ -55,6 +55,6 @@ export class Attempts {
 }
 
 function outcomeUnknown(cause: unknown): ConclaveError {
-  const message = "the request may or may not have taken effect; read the state before repeating it";
+  const message = `the request may or may not have taken effect (${messageOf(cause)}); read the state before repeating it`;
   return createError("OUTCOME_UNKNOWN", message, { cause });
 }

@@ -42,6 +42,10 @@ export function toFailure(thrown: unknown, url: string): Failure {
 
   const text = error.rawMessage;
   if (text.startsWith("serialize ")) return new Failure(createError("INVALID_ARGUMENT", `cannot ${text}`));
+  // A port with TLS rejects plain HTTP in this way.
+  if (error.code === Code.FailedPrecondition) {
+    return new Failure(createError("UNAVAILABLE", `${url}: ${text}`), { misconfigured: true });
+  }
   if (/^HTTP (3..|40[0-5]|415)$|^unsupported content type/.test(text)) {
     const message = `${url} is not a Conclave client port (${text}); check the endpoint, and whether it requires https://`;
     return new Failure(createError("UNAVAILABLE", message), { misconfigured: true });

@@ -24,7 +24,8 @@ export class NetworkError extends Error {
   readonly tls: boolean;
 
   constructor(cause: NodeJS.ErrnoException, connected: boolean) {
-    super((cause.message || cause.code || "").trim(), { cause });
+    // OpenSSL surrounds the description with codes and source positions.
+    super(/:SSL routines:[^:]*:([^:]+)/.exec(cause.message)?.[1] ?? (cause.message || cause.code), { cause });
     // With TLS 1.3, a rejected client certificate is reported after the handshake.
     this.tls = connected
       ? /^ERR_SSL_.*ALERT.*(CERTIFICATE|UNKNOWN_CA)/.test(cause.code ?? "")
