@@ -1,7 +1,10 @@
+import threading
+
 import pytest
 
 import conclave
 from conclave import api
+from conclave._call import Caller
 from conftest import leases, until
 
 
@@ -46,3 +49,21 @@ def test_instance_of_a_lapsed_session_is_replaced(client):
         web._lease.ended.fire(conclave.SessionLost("expired in the client, but not yet in the server"))
         until(lambda: owners() not in ([], before))
     assert owners() == []
+
+
+def test_close_removes_a_registration_that_is_in_flight(client, monkeypatch):
+    call, registered = Caller.__call__, threading.Event()
+
+    def lose_response(caller, method, request):
+        response = call(caller, method, request)
+        if method is api.REGISTER_INSTANCE:
+            registered.set()
+            web.lost.wait()
+            raise web.lost.error
+        return response
+
+    with client.register("web", "a:1", ttl=300) as web:
+        monkeypatch.setattr(Caller, "__call__", lose_response)
+        web._lease.ended.fire(conclave.SessionLost("expired"))
+        registered.wait()
+    assert client.instances("web") == []

@@ -13,7 +13,7 @@ from ._discovery import Instance, Status, instance_from, to_status
 from ._grants import Expiring
 from ._lease import Lease
 from ._owned import Block, Loss
-from ._signal import interrupted_by, raise_if_fired, wait_any
+from ._signal import interrupted_by, raise_if_fired, uninterrupted, wait_any
 from ._threads import log
 from .errors import AlreadyExists, Closed, Error, Lost, NotFound
 
@@ -111,7 +111,8 @@ class Registration(Block):
         except BaseException as error:
             if not isinstance(error, AlreadyExists):
                 self._former.append(lease.id)
-            lease.discard()
+            with uninterrupted():  # the request may have taken effect, and close must outlast it
+                lease.close()
             raise
         self._instance = registered["instance"]
         self._former.clear()
