@@ -5,6 +5,7 @@ import { type SecureContext, TLSSocket } from "node:tls";
 import type { UniversalClientRequest, UniversalClientResponse } from "@connectrpc/connect/protocol";
 import { messageOf } from "../errors.js";
 import { onAbort, type Signal } from "../util/abort.js";
+import { Handshakes } from "./handshakes.js";
 
 export const maxMessageBytes = 64 << 20;
 /** Nodes close idle connections after two minutes. Closing them first avoids a race with a new request. */
@@ -40,6 +41,7 @@ export class Connections {
   readonly #agent: http.Agent;
   /** Renewals keep their own connections, so that they need no handshake after a burst of waits. */
   readonly #renewals: http.Agent;
+  readonly #handshakes = new Handshakes();
   readonly #target: http.RequestOptions;
 
   constructor(endpoint: string, secureContext: SecureContext | undefined) {
@@ -55,10 +57,16 @@ export class Connections {
   }
 
   /** Sends a request, and reads the whole response. */
-  post(path: string, headers: http.OutgoingHttpHeaders, body: Uint8Array, signal: Signal): Promise<HttpResponse> {
+  async post(path: string, headers: http.OutgoingHttpHeaders, body: Uint8Array, signal: Signal): Promise<HttpResponse> {
+    const connects =
+      this.#agent instanceof https.Agent && !isRenewal(path) && Object.keys(this.#agent.freeSockets).length === 0;
+    const endTurn = connects ? await this.#handshakes.turn(signal) : undefined;
+    if (signal.aborted) {
+      endTurn?.();
+      throw new NetworkError(new Error(messageOf(signal.reason)), false);
+    }
     return new Promise((resolve, reject) => {
-      signal.throwIfAborted();
-      const outgoing = this.#request(path, headers, reject);
+      const outgoing = this.#request(path, headers, reject, endTurn);
       outgoing.on(
         "close",
         onAbort(signal, () => outgoing.destroy(new Error(messageOf(signal.reason)))),
@@ -114,19 +122,32 @@ export class Connections {
     this.#renewals.destroy();
   }
 
-  #request(path: string, headers: http.OutgoingHttpHeaders, fail: (error: NetworkError) => void): http.ClientRequest {
-    const agent = path.endsWith("/RenewLease") ? this.#renewals : this.#agent;
+  #request(
+    path: string,
+    headers: http.OutgoingHttpHeaders,
+    fail: (error: NetworkError) => void,
+    endTurn?: () => void,
+  ): http.ClientRequest {
+    const agent = isRenewal(path) ? this.#renewals : this.#agent;
     const outgoing = http.request({ ...this.#target, agent, method: "POST", path, headers });
     let connected = false;
     outgoing.on("socket", (socket) => {
       connected = outgoing.reusedSocket;
-      if (connected) return;
+      if (connected) return endTurn?.();
       socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", () => {
         connected = true;
+        endTurn?.();
       });
     });
-    return outgoing.on("error", (error) => fail(new NetworkError(error, connected)));
+    return outgoing.on("error", (error) => {
+      endTurn?.();
+      fail(new NetworkError(error, connected));
+    });
   }
+}
+
+function isRenewal(path: string): boolean {
+  return path.endsWith("/RenewLease");
 }
 
 export function toHeaders(received: http.IncomingHttpHeaders): Headers {
