@@ -60,6 +60,9 @@ func Start(ctx context.Context, s System, program, dir string, layout Layout) (*
 	return c, nil
 }
 
+// System returns the name of its system.
+func (c *Cluster) System() string { return c.system.Name() }
+
 // Dial makes a client that knows all nodes.
 func (c *Cluster) Dial(ctx context.Context) (Client, error) {
 	return c.system.Dial(ctx, c.Endpoints())

@@ -1,0 +1,103 @@
+package workload
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"time"
+)
+
+const contenders = 8
+
+// clients compares the Python and TypeScript clients with the usual locks of their languages.
+func clients() []Workload {
+	const method = "Each of 8 processes holds the lock for 1 ms, and asks again 1 ms later. Latency is the wait for the lock. " +
+		"A handoff is an acquisition by another process than the last holder. "
+	handoffs := extra("handoffs", "handoffs", "/s")
+	in := func(command ...string) func(context.Context, *Bench) error {
+		return func(ctx context.Context, b *Bench) error { return contend(ctx, b, command) }
+	}
+	return []Workload{{
+		Name: "python-lock", Title: "Python: one lock, against redis-py", Counted: "acquisition", Callers: contenders, Nodes: 1,
+		Mode: "peers", Peer: "redis", Goals: []Goal{shown(handoffs), ratioUpTo(P99, 1)},
+		Run:  in("/usr/bin/python3", "-B", "contenders/contender.py"), // Debian's, which has python3-redis
+		Note: method + "redis-py polls every 100 ms, its default.",
+	}, {
+		Name: "typescript-lock", Title: "TypeScript: one lock, against etcd3", Counted: "acquisition", Callers: contenders, Nodes: 1,
+		Mode: "peers", Goals: []Goal{ratioOf(handoffs, 2), ratioUpTo(P99, 1)},
+		Run:  in("node", "contenders/contender.js"),
+		Note: method + "etcd3 fails instead of waiting, so it retries after 10 ms on average.",
+	}}
+}
+
+// contend runs the contenders. They share one pipe, so their lines are in the order of their holds.
+func contend(ctx context.Context, b *Bench, command []string) error {
+	lines, output, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer lines.Close()
+	ctx, stop := context.WithCancel(ctx)
+	exited, started := make(chan error, contenders), 0
+	defer func() {
+		stop()
+		for range started {
+			<-exited
+		}
+	}()
+	for ; started < contenders; started++ {
+		cmd := exec.CommandContext(ctx, command[0], append(command[1:], b.Cluster.System(), b.Cluster.Endpoints()[0])...)
+		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "PYTHONPATH=../clients/python/src"), output, os.Stderr
+		if err := cmd.Start(); err != nil {
+			return errors.Join(err, output.Close())
+		}
+		go func() {
+			err := cmd.Wait()
+			if ctx.Err() == nil {
+				b.Fail(fmt.Errorf("a contender has exited (see README.md for what it needs): %w", err))
+			}
+			exited <- err
+		}()
+	}
+	if err := errors.Join(output.Close(), lines.SetReadDeadline(time.Now().Add(time.Minute+b.Warmup+b.Duration))); err != nil {
+		return err
+	}
+	return countHolds(ctx, b, bufio.NewScanner(lines))
+}
+
+// countHolds starts the window once every contender has held the lock, and reads until its end.
+func countHolds(ctx context.Context, b *Bench, lines *bufio.Scanner) error {
+	lane, seen, holder, last, handoffs := b.Lane(), make(map[int]bool), 0, 0, 0
+	for len(seen) < contenders || !b.Over() {
+		var event string
+		var pid int
+		var waited time.Duration
+		if !lines.Scan() {
+			return errors.Join(errors.New("the contenders have stopped"), lines.Err())
+		}
+		if _, err := fmt.Sscan(lines.Text(), &event, &pid, &waited); err != nil {
+			return err
+		}
+		if event == "leave" {
+			holder = 0
+			continue
+		}
+		if holder != 0 {
+			return fmt.Errorf("processes %d and %d hold the lock", holder, pid)
+		}
+		if lane.Done(waited); pid != last && b.Measuring() {
+			handoffs++
+		}
+		if holder, last = pid, pid; !seen[pid] {
+			if seen[pid] = true; len(seen) == contenders {
+				b.Start(ctx)
+			}
+		}
+	}
+	<-b.Done()
+	b.Extra["handoffs"] = float64(handoffs) / b.Duration.Seconds()
+	return nil
+}
