@@ -8,6 +8,7 @@ SHELL       := bash
 .PHONY: help build packages image run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
 .PHONY: test-hostile test-harness test-packages compat faults-ci faults race race-build
+.PHONY: test-clients test-clients-full
 .PHONY: lint lint-windows check-generated check-breaking console test-console
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
@@ -34,6 +35,10 @@ MODULES := . benchmarks deploy test/compat test/compat/gozero/program
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
 VITE := console/node_modules/.bin/vite
+TSC  := clients/typescript/node_modules/.bin/tsc
+
+# A prefix for commands that need Python and its tools.
+PYTHON = PATH="$$($(CURDIR)/.ci/python):$$PATH"
 
 # Own code, without what is generated or installed.
 GOFILES = $$(find . -name '*.go' -not -path './proto/gen/*' -not -path '*/node_modules/*')
@@ -82,7 +87,7 @@ LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestG
 TESTED  = $(eval TESTED := $(LIST))$(TESTED)
 PRODUCT = $(filter-out ./test/%,$(TESTED))
 HARNESS = $(filter ./test/faults% ./test/fuzz ./test/soak,$(TESTED))
-SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/process ./test/hostile ./test/console,$(TESTED))
+SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/process ./test/hostile ./test/console ./test/conformance,$(TESTED))
 
 # Packages that link a server and have few fast tests are not worth building for `make test`.
 FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./internal/etcdsource ./internal/migrate,$(PRODUCT))
@@ -90,6 +95,9 @@ FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./interna
 # Tests of product packages that have wall-clock bounds, and those that download Debian's etcd.
 TIMED  := TestOverload|TestMuteNode|TestChildEndsWithinItsGrace|TestChildHasItsTime
 DEBIAN := TestSameAsEtcd|TestEtcdctl
+
+# The tests of the clients that run for every commit.
+CLIENTS := TestProduction|TestWire|TestPackages
 
 # CI replaces GOTEST to record timings. `make lint` runs go vet. The result cache is off where
 # tests start the binary, because it does not notice that the binary has changed.
@@ -125,6 +133,15 @@ test-hostile: build
 
 test-console: build $(VITE) ## Test the web console in a browser; needs Node.js and chromium
 	$(TEST) ./test/console
+
+test-clients: build $(BUF) $(TSC) ## Test the Python and TypeScript clients, and all clients' conformance; needs Node.js and micromamba
+	$(PYTHON) CONCLAVE_TEST_BINARY=$(BINARY) clients/python/check
+	cd clients/typescript && npm run --silent generate && CONCLAVE_TEST_BINARY=$(BINARY) npm --silent test
+	$(PYTHON) $(TEST) -run='^($(CLIENTS))$$' ./test/conformance
+
+test-clients-full: build $(TSC) ## Test the clients on an open cluster, together under faults, and their mutants
+	cd clients/typescript && npm run --silent generate
+	$(PYTHON) $(TEST) -skip='^($(CLIENTS))$$' ./test/conformance
 
 test-harness: build ## Test the fault harness, the fuzz runner, the soak and the benchmarks; needs root
 	$(TEST) -p=2 $(HARNESS)
@@ -162,11 +179,13 @@ race: ## Run the tests of the concurrent packages under the race detector
 race-build:
 	CGO_ENABLED=1 go list -race -test -export $(CONCURRENT) >/dev/null
 
-lint: $(BUF) $(VITE) ## Check format, protos, go vet, staticcheck, the console and the rules in internal/lint
+lint: $(BUF) $(VITE) $(TSC) ## Check format, protos, go vet, staticcheck, TypeScript and the rules in internal/lint
 	@unformatted=$$(gofmt -l $(GOFILES)); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 	cd console && npm run --silent generate && npm run --silent lint
+	cd clients/typescript && npm run --silent lint && npx biome lint --error-on-warnings ../../benchmarks/contenders/contender.js
+	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml benchmarks/contenders/contender.py
 	for module in $(MODULES); do go -C "$$module" vet ./...; done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
 	go test -count=1 ./internal/lint
@@ -194,7 +213,7 @@ bench: ## Measure against etcd on this machine; takes long (benchmarks/README.md
 	go -C benchmarks run . $(ARGS)
 
 clean: ## Remove what was built; data directories stay
-	rm -rf bin dist tools/buf/node_modules console/node_modules
+	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules
 
 ci: ## Run what CI runs; needs root on Debian
 	.ci/run
@@ -209,4 +228,8 @@ $(BUF): tools/buf/package-lock.json
 
 $(VITE): console/package-lock.json
 	npm ci --prefix console --ignore-scripts --no-audit --no-fund
+	touch $@
+
+$(TSC): clients/typescript/package-lock.json
+	npm ci --prefix clients/typescript --ignore-scripts --no-audit --no-fund
 	touch $@
