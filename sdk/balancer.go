@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/usable"
 )
 
 // ErrNoInstance means that no instance of a service serves.
@@ -89,20 +90,18 @@ func (b *Balancer) choose(eligible func(*Instance) bool) (Instance, error) {
 		}
 	}
 	var (
-		chosen      *Instance
-		best, total int
+		chosen *Instance
+		best   usable.Rank
+		total  int
 	)
 	for n := range b.instances.all {
 		i := &b.instances.all[n]
-		if !usable(i) || !eligible(i) {
+		rank := usable.RankOf(i.Status, i.Weight)
+		if rank == usable.Never || !eligible(i) {
 			continue
 		}
-		rank := 1
-		if i.Status == InstanceServing {
-			rank++
-		}
 		if !now.Before(b.avoided[i.Address]) {
-			rank += 2
+			rank += usable.Preferred // above all that are avoided
 		}
 		if rank > best {
 			best, total = rank, 0
@@ -119,10 +118,8 @@ func (b *Balancer) choose(eligible func(*Instance) bool) (Instance, error) {
 	return *chosen, nil
 }
 
-// usable reports whether an instance may get new traffic.
-func usable(i *Instance) bool {
-	return i.Weight > 0 && (i.Status == InstanceServing || i.Status == InstanceWarning)
-}
+// isUsable reports whether an instance may get new traffic.
+func isUsable(i *Instance) bool { return usable.RankOf(i.Status, i.Weight) != usable.Never }
 
 // follow keeps the list current. While it cannot, the last list stays in use.
 func (b *Balancer) follow() {

@@ -83,7 +83,7 @@ func conditionsOf(listed *instancePool, changes []InstanceChange) conditions {
 // conditionOf returns the condition of a listed instance.
 func conditionOf(i *Instance) condition {
 	switch {
-	case usable(i):
+	case isUsable(i):
 		return conditionUsable
 	case i.Status == InstanceDown:
 		return conditionFailed

@@ -60,7 +60,7 @@ func (p *instancePool) count(n, sign int) {
 		delete(p.addresses, i.Address)
 	}
 	switch {
-	case !usable(i):
+	case !isUsable(i):
 	case i.Status == InstanceServing:
 		p.serving.add(n, int64(sign*i.Weight))
 	default:

@@ -40,7 +40,7 @@ func TestInstancesFollowChanges(t *testing.T) {
 				t.Fatalf("the list has %+v, want %+v", i, want)
 			}
 			wantConditions[i.Address] = max(wantConditions[i.Address], conditionOf(i))
-			if usable(i) {
+			if isUsable(i) {
 				wantWeights[i.ID] = i.Weight
 			}
 		}
