@@ -13,6 +13,12 @@ func (c *Cluster) Namespace(ctx context.Context, name string) (Namespace, error)
 	return c.tables.Namespace(ctx, name)
 }
 
+// LocalNamespace returns the namespace with a name if this node knows it. It needs no quorum.
+func (c *Cluster) LocalNamespace(name string) (Namespace, bool) {
+	ns := c.catalog.Namespace(name)
+	return Namespace{Name: ns.GetName(), ID: ns.GetId(), Shard: ns.GetShardId()}, ns != nil
+}
+
 // ListNamespaces lists all namespaces by name, including those being deleted.
 func (c *Cluster) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error) {
 	return c.tables.ListNamespaces(ctx)

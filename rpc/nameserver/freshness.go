@@ -1,0 +1,90 @@
+package nameserver
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/pause"
+)
+
+const (
+	// confirmInterval is the pause between confirmations, and confirmTimeout the limit of one.
+	confirmInterval = 500 * time.Millisecond
+	confirmTimeout  = 2 * time.Second
+	// startupDelay is how long a restarted node replays its log and looks for a leader before it answers
+	// from unconfirmed state.
+	startupDelay = 3 * time.Second
+)
+
+var (
+	errNotLoaded = errors.New("this node has not caught up with the cluster since it started")
+	errTooStale  = errors.New("this node's state is older than --dns-max-stale")
+)
+
+// freshness tracks when a linearizable read last confirmed that this node's replicas are current.
+type freshness struct {
+	cluster  Cluster
+	maxStale time.Duration
+	log      zerolog.Logger
+	started  time.Time
+	// confirmed is when the last successful read began; nil before the first.
+	confirmed atomic.Pointer[time.Time]
+}
+
+func newFreshness(c Cluster, maxStale time.Duration, log zerolog.Logger) *freshness {
+	return &freshness{cluster: c, maxStale: maxStale, log: log, started: time.Now()}
+}
+
+// run confirms the state periodically until ctx is done.
+func (f *freshness) run(ctx context.Context) {
+	for failing := false; ctx.Err() == nil; pause.For(ctx, confirmInterval) {
+		err := f.confirm(ctx)
+		switch {
+		case err != nil && !failing && ctx.Err() == nil:
+			f.log.Warn().Err(err).Msg("cannot confirm that the DNS records are current; retrying")
+		case err == nil && failing:
+			f.log.Info().Msg("the DNS records are current")
+		}
+		failing = err != nil
+	}
+}
+
+func (f *freshness) confirm(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	began := time.Now()
+	if err := f.cluster.ReadShards(ctx, cluster.ReadOptions{}); err != nil {
+		return err
+	}
+	f.confirmed.Store(&began)
+	return nil
+}
+
+// age returns the time since the last confirmation or, if there was none, since the start.
+func (f *freshness) age() (_ time.Duration, confirmed bool) {
+	if at := f.confirmed.Load(); at != nil {
+		return time.Since(*at), true
+	}
+	return time.Since(f.started), false
+}
+
+// check returns an error if the local state must not be served. If complete is false, the node has
+// restarted without a quorum: its records may be served, but it may lack others.
+func (f *freshness) check() (complete bool, err error) {
+	age, confirmed := f.age()
+	switch {
+	case confirmed && f.maxStale > 0 && age > f.maxStale:
+		return false, errTooStale
+	case confirmed:
+		return true, nil
+	case f.maxStale > 0, age < startupDelay, !errors.Is(f.cluster.Healthy(), cluster.ErrNoLeader):
+		// The true age is unknown. With a leader, other nodes have better answers.
+		return false, errNotLoaded
+	}
+	return false, nil
+}
