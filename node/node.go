@@ -64,6 +64,7 @@ type Node struct {
 	limiter *connlimit.Limiter
 	debug   debugPort
 	monitor monitorPort
+	dns     dnsPort
 	buffers *buffers
 	sampler *inspect.Sampler
 	series  *inspect.Series
@@ -121,6 +122,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	var peers []socket
 	defer func() {
 		if err != nil {
+			n.dns.close()
 			n.rights.close()
 			closeAll(clients, peers, n.etcd.sockets, n.debug.sockets, n.monitor.sockets)
 		}
@@ -150,6 +152,9 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	if n.monitor, err = openMonitoring(ctx, opts); err != nil {
 		return clients, err
 	}
+	if err := n.dns.open(ctx, opts, n.buffers.budget); err != nil {
+		return clients, err
+	}
 	settings, err := n.startCluster(ctx, &opts, peers, append(unguarded, n.monitor.bare...))
 	peers = nil // closed by now, or the cluster's
 	if err != nil {
@@ -164,6 +169,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	registry.MustRegister(newEtcdMetrics(n, &opts.Settings), peerMetrics{n.cluster})
 	registry.MustRegister(n.etcd.api.Collectors()...)
 	registry.MustRegister(upkeepMetrics{map[string]*secure.Port{"clients": n.secure, "peers": settings.Secure}, n.cluster.Stats().Backups})
+	n.dns.attach(n, registry)
 	n.api = rpc.New(rpc.Config{
 		Cluster:  n.rights.Guard,
 		Rights:   n.rights.Guard,

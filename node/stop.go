@@ -31,6 +31,7 @@ func (n *Node) Kill() {
 }
 
 func (n *Node) stop(ctx context.Context) error {
+	n.dns.close()
 	n.api.Drain()
 	n.etcd.drain()
 	err := errors.Join(n.shutdown(ctx), n.cluster.Stop(ctx))

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/dnsname"
 )
 
 // Server has the settings of `conclave server`. Start from Default, and call Validate.
@@ -109,6 +111,9 @@ type Server struct {
 	CorruptCheckTime     time.Duration `flag:"corrupt-check-time"`
 	CompactHashCheckTime time.Duration `flag:"compact-hash-check-time"`
 
+	// DNS configures the DNS server for services and elections.
+	DNS DNS `flag:",squash"`
+
 	// TLS is for https URLs.
 	TLS TLS `flag:",squash"`
 	// Auth is for the logins of users.
@@ -170,6 +175,7 @@ func Default() Server {
 		CompactHashCheckTime:    time.Minute,
 
 		Discovery:     Discovery{InsecureTransport: true},
+		DNS:           DNS{Domain: dnsname.DefaultDomain, TTL: time.Second},
 		TLS:           TLS{SelfSignedCertValidity: 1, TLSMinVersion: "TLS1.3"},
 		Auth:          Auth{AuthToken: "simple", AuthTokenTTL: 12 * 60 * 60, BcryptCost: 10},
 		HostWhitelist: "*",

@@ -52,6 +52,7 @@ func Flags(flags *pflag.FlagSet, d Server) {
 	flags.String("auto-compaction-mode", d.AutoCompactionMode, "unit of --auto-compaction-retention: periodic (time) or revision")
 	flags.Duration("corrupt-check-time", 0, "interval between corruption checks, which compare the state of all nodes; 0 disables them")
 	flags.Duration("compact-hash-check-time", d.CompactHashCheckTime, "interval between corruption checks with --feature-gates CompactHashCheck=true")
+	dnsFlags(flags, &d.DNS)
 	tlsFlags(flags, &d.TLS)
 	authFlags(flags, &d.Auth)
 	flags.String("log-level", d.LogLevel, "log level: debug, info, warn, error, panic or fatal")
@@ -119,6 +120,7 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 		return settings, err
 	}
 	g.checkAdvertised(&settings)
+	g.warnOfDNS(&settings.DNS)
 	settings.Notes, settings.Warnings = g.notes, g.warnings
 	return settings, nil
 }

@@ -31,6 +31,7 @@ var flagGroups = []struct{ title, flags string }{
 		peer-skip-client-san-verification peer-crl-file peer-cert-allowed-cn peer-cert-allowed-hostname peer-auto-tls`},
 	{"TLS versions and cipher suites", "tls-min-version tls-max-version cipher-suites self-signed-cert-validity"},
 	{"Authentication", "auth-token auth-token-ttl bcrypt-cost audit-log"},
+	{"DNS for services", "listen-dns-urls dns-domain dns-user dns-ttl dns-max-stale"},
 	{"Logging", "log-level log-format log-outputs enable-log-rotation log-rotation-config-json"},
 	{"etcd API", `etcd-namespace max-txn-ops max-request-bytes max-concurrent-streams watch-progress-notify-interval
 		grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout enable-grpc-gateway feature-gates`},

@@ -25,7 +25,7 @@ func (s *Server) Validate() error {
 		return fmt.Errorf("--name %q: must be 1 to 255 letters, digits, dots, dashes or underscores, starting with a letter or digit", s.Name)
 	}
 	s.fill()
-	for _, check := range []func() error{s.checkURLs, s.checkTLS, s.checkDebugURL, s.checkCluster, s.checkNumbers, s.checkWords, s.checkAuth} {
+	for _, check := range []func() error{s.checkURLs, s.checkTLS, s.checkDebugURL, s.checkCluster, s.checkNumbers, s.checkWords, s.checkAuth, s.DNS.check} {
 		if err := check(); err != nil {
 			return err
 		}

@@ -21,6 +21,8 @@ type Budget struct {
 	Calls, Streams, Pipelined, Waits int64
 	// WatchBuffer limits the undelivered events of a watch. Beyond it, the watch reads from disk.
 	WatchBuffer int64
+	// DNSCache limits the services that the DNS server caches, if it is enabled.
+	DNSCache int64
 	// Range limits the response to an etcd range, which has no pages of its own. It is 0 without a limit.
 	Range int64
 	// State limits the records that must stay in memory, in all shards. It is 0 without a limit.
@@ -41,6 +43,7 @@ func Divide(limit Limit) Budget {
 	b := Budget{
 		Limit: limit, LogBuffer: 8 * mib, Unapplied: 128 * mib, Queue: 64 * mib, Requests: 256 * mib,
 		Calls: 32 << 10, Streams: 50_000, Pipelined: 256 << 10, Waits: 256 << 10, WatchBuffer: 16 * mib, GCHeadroom: 48 * mib,
+		DNSCache: 32 * mib,
 	}
 	if limit.Bytes == 0 {
 		return b
@@ -58,6 +61,7 @@ func Divide(limit Limit) Budget {
 	b.Waits = share(64*kib, 0, b.Waits)
 	b.Pipelined = share(8*kib, 0, b.Pipelined)
 	b.WatchBuffer = share(128, 0, b.WatchBuffer)
+	b.DNSCache = share(32, 0, b.DNSCache)
 	b.Range = total / 5
 	b.GCHeadroom = share(4, 0, 256*mib)
 
