@@ -168,9 +168,9 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "cmd/conclave/internal/etcddata", "internal/etcdauth", "node/internal/discovery", "benchmarks/...", "test/faults/..."},
+		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "cmd/conclave/internal/etcddata", "internal/etcdauth", "node/internal/discovery", "sdk/grpcresolver", "benchmarks/...", "test/faults/..."},
 		not:    grpc,
-		why:    "grpc-go and etcd's messages are there for the etcd surface alone, and for the packages that read and write the data of an etcd",
+		why:    "grpc-go and etcd's messages are there for the etcd surface, for the gRPC resolver, and for the packages that read and write the data of an etcd",
 	},
 	{
 		in:     everywhere,
