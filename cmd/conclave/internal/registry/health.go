@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -22,36 +24,57 @@ const drainTimeout = 3 * time.Second
 
 // trafficFlags decide when a registered instance gets traffic.
 type trafficFlags struct {
-	check        string
-	every, drain time.Duration
+	check, command string
+	every, drain   time.Duration
 }
 
 func (f *trafficFlags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.check, "check", "", `health check: "tcp" to connect to ADDRESS, or an http or https URL`)
+	set.StringVar(&f.command, "check-command", "", "health check: a shell command that exits with 0 while the instance is healthy")
 	set.DurationVar(&f.every, "check-every", time.Second, "interval and timeout of the health check")
 	set.DurationVar(&f.drain, "drain", time.Second, "time to drain the instance before forwarding a stop signal")
 }
 
-// read validates the flags and returns the health check, if there is one.
-func (f *trafficFlags) read(cmd *cobra.Command, address string) (conclave.Check, error) {
+// read validates the flags and returns the health checks. The caller must call stop, which ends a
+// check command that is still running.
+func (f *trafficFlags) read(cmd *cobra.Command, instance conclave.Instance) (checks []conclave.Check, stop func(), err error) {
 	if err := cli.CheckNotNegative(cmd, "drain"); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	switch u, err := url.Parse(f.check); {
-	case f.check == "" && (cmd.Flags().Changed("check") || cmd.Flags().Changed("check-every")):
-		return nil, cli.UsageErrorf(`--check is missing or empty: set it to "tcp" or a URL`)
-	case f.check == "":
-		return nil, nil
+	given := cmd.Flags().Changed
+	switch {
+	case given("check-command") && strings.TrimSpace(f.command) == "":
+		return nil, nil, cli.UsageErrorf("--check-command is empty: set it to a shell command")
+	case f.check == "" && (given("check") || given("check-every") && f.command == ""):
+		return nil, nil, cli.UsageErrorf(`--check is missing or empty: set it to "tcp" or a URL, or use --check-command`)
 	case f.every <= 0:
-		return nil, cli.UsageErrorf("--check-every %s: must be more than 0", f.every)
+		return nil, nil, cli.UsageErrorf("--check-every %s: must be more than 0", f.every)
+	}
+	if f.check != "" {
+		check, err := f.networkCheck(instance.Address)
+		if err != nil {
+			return nil, nil, err
+		}
+		checks = append(checks, check)
+	}
+	if f.command == "" {
+		return checks, func() {}, nil
+	}
+	probe := runner.NewProbe(f.command, instanceEnv(instance))
+	return append(checks, probe.Run), probe.Close, nil
+}
+
+// networkCheck returns the check of --check.
+func (f *trafficFlags) networkCheck(address string) (conclave.Check, error) {
+	switch u, err := url.Parse(f.check); {
 	case f.check == "tcp":
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			return nil, cli.UsageErrorf("--check tcp: ADDRESS must be HOST:PORT, not %q", address)
 		}
 		return conclave.CheckTCP(address), nil
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return nil, cli.UsageErrorf(`--check %q: must be "tcp" or a URL such as http://%s/healthz`, f.check, address)
+		return nil, cli.UsageErrorf(`--check %q: must be "tcp" or a URL such as http://%s/healthz; for a command, use --check-command`, f.check, address)
 	}
 	return conclave.CheckHTTP(f.check), nil
 }

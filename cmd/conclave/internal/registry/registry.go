@@ -23,6 +23,7 @@ const serviceExample = `  conclave service register web 10.0.0.7:80 -- ./web --p
   conclave service list
   conclave service list web
   conclave service watch web
+  conclave service dns web
   conclave service drain web 10.0.0.7:80
   conclave service update web 10.0.0.7:80 --status serving`
 
@@ -33,7 +34,7 @@ func Commands(a *cli.App) []*cobra.Command {
 
 func newServiceCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("service", "Register and discover service instances", serviceHelp,
-		newServiceRegisterCommand(a), newServiceListCommand(a), newServiceWatchCommand(a),
+		newServiceRegisterCommand(a), newServiceListCommand(a), newServiceWatchCommand(a), newServiceDNSCommand(a),
 		newServiceUpdateCommand(a), newServiceDrainCommand(a), newServiceDeregisterCommand(a))
 	group.Example = serviceExample
 	return group
@@ -66,8 +67,9 @@ command's.
 If the instance is deregistered, or the cluster does not respond within the TTL, the
 command receives SIGTERM, and SIGKILL 5 s later. The exit code is then 4.
 
-With --check, the instance has the status starting until the health check passes, and down
-after two consecutive failures. Without --check, it is serving from the start.
+With --check or --check-command, the instance has the status starting until its health
+checks pass, and down after two consecutive failures of one. Without a check, it is
+serving from the start. A check fails if it takes longer than --check-every.
 
 On SIGTERM, SIGINT or SIGQUIT, the instance drains for --drain before the signal is
 forwarded. A second signal skips that delay. Ctrl-C in a terminal reaches the command
@@ -77,7 +79,8 @@ If another session holds the instance ID, for example that of a process that jus
 this waits up to --wait for that session to expire.`,
 		Example: `  conclave service register web 10.0.0.7:80 --zone eu-1 --meta version=1.2 -- ./web
   conclave service register web 10.0.0.7:80 --check http://10.0.0.7/healthz -- ./web
-  conclave service register db 10.0.0.9:5432 --id db-1 --weight 2 --check tcp`,
+  conclave service register db 10.0.0.9:5432 --id db-1 --weight 2 --check tcp
+  conclave service register db 10.0.0.9:5432 --check-command 'pg_isready -q' -- postgres`,
 		Args:              cli.ArgsWithCommand("SERVICE", "ADDRESS"),
 		ValidArgsFunction: a.Complete(serviceNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -89,14 +92,15 @@ this waits up to --wait for that session to expire.`,
 			if err != nil {
 				return err
 			}
-			check, err := flags.traffic.read(cmd, instance.Address)
+			checks, stop, err := flags.traffic.read(cmd, instance)
 			if err != nil {
 				return err
 			}
-			if check != nil && instance.Status == conclave.InstanceServing {
+			defer stop()
+			if len(checks) > 0 && instance.Status == conclave.InstanceServing {
 				instance.Status = conclave.InstanceStarting
 			}
-			return register(cmd.Context(), a, instance, check, &flags, wait, command)
+			return register(cmd.Context(), a, instance, checks, &flags, wait, command)
 		},
 	}
 	flags.session.Define(cmd)
@@ -128,7 +132,7 @@ func (f *registerFlags) instance(args []string) (conclave.Instance, error) {
 	return instance, err
 }
 
-func register(ctx context.Context, a *cli.App, instance conclave.Instance, check conclave.Check, flags *registerFlags, wait runner.WaitFlags, command []string) error {
+func register(ctx context.Context, a *cli.App, instance conclave.Instance, checks []conclave.Check, flags *registerFlags, wait runner.WaitFlags, command []string) error {
 	if command != nil {
 		if err := runner.CheckCommand(command); err != nil { // before clients see the instance
 			return err
@@ -143,7 +147,7 @@ func register(ctx context.Context, a *cli.App, instance conclave.Instance, check
 	if err != nil {
 		return err
 	}
-	if check != nil {
+	for _, check := range checks {
 		registered.KeepChecked(flags.traffic.every, logFailures(a, check))
 	}
 	if command != nil {
@@ -160,9 +164,14 @@ func register(ctx context.Context, a *cli.App, instance conclave.Instance, check
 		Description: fmt.Sprintf("the registration of %s/%s", instance.Service, instance.ID),
 		Context:     registered.Context(),
 		Release:     registered.Deregister,
-		Env:         []string{"CONCLAVE_SERVICE=" + instance.Service, "CONCLAVE_INSTANCE=" + instance.ID},
+		Env:         instanceEnv(instance),
 		Command:     command,
 	}.Keep(ctx, a)
+}
+
+// instanceEnv returns the environment variables of a registered command and of its check.
+func instanceEnv(instance conclave.Instance) []string {
+	return []string{"CONCLAVE_SERVICE=" + instance.Service, "CONCLAVE_INSTANCE=" + instance.ID}
 }
 
 func newServiceListCommand(a *cli.App) *cobra.Command {

@@ -1,0 +1,104 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// maxProbeOutput is how many bytes of a probe's output appear in its error.
+	maxProbeOutput = 256
+	// probeOutputDelay is how long the background processes of a probe may keep its output open.
+	probeOutputDelay = 100 * time.Millisecond
+)
+
+// probes has the process IDs of the running probes. A Command reaps all other children of this program,
+// and would otherwise take their exit codes.
+var probes = struct {
+	sync.Mutex
+	running map[int]bool
+}{running: make(map[int]bool)}
+
+// Probe is a shell command that runs repeatedly as a health check, possibly beside a Command.
+type Probe struct {
+	line   string
+	env    []string
+	closed context.Context
+	cancel context.CancelFunc
+	// running is held during Run.
+	running sync.Mutex
+}
+
+// NewProbe returns a probe whose environment has env added. The caller must close it.
+func NewProbe(line string, env []string) *Probe {
+	p := &Probe{line: line, env: env}
+	p.closed, p.cancel = context.WithCancel(context.Background())
+	return p
+}
+
+// Run runs the command once, and returns an error unless it exits with 0. If ctx is done first, Run kills
+// the command and, except on Windows, its process group.
+func (p *Probe) Run(ctx context.Context) error {
+	p.running.Lock()
+	defer p.running.Unlock()
+	if err := p.closed.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(p.closed, cancel)()
+
+	var output limitedBuffer
+	cmd := shellCommand(ctx, p.line)
+	cmd.Env = append(os.Environ(), p.env...)
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, probeOutputDelay
+	err := runUnreaped(cmd)
+	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+		return nil
+	}
+	err = cmp.Or(ctx.Err(), err)
+	if text := strings.TrimSpace(string(output)); text != "" {
+		err = fmt.Errorf("%w: %s", err, text)
+	}
+	return fmt.Errorf("--check-command: %w", err)
+}
+
+// Close kills a running command and waits for it. Later calls of Run fail.
+func (p *Probe) Close() {
+	p.cancel()
+	p.running.Lock()
+	defer p.running.Unlock()
+}
+
+// runUnreaped runs a command that is listed in probes from its start.
+func runUnreaped(cmd *exec.Cmd) error {
+	probes.Lock()
+	if err := cmd.Start(); err != nil {
+		probes.Unlock()
+		return err
+	}
+	id := cmd.Process.Pid
+	probes.running[id] = true
+	probes.Unlock()
+	defer func() {
+		probes.Lock()
+		defer probes.Unlock()
+		delete(probes.running, id)
+	}()
+	return cmd.Wait()
+}
+
+// limitedBuffer keeps the first maxProbeOutput bytes that are written to it.
+type limitedBuffer []byte
+
+func (b *limitedBuffer) Write(p []byte) (int, error) {
+	*b = append(*b, p[:min(len(p), maxProbeOutput-len(*b))]...)
+	return len(p), nil
+}
