@@ -13,13 +13,15 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
 // docs/monitoring.md names exactly the metrics that a node exports.
 func TestManualListsAllMetrics(t *testing.T) {
 	t.Parallel()
-	c, ctx := profile.ForTest(t, profile.Config{}), t.Context()
+	withDNS := func(int) []string { return []string{"--listen-dns-urls", "udp://" + launch.Addresses(1)[0]} }
+	c, ctx := profile.ForTest(t, profile.Config{NodeFlags: withDNS}), t.Context()
 	n := c.Nodes[0]
 	first := result(conclave.Dial(ctx, []string{n.URL(profile.ClientPort)}, c.DialOptions(profile.Root())...))(t)
 	defer first.Close()

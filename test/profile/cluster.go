@@ -21,6 +21,8 @@ type Config struct {
 	Binary string
 	// Flags are appended to those of every node, and override them.
 	Flags []string
+	// NodeFlags, if set, returns the first [Node.Flags] of the node with an index.
+	NodeFlags func(node int) []string
 }
 
 // Cluster is the profile on loopback. Its methods are safe for concurrent use.
@@ -86,7 +88,7 @@ func (c *Cluster) start(cfg Config) (err error) {
 	for i := range Nodes {
 		members = append(members, fmt.Sprintf("n%d=%s", i+1, freeURL()))
 	}
-	for _, member := range members {
+	for i, member := range members {
 		name, peerURL, _ := strings.Cut(member, "=")
 		flags, err := c.ServerFlags(name, "127.0.0.1", "localhost")
 		if err != nil {
@@ -98,6 +100,9 @@ func (c *Cluster) start(cfg Config) (err error) {
 			"--listen-client-urls", n.URL(ClientPort), "--listen-etcd-urls", n.URL(EtcdPort),
 			"--listen-peer-urls", peerURL, "--initial-cluster", strings.Join(members, ","),
 		}, flags, cfg.Flags)
+		if cfg.NodeFlags != nil {
+			n.Flags = cfg.NodeFlags(i)
+		}
 		if err := n.Start(); err != nil {
 			return err
 		}
