@@ -120,6 +120,12 @@ func (f *fakeCluster) Healthy() (err error) {
 	return err
 }
 
+func (*fakeCluster) Ready() <-chan struct{} {
+	ready := make(chan struct{})
+	close(ready)
+	return ready
+}
+
 func (f *fakeCluster) Reads(_ uint32, _ logv1.Thing, name string) (ok bool) {
 	f.change(func() { ok = !f.forbidden[name] })
 	return ok

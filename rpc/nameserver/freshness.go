@@ -57,6 +57,11 @@ func (f *freshness) run(ctx context.Context) {
 func (f *freshness) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
+	select {
+	case <-f.cluster.Ready(): // its table of namespaces is loaded, which a read does not ensure
+	case <-ctx.Done():
+		return errNotLoaded
+	}
 	began := time.Now()
 	if err := f.cluster.ReadShards(ctx, cluster.ReadOptions{}); err != nil {
 		return err

@@ -32,6 +32,7 @@ type Cluster interface {
 	Subscribe(ctx context.Context, shard uint64, filter feed.Filter) (*feed.Subscription, error)
 	ReadShards(ctx context.Context, read cluster.ReadOptions) error
 	Healthy() error
+	Ready() <-chan struct{}
 }
 
 // source looks up services and elections, as far as the configured user may read them.
