@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
@@ -79,8 +80,16 @@ func TestDNSWithoutQuorum(t *testing.T) {
 	s, first := c.session("default"), c.Nodes[0]
 	c.register(s, "web", "10.0.0.1:80")
 	c.register(s, "cold", "10.0.0.2:80")
-	c.register(s, "last", "10.0.0.3:80")
-	c.await("last.service", "10.0.0.3")
+	user, err := c.User(t.Context(), profile.Register)
+	must(t, err)
+	// cat runs until its input is closed.
+	cmd := c.command(user, "service", "register", "kept", "10.0.0.4:80", "--ttl", "3s", "--check-command", "true", "--reregister", "--", "cat")
+	input, err := cmd.StdinPipe()
+	must(t, err)
+	kept, err := launch.Start(cmd)
+	must(t, err)
+	t.Cleanup(kept.Kill)
+	c.await("kept.service", "10.0.0.4")
 	c.await("web.service", "10.0.0.1")
 
 	c.loseQuorum()
@@ -102,6 +111,9 @@ func TestDNSWithoutQuorum(t *testing.T) {
 	c.want("missing.service", "SERVFAIL")
 	eventually(t, "Prometheus' targets", "200 10.0.0.1:80", func() string { return c.targets(profile.ClientPort, profile.Root(), "service=web") })
 
+	eventually(t, "the loss of the session", "true", func() string { return fmt.Sprint(strings.Contains(kept.Output(), "registering again")) })
+	lost := len(kept.Output())
+
 	must(t, first.Stop())
 	first.Flags = append(first.Flags, "--dns-max-stale", "2s")
 	must(t, first.Start())
@@ -109,6 +121,16 @@ func TestDNSWithoutQuorum(t *testing.T) {
 	must(t, c.Nodes[1].Start())
 	c.await("web.service", "10.0.0.1", 0, 1)
 	c.await("missing.service", "NXDOMAIN", 0, 1)
+
+	// With --reregister, a program survives an outage that exceeds its TTL.
+	eventually(t, "the new registration", "true", func() string { return fmt.Sprint(strings.Contains(kept.Output()[lost:], "registered again")) })
+	c.await("kept.service", "10.0.0.4", 0)
+	must(t, input.Close())
+	if code, err := kept.Wait(); code != 0 || err != nil {
+		t.Errorf("the program ended with %d, %v:\n%s", code, err, kept.Output())
+	}
+	c.await("kept.service", "NXDOMAIN", 0)
+
 	c.Nodes[1].Kill()
 	c.await("web.service", "SERVFAIL", 0)
 }

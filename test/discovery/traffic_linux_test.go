@@ -39,7 +39,7 @@ func (s setup) instance(ip string, flags ...string) (*http.Server, *launch.Proce
 	user, err := s.User(s.t.Context(), profile.Register)
 	must(s.t, err)
 	process, err := launch.Start(s.command(user, slices.Concat(
-		[]string{"service", "register", "web", address, "--id", ip, "--zone", "eu-1", "--meta", "not-a.label=x", "--ttl", "10m"}, flags)...))
+		[]string{"service", "register", "web", address, "--id", ip, "--zone", "eu-1", "--meta", "not-a.label=x", "--reregister"}, flags)...))
 	must(s.t, err)
 	s.t.Cleanup(process.Kill)
 	return server, process

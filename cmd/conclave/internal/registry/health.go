@@ -100,7 +100,7 @@ func logFailures(a *cli.App, check conclave.Check) conclave.Check {
 // drainBeforeStop holds back the first signal that would stop the command until the instance has
 // drained for the delay, or until a second one arrives. SIGHUP is not held back: many servers
 // reload on it and continue. The caller must call done when the command has ended.
-func drainBeforeStop(a *cli.App, r *conclave.Registration, delay time.Duration) (done func()) {
+func drainBeforeStop(a *cli.App, r *registrant, delay time.Duration) (done func()) {
 	if len(a.Signals()) > 0 {
 		return func() {} // the command is not going to start
 	}
@@ -143,10 +143,10 @@ func drainBeforeStop(a *cli.App, r *conclave.Registration, delay time.Duration) 
 }
 
 // drain marks an instance as draining, and gives its clients time to notice.
-func drain(ctx context.Context, a *cli.App, r *conclave.Registration, delay time.Duration) {
+func drain(ctx context.Context, a *cli.App, r *registrant, delay time.Duration) {
 	limited, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	if err := r.Drain(limited); err == nil {
+	if err := r.drain(limited); err == nil {
 		pause.For(ctx, delay)
 	} else if ctx.Err() == nil {
 		a.Notef("%s; stopping the command without a drain", output.OneLine(cli.Message(err)))

@@ -50,6 +50,8 @@ type registerFlags struct {
 	status   string
 	weight   int
 	metadata []string
+	// reregister keeps the command running when the registration is lost.
+	reregister bool
 }
 
 func newServiceRegisterCommand(a *cli.App) *cobra.Command {
@@ -65,7 +67,9 @@ The command receives CONCLAVE_SERVICE and CONCLAVE_INSTANCE, and the exit code i
 command's.
 
 If the instance is deregistered, or the cluster does not respond within the TTL, the
-command receives SIGTERM, and SIGKILL 5 s later. The exit code is then 4.
+command receives SIGTERM, and SIGKILL 5 s later. The exit code is then 4. With
+--reregister, the command keeps running instead, and the instance is registered again as
+soon as possible.
 
 With --check or --check-command, the instance has the status starting until its health
 checks pass, and down after two consecutive failures of one. Without a check, it is
@@ -112,6 +116,7 @@ this waits up to --wait for that session to expire.`,
 	set.StringVar(&flags.status, "status", "serving", statusNames)
 	cli.CompleteFlag(cmd, "status", strings.Split(statusNames, ", ")...)
 	set.IntVar(&flags.weight, "weight", 1, "relative share of the traffic")
+	set.BoolVar(&flags.reregister, "reregister", false, "if the registration is lost, keep the command running and register again")
 	set.StringArrayVar(&flags.metadata, "meta", nil, "metadata as NAME=VALUE; can be repeated")
 	return cmd
 }
@@ -138,35 +143,35 @@ func register(ctx context.Context, a *cli.App, instance conclave.Instance, check
 			return err
 		}
 	}
-	s, err := flags.session.Open(ctx, a)
-	if err != nil {
+	r := &registrant{app: a, flags: flags, instance: instance, checks: checks}
+	defer r.close(ctx)
+	if err := r.register(ctx, instance.Status, wait); err != nil {
 		return err
 	}
-	defer runner.CloseSession(ctx, a, s)
-	registered, err := registerWhenFree(ctx, a, s, instance, wait)
-	if err != nil {
-		return err
-	}
-	for _, check := range checks {
-		registered.KeepChecked(flags.traffic.every, logFailures(a, check))
-	}
-	if command != nil {
-		defer drainBeforeStop(a, registered, flags.traffic.drain)()
-	} else {
-		view := instanceView(registered.Instance())
-		err := a.PrintOne(view, fmt.Sprintf("registered %s/%s", view.Service, view.ID), instanceHead, instanceRow(registered.Instance())...)
+	if command == nil {
+		view := instanceView(r.registration.Instance())
+		err := a.PrintOne(view, fmt.Sprintf("registered %s/%s", view.Service, view.ID), instanceHead, instanceRow(r.registration.Instance())...)
 		if err != nil {
 			return err
 		}
 	}
-	return runner.Hold{
-		Session:     s,
+	hold := runner.Hold{
+		Session:     r.session,
 		Description: fmt.Sprintf("the registration of %s/%s", instance.Service, instance.ID),
-		Context:     registered.Context(),
-		Release:     registered.Deregister,
+		Context:     r.registration.Context(),
+		Release:     r.registration.Deregister,
 		Env:         instanceEnv(instance),
 		Command:     command,
-	}.Keep(ctx, a)
+	}
+	if flags.reregister {
+		// The hold is never lost, and closing the current session releases it.
+		hold.Context, hold.Release = context.WithoutCancel(ctx), func(context.Context) error { return nil }
+		r.keepRegistered(ctx)
+	}
+	if command != nil {
+		defer drainBeforeStop(a, r, flags.traffic.drain)()
+	}
+	return hold.Keep(ctx, a)
 }
 
 // instanceEnv returns the environment variables of a registered command and of its check.

@@ -1,0 +1,114 @@
+package registry
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
+	"github.com/conclavehq/conclave/internal/pause"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// reregisterPause is the pause after a failed attempt to register again.
+const reregisterPause = time.Second
+
+// registrant owns the session and the registration of an instance.
+type registrant struct {
+	app      *cli.App
+	flags    *registerFlags
+	instance conclave.Instance
+	checks   []conclave.Check
+
+	// session and registration belong to the goroutine of keepRegistered while that runs.
+	session      *conclave.Session
+	registration *conclave.Registration
+	cancel       context.CancelFunc
+	running      sync.WaitGroup
+}
+
+// register registers the instance with a status, under a new session if the last one has ended.
+func (r *registrant) register(ctx context.Context, status conclave.InstanceStatus, wait runner.WaitFlags) error {
+	if r.session == nil || r.session.Context().Err() != nil {
+		s, err := r.flags.session.Open(ctx, r.app)
+		if err != nil {
+			return err
+		}
+		r.session = s
+	}
+	instance := r.instance
+	instance.Status = status
+	registration, err := registerWhenFree(ctx, r.app, r.session, instance, wait)
+	if err != nil {
+		return err
+	}
+	r.registration = registration
+	for _, check := range r.checks {
+		registration.KeepChecked(r.flags.traffic.every, logFailures(r.app, check))
+	}
+	return nil
+}
+
+// keepRegistered registers the instance again whenever its registration is lost, until stop. It ignores
+// the end of ctx, which a forwarded SIGHUP also causes.
+func (r *registrant) keepRegistered(ctx context.Context) {
+	ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	r.running.Go(func() {
+		for {
+			lost := r.registration.Context()
+			select {
+			case <-ctx.Done():
+				return
+			case <-lost.Done():
+				r.app.Notef("the registration was lost: %s; registering again", output.OneLine(cli.Message(context.Cause(lost))))
+				r.reregister(ctx)
+			}
+			if ctx.Err() != nil {
+				return
+			}
+		}
+	})
+}
+
+// reregister retries until the instance is registered or ctx is done.
+func (r *registrant) reregister(ctx context.Context) {
+	// The last status avoids a gap until the next check. The SDK restores an administrator's drain.
+	status := r.registration.Instance().Status
+	if status == conclave.InstanceDraining {
+		status = r.instance.Status
+	}
+	for reported := ""; ctx.Err() == nil; pause.For(ctx, reregisterPause) {
+		err := r.register(ctx, status, runner.WaitFlags{})
+		if err == nil {
+			r.app.Notef("registered again")
+			return
+		}
+		if message := output.OneLine(cli.Message(err)); message != reported && ctx.Err() == nil {
+			r.app.Notef("%s; retrying", message)
+			reported = message
+		}
+	}
+}
+
+// stop ends keepRegistered, if it runs.
+func (r *registrant) stop() {
+	if r.cancel != nil {
+		r.cancel()
+	}
+	r.running.Wait()
+}
+
+// drain marks the instance as draining. It is not registered again afterwards.
+func (r *registrant) drain(ctx context.Context) error {
+	r.stop()
+	return r.registration.Drain(ctx)
+}
+
+// close closes the session, which removes the instance.
+func (r *registrant) close(ctx context.Context) {
+	if r.stop(); r.session != nil {
+		runner.CloseSession(ctx, r.app, r.session)
+	}
+}
