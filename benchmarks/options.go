@@ -20,7 +20,7 @@ type options struct {
 	sessions, growth bool
 	backup, peers    bool
 	bounds, scaling  bool
-	network          bool
+	network, dns     bool
 	list, render     bool
 	tls, users       bool
 
@@ -50,6 +50,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.scaling, "scaling", false, "only the cost of operations at two sizes: three runs")
 	f.BoolVar(&o.network, "network", false, "only three nodes with a network between them, failover and Kubernetes: three pairs")
 	f.BoolVar(&o.peers, "peers", false, "only the comparison with the installed Redis and PostgreSQL, and with Curator on ZooKeeper")
+	f.BoolVar(&o.dns, "dns", false, "only DNS queries, beside the installed CoreDNS on etcd: three pairs")
 	f.BoolVar(&o.tls, "tls", false, "compare each system with itself over TLS, in put-256 unless -workloads says otherwise; nothing is kept")
 	f.BoolVar(&o.users, "users", false, "the same with users and 1,000 roles instead of TLS")
 	f.BoolVar(&o.list, "list", false, "name the workloads")
@@ -99,7 +100,7 @@ func (o *options) fill(given map[string]bool) {
 		standard("pairs", func() { o.pairs = 3 })
 		standard("count", func() { o.count = 1_000_000 })
 	}
-	if o.bounds || o.scaling || o.network {
+	if o.bounds || o.scaling || o.network || o.dns {
 		standard("pairs", func() { o.pairs = 3 })
 	}
 	if o.network {
@@ -119,7 +120,7 @@ func (o *options) check(rest []string) error {
 	case len(rest) > 0:
 		return fmt.Errorf("unexpected argument %q", rest[0])
 	case o.modes() > 1:
-		return errors.New("give one of -sessions, -growth, -backup, -bounds, -scaling, -network and -peers: each takes long")
+		return errors.New("give one of -sessions, -growth, -backup, -bounds, -scaling, -network, -peers and -dns: each takes long")
 	case o.tls && o.users:
 		return errors.New("give -tls or -users")
 	case o.pairs < 1 || o.clients < 1:
@@ -134,7 +135,7 @@ func (o *options) check(rest []string) error {
 
 // modes counts the flags that choose a mode.
 func (o *options) modes() (n int) {
-	for _, given := range []bool{o.sessions, o.growth, o.backup, o.bounds, o.scaling, o.network, o.peers} {
+	for _, given := range []bool{o.sessions, o.growth, o.backup, o.bounds, o.scaling, o.network, o.peers, o.dns} {
 		if given {
 			n++
 		}
@@ -160,6 +161,8 @@ func (o *options) chosen() ([]workload.Workload, error) {
 		mode = "network"
 	case o.peers:
 		mode = "peers"
+	case o.dns:
+		mode = "dns"
 	}
 	var chosen []workload.Workload
 	for _, w := range workload.All() {

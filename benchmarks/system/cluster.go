@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -86,6 +87,16 @@ func (c *Cluster) Restart(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
 	err := c.start(ctx)
 	return time.Since(began), err
+}
+
+// IsEtcd reports whether the cluster's nodes are etcd.
+func (c *Cluster) IsEtcd() bool { return c.system.Name() == Etcd{}.Name() }
+
+// RestartWith restarts the nodes with further flags.
+func (c *Cluster) RestartWith(ctx context.Context, flags ...string) error {
+	c.layout.Flags = slices.Concat(c.layout.Flags, flags)
+	_, err := c.Restart(ctx)
+	return err
 }
 
 // Reset replaces the cluster with an empty one at the same endpoints.
