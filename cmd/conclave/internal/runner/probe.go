@@ -59,7 +59,10 @@ func (p *Probe) Run(ctx context.Context) error {
 	cmd := shellCommand(ctx, p.line)
 	cmd.Env = append(os.Environ(), p.env...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, probeOutputDelay
-	err := runUnreaped(cmd)
+	wait, err := startProbe(cmd)
+	if err == nil {
+		err = wait()
+	}
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
 		return nil
 	}
@@ -77,22 +80,22 @@ func (p *Probe) Close() {
 	defer p.running.Unlock()
 }
 
-// runUnreaped runs a command that is listed in probes from its start.
-func runUnreaped(cmd *exec.Cmd) error {
+// startProbe starts a command that is listed in probes until wait returns.
+func startProbe(cmd *exec.Cmd) (wait func() error, err error) {
 	probes.Lock()
+	defer probes.Unlock()
 	if err := cmd.Start(); err != nil {
-		probes.Unlock()
-		return err
+		return nil, err
 	}
 	id := cmd.Process.Pid
 	probes.running[id] = true
-	probes.Unlock()
-	defer func() {
+	return func() error {
+		err := cmd.Wait()
 		probes.Lock()
 		defer probes.Unlock()
 		delete(probes.running, id)
-	}()
-	return cmd.Wait()
+		return err
+	}, nil
 }
 
 // limitedBuffer keeps the first maxProbeOutput bytes that are written to it.

@@ -5,9 +5,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -33,20 +33,26 @@ func TestProbeResult(t *testing.T) {
 
 // The reaper of a Command must leave a probe's exit code to the probe.
 func TestProbeBesideReaper(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	var reaping sync.WaitGroup
-	defer reaping.Wait()
+	cmd := shellCommand(t.Context(), "true")
+	wait, err := startProbe(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitExit(t, cmd.Process.Pid)
+	(&processTree{cmd: new(exec.Cmd)}).reap()
+	if err := wait(); err != nil {
+		t.Error(err)
+	}
+}
+
+// awaitExit waits until a process is gone or a zombie.
+func awaitExit(t *testing.T, id int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	reaping.Go(func() {
-		for tree := (&processTree{cmd: new(exec.Cmd)}); ctx.Err() == nil; {
-			tree.reap()
-		}
-	})
-	p := NewProbe("true", nil)
-	defer p.Close()
-	for range 50 {
-		if err := p.Run(ctx); err != nil {
-			t.Fatal(err)
+	for slices.ContainsFunc(processes(), func(p process) bool { return p.id == id && !p.ended }) {
+		if !pause.For(ctx, 5*time.Millisecond) {
+			t.Fatalf("process %d is still running", id)
 		}
 	}
 }
@@ -67,13 +73,5 @@ func TestProbeCloseKillsItsGroup(t *testing.T) {
 	if <-result == nil || p.Run(t.Context()) == nil {
 		t.Error("a closed probe passed")
 	}
-	for alive := true; alive; {
-		if !pause.For(ctx, 5*time.Millisecond) {
-			t.Fatal("the child of the probe is still running")
-		}
-		alive = false
-		for _, process := range processes() {
-			alive = alive || process.id == child && !process.ended
-		}
-	}
+	awaitExit(t, child)
 }

@@ -15,3 +15,10 @@ func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd
 }
+
+// isProbe reports whether a child process is a probe, whose exit code Probe.Run waits for.
+func isProbe(id int) bool {
+	probes.Lock()
+	defer probes.Unlock()
+	return probes.running[id]
+}

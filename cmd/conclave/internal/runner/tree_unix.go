@@ -120,10 +120,8 @@ func (t *processTree) reap() {
 	if t.cmd.Process != nil {
 		command = t.cmd.Process.Pid // Wait reaps it
 	}
-	probes.Lock()
-	defer probes.Unlock()
 	for _, p := range processes() {
-		if p.ended && p.parent == os.Getpid() && p.id != command && !probes.running[p.id] {
+		if p.ended && p.parent == os.Getpid() && p.id != command && !isProbe(p.id) {
 			_, _ = syscall.Wait4(p.id, nil, syscall.WNOHANG, nil)
 		}
 	}
