@@ -11,14 +11,19 @@ import (
 	"github.com/conclavehq/conclave/test/profile"
 )
 
-// targets requests /sd/prometheus from the first node, and returns the status and the targets.
+// targets requests /sd/prometheus from the first node, and returns the status and the targets. A user
+// without a password presents a certificate.
 func (c *cluster) targets(port profile.Port, user profile.User, query string) string {
 	req, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, c.Nodes[0].URL(port)+"/sd/prometheus?"+query, nil)
 	must(c.t, err)
-	if user.Name != "" {
+	config := c.TLS()
+	if user.Password != "" {
 		req.SetBasicAuth(user.Name, user.Password)
+	} else if user.Name != "" {
+		config, err = c.UserTLS(user)
+		must(c.t, err)
 	}
-	client := http.Client{Timeout: launch.Patience, Transport: &http.Transport{TLSClientConfig: c.TLS(), ForceAttemptHTTP2: true}}
+	client := http.Client{Timeout: launch.Patience, Transport: &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true}}
 	defer client.CloseIdleConnections()
 	response, err := client.Do(req)
 	if err != nil {
@@ -61,6 +66,7 @@ func TestPrometheusTargets(t *testing.T) {
 		}
 	}
 	want(web, "service=web", "200 a:1")
+	want(profile.User{Name: "web"}, "", "200 a:1")
 	want(web, "service=web&all=true", "200 a:1 drained:1")
 	want(web, "", "200 a:1")
 	want(web, "service=db", "403")
