@@ -128,7 +128,8 @@ func (p *Profile) ProxyTLS() (*tls.Config, error) {
 	}
 	ca, _ := p.files("ca")
 	pem, err := os.ReadFile(ca)
-	cfg := &tls.Config{Certificates: []tls.Certificate{pair.TLS()}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool()}
+	cfg := secure.Default()
+	cfg.Certificates, cfg.ClientAuth, cfg.ClientCAs = []tls.Certificate{pair.TLS()}, tls.RequireAndVerifyClientCert, x509.NewCertPool()
 	cfg.ClientCAs.AppendCertsFromPEM(pem)
 	return cfg, err
 }
