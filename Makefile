@@ -184,8 +184,10 @@ lint: $(BUF) $(VITE) $(TSC) ## Check format, protos, go vet, staticcheck, TypeSc
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 	cd console && npm run --silent generate && npm run --silent lint
-	cd clients/typescript && npm run --silent lint && npx biome lint --error-on-warnings ../../benchmarks/contenders/contender.js
+	cd clients/typescript && npm run --silent lint
+	cd benchmarks/contenders && ../../$(dir $(TSC))biome lint --error-on-warnings contender.js
 	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml benchmarks/contenders/contender.py
+	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null benchmarks/contenders/contender.py
 	for module in $(MODULES); do go -C "$$module" vet ./...; done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
 	go test -count=1 ./internal/lint

@@ -57,7 +57,9 @@ var installers = map[string]func(*testing.T) installation{
 		})
 	},
 	"git": func(t *testing.T) installation {
-		return installPython(t, func(string, string) string { return "git+file://" + absolute(t, "../..") + "#subdirectory=clients/python" })
+		return installPython(t, func(string, string) string {
+			return "git+file://" + absolute(t, "../..") + "#subdirectory=clients/python"
+		})
 	},
 	"npm": func(t *testing.T) installation {
 		dir, source := t.TempDir(), absolute(t, "../../clients/typescript")
