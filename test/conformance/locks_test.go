@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"connectrpc.com/connect"
+
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/conformance/proxy"
@@ -87,6 +89,23 @@ var lockCases = map[string]func(*rig){
 		r.Freeze(calls[len(calls)-1].Node)
 		r.must(first.Unlock(r.brief()))
 		lock.ok()
+	},
+
+	// Neither rejection says what has become of the first attempt.
+	"WaitEndedByANode": func(r *rig) {
+		var attempts atomic.Int32
+		r.Handle("AcquireMutex", func(c *proxy.Call) {
+			switch attempts.Add(1) {
+			case 1:
+				c.Fetch()
+				c.Reject(connect.CodeUnavailable, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN})
+			case 2:
+				c.Reject(connect.CodeResourceExhausted, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_NO_SPACE})
+			default:
+				c.Pass()
+			}
+		})
+		r.lock(longTTL)
 	},
 
 	"BreakIsPushed": func(r *rig) {
