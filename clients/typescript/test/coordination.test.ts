@@ -85,9 +85,13 @@ test("a session is one holder, and a revoked idle session is replaced", async ()
   await using hold = await session.lock("s");
   await assert.rejects(session.lock("s"), failure("ALREADY_HELD"));
   assert(hold.held);
-  const leaseId = await c.withLock("idle", async () => (await mutex(c, "idle"))?.hold?.leaseId);
-  await c.api(LeaseService).revokeLease({ leaseId });
-  assert.notEqual(await c.withLock("idle", async () => (await mutex(c, "idle"))?.hold?.leaseId), leaseId);
+  // The loss stream races with the next request.
+  for (let round = 0, revoked: bigint | undefined; round < 50; round++) {
+    const leaseId = await c.withLock("idle", async () => (await mutex(c, "idle"))?.hold?.leaseId);
+    assert.notEqual(leaseId, revoked);
+    await c.api(LeaseService).revokeLease({ leaseId });
+    revoked = leaseId;
+  }
 });
 
 test("a blocked event loop loses the lock", async () => {

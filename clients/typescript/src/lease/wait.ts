@@ -55,6 +55,7 @@ export async function inOwnSession<T>(
 ): Promise<T> {
   const { rpc } = leases;
   const ttlMs = checkTtl(ttl);
+  const began = performance.now();
   wait.signal.throwIfAborted();
   for (let reused = leases.reuse(ttlMs); ; reused = undefined) {
     const timeoutMs = Math.min(rpc.timeoutMs, wait.blocks ? Math.max(wait.leftMs, minOpenMs) : Infinity);
@@ -63,7 +64,8 @@ export async function inOwnSession<T>(
       return await take(lease, () => leases.recycle(lease));
     } catch (error) {
       leases.recycle(lease);
-      if (!reused || !hasReason(error, "SESSION_LOST") || !hasReason(error.cause, "LEASE_NOT_FOUND")) throw error;
+      // An earlier revocation is reported by the response or by the loss stream, whichever is first.
+      if (!reused || !hasReason(error, "SESSION_LOST") || performance.now() - began > rpc.attemptTimeoutMs) throw error;
       rpc.log.debug(`idle session ${lease.id} has ended; opening another`);
     }
   }
