@@ -146,8 +146,9 @@ export class Connections {
   }
 }
 
+/** A renewal may need a new token first, and a check of its grants afterwards. */
 function isRenewal(path: string): boolean {
-  return path.endsWith("/RenewLease");
+  return ["/RenewLease", "/Login", "/GetLease"].some((method) => path.endsWith(method));
 }
 
 export function toHeaders(received: http.IncomingHttpHeaders): Headers {
