@@ -200,3 +200,30 @@ func TestWatchOfTheForgotten(t *testing.T) {
 		}
 	}
 }
+
+func TestAllContinuesAfterTheLongestKey(t *testing.T) {
+	c := alone(t)
+	const keys = 1100 // more than a page
+	key := func(i int) string { return fmt.Sprintf("long/%04091d", i) }
+	for i := 0; i < keys; i += 100 {
+		txn := c.Txn()
+		for k := i; k < i+100; k++ {
+			txn.Then(conclave.OpPut(key(k), "x"))
+		}
+		if _, err := txn.Commit(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, limit := range []int64{keys, 1001} {
+		count := 0
+		for kv, err := range c.All(t.Context(), "long/", conclave.WithPrefix(), conclave.WithLimit(limit)) {
+			if err != nil || kv.Key != key(count) {
+				t.Fatalf("key %d has %d bytes: %v", count, len(kv.Key), err)
+			}
+			count++
+		}
+		if int64(count) != limit {
+			t.Errorf("got %d keys, want %d", count, limit)
+		}
+	}
+}

@@ -1,14 +1,33 @@
 package conclave
 
 import (
+	"slices"
 	"unicode/utf8"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// spanAfter returns the rest of a span after last, a key in it.
-func spanAfter(span *conclavev1.Span, last string) *conclavev1.Span {
-	rest := &conclavev1.Span{Key: last + "\x00"}
+// maxKeyBytes is the longest key that a request can name. The etcd API can write longer ones.
+const maxKeyBytes = 4096
+
+// spanAfter returns the rest of a span after a page of its keys. A request cannot name the successor
+// of every key, so the rest may begin with some repeated keys from the end of the page.
+func spanAfter(span *conclavev1.Span, page []KV) (rest *conclavev1.Span, repeated int) {
+	for i, kv := range slices.Backward(page) {
+		switch {
+		case !utf8.ValidString(kv.Key) || len(kv.Key) > maxKeyBytes:
+		case len(kv.Key) == maxKeyBytes:
+			return spanFrom(span, kv.Key), len(page) - i
+		default:
+			return spanFrom(span, kv.Key+"\x00"), len(page) - i - 1
+		}
+	}
+	return span, len(page)
+}
+
+// spanFrom returns the part of a span that begins at a key in it.
+func spanFrom(span *conclavev1.Span, key string) *conclavev1.Span {
+	rest := &conclavev1.Span{Key: key}
 	switch extent := span.GetExtent().(type) {
 	case *conclavev1.Span_Prefix:
 		if end := textPrefixEnd(span.GetKey()); end != "" {
