@@ -25,7 +25,8 @@ func TestBasicAuthWithOutdatedTable(t *testing.T) {
 		{[]*queryv1.User{{Name: "ada", Id: 1, Credentials: 1, PasswordHash: hash}}, true},
 		{[]*queryv1.User{{Name: "ada", Id: 1, Credentials: 2, PasswordHash: hash}}, false},
 	} {
-		if _, refusal := newTable(&queryv1.Rights{Enabled: true, Users: step.users}).who(ctx); (refusal == nil) != step.accepted {
+		_, refusal := newTable(&queryv1.Rights{Enabled: true, Users: step.users}).who(ctx)
+		if (refusal == nil) != step.accepted || refusal != nil && refusal.GetDetail() != "wrong user name or password" {
 			t.Errorf("step %d: %v", i, refusal)
 		}
 	}

@@ -12,6 +12,8 @@ type caller struct {
 	cert *certificate
 	// login, if set, returns whose token or password it is; nil if it is nobody's, or has ended.
 	login func(*table) *user
+	// basic is set if login checks a name and a password.
+	basic bool
 	// node is set for the node itself.
 	node bool
 	// from is the address that the call comes from.
@@ -45,6 +47,9 @@ func (t *table) who(ctx context.Context) (*user, *logv1.Refusal) {
 	case c.login != nil:
 		if u := c.login(t); u != nil {
 			return u, nil
+		}
+		if c.basic {
+			return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_INVALID_TOKEN, Detail: "wrong user name or password"}
 		}
 		return nil, invalidToken()
 	case c.cert != nil:

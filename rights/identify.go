@@ -41,7 +41,7 @@ func (g *Guard) Caller(ctx context.Context, text string, connection *tls.Connect
 	name, password, basic := basicAuth(text)
 	switch {
 	case basic:
-		c.login = g.basicLogin(with(ctx, c), name, password)
+		c.login, c.basic = g.basicLogin(with(ctx, c), name, password), true
 	case g.cfg.JWTs.is(text):
 		c.login = g.recent.shown(text, time.Now(), g.table.Load().GetTokenKey(), g.cfg.JWTs.shown)
 	case text != "":
