@@ -78,7 +78,10 @@ function parseEndpoints(list: string | readonly string[], scheme: string): strin
   const entries = [list].flat().flatMap((entry) => checkString("an endpoint", entry).split(","));
   const urls = entries.map((entry) => entry.trim()).filter((entry) => entry !== "");
   if (urls.length === 0) throw invalid("no endpoints; specify one such as http://127.0.0.1:7400");
-  return [...new Set(urls.map((url) => parseEndpoint(url, scheme)))];
+  const endpoints = [...new Set(urls.map((url) => parseEndpoint(url, scheme)))];
+  const plain = scheme === "https" && endpoints.find((url) => url.startsWith("http://"));
+  if (plain) throw invalid(`the TLS settings require https:// endpoints, not ${plain}`);
+  return endpoints;
 }
 
 function parseEndpoint(text: string, scheme: string): string {

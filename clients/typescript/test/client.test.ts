@@ -44,6 +44,14 @@ test("settings follow the syntax of the CLI", () => {
   assert.throws(() => resolveConfig({ tls: { ca: "ca.pem" } }, {}), invalid(/PEM/));
 });
 
+test("TLS settings reject a plaintext endpoint", () => {
+  const endpoints = "https://a:1,http://b:1";
+  const rejected = invalid(/require https:.* not http:\/\/b:1/);
+  assert.throws(() => resolveConfig({ endpoints, tls: {} }, {}), rejected);
+  assert.throws(() => resolveConfig({ endpoints }, { CONCLAVE_INSECURE_TRANSPORT: "false" }), rejected);
+  assert.deepEqual(resolveConfig({ endpoints: "unix:///s", tls: {} }, {}).endpoints, ["unix:///s"]);
+});
+
 test("a request that stays open does not hold back done_below for long", () => {
   const ids = new RequestIds();
   const open = ids.begin().id;
