@@ -76,7 +76,7 @@ export class Claim {
       await lease.call(method.ackJob, this.#receipt, options);
       return;
     }
-    const request = { ...this.#receipt, reason: truncate(outcome.reason) };
+    const request = { ...this.#receipt, reason: toReason(outcome.reason) };
     if (outcome.type === "returned") {
       const delay = outcome.delayMs === undefined ? undefined : durationFromMs(outcome.delayMs);
       await lease.call(method.nackJob, { ...request, delay, notFailed: true }, options);
@@ -123,8 +123,8 @@ export class Claim {
   }
 }
 
-/** Shortens a reason to the server's limit, at a character boundary. */
-function truncate(reason: string): string {
-  const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(maxReasonBytes));
-  return reason.slice(0, read);
+/** Shortens a reason to the server's limit, and replaces the control characters that the server rejects. */
+function toReason(text: string): string {
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(maxReasonBytes));
+  return text.slice(0, read).replace(/[^\P{Cc}\n\t]/gu, " ");
 }

@@ -2,20 +2,23 @@ import type { Claim } from "./claim.js";
 import type { Fence } from "./tenure.js";
 import { checkMs } from "./util/arguments.js";
 
+/** The longest delay that the server accepts. */
+const maxDelayMs = 366 * 86_400_000;
+
 /**
  * Processes a job. Returning acknowledges it. Throwing fails the attempt, unless the error is a {@link Later}
  * or a {@link Bury}.
  */
 export type JobHandler<T> = (job: Job<T>) => unknown;
 
-/** Thrown by a handler to run its job again after a delay. The attempt does not count. */
+/** Thrown by a handler to run its job again after a delay of at most 366 days. The attempt does not count. */
 export class Later extends Error {
   override readonly name = "Later";
   readonly delayMs: number;
 
   constructor(delayMs: number, message = "postponed by its handler", options?: ErrorOptions) {
     super(message, options);
-    this.delayMs = checkMs("the delay", delayMs, 0, Number.MAX_SAFE_INTEGER);
+    this.delayMs = Math.min(checkMs("the delay", delayMs, 0, Number.MAX_SAFE_INTEGER), maxDelayMs);
   }
 }
 

@@ -156,6 +156,27 @@ test("a handler's result decides the job's outcome", async () => {
   assert.deepEqual(attempts, { succeed: [1], later: [1, 1], bury: [1], fail: [1, 2] });
 });
 
+test("an outcome is recorded despite control characters or an excessive delay", async () => {
+  await using c = node.connect();
+  const cases: [Error, JobState, string][] = [
+    [new Error("\u001b[31mfailed\r\n\tat 1"), JobState.DELAYED, " [31mfailed \n\tat 1"],
+    [new Bury("bad\0\u0085byte"), JobState.DEAD, "bad  byte"],
+    [new Later(1e13, "much later"), JobState.DELAYED, "much later"],
+  ];
+  for (const [index, [error, state, reason]] of cases.entries()) {
+    const queue = c.queue(`reasons/${index}`);
+    const { id } = await queue.enqueue(1, { backoff: { initialMs: 60_000 } });
+    const stop = new AbortController();
+    const handle = () => {
+      stop.abort();
+      throw error;
+    };
+    await queue.work(handle, { signal: stop.signal });
+    const { job } = await c.api(QueueService).getJob({ queue: queue.name, jobId: id });
+    assert.deepEqual([job?.state, job?.history[0]?.reason], [state, reason]);
+  }
+});
+
 test("a duplicate is not enqueued, and closing the client returns a running job", async () => {
   await using c = node.connect();
   const queue = c.queue("closing", { format: "bytes" });
