@@ -8,6 +8,8 @@ import { checkCount, checkName, checkString, invalid, optionalInt64 } from "./ut
 import { bytesOf, type Data, textOf, toValue } from "./values.js";
 
 const { method } = KVService;
+/** The longest key that a request can name. The etcd API can write longer ones. */
+const maxKeyBytes = 4096;
 
 /** Extends a key to many. */
 export interface SpanOptions {
@@ -137,21 +139,29 @@ export async function* pages(rpc: Rpc, key: string, options: RangeOptions): Asyn
   let span = toSpan(key, { prefix: options.end === undefined, end: options.end });
   let revision = optionalInt64("revision", options.revision);
   const end = options.end ?? prefixEnd(key);
-  for (;;) {
-    const limit = BigInt(Math.min(left, pageSize));
+  for (let repeated = 0; ; ) {
+    const limit = BigInt(Math.min(left, pageSize) + repeated);
     const request = { span, revision, limit, keysOnly: options.keysOnly, skipCount: true };
     const page = await rpc.call(method.range, request, callOptions(options));
     revision ||= page.revision;
-    const more = page.more && page.kvs.length < left;
-    // A request can continue only after a key that is valid UTF-8.
-    const kvs = more ? page.kvs.slice(0, page.kvs.findLastIndex((kv) => kv.key !== "") + 1) : page.kvs;
+    const found = page.kvs.slice(repeated);
+    const more = page.more && found.length < left;
+    const kvs = more ? found.slice(0, found.findLastIndex(isAddressable) + 1) : found;
     yield { entries: kvs.map((kv) => new Entry(kv)), revision };
     if (!more) return;
     const last = kvs.at(-1);
-    if (!last) throw invalid("a whole page of keys is not valid UTF-8; raise pageSize");
+    if (!last) throw invalid("a whole page of keys is too long or not valid UTF-8; raise pageSize");
     left -= kvs.length;
-    span = { key: `${last.key}\0`, extent: end ? { case: "end", value: end } : { case: "fromKey", value: true } };
+    // The successor of a key of the maximum length is too long, so that key is read again.
+    repeated = Buffer.byteLength(last.key) === maxKeyBytes ? 1 : 0;
+    const from = repeated ? last.key : `${last.key}\0`;
+    span = { key: from, extent: end ? { case: "end", value: end } : { case: "fromKey", value: true } };
   }
+}
+
+/** Reports whether a request can name a key, and so continue after it. */
+function isAddressable({ key }: KeyValue): boolean {
+  return key !== "" && Buffer.byteLength(key) <= maxKeyBytes;
 }
 
 /** Returns the first key after all keys with a prefix, if there is one. UTF-8 sorts by code point. */

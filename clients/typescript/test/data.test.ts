@@ -39,6 +39,14 @@ test("a range reads all pages at one revision", async () => {
   assert.deepEqual(seen, keys);
 });
 
+test("a range continues after a key of the maximum length", async () => {
+  await using c = node.connect();
+  const keys = [`l/${"a".repeat(4094)}`, "l/b", `l/${"é".repeat(2047)}`, "l/😀"];
+  await c.txn({ success: keys.map((key) => ({ put: key, value: "v" })) });
+  const list = async (limit?: number) => (await c.list("l/", { pageSize: 1, limit })).entries.map(({ key }) => key);
+  assert.deepEqual([await list(), await list(2)], [keys, keys.slice(0, 2)]);
+});
+
 test("a transaction compares, writes and enqueues atomically", async () => {
   await using c = node.connect();
   const outbox = c.queue<number>("outbox");
