@@ -48,6 +48,9 @@ export class Hold extends Tenure {
 /** The holds of the enclosing `withLock` blocks. */
 const enclosing = new AsyncLocalStorage<{ rpc: Rpc; hold: Hold }[]>();
 
+/** How many kept holds a request can list. */
+const maxKept = 64;
+
 /** Identifies a request to CancelLocks. */
 let lastAsk = 0n;
 
@@ -65,7 +68,7 @@ export async function takeLock(
   done?: () => void,
 ): Promise<Hold> {
   const inherited = enclosing.getStore()?.flatMap(({ rpc, hold }) => (rpc === lease.rpc ? [hold] : []));
-  const kept = (options.keeps ?? inherited ?? []).filter((hold) => hold.held);
+  const kept = (options.keeps ?? inherited ?? []).filter((hold) => hold.held).slice(-maxKept);
   const leaseId = lease.id;
   const request = {
     leaseId,

@@ -33,6 +33,14 @@ test("concurrent blocks exclude each other, and reuse their sessions", async () 
   assert(leases.size <= 3, `${leases.size} sessions`);
 });
 
+test("blocks nest deeper than a request can list", async () => {
+  await using c = node.connect();
+  await using session = await c.session();
+  const nest = async (depth: number): Promise<number> =>
+    depth === 66 ? depth : session.withLock(`nested/${depth}`, () => nest(depth + 1));
+  assert.equal(await nest(0), 66);
+});
+
 test("a lock is released after an error and by await using", async () => {
   await using c = node.connect();
   const error = new Error("failed");
