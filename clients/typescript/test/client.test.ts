@@ -78,7 +78,7 @@ test("invalid arguments are rejected with an explanation", async () => {
   await assert.rejects(c.queue("q").enqueue(1, { priority: 0.5 }), invalid());
   await assert.rejects(c.put("k", "x".repeat(5 << 20)), failure("TOO_LARGE"));
   await using lost = node.connect({ namespace: "missing" });
-  await assert.rejects(lost.get("k"), failure("NAMESPACE_NOT_FOUND"));
+  await assert.rejects(lost.get("k"), failure("NAMESPACE_NOT_FOUND", undefined, /or the user has no permission/));
   await assert.rejects(
     lost.queue("q").work(() => {}),
     failure("NAMESPACE_NOT_FOUND"),

@@ -47,6 +47,16 @@ test("a range continues after a key of the maximum length", async () => {
   assert.deepEqual([await list(), await list(2)], [keys, keys.slice(0, 2)]);
 });
 
+test("a compacted watch gives its advice once", async () => {
+  await using admin = node.connect();
+  await admin.api(NamespaceService).createNamespace({ name: "advice" });
+  await using c = node.connect({ namespace: "advice" });
+  const fromRevision = await c.put("k", "1");
+  await c.api(KVService).compact({ revision: await c.put("k", "2") });
+  const once = /^[^;]*; read the current state[^;]*$/;
+  await assert.rejects(c.watch("k", { fromRevision }).next(), failure("COMPACTED", undefined, once));
+});
+
 test("a transaction compares, writes and enqueues atomically", async () => {
   await using c = node.connect();
   const outbox = c.queue<number>("outbox");

@@ -27,7 +27,6 @@ export class Failure {
 const advice: Partial<Record<Reason, string>> = {
   UNAUTHENTICATED: "check the user and password (CONCLAVE_USER, CONCLAVE_PASSWORD) or the client certificate",
   GUARD_FAILED: "stop the guarded work",
-  COMPACTED: "read the current state, and continue from its revision",
 };
 
 /** Classifies what an attempt at `url` has thrown. */

@@ -203,7 +203,7 @@ export class Rpc {
     const { namespaces } = await this.call(NamespaceService.method.listNamespaces, { name }, { signal, timeoutMs });
     const found = namespaces.find((namespace) => namespace.name === name);
     if (!found) {
-      const message = `namespace "${name}" does not exist; check CONCLAVE_NAMESPACE, or run: conclave namespace create ${name}`;
+      const message = `namespace "${name}" does not exist, or the user has no permission in it; check CONCLAVE_NAMESPACE and the user's roles, or run: conclave namespace create ${name}`;
       throw createError("NAMESPACE_NOT_FOUND", message);
     }
     this.#namespace ??= `${name}@${found.id}`;
