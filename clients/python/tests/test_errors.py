@@ -24,6 +24,13 @@ def test_settings_from_the_environment(monkeypatch, endpoints, expected):
     assert repr(conclave.Client()) == f"<Client {expected}, namespace 'billing'>"
 
 
+def test_environment_requires_tls_without_files(monkeypatch):
+    monkeypatch.setenv("CONCLAVE_INSECURE_TRANSPORT", "false")
+    assert "https://a:1" in repr(conclave.Client("a:1"))
+    with pytest.raises(conclave.InvalidArgument, match="require https://"):
+        conclave.Client("http://a:1")
+
+
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [

@@ -69,6 +69,8 @@ def configure(
     cacert, cert, key = map(_setting, files, ("CACERT", "CERT", "KEY"))
     if tls is None and (cacert or cert or key):
         tls = _load_tls(cacert, cert, key)
+    if tls is None and _setting(None, "INSECURE_TRANSPORT").lower() in ("false", "f", "0"):
+        tls = ssl.create_default_context()
 
     if endpoints is None:
         endpoints = _setting(None, "ENDPOINTS") or "127.0.0.1:7400"
