@@ -69,6 +69,17 @@ def test_stuck_handler_does_not_block_the_shutdown(client, monkeypatch):
     assert queue.stats().ready == 1
 
 
+def test_closing_the_client_costs_a_job_no_attempt(client, settings, background):
+    job_id, jobs = client.queue("q").enqueue("running", max_attempts=1), []
+    with conclave.Client(**settings) as other:
+        worker = background(other.queue("q").work, lambda job: (jobs.append(job), job.lost.wait()))
+        until(lambda: jobs)
+    assert isinstance(worker.exception(), conclave.Closed)
+    assert isinstance(jobs[0].lost.error, conclave.Closed)
+    info = job_info(client, job_id)
+    assert (info["state"], info.get("attempt", 0)) == ("JOB_STATE_READY", 0)
+
+
 def test_schedule(client):
     schedule = client.schedule("nightly")
     schedule.create("0 3 1 1 *", queue="q", body="all")

@@ -7,6 +7,7 @@ import weakref
 from typing import TYPE_CHECKING
 
 from . import api
+from ._clock import now
 from ._config import Config
 from ._ids import RequestIDs
 from ._login import Login
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from ._lease import Lease
 
 _CLOSE_TIMEOUT = 3.0
+_CLEANUP_TIMEOUT = 2.0
 
 _cores: weakref.WeakSet["Core"] = weakref.WeakSet()
 
@@ -46,19 +48,30 @@ class Core:
         self.ids = RequestIDs()
         self.wait_ids = RequestIDs()  # separate, because a wait holds back done_below
         self.leases: set[Lease] = set()
+        self._cleanups: set[Signal] = set()
 
     def signals(self) -> tuple[Signal, ...]:
         """Returns the signals that interrupt a call of the current thread."""
         return (*scope.get(), self.closed)
+
+    def delay_close(self, done: Signal) -> None:
+        """Makes `close` wait briefly for a task that needs its session to clean up after `closing`."""
+        self._cleanups.add(done)
+        done.subscribe(lambda: self._cleanups.discard(done))
 
     def close(self) -> None:
         error = Closed("the client is closed; create a new one")
         if not self.closing.fire(error):
             return
         try:
-            leases = self.leases.copy()
-            for lease in leases:
-                lease.ended.fire(error)
+            try:
+                deadline = now() + _CLEANUP_TIMEOUT
+                for done in self._cleanups.copy():
+                    done.wait(deadline - now())
+            finally:  # also after a KeyboardInterrupt
+                leases = self.leases.copy()
+                for lease in leases:
+                    lease.ended.fire(error)
             for revoked in [self.threads.spawn(lease.close) for lease in leases]:
                 revoked.wait()
         finally:

@@ -80,23 +80,28 @@ class Run:
         self._job = Job(grant, claimed)
         self._doubtful = claimed.get("unconfirmed", False) or now() - sent > claim_for / 3
         self._failure: BaseException | None = None
+        self._settled = Signal()  # the outcome is reported or discarded
+        lease.core.delay_close(self._settled)  # revoking the session would cost the job an attempt
 
     def supervise(self, handler: Callable[[Job], object], stopping: Signal, grace_over: Signal) -> None:
-        grant = self._grant
-        if stopping.fired or (self._doubtful and not self._extend(grace_over)) or not grant.alive():
+        grant, closing = self._grant, self._lease.core.closing
+        stopped = stopping.fired or closing.fired
+        if stopped or (self._doubtful and not self._extend(grace_over)) or not grant.alive():
             self._return("the worker could not start the job")
             return
         finished = self._lease.core.threads.spawn(lambda: self._handle(handler))
-        self._keep_claim(finished, grace_over)
+        self._keep_claim(finished, grace_over, closing)
         if not grant.alive():
+            self._settled.fire()
             log.warning("the outcome of a job is discarded: %s", grant.ended.error)
             wait_any((finished, grace_over))  # the handler still occupies its slot
             finished.wait(STOP_PATIENCE)
         elif finished.fired:
             self._report(stopping)
         else:
-            self._job.lost._signal.fire(Canceled("the worker is stopping, and the grace period is over"))
-            if not finished.wait(STOP_PATIENCE):
+            why = closing.error or Canceled("the worker is stopping, and the grace period is over")
+            self._job.lost._signal.fire(why)
+            if not wait_any((finished, closing), STOP_PATIENCE):
                 log.warning("the handler of %s ignores job.lost, and is still running", grant.key)
             self._return("the worker was stopped")
 
@@ -170,3 +175,5 @@ class Run:
                 )
         except Error as error:
             log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)
+        finally:
+            self._settled.fire()
