@@ -1,3 +1,7 @@
+import base64
+import json
+import urllib.request
+
 import pytest
 
 import conclave
@@ -28,6 +32,24 @@ def test_range_pages_read_one_revision(client, prefix):
     first = next(found)
     client.delete(keys[-1])
     assert [kv.key for kv in (first, *found)] == keys
+
+
+def test_range_continues_after_a_key_of_the_maximum_length(client):
+    keys = ["a" * 4096, "b", "é" * 2048, "ü"]
+    client.txn(then=[Put(key, "v") for key in keys])
+    assert [kv.key for kv in client.range("", page_size=1)] == keys
+
+
+@pytest.mark.parametrize("odd", [b"b\xff", b"b" * 5000], ids=["binary", "long"])
+def test_page_ends_with_a_key_that_only_etcd_clients_can_name(node, odd):
+    prefix = f"etcd/{len(odd)}/"
+    keys = [prefix.encode() + key for key in (b"a", odd, b"c", b"d")]
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    for key in keys:
+        body = json.dumps({"key": base64.b64encode(key).decode()}).encode()
+        opener.open(f"{node.url}/v3/kv/put", body).close()
+    with conclave.Client(node.url) as client:
+        assert [kv.key.encode(errors="surrogateescape") for kv in client.range(prefix, page_size=2)] == keys
 
 
 def test_spans(client):

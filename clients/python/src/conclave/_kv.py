@@ -13,6 +13,8 @@ from ._values import Payload, from_value, number, to_duration
 from .errors import InvalidArgument
 
 _PROGRESS_EVERY = 5.0
+_MAX_KEY_BYTES = 4096
+"""The longest key that a request can name. The etcd API can write longer ones."""
 
 
 class Guard(Protocol):
@@ -74,23 +76,34 @@ def pages(caller: Caller, span: api.Span, page_size: int, revision: int) -> Iter
     rest: api.Span = {"fromKey": True} if span.get("prefix") else span
     if span.get("prefix") and (end := _prefix_end(span["key"])):
         rest = {"end": end}
+    repeated = False
     while True:
         request: api.RangeRequest = {
             "span": span,
-            "limit": page_size,
+            "limit": page_size + repeated,
             "revision": revision,
             "skipCount": True,
         }
         response = caller(api.RANGE, request)
-        page = [key_value(kv) for kv in response.get("kvs", [])]
-        yield page
-        if not (page and response.get("more")):
-            return
-        if "keyBytes" in response["kvs"][-1]:
-            raise InvalidArgument(f"cannot continue after the key {page[-1].key!r}, which is not UTF-8")
         revision = revision or number(response, "revision")
+        kvs, more = response.get("kvs", [])[repeated:], response.get("more")
+        while more and kvs and not _is_addressable(kvs[-1]):
+            kvs.pop()
+        if more and not kvs:
+            raise InvalidArgument("a whole page of keys is too long or not valid UTF-8; raise page_size")
+        yield [key_value(kv) for kv in kvs]
+        if not more:
+            return
+        # The successor of a key of the maximum length is too long, so that key is read again.
+        last = kvs[-1]["key"]
+        repeated = len(last.encode()) == _MAX_KEY_BYTES
         span = rest.copy()
-        span["key"] = page[-1].key + "\0"
+        span["key"] = last if repeated else last + "\0"
+
+
+def _is_addressable(kv: api.KeyValue) -> bool:
+    """Reports whether a request can name a key, and so continue after it."""
+    return 0 < len(kv.get("key", "").encode()) <= _MAX_KEY_BYTES
 
 
 def _prefix_end(prefix: str) -> str:
