@@ -103,6 +103,21 @@ def test_watch_starts_when_it_is_called(client, background):
     assert rest.result() == []
 
 
+def test_snapshot_resumes_a_compacted_watch(client):
+    first = client.txn(then=[Put(f"k/{i}", "v") for i in range(3)]).revision
+    client.put("other", "1")
+    latest = client.put("other", "2")
+    client.call(api.COMPACT, {"revision": latest})
+    with pytest.raises(conclave.Compacted):
+        next(client.watch("k/", prefix=True, start_revision=first + 1))
+    assert client.snapshot("none/") == conclave.Snapshot([], latest)
+    state = client.snapshot("k/", page_size=2)
+    assert state == conclave.Snapshot(list(client.range("k/")), latest)
+    client.delete("k/1")
+    with client.watch("k/", prefix=True, start_revision=state.revision + 1) as events:
+        assert next(events) == conclave.Event("delete", "k/1", b"", latest + 1)
+
+
 def test_low_level_streams_restore_a_backup(client, settings):
     client.put("k", "v")
     backup = list(client.stream(api.BACKUP_NAMESPACE, {}))

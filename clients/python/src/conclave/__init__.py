@@ -15,7 +15,7 @@ from ._counter import Counter
 from ._discovery import Instance, Status
 from ._election import Election, Leader, Term
 from ._job import Bury, Job, Later
-from ._kv import Event, KeyValue
+from ._kv import Event, KeyValue, Snapshot
 from ._lock import Hold, Lock
 from ._owned import Loss
 from ._queue import Queue, QueueStats
@@ -104,6 +104,7 @@ __all__ = [
     "ScheduleInfo",
     "Session",
     "SessionLost",
+    "Snapshot",
     "Status",
     "Stop",
     "Stream",

@@ -15,7 +15,7 @@ from ._core import Core
 from ._counter import Counter
 from ._discovery import Instance, Status, to_status
 from ._election import Election
-from ._kv import Event, Guards, KeyValue, key_value, to_guards
+from ._kv import Event, Guards, KeyValue, Snapshot, key_value, to_guards
 from ._lease import DEFAULT_TTL, MIN_TTL
 from ._lock import Lock
 from ._method import ClientStream, Req, Res, ServerStream, Unary
@@ -100,9 +100,14 @@ class Client:
         self, key: str, *, end: str | None = None, revision: int = 0, page_size: int = 1000
     ) -> Iterator[KeyValue]:
         """Yields the keys with the prefix `key`, or those in [key, end), in order and at one revision."""
-        return chain.from_iterable(self._pages(key, end, revision, page_size))
+        return chain.from_iterable(page.entries for page in self._pages(key, end, revision, page_size))
 
-    def _pages(self, key: str, end: str | None, revision: int, page_size: int) -> Iterator[list[KeyValue]]:
+    def snapshot(self, key: str, *, end: str | None = None, page_size: int = 1000) -> Snapshot:
+        """Returns the keys that `range` would yield, and the revision at which they were read."""
+        pages = list(self._pages(key, end, 0, page_size))
+        return Snapshot([kv for page in pages for kv in page.entries], pages[0].revision)
+
+    def _pages(self, key: str, end: str | None, revision: int, page_size: int) -> Iterator[Snapshot]:
         span = to_span(key, end is None, end)
         return _kv.pages(self._caller, span, check_count("page_size", page_size), revision)
 

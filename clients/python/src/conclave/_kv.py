@@ -42,6 +42,15 @@ class KeyValue(Payload):
 
 
 @dataclass(frozen=True, slots=True)
+class Snapshot:
+    """The keys of a range at one revision."""
+
+    entries: list[KeyValue]
+    revision: int
+    """Watch from the next revision to see every later change."""
+
+
+@dataclass(frozen=True, slots=True)
 class Event(Payload):
     """One change of a key. After a delete, the value is empty."""
 
@@ -71,7 +80,7 @@ def to_guards(guard: Guards) -> list[api.Guard]:
     return guards
 
 
-def pages(caller: Caller, span: api.Span, page_size: int, revision: int) -> Iterator[list[KeyValue]]:
+def pages(caller: Caller, span: api.Span, page_size: int, revision: int) -> Iterator[Snapshot]:
     """Reads a span in pages, all at the same revision."""
     rest: api.Span = {"fromKey": True} if span.get("prefix") else span
     if span.get("prefix") and (end := _prefix_end(span["key"])):
@@ -91,7 +100,7 @@ def pages(caller: Caller, span: api.Span, page_size: int, revision: int) -> Iter
             kvs.pop()
         if more and not kvs:
             raise InvalidArgument("a whole page of keys is too long or not valid UTF-8; raise page_size")
-        yield [key_value(kv) for kv in kvs]
+        yield Snapshot([key_value(kv) for kv in kvs], revision)
         if not more:
             return
         # The successor of a key of the maximum length is too long, so that key is read again.

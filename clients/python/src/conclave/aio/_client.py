@@ -82,6 +82,7 @@ class Client(Bridge[_client.Client]):
     get = bridged(_client.Client.get)
     put = bridged(_client.Client.put)
     delete = bridged(_client.Client.delete)
+    snapshot = bridged(_client.Client.snapshot)
     txn = bridged(_client.Client.txn)
     instances = bridged(_client.Client.instances)
 
@@ -91,7 +92,7 @@ class Client(Bridge[_client.Client]):
         """Yields the keys with the prefix `key`, or those in [key, end), in order and at one revision."""
         pages = self._sync._pages(key, end, revision, page_size)
         while page := await run(self._core, lambda: next(pages, None)):
-            for found in page:
+            for found in page.entries:
                 yield found
 
     def watch(self, key: str, *, prefix: bool = False, start_revision: int = 0) -> Stream[Event]:
