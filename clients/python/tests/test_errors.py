@@ -95,6 +95,12 @@ def test_dead_server_has_no_effect():
     assert (type(copy), copy.reason, str(copy)) == (conclave.Unavailable, "UNAVAILABLE", str(raised.value))
 
 
+def test_timeout_of_a_lock_limits_the_opening_of_its_session(monkeypatch):
+    monkeypatch.setattr("conclave._tenure._MIN_OPEN", 0.1)
+    with conclave.Client(free_url(), timeout=3600) as client, pytest.raises(conclave.Unavailable):
+        client.lock("m", timeout=0.2).acquire()
+
+
 def test_silent_server_leaves_only_writes_in_doubt():
     with socket.create_server(("127.0.0.1", 0)) as silent:
         with conclave.Client(f"127.0.0.1:{silent.getsockname()[1]}", timeout=0.2) as client:

@@ -21,6 +21,9 @@ from .errors import Closed, Deadlock, Lost, SessionLost, WaitTimeout
 
 T = TypeVar("T", bound="Tenure")
 
+_MIN_OPEN = 3.0
+"""The minimum time for opening a session, which may include a TLS handshake and a login."""
+
 
 class Ask(Wait[Req, Res]):
     """A request for a single grant."""
@@ -49,12 +52,14 @@ class Source:
     def acquire(
         self, tenure: type[T], ask: Callable[[Lease], Ask[Any, Any]], timeout: float | None, stop: Signal
     ) -> T:
-        began = now()
+        began, opener = now(), self.caller
+        if timeout:
+            opener = Caller(opener.core, min(opener.timeout, max(timeout, _MIN_OPEN)))
         with interrupted_by(stop):
             while True:
                 raise_if_fired(self.caller.core.signals())
                 if isinstance(self.sessions, Pool):
-                    lease, reused = self.sessions.take(self.caller, self.ttl)
+                    lease, reused = self.sessions.take(opener, self.ttl)
                 else:
                     lease, reused = self.sessions, False
                 try:
