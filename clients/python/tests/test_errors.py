@@ -122,7 +122,7 @@ def test_wrong_scheme_and_namespace(node):
         with pytest.raises(conclave.Unavailable, match="use http://"):
             client.get("k")
     with conclave.Client(node.url, namespace="missing") as client:
-        with pytest.raises(conclave.NotFound, match="namespace 'missing'"):
+        with pytest.raises(conclave.NotFound, match=r"namespace 'missing'.* or the user has no permission"):
             client.get("k")
 
 

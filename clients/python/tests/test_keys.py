@@ -108,7 +108,7 @@ def test_snapshot_resumes_a_compacted_watch(client):
     client.put("other", "1")
     latest = client.put("other", "2")
     client.call(api.COMPACT, {"revision": latest})
-    with pytest.raises(conclave.Compacted):
+    with pytest.raises(conclave.Compacted, match=r"^[^;]*; read the current state[^;]*$"):
         next(client.watch("k/", prefix=True, start_revision=first + 1))
     assert client.snapshot("none/") == conclave.Snapshot([], latest)
     state = client.snapshot("k/", page_size=2)

@@ -134,7 +134,10 @@ def _resolve(core: Core, deadline: float) -> str:
     ):
         if found.get("name") == name and found.get("state") == "active":
             return core.addresses.setdefault(name, f"{name}@{found['id']}")
-    message = f"namespace {name!r} does not exist; create it with `conclave namespace create`"
+    message = (
+        f"namespace {name!r} does not exist, or the user has no permission in it; "
+        "check the user's roles, or create it with `conclave namespace create`"
+    )
     raise NotFound(message, "NAMESPACE_NOT_FOUND")
 
 

@@ -22,7 +22,6 @@ _END_OF_STREAM = 2
 _ADVICE = {
     "UNAUTHENTICATED": "; check CONCLAVE_USER and CONCLAVE_PASSWORD, or the client certificate",
     "GUARD_FAILED": "; nothing was written, so stop the guarded work",
-    "COMPACTED": "; read the current state, and continue from its revision",
 }
 
 _connections: weakref.WeakValueDictionary[int, Connection] = weakref.WeakValueDictionary()
