@@ -16,12 +16,18 @@ const (
 	sweepInterval = 250 * time.Millisecond
 	// maxReads limits the services that are being read, and so the memory outside of the cache.
 	maxReads = 4
+	// restPerInstance is about ten times what reading an instance takes. See restAfter.
+	restPerInstance = 100 * time.Microsecond
+	maxRest         = time.Second
 )
 
 var errReadAborted = errors.New("reading the service was aborted")
 
 // cache keeps the records of services until their instances change. Each lookup first takes the pending
 // events of its namespace, so a cached result is never older than the local replica.
+//
+// A large service is the exception, because reading it for each change would occupy all workers. Its
+// last records are served during a rest after each read, and during the next read.
 //
 // A service without instances is not cached. Queries for random names therefore evict nothing, and
 // restoring a namespace, which must be empty and sends no events, invalidates nothing.
@@ -45,15 +51,41 @@ type cachedNamespace struct {
 	entries map[string]*entry
 }
 
-// entry is added before its service is read, so that a change during the read removes it.
+// entry is added before its service is read, so that a change during the read is noticed. It stays until
+// the read ends, so a service has one read at a time.
 type entry struct {
-	// started is set before the read begins. Until then, changes do not affect the entry, so all queries
-	// for a service that changes faster than it can be read share the next read.
+	// started is set before the read begins. Until then, changes do not affect the entry.
 	started bool
+	// changed is when the first later change was noticed, and ended when the read ended.
+	changed, ended time.Time
+	// previous, if set, is served until the read ends.
+	previous *entry
 	// done is closed when service or err is set.
 	done    chan struct{}
 	service *service
 	err     error
+}
+
+// restAfter returns how long a service is not read again. It is 0 unless the service is large.
+func restAfter(svc *service) time.Duration {
+	if svc.instances <= pageSize {
+		return 0
+	}
+	return min(time.Duration(svc.instances)*restPerInstance, maxRest)
+}
+
+func (e *entry) noteChange() {
+	if e.started && e.changed.IsZero() {
+		e.changed = time.Now()
+	}
+}
+
+// outdated reports whether the entry has records that have changed.
+func (e *entry) outdated() bool { return e.service != nil && !e.changed.IsZero() }
+
+// expired reports whether the entry has records that are too old to be served.
+func (e *entry) expired() bool {
+	return e.outdated() && min(time.Since(e.changed), time.Since(e.ended)) >= 2*restAfter(e.service)
 }
 
 func newCache(c Cluster, domain string, limit int, m *metrics) *cache {
@@ -63,42 +95,68 @@ func newCache(c Cluster, domain string, limit int, m *metrics) *cache {
 	}
 }
 
+// step is what a lookup must do with an entry.
+type step int
+
+const (
+	// share waits for the entry's result.
+	share step = iota
+	// read fills the entry.
+	read
+	// retry waits for a read that may have missed a change, and looks up the service again.
+	retry
+)
+
 // get returns a service. Concurrent calls share one read.
 func (c *cache) get(ctx context.Context, ns cluster.Namespace, name string) (*service, error) {
-	e, added, err := c.entry(ctx, ns, name)
+	e, next, err := c.entry(ctx, ns, name)
+	if next == retry {
+		<-e.done
+		e, next, err = c.entry(ctx, ns, name) // any further read began after this call
+	}
 	if err != nil {
 		return nil, err
 	}
-	if added {
+	if next == read {
 		c.fill(ctx, e, ns, name)
 	}
 	<-e.done
 	return e.service, e.err
 }
 
-// entry returns the current entry of a service. If it adds one, the caller must fill it.
-func (c *cache) entry(ctx context.Context, ns cluster.Namespace, name string) (_ *entry, added bool, _ error) {
+// entry returns the current entry of a service, which it may add.
+func (c *cache) entry(ctx context.Context, ns cluster.Namespace, name string) (*entry, step, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
-		return nil, false, cluster.ErrStopped
+		return nil, share, cluster.ErrStopped
 	}
 	cached := c.namespaces[ns.ID]
 	if cached == nil {
 		changes, err := c.cluster.Subscribe(ctx, ns.Shard, feed.Services(ns.ID))
 		if err != nil {
-			return nil, false, err
+			return nil, share, err
 		}
 		cached = &cachedNamespace{changes: changes, entries: make(map[string]*entry)}
 		c.namespaces[ns.ID] = cached
 	}
 	c.invalidateLocked(cached)
-	if e := cached.entries[name]; e != nil {
-		return e, false, nil
+	var previous *entry
+	switch e := cached.entries[name]; {
+	case e == nil, e.expired():
+	case e.outdated() && time.Since(e.ended) >= restAfter(e.service):
+		previous = e
+	case e.previous != nil:
+		return e.previous, share, nil
+	case e.service == nil && !e.changed.IsZero():
+		return e, retry, nil
+	default:
+		return e, share, nil
 	}
-	e := &entry{done: make(chan struct{})}
+	c.removeLocked(cached, name)
+	e := &entry{previous: previous, done: make(chan struct{})}
 	cached.entries[name] = e
-	return e, true, nil
+	return e, read, nil
 }
 
 // fill reads the service of a new entry.
@@ -117,14 +175,14 @@ func (c *cache) fill(ctx context.Context, e *entry, ns cluster.Namespace, name s
 	svc, err = readService(ctx, c.cluster, ns, name, c.domain)
 }
 
-// complete records the result of a read, and keeps it unless the entry was removed meanwhile.
+// complete records the result of a read, and keeps it unless it is empty or the cache is closed.
 func (c *cache) complete(e *entry, namespace uint32, name string, svc *service, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(e.done)
-	e.service, e.err = svc, err
+	e.service, e.err, e.ended, e.previous = svc, err, time.Now(), nil
 	cached := c.namespaces[namespace]
-	if cached == nil || cached.entries[name] != e {
+	if cached == nil {
 		return
 	}
 	if err != nil || svc.instances == 0 {
@@ -149,22 +207,24 @@ func (c *cache) evictLocked(keep *entry) {
 	}
 }
 
-// invalidateLocked removes the services of a namespace that have changed.
+// invalidateLocked marks the services of a namespace that have changed.
 func (c *cache) invalidateLocked(cached *cachedNamespace) {
 	batch, _, err := cached.changes.Poll()
 	if err != nil { // events were dropped, or the state was replaced
-		for name := range cached.entries {
-			c.removeLocked(cached, name)
+		for _, e := range cached.entries {
+			e.noteChange()
 		}
 	}
 	for _, event := range batch.Events {
-		c.removeLocked(cached, event.GetInstance().GetInstance().GetService())
+		if e := cached.entries[event.GetInstance().GetInstance().GetService()]; e != nil {
+			e.noteChange()
+		}
 	}
 }
 
 func (c *cache) removeLocked(cached *cachedNamespace, name string) {
 	e := cached.entries[name]
-	if e == nil || !e.started {
+	if e == nil {
 		return
 	}
 	if e.service != nil {
@@ -173,7 +233,8 @@ func (c *cache) removeLocked(cached *cachedNamespace, name string) {
 	delete(cached.entries, name)
 }
 
-// run releases pending events and unused subscriptions until ctx is done, and then all subscriptions.
+// run releases pending events, expired services and unused subscriptions until ctx is done, and then
+// all subscriptions.
 func (c *cache) run(ctx context.Context) {
 	for pause.For(ctx, sweepInterval) {
 		c.sweep(false)
@@ -187,6 +248,11 @@ func (c *cache) sweep(closing bool) {
 	c.closed = closing
 	for id, cached := range c.namespaces {
 		c.invalidateLocked(cached)
+		for name, e := range cached.entries {
+			if e.expired() {
+				c.removeLocked(cached, name)
+			}
+		}
 		if closing || len(cached.entries) == 0 {
 			cached.changes.Close()
 			delete(c.namespaces, id)

@@ -72,8 +72,8 @@ func TestChangingServiceSharesReads(t *testing.T) {
 		var queries sync.WaitGroup
 		for i := range 50 {
 			f.put(1, web(fmt.Sprint("10.0.0.", i+1)))
-			want := fmt.Sprint("NOERROR, 10.0.0.", i+1)
-			if i >= maxReads {
+			want := "NOERROR, 10.0.0.1"
+			if i > 0 {
 				want = "NOERROR, 10.0.0.50"
 			}
 			queries.Go(func() { f.want(webA, want) })
@@ -81,7 +81,53 @@ func TestChangingServiceSharesReads(t *testing.T) {
 		}
 		close(release)
 		queries.Wait()
-		f.wantReads(maxReads + 1)
+		f.wantReads(2)
+	})
+}
+
+// A large service that keeps changing is read at a limited rate, and only one query waits for it.
+func TestLargeChangingService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pages, rest, pageTime = 4, 4 * pageSize * restPerInstance, time.Millisecond
+		f := running(t, Config{})
+		f.fill("web", pages*pageSize-1)
+		version := 0
+		update := func() {
+			version++
+			f.put(1, &logv1.Instance{Service: "web", Id: "0", Zone: "z", Address: fmt.Sprint("10.0.0.", version)})
+		}
+		want := func(version int) { f.want("z."+webA, fmt.Sprint("NOERROR, 10.0.0.", version)) }
+		f.change(func() { f.afterRead = func(context.Context, *queryv1.Query) { <-time.After(pageTime) } })
+		var queries sync.WaitGroup
+		defer queries.Wait()
+
+		update()
+		for range 2 * maxReads { // during the first read
+			queries.Go(func() { want(1) })
+			synctest.Wait()
+			update()
+		}
+		queries.Wait()
+		want(1)
+		f.wantReads(pages)
+
+		<-time.After(rest)
+		queries.Go(func() { want(version) })
+		synctest.Wait()
+		began := time.Now()
+		if want(1); time.Since(began) > 0 {
+			t.Error("a second query waited for the read")
+		}
+		queries.Wait()
+		want(version)
+		f.wantReads(2 * pages)
+
+		// Records that changed long ago are not served during a read.
+		update()
+		<-time.After(sweepInterval + 2*rest)
+		for range 2 {
+			queries.Go(func() { want(version) })
+		}
 	})
 }
 
