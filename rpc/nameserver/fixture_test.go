@@ -30,6 +30,8 @@ const (
 // fakeCluster has the namespaces default (1) and eu (2), and a real feed. It is also the viewer.
 type fakeCluster struct {
 	feed *feed.Feed
+	// loaded, if set, is the result of Ready.
+	loaded chan struct{}
 
 	mu        sync.Mutex
 	instances map[string][]*logv1.Instance // by key, in order
@@ -37,6 +39,8 @@ type fakeCluster struct {
 	forbidden map[string]bool
 	// leader is the result of Healthy, and quorum that of ReadShards.
 	leader, quorum error
+	// catchUp, if set, is the change that ReadShards waits for.
+	catchUp func()
 	// afterRead is called after each query has read its data.
 	afterRead func(ctx context.Context, q *queryv1.Query)
 	reads     int
@@ -111,7 +115,11 @@ func (f *fakeCluster) Subscribe(_ context.Context, _ uint64, filter feed.Filter)
 }
 
 func (f *fakeCluster) ReadShards(context.Context, cluster.ReadOptions) (err error) {
-	f.change(func() { err = f.quorum })
+	f.change(func() {
+		if err = f.quorum; f.catchUp != nil {
+			f.catchUp()
+		}
+	})
 	return err
 }
 
@@ -120,7 +128,10 @@ func (f *fakeCluster) Healthy() (err error) {
 	return err
 }
 
-func (*fakeCluster) Ready() <-chan struct{} {
+func (f *fakeCluster) Ready() <-chan struct{} {
+	if f.loaded != nil {
+		return f.loaded
+	}
 	ready := make(chan struct{})
 	close(ready)
 	return ready

@@ -82,6 +82,9 @@ func (s *source) leader(ctx context.Context, n name) (*records, error) {
 	if err := s.cluster.Healthy(); err != nil {
 		return nil, err
 	}
+	if _, confirmed := s.freshness.age(); !confirmed {
+		return nil, errNotLoaded
+	}
 	select {
 	case s.electionReads <- struct{}{}:
 		defer func() { <-s.electionReads }()
@@ -90,7 +93,7 @@ func (s *source) leader(ctx context.Context, n name) (*records, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
-	found, err := s.permitted(ctx, logv1.Thing_THING_ELECTION, n, func(ns cluster.Namespace) (*records, error) {
+	readLeader := func(ns cluster.Namespace) (*records, error) {
 		answer, err := query(ctx, s.cluster, ns, cluster.ReadOptions{}, &queryv1.Query{
 			Body: &queryv1.Query_GetElection{GetElection: &queryv1.GetElection{Name: n.resource}},
 		})
@@ -102,14 +105,16 @@ func (s *source) leader(ctx context.Context, n name) (*records, error) {
 			return nil, errNoName
 		}
 		return recordsOf([]*endpoint{newEndpoint(address, s.cfg.Domain, 1, usable.Preferred)}), nil
-	})
-	if errors.Is(err, errNoName) {
-		// The namespace or a permission may be missing only on this node.
-		if err := s.cluster.ReadShards(ctx, cluster.ReadOptions{}); err != nil {
-			return nil, err
-		}
 	}
-	return found, err
+	found, err := s.permitted(ctx, logv1.Thing_THING_ELECTION, n, readLeader)
+	if !errors.Is(err, errNoName) {
+		return found, err
+	}
+	// The namespace or a permission may be missing only on this node.
+	if err := s.cluster.ReadShards(ctx, cluster.ReadOptions{}); err != nil {
+		return nil, err
+	}
+	return s.permitted(ctx, logv1.Thing_THING_ELECTION, n, readLeader)
 }
 
 // permitted returns the result of read if the user may see it. What is forbidden, and nil records,

@@ -226,6 +226,23 @@ func TestStaleness(t *testing.T) {
 	}
 }
 
+// A node that lacks a namespace or a permission must not report an existing election as missing.
+func TestElectionOnLaggingNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const db = "db.election.conclave A"
+		f := detached(t, Config{})
+		f.leaders["db"], f.forbidden["db"], f.loaded = "10.0.0.1", true, make(chan struct{})
+		f.attach()
+		f.want(db, "SERVFAIL")
+
+		close(f.loaded)
+		synctest.Wait()
+		f.want(db, "NXDOMAIN")
+		f.change(func() { f.catchUp = func() { clear(f.forbidden) } })
+		f.want(db, "NOERROR, 10.0.0.1")
+	})
+}
+
 // Reads of elections that wait for a quorum are limited in number and time, and do not delay services.
 func TestBlockedElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
