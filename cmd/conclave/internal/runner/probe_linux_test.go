@@ -57,6 +57,38 @@ func awaitExit(t *testing.T, id int) {
 	}
 }
 
+// Background processes would otherwise accumulate with each check.
+func TestProbeLeavesNoProcesses(t *testing.T) {
+	p := NewProbe("sleep 40 & echo $!; exit 1", nil)
+	defer p.Close()
+	err := p.Run(t.Context())
+	if err == nil {
+		t.Fatal("the probe passed")
+	}
+	child, err := strconv.Atoi(strings.TrimPrefix(err.Error(), "--check-command: exit status 1: "))
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitExit(t, child)
+}
+
+// A Command that has ended must not wait for a slow probe.
+func TestProbeIsNotPartOfCommand(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cmd := shellCommand(ctx, "sleep 40")
+	wait, err := startProbe(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if slices.ContainsFunc(new(processTree).descendants(), func(p process) bool { return p.id == cmd.Process.Pid }) {
+		t.Error("the probe counts as a process of the command")
+	}
+	cancel()
+	if wait() == nil {
+		t.Error("the killed probe passed")
+	}
+}
+
 func TestProbeCloseKillsItsGroup(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

@@ -16,6 +16,11 @@ func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	return cmd
 }
 
+// endGroup kills the background processes of a shellCommand that has exited.
+func endGroup(cmd *exec.Cmd) {
+	_ = cmd.Cancel() // it fails if there are none
+}
+
 // isProbe reports whether a child process is a probe, whose exit code Probe.Run waits for.
 func isProbe(id int) bool {
 	probes.Lock()

@@ -12,3 +12,6 @@ func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd /S /C "` + line + `"`} // cmd has its own quoting rules
 	return cmd
 }
+
+// endGroup does nothing, because the command has no process group.
+func endGroup(*exec.Cmd) {}

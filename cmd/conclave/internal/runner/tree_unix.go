@@ -134,7 +134,8 @@ type process struct {
 	stopped    bool
 }
 
-// descendants returns the running processes that descend from this program, except the others.
+// descendants returns the running processes that descend from this program, except the others and
+// the probes.
 func (t *processTree) descendants() []process {
 	children := map[int][]process{}
 	for _, p := range processes() {
@@ -142,7 +143,7 @@ func (t *processTree) descendants() []process {
 	}
 	var found []process
 	for next := children[os.Getpid()]; len(next) > 0; next = next[1:] {
-		if p := next[0]; !t.others[p.id] {
+		if p := next[0]; !t.others[p.id] && !isProbe(p.id) {
 			next = append(next, children[p.id]...)
 			if !p.ended {
 				found = append(found, p)
