@@ -12,6 +12,8 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/grpclog"
@@ -113,8 +115,18 @@ func (w *watcher) update(instances []conclave.Instance) {
 }
 
 func rank(i conclave.Instance) usable.Rank {
-	if _, _, err := net.SplitHostPort(i.Address); err != nil {
+	if !isTCP(i.Address) {
 		return usable.Never
 	}
 	return usable.RankOf(i.Status, i.Weight)
+}
+
+// isTCP reports whether an address is HOST:PORT. gRPC would dial unix:NAME as a socket on the caller's host.
+func isTCP(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || strings.EqualFold(host, "unix") {
+		return false
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	return err == nil && number != 0
 }
