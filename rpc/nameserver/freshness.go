@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// confirmInterval is the pause between confirmations, and confirmTimeout the limit of one.
+	// confirmInterval is the time from the start of a confirmation to the next, and confirmTimeout the
+	// limit of one.
 	confirmInterval = 500 * time.Millisecond
 	confirmTimeout  = 2 * time.Second
 	// startupDelay is how long a restarted node replays its log and looks for a leader before it answers
@@ -42,7 +43,8 @@ func newFreshness(c Cluster, maxStale time.Duration, log zerolog.Logger) *freshn
 
 // run confirms the state periodically until ctx is done.
 func (f *freshness) run(ctx context.Context) {
-	for failing := false; ctx.Err() == nil; pause.For(ctx, confirmInterval) {
+	for failing := false; ctx.Err() == nil; {
+		next := time.Now().Add(confirmInterval)
 		err := f.confirm(ctx)
 		switch {
 		case err != nil && !failing && ctx.Err() == nil:
@@ -51,6 +53,7 @@ func (f *freshness) run(ctx context.Context) {
 			f.log.Info().Msg("the DNS records are current")
 		}
 		failing = err != nil
+		pause.For(ctx, time.Until(next))
 	}
 }
 

@@ -226,6 +226,21 @@ func TestStaleness(t *testing.T) {
 	}
 }
 
+// A node answers as soon as it is ready, also just after an attempt to confirm its state has timed out.
+func TestAnswersOnceReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := detached(t, Config{})
+		f.put(1, web("10.0.0.1"))
+		f.loaded = make(chan struct{})
+		f.attach()
+		<-time.After(confirmTimeout + time.Millisecond)
+		f.want(webA, "SERVFAIL")
+		close(f.loaded)
+		synctest.Wait()
+		f.want(webA, "NOERROR, 10.0.0.1")
+	})
+}
+
 // A node that lacks a namespace or a permission must not report an existing election as missing.
 func TestElectionOnLaggingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
