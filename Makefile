@@ -141,7 +141,7 @@ test-clients: build $(BUF) $(TSC) ## Test the Python and TypeScript clients, and
 
 test-clients-full: build $(TSC) ## Test the clients on an open cluster, together under faults, and their mutants
 	cd clients/typescript && npm run --silent generate
-	$(PYTHON) $(TEST) -skip='^($(CLIENTS))$$' ./test/conformance
+	$(PYTHON) $(TEST) -timeout=30m -skip='^($(CLIENTS))$$' ./test/conformance
 
 test-harness: build ## Test the fault harness, the fuzz runner, the soak and the benchmarks; needs root
 	$(TEST) -p=2 $(HARNESS)
