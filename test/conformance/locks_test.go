@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -198,19 +199,40 @@ var lockCases = map[string]func(*rig){
 		r.relock(session)
 	},
 
-	// A cancellation that is still in transit would release the hold of a new request.
+	// A cancellation that is still in transit would remove a new request.
 	"LateCancel": func(r *rig) {
 		first, session := r.take("m"), r.session(longTTL)
 		lock := r.start("lock", fields{"name": "m", "session": session})
 		r.waiters("m", 1)
+		// The delay outlasts a canceled call. It ends soon after a new request, which must not have been sent yet.
+		sequence := func(c *proxy.Call) uint64 {
+			return c.Request.(*conclavev1.AcquireMutexRequest).GetRequestId().GetSequence()
+		}
+		canceled := sequence(r.Calls("AcquireMutex")[0])
+		isNew := func(c *proxy.Call) bool { return sequence(c) != canceled }
 		r.Handle("CancelAcquire", func(c *proxy.Call) {
-			r.elapse(time.Second)
+			for end := time.Now().Add(2 * time.Second); time.Now().Before(end) && !slices.ContainsFunc(r.Calls("AcquireMutex"), isNew); {
+				r.elapse(20 * time.Millisecond)
+			}
+			r.elapse(200 * time.Millisecond)
 			c.Reply(c.Fetch())
 		})
+		rival, taken := r.rival(), make(chan struct{})
+		go func() { // the new request must wait too, because a cancellation spares a hold that did not
+			if _, err := rival.Mutex("m").Lock(r.ctx); err == nil {
+				close(taken)
+			}
+		}()
+		r.waiters("m", 2)
 		lock.cancel()
 		lock.fails("CANCELED")
 		r.must(first.Unlock(r.brief()))
-		r.relock(session)
+		again := r.start("lock", fields{"name": "m", "session": session})
+		r.await("the rival's hold", taken)
+		r.waiters("m", 1)
+		r.elapse(time.Second)
+		r.must(rival.Close(r.brief()))
+		again.ok()
 	},
 
 	"ReleaseIsRetried": func(r *rig) {

@@ -86,6 +86,7 @@ var sessionCases = map[string]func(*rig){
 
 	"StalledProcess": func(r *rig) {
 		hold := r.lock(ttl)
+		r.streaming("WatchLease")
 		check := r.start("stall", fields{"of": hold})
 		r.until("the driver to stop", func() bool {
 			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", r.driver.cmd.Process.Pid))

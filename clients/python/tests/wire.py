@@ -4,6 +4,7 @@ import json
 import signal
 import sys
 import threading
+import time
 
 import conclave
 
@@ -22,6 +23,7 @@ def stall(hold):
     """Stops the process, and checks the hold before any other thread has run again."""
     interval = sys.getswitchinterval()
     sys.setswitchinterval(1)
+    time.sleep(0.1)  # a thread that already waits for the GIL would take it right after the stall
     signal.pthread_kill(threading.get_ident(), signal.SIGSTOP)
     held = hold.held
     sys.setswitchinterval(interval)
