@@ -3,8 +3,8 @@ import { writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const workMs = 1;
-// etcd3 fails instead of waiting.
-const retryMs = Number(process.env.RETRY_MS ?? 10);
+// etcd3 fails instead of waiting. Of 1, 3, 10, 30, 100 and 300 ms, this pause gives it the most handoffs.
+const retryMs = 30;
 
 async function connect(system, endpoint) {
   if (system === "conclave") {

@@ -15,7 +15,7 @@ const contenders = 8
 // clients compares the Python and TypeScript clients with the usual locks of their languages.
 func clients() []Workload {
 	const method = "Each of 8 processes holds the lock for 1 ms, and asks again 1 ms later. Latency is the wait for the lock. " +
-		"A handoff is an acquisition by another process than the last holder. "
+		"A handoff is an acquisition by another process than the last holder. The client's CPU time excludes these processes. "
 	handoffs := extra("handoffs", "handoffs", "/s")
 	in := func(command ...string) func(context.Context, *Bench) error {
 		return func(ctx context.Context, b *Bench) error { return contend(ctx, b, command) }
@@ -29,7 +29,7 @@ func clients() []Workload {
 		Name: "typescript-lock", Title: "TypeScript: one lock, against etcd3", Counted: "acquisition", Callers: contenders, Nodes: 1,
 		Mode: "peers", Goals: []Goal{ratioOf(handoffs, 2), ratioUpTo(P99, 1)},
 		Run:  in("node", "contenders/contender.js"),
-		Note: method + "etcd3 fails instead of waiting, so it retries after 10 ms on average.",
+		Note: method + "etcd3 fails instead of waiting, so it retries after 30 ms on average, its best pause.",
 	}}
 }
 
