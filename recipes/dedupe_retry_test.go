@@ -27,11 +27,12 @@ func TestRetriesAreFoundAmongOthers(t *testing.T) {
 		}, 0, 0)
 		return result
 	}
-	first := map[uint64]*logv1.Result{}
+	first, sizes := map[uint64]*logv1.Result{}, map[uint64]int{}
 	for _, n := range rng.Perm(last) {
 		sequence := uint64(n) + 1
 		// Lengths of one and two bytes, and answers with their own record.
-		first[sequence] = send(sequence, 0, []int{0, 10, 90, 110, 130, 300, 600}[rng.IntN(7)])
+		sizes[sequence] = []int{0, 10, 90, 110, 130, 300, 600}[rng.IntN(7)]
+		first[sequence] = send(sequence, 0, sizes[sequence])
 		if first[sequence].GetReplayed() || first[sequence].GetRefusal() != nil {
 			t.Fatalf("request %d is new, and its answer is %v", sequence, first[sequence])
 		}
@@ -41,7 +42,10 @@ func TestRetriesAreFoundAmongOthers(t *testing.T) {
 	}
 	for _, doneBelow := range []uint64{0, 1, 20, 64, 65, 100, 128, 250} {
 		for sequence := max(doneBelow, 1); sequence <= last; sequence++ {
-			again := send(sequence, doneBelow, 5)
+			if other := send(sequence, doneBelow, 5); other.GetRefusal().GetReason() != logv1.Reason_REASON_INVALID_ARGUMENT {
+				t.Fatalf("done below %d: request %d with another value got %v", doneBelow, sequence, other)
+			}
+			again := send(sequence, doneBelow, sizes[sequence])
 			if !again.GetReplayed() {
 				t.Fatalf("done below %d: request %d was applied again", doneBelow, sequence)
 			}
