@@ -34,15 +34,9 @@ type change[Res any] struct {
 	allowEmpty bool
 }
 
-// waited returns the outcome of a call whose wait has ended.
-func (c change[Res]) waited(result *logv1.Result, grant *queryv1.TicketEvent, err error) (*Res, error) {
-	switch {
-	case err == nil:
-		return c.granted(result, grant), nil
-	case c.allowEmpty && apierror.From(err).Info.GetReason() == conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT:
-		return new(Res), nil
-	}
-	return nil, err
+// endsEmpty reports whether a wait that ended with an error has an empty response instead.
+func (c change[Res]) endsEmpty(err error) bool {
+	return c.allowEmpty && apierror.From(err).Info.GetReason() == conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT
 }
 
 // mutate proposes one change and, if it has to wait in line, waits.
@@ -68,7 +62,13 @@ func mutate[Req, Res any](ctx context.Context, s *core, req *Req, plan func(*Req
 		return c.respond(result), nil
 	}
 	grant, err := s.await(ctx, where, c.command, ticket, result.GetIndex())
-	return c.waited(result, grant, err)
+	switch {
+	case err == nil:
+		return c.granted(result, grant), nil
+	case c.endsEmpty(err):
+		return new(Res), nil
+	}
+	return nil, err
 }
 
 // question is a read in two halves, like change.
@@ -139,12 +139,15 @@ func (c change[Res]) Response(result *logv1.Result) proto.Message {
 	return any(c.respond(result)).(proto.Message)
 }
 
-func (c change[Res]) Waited(result *logv1.Result, end *queryv1.TicketEvent, err error) (proto.Message, error) {
-	res, err := c.waited(result, end, err)
-	if err != nil {
-		return nil, err
+func (c change[Res]) Granted(result *logv1.Result, end *queryv1.TicketEvent) proto.Message {
+	return any(c.granted(result, end)).(proto.Message)
+}
+
+func (c change[Res]) Ungranted(err error) proto.Message {
+	if !c.endsEmpty(err) {
+		return nil
 	}
-	return any(res).(proto.Message), nil
+	return any(new(Res)).(proto.Message)
 }
 
 func (q question[Res]) Namespace() string { return q.namespace }

@@ -43,9 +43,15 @@ type Change interface {
 	Proposal(where cluster.Namespace) *logv1.Command
 	// Place returns the ticket in a result, or 0 if the call does not wait in line.
 	Place(result *logv1.Result) int64
-	// Response returns the response to a result, Waited the outcome of a call whose wait has ended.
+	// Response returns the response to a result, Granted that after a wait.
 	Response(result *logv1.Result) proto.Message
-	Waited(result *logv1.Result, end *queryv1.TicketEvent, err error) (proto.Message, error)
+	Granted(result *logv1.Result, end *queryv1.TicketEvent) proto.Message
+}
+
+// Optional is a Change whose wait may end without a grant, and yet without an error.
+type Optional interface {
+	// Ungranted returns the response to a wait that ended with an error, or nil if the call fails with it.
+	Ungranted(err error) proto.Message
 }
 
 // Followed is a Change whose response may need a read after the commit.

@@ -26,7 +26,14 @@ func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1
 		ctx, done := p.waiting(began, call)
 		defer done()
 		end, err := p.Await(ctx, call.where, call.change.Proposal(call.where), ticket, result.GetIndex())
-		response, err := call.change.Waited(result, end, err)
+		var response proto.Message
+		if err == nil {
+			response = call.change.Granted(result, end)
+		} else if optional, ok := call.change.(Optional); ok {
+			if response = optional.Ungranted(err); response != nil {
+				err = nil
+			}
+		}
 		p.answer(began, call, response, err)
 	})
 }
