@@ -27,7 +27,7 @@ const (
 // it nevertheless, in order and once: who is slow may be sent what was stored meanwhile,
 // and loses nothing in silence (etcd #17529).
 func (s *Scene) slowReader(ctx context.Context) error {
-	writer, err := s.aside(ctx)
+	writer, err := s.Cluster.Dial(ctx, conclave.WithNamespace(Aside)) // a short timeout would only add retries
 	if err != nil {
 		return err
 	}
@@ -67,10 +67,12 @@ func (s *Scene) slowReader(ctx context.Context) error {
 	return nil
 }
 
-// writeMuch writes for a while and returns the revisions of what was acknowledged.
+// writeMuch writes for a while, and longer if a slow cluster has not acknowledged a write for each caller by
+// then. It returns the revisions of what was acknowledged.
 func (s *Scene) writeMuch(ctx context.Context, client *conclave.Client, during time.Duration) (written []conclave.Revision) {
-	ctx, cancel := context.WithTimeout(ctx, during)
+	ctx, cancel := context.WithTimeout(ctx, during+patience/2)
 	defer cancel()
+	until := time.Now().Add(during)
 	value := strings.Repeat("x", 1<<10)
 	var mu sync.Mutex // protects written
 	var callers sync.WaitGroup
@@ -86,7 +88,9 @@ func (s *Scene) writeMuch(ctx context.Context, client *conclave.Client, during t
 					continue
 				}
 				mu.Lock()
-				written = append(written, done.Revision)
+				if written = append(written, done.Revision); len(written) >= callersAside && time.Now().After(until) {
+					cancel()
+				}
 				mu.Unlock()
 			}
 		})
