@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 // diskBytes is the size of the disk that is filled. A fresh node takes less than
@@ -32,7 +34,7 @@ func TestFullDisk(t *testing.T) {
 	if err := os.WriteFile(ballast, make([]byte, diskBytes/4), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	kept := putUntilRefused(t, n)
+	kept, unconfirmed := putUntilRefused(t, n)
 	t.Logf("%d writes of 64 KiB were acknowledged", len(kept))
 	if n.waitExit() == 0 {
 		t.Error("the node ended with exit code 0")
@@ -52,18 +54,28 @@ func TestFullDisk(t *testing.T) {
 	}
 	n.start()
 	n.waitReady()
+	// A write without a response may have been committed. If so, its value is complete.
+	client := dial(t, n.clientURL)
+	for key, value := range unconfirmed {
+		if _, err := client.Get(within(t, patience), key); err == nil {
+			kept[key] = value
+		} else if !errors.Is(err, conclave.ErrKeyNotFound) {
+			t.Fatal(err)
+		}
+	}
 	if !answersAsBefore(t, n, kept) {
 		t.Error("the node ended although there is room again")
 	}
 }
 
-// putUntilRefused writes until the node ends, and returns what it acknowledged.
-func putUntilRefused(t *testing.T, n *node) map[string]string {
+// putUntilRefused writes until the node ends. It returns the writes that were
+// acknowledged, and those whose outcome the client does not know.
+func putUntilRefused(t *testing.T, n *node) (kept, unconfirmed map[string]string) {
 	t.Helper()
 	client := dial(t, n.clientURL)
 	ctx, cancel := n.whileItRuns(t)
 	defer cancel()
-	kept := make(map[string]string)
+	kept, unconfirmed = make(map[string]string), make(map[string]string)
 	for i := 0; ; i++ {
 		key, value := fmt.Sprintf("k/%05d", i), strings.Repeat(fmt.Sprintf("%7d ", i), 8<<10)
 		_, err := client.Put(ctx, key, value)
@@ -73,7 +85,8 @@ func putUntilRefused(t *testing.T, n *node) map[string]string {
 		case errors.Is(ctx.Err(), context.DeadlineExceeded):
 			t.Fatalf("the disk of %d bytes takes write after write (%d)", diskBytes, len(kept))
 		case ctx.Err() != nil:
-			return kept
+			unconfirmed[key] = value
+			return kept, unconfirmed
 		default:
 			t.Logf("%s: %v", key, err)
 		}
