@@ -26,7 +26,21 @@ func (c *Cluster) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error
 
 // CreateNamespace creates a namespace on the data shard with the fewest namespaces.
 func (c *Cluster) CreateNamespace(ctx context.Context, name string) (*logv1.Namespace, error) {
-	return c.tables.CreateNamespace(ctx, name)
+	return c.CreateNamespaceWith(ctx, name, NamespaceOptions{})
+}
+
+// CreateNamespaceWith is CreateNamespace with limits, or in a shard of its own.
+func (c *Cluster) CreateNamespaceWith(ctx context.Context, name string, opts NamespaceOptions) (*logv1.Namespace, error) {
+	return c.tables.CreateNamespace(ctx, name, opts)
+}
+
+// LocalNamespaceByID returns the active namespace with an ID if this node knows it. It needs no quorum.
+func (c *Cluster) LocalNamespaceByID(id uint32) (Namespace, bool) {
+	ns := c.catalog.NamespaceByID(id)
+	if ns.GetState() != logv1.Namespace_STATE_ACTIVE {
+		return Namespace{}, false
+	}
+	return Namespace{Name: ns.GetName(), ID: id, Shard: ns.GetShardId()}, true
 }
 
 // DeleteNamespace deletes a namespace and everything in it. It returns when the name

@@ -57,6 +57,21 @@ type (
 	// ShardStatus is a node's view of one shard.
 	ShardStatus = api.ShardStatus
 
+	// NamespaceOptions are the settings of a new namespace.
+	NamespaceOptions = api.NamespaceOptions
+	// PlacementChange changes the placement policy.
+	PlacementChange = api.PlacementChange
+	// PlacementEffect is what a PlacementChange does.
+	PlacementEffect = api.PlacementEffect
+	// Placement is a node's view of the policy, the nodes and the data shards.
+	Placement = api.Placement
+	// PlacedNode is a node with the numbers of its data replicas.
+	PlacedNode = api.PlacedNode
+	// PlacedShard is a data shard with its replicas.
+	PlacedShard = api.PlacedShard
+	// PlacedReplica is a replica of a data shard.
+	PlacedReplica = api.PlacedReplica
+
 	// Machine is the state machine of one replica.
 	Machine = replica.Machine
 	// MachineConfig is the configuration of a replica's machine.

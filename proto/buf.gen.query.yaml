@@ -1,4 +1,4 @@
-# Size methods for events, which are measured when they are published. This is a separate template
+# Codecs for queries and events, which nodes send to each other. This is a separate template
 # because a type filter would include the log's files, and buf rejects a file that is generated twice.
 version: v2
 managed:
@@ -9,7 +9,7 @@ managed:
 plugins:
   - local: [go, tool, -modfile=tools/go.mod, protoc-gen-go-vtproto]
     out: proto/gen
-    opt: [paths=source_relative, features=size]
+    opt: [paths=source_relative, features=marshal+unmarshal+size]
 inputs:
   - directory: proto
     paths:

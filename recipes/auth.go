@@ -22,7 +22,7 @@ func AddUser(tx Tx, cmd *logv1.AddUser) (*logv1.RightsChange, *logv1.Refusal) {
 	if tx.Get(userKey(tx, cmd.GetName())) != nil {
 		return nil, refuse(logv1.Reason_REASON_USER_EXISTS, "user %q exists", cmd.GetName())
 	}
-	user := &storagev1.UserRecord{PasswordHash: cmd.GetPasswordHash()}
+	user := &storagev1.UserRecord{PasswordHash: cmd.GetPasswordHash(), EtcdNamespaceId: cmd.GetEtcdNamespaceId()}
 	for _, role := range cmd.GetRoles() {
 		if refusal := checkRole(tx, role); refusal != nil {
 			return nil, refusal
@@ -72,6 +72,22 @@ func RevokeTokens(tx Tx, cmd *logv1.RevokeTokens) (*logv1.RightsChange, *logv1.R
 	user.Credentials = rights.GetRevision() + 1
 	save(tx, userKey(tx, cmd.GetName()), user)
 	return changeRights(tx, rights, true, aboutUser(cmd.GetName())), nil
+}
+
+// SetEtcdNamespace maps a user to a namespace. It raises the floor, because the user's calls must
+// not reach the previous one any more.
+func SetEtcdNamespace(tx Tx, cmd *logv1.SetEtcdNamespace) (*logv1.RightsChange, *logv1.Refusal) {
+	user, refusal := loadUser(tx, cmd.GetUser())
+	if refusal != nil {
+		return nil, refusal
+	}
+	rights := loadRights(tx)
+	if user.GetEtcdNamespaceId() == cmd.GetNamespaceId() {
+		return &logv1.RightsChange{Revision: rights.GetRevision()}, nil
+	}
+	user.EtcdNamespaceId = cmd.GetNamespaceId()
+	save(tx, userKey(tx, cmd.GetUser()), user)
+	return changeRights(tx, rights, true, aboutUser(cmd.GetUser())), nil
 }
 
 // GrantRole gives a role to a user. As in etcd, a role that the user has is no change.

@@ -101,5 +101,6 @@ func addChanges(r Reader, rights *queryv1.Rights, since uint64) bool {
 func userOf(name string, user *storagev1.UserRecord) *queryv1.User {
 	return &queryv1.User{
 		Name: name, Id: user.GetId(), PasswordHash: user.GetPasswordHash(), Roles: user.GetRoles(), Credentials: user.GetCredentials(),
+		EtcdNamespaceId: user.GetEtcdNamespaceId(),
 	}
 }

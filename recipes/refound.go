@@ -26,6 +26,7 @@ func Refound(tx Tx, cmd *logv1.Refound) (*logv1.RefoundResult, *logv1.Refusal) {
 	}
 	if len(cmd.GetNodes()) > 0 { // the system's namespace
 		refoundNodes(tx, cmd.GetNodes())
+		refoundShards(tx, cmd.GetNodes())
 		refoundRights(tx, cmd)
 		return &logv1.RefoundResult{}, nil
 	}

@@ -47,6 +47,7 @@ func RegisterNode(tx Tx, cmd *logv1.RegisterNode) (*logv1.RegisterNodeResult, *l
 	rec.ClientUrls = node.GetClientUrls()
 	rec.Version = node.GetVersion()
 	rec.Format = node.GetFormat()
+	rec.Zone = node.GetZone()
 	if nonces := node.GetStartNonces(); len(nonces) > 0 {
 		rec.Starts, rec.StartNonce = node.GetStarts(), nonces[0]
 	}
@@ -212,6 +213,9 @@ func nodeInfo(name string, rec *storagev1.NodeRecord) *logv1.Node {
 		Stage:          rec.GetStage(),
 		Learner:        rec.GetLearner(),
 		JoinsAsLearner: rec.GetJoinsAsLearner(),
+
+		Zone:     rec.GetZone(),
+		Draining: rec.GetDraining(),
 	}
 	if rec.GetStage() != member {
 		node.RemovedReplicaId = rec.GetRemovedReplicaId()

@@ -18,31 +18,75 @@ const (
 // CreateNamespace creates a namespace on the data shard with the fewest namespaces, the
 // lowest shard ID first. IDs of deleted namespaces are never reused, so late commands
 // for them find nothing.
+//
+// With placement, it chooses among the active shared shards: those of the command, or all if the
+// command has none.
 func CreateNamespace(tx Tx, cmd *logv1.CreateNamespace) (*logv1.CreateNamespaceResult, *logv1.Refusal) {
-	name := cmd.GetName()
+	name, shards := cmd.GetName(), cmd.GetShardIds()
+	if loadNumbers(tx).GetPlacement() != nil {
+		shards = sharedShards(tx, shards)
+	}
 	switch {
 	case name == "":
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "a namespace has a name")
-	case len(cmd.GetShardIds()) == 0:
+	case len(shards) == 0:
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "there is no data shard for namespace %q", name)
-	case tx.Get(namespaceKey(tx, name)) != nil:
-		return nil, refuse(logv1.Reason_REASON_NAMESPACE_EXISTS, "namespace %q exists", name)
 	}
-
-	id := uint32(defaultNamespaceID)
-	if name != defaultNamespace {
-		numbers := loadNumbers(tx)
-		numbers.LastNamespaceId = max(numbers.LastNamespaceId, defaultNamespaceID) + 1
-		saveNumbers(tx, numbers)
-		id = numbers.LastNamespaceId
+	if refusal := checkNewNamespace(tx, name); refusal != nil {
+		return nil, refusal
 	}
 	rec := &storagev1.PlacementRecord{
-		Id:        id,
-		ShardId:   emptiestShard(tx, cmd.GetShardIds()),
+		Id:        nextNamespaceID(tx, name),
+		ShardId:   emptiestShard(tx, shards),
 		State:     logv1.Namespace_STATE_ACTIVE,
 		CreatedMs: tx.WallMS(),
+		Quota:     quotaOrNone(cmd.GetQuota()),
 	}
 	return &logv1.CreateNamespaceResult{Namespace: saveNamespace(tx, name, rec)}, nil
+}
+
+// checkNewNamespace rejects a name that is in use.
+func checkNewNamespace(r Reader, name string) *logv1.Refusal {
+	if r.Get(namespaceKey(r, name)) != nil {
+		return refuse(logv1.Reason_REASON_NAMESPACE_EXISTS, "namespace %q exists", name)
+	}
+	return nil
+}
+
+// nextNamespaceID takes the ID of a new namespace.
+func nextNamespaceID(tx Tx, name string) uint32 {
+	if name == defaultNamespace {
+		return defaultNamespaceID
+	}
+	numbers := loadNumbers(tx)
+	numbers.LastNamespaceId = max(numbers.LastNamespaceId, defaultNamespaceID) + 1
+	saveNumbers(tx, numbers)
+	return numbers.LastNamespaceId
+}
+
+// SetQuota changes the limits of a namespace.
+func SetQuota(tx Tx, cmd *logv1.SetQuota) (*logv1.SetQuotaResult, *logv1.Refusal) {
+	rec := &storagev1.PlacementRecord{}
+	if !load(tx, namespaceKey(tx, cmd.GetName()), rec) || rec.GetState() == logv1.Namespace_STATE_DELETING {
+		return nil, refuse(logv1.Reason_REASON_NAMESPACE_NOT_FOUND, "there is no namespace %q", cmd.GetName())
+	}
+	quota := &logv1.Quota{MaxBytes: rec.GetQuota().GetMaxBytes(), MaxWrites: rec.GetQuota().GetMaxWrites()}
+	if cmd.MaxBytes != nil {
+		quota.MaxBytes = cmd.GetMaxBytes()
+	}
+	if cmd.MaxWrites != nil {
+		quota.MaxWrites = cmd.GetMaxWrites()
+	}
+	rec.Quota = quotaOrNone(quota)
+	return &logv1.SetQuotaResult{Namespace: saveNamespace(tx, cmd.GetName(), rec)}, nil
+}
+
+// quotaOrNone returns nil for a quota without limits.
+func quotaOrNone(quota *logv1.Quota) *logv1.Quota {
+	if quota.GetMaxBytes() <= 0 && quota.GetMaxWrites() <= 0 {
+		return nil
+	}
+	return quota
 }
 
 // emptiestShard returns the shard with the fewest namespaces. Those being deleted
@@ -73,11 +117,10 @@ func DeleteNamespace(tx Tx, cmd *logv1.DeleteNamespace) (*logv1.DeleteNamespaceR
 	case cmd.GetFinished() && !deleting:
 		return nil, refuse(logv1.Reason_REASON_WRONG_STATE, "namespace %q is not being deleted", name)
 	case cmd.GetFinished():
-		tx.NextRevision()
-		tx.Delete(namespaceKey(tx, name))
-		info := namespaceInfo(name, rec)
-		tx.Emit(&queryv1.Event{Body: &queryv1.Event_System{System: &queryv1.SystemEvent{Namespace: info, Removed: true}}})
-		return &logv1.DeleteNamespaceResult{Namespace: info}, nil
+		if rec.GetOwnShard() {
+			deleteShard(tx, rec.GetShardId())
+		}
+		return &logv1.DeleteNamespaceResult{Namespace: removeNamespace(tx, name, rec)}, nil
 	case deleting:
 		return &logv1.DeleteNamespaceResult{Namespace: namespaceInfo(name, rec)}, nil
 	}
@@ -112,6 +155,15 @@ func saveNamespace(tx Tx, name string, rec *storagev1.PlacementRecord) *logv1.Na
 	return info
 }
 
+// removeNamespace deletes the record of a namespace and emits the change.
+func removeNamespace(tx Tx, name string, rec *storagev1.PlacementRecord) *logv1.Namespace {
+	tx.NextRevision()
+	tx.Delete(namespaceKey(tx, name))
+	info := namespaceInfo(name, rec)
+	tx.Emit(&queryv1.Event{Body: &queryv1.Event_System{System: &queryv1.SystemEvent{Namespace: info, Removed: true}}})
+	return info
+}
+
 func namespaceKey(r Reader, name string) []byte {
 	return keys.Name(keys.Prefix(r.Namespace(), keys.NamespaceRecord), name)
 }
@@ -123,5 +175,7 @@ func namespaceInfo(name string, rec *storagev1.PlacementRecord) *logv1.Namespace
 		ShardId:   rec.GetShardId(),
 		State:     rec.GetState(),
 		CreatedMs: rec.GetCreatedMs(),
+		Quota:     rec.GetQuota(),
+		OwnShard:  rec.GetOwnShard(),
 	}
 }

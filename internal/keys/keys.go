@@ -77,6 +77,7 @@ const (
 	NodeRecord      Table = 0x70 // name
 	NamespaceRecord Table = 0x71 // name
 	SystemRecord    Table = 0x72 // no column: one record
+	ShardRow        Table = 0x73 // shard u64
 
 	Schedule     Table = 0x88 // name
 	ScheduleWake Table = 0x89 // wake i64, name

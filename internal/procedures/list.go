@@ -138,4 +138,12 @@ var (
 	GetKeyHistory      = Procedure[conclavev1.GetKeyHistoryRequest, conclavev1.GetKeyHistoryResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_KEY_HISTORY, conclavev1connect.InspectServiceGetKeyHistoryProcedure}
 	GetClusterView     = Procedure[conclavev1.GetClusterViewRequest, conclavev1.GetClusterViewResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_CLUSTER_VIEW, conclavev1connect.InspectServiceGetClusterViewProcedure}
 	GetPermissions     = Procedure[conclavev1.GetPermissionsRequest, conclavev1.GetPermissionsResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_PERMISSIONS, conclavev1connect.InspectServiceGetPermissionsProcedure}
+	SetQuota           = Procedure[conclavev1.SetQuotaRequest, conclavev1.SetQuotaResponse]{conclavev1.Procedure_PROCEDURE_TENANT_SET_QUOTA, conclavev1connect.TenantServiceSetQuotaProcedure}
+	SetEtcdNamespace   = Procedure[conclavev1.SetEtcdNamespaceRequest, conclavev1.SetEtcdNamespaceResponse]{conclavev1.Procedure_PROCEDURE_TENANT_SET_ETCD_NAMESPACE, conclavev1connect.TenantServiceSetEtcdNamespaceProcedure}
+	GetPlacement       = Procedure[conclavev1.GetPlacementRequest, conclavev1.GetPlacementResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_GET_PLACEMENT, conclavev1connect.PlacementServiceGetPlacementProcedure}
+	SetPlacement       = Procedure[conclavev1.SetPlacementRequest, conclavev1.SetPlacementResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_SET_PLACEMENT, conclavev1connect.PlacementServiceSetPlacementProcedure}
+	DrainMember        = Procedure[conclavev1.DrainMemberRequest, conclavev1.DrainMemberResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_DRAIN_MEMBER, conclavev1connect.PlacementServiceDrainMemberProcedure}
+	AddShards          = Procedure[conclavev1.AddShardsRequest, conclavev1.AddShardsResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_ADD_SHARDS, conclavev1connect.PlacementServiceAddShardsProcedure}
+	MoveShard          = Procedure[conclavev1.MoveShardRequest, conclavev1.MoveShardResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_MOVE_SHARD, conclavev1connect.PlacementServiceMoveShardProcedure}
+	DropShard          = Procedure[conclavev1.DropShardRequest, conclavev1.DropShardResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_DROP_SHARD, conclavev1connect.PlacementServiceDropShardProcedure}
 )

@@ -117,6 +117,7 @@ var things = map[string]logv1.Thing{
 	"registry.proto":  logv1.Thing_THING_SERVICE,
 	"lease.proto":     logv1.Thing_THING_LEASE,
 	"system.proto":    logv1.Thing_THING_CLUSTER,
+	"placement.proto": logv1.Thing_THING_CLUSTER,
 	"auth.proto":      logv1.Thing_THING_CLUSTER,
 	"rate.proto":      logv1.Thing_THING_RATE,
 	"counter.proto":   logv1.Thing_THING_COUNTER,

@@ -35,7 +35,7 @@ func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64,
 	refusal, _ := errors.AsType[*api.RefusedError](err)
 	if refusal != nil && refusal.Refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND && !strings.Contains(name, "@") {
 		var made *logv1.Namespace
-		made, err = b.opts.Tables.CreateNamespace(ctx, name)
+		made, err = b.opts.Tables.CreateNamespace(ctx, name, api.NamespaceOptions{})
 		ns, created = api.Namespace{Name: name, ID: made.GetId(), Shard: made.GetShardId()}, err == nil
 	}
 	if err != nil {

@@ -56,7 +56,7 @@ type Catalog struct {
 		// hearsay reports whether nodes come from peers, because this node has no table
 		// yet.
 		hearsay    bool
-		namespaces map[string]*logv1.Namespace
+		namespaces map[uint32]*logv1.Namespace
 		// active has the namespaces that can be used, by name and by address.
 		active map[string]*logv1.Namespace
 		// moved has the addresses that nodes reported themselves since their record was
@@ -134,10 +134,10 @@ func (c *Catalog) Refresh(ctx context.Context) error {
 		c.mu.nodes[node.GetName()] = node
 	}
 	c.addHeardLocked()
-	c.mu.namespaces = make(map[string]*logv1.Namespace)
+	c.mu.namespaces = make(map[uint32]*logv1.Namespace)
 	c.mu.active = make(map[string]*logv1.Namespace)
 	for _, ns := range namespaces.GetListNamespaces().GetNamespaces() {
-		c.mu.namespaces[ns.GetName()] = ns
+		c.mu.namespaces[ns.GetId()] = ns
 		if ns.GetState() == logv1.Namespace_STATE_ACTIVE {
 			c.mu.active[ns.GetName()], c.mu.active[Address(ns)] = ns, ns
 		}

@@ -1,7 +1,10 @@
 package catalog
 
 import (
+	"maps"
+	"slices"
 	"strconv"
+	"strings"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -19,14 +22,18 @@ func (c *Catalog) Namespace(name string) *logv1.Namespace {
 	return c.mu.active[name]
 }
 
-// HasNamespace reports whether this node knows a namespace, in any state.
-func (c *Catalog) HasNamespace(id uint32) bool {
+// NamespaceByID returns a namespace in any state, nil if this node knows none.
+func (c *Catalog) NamespaceByID(id uint32) *logv1.Namespace {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for _, ns := range c.mu.namespaces {
-		if ns.GetId() == id {
-			return true
-		}
-	}
-	return false
+	return c.mu.namespaces[id]
+}
+
+// Namespaces returns the namespaces in any state, by name.
+func (c *Catalog) Namespaces() []*logv1.Namespace {
+	c.mu.RLock()
+	all := slices.Collect(maps.Values(c.mu.namespaces))
+	c.mu.RUnlock()
+	slices.SortFunc(all, func(a, b *logv1.Namespace) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return all
 }

@@ -74,11 +74,10 @@ func (t *Tables) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error)
 	return answer.GetListNamespaces().GetNamespaces(), nil
 }
 
-// CreateNamespace creates a namespace on the data shard with the fewest namespaces.
-func (t *Tables) CreateNamespace(ctx context.Context, name string) (*logv1.Namespace, error) {
-	result, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_CreateNamespace{
-		CreateNamespace: &logv1.CreateNamespace{Name: name, ShardIds: t.catalog.Identity().DataShards},
-	}})
+// CreateNamespace creates a namespace on the shared data shard with the fewest namespaces.
+func (t *Tables) CreateNamespace(ctx context.Context, name string, opts api.NamespaceOptions) (*logv1.Namespace, error) {
+	create := &logv1.CreateNamespace{Name: name, ShardIds: t.catalog.Identity().DataShards, Quota: opts.Quota()}
+	result, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_CreateNamespace{CreateNamespace: create}})
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +102,7 @@ func (t *Tables) DeleteNamespace(ctx context.Context, name string) error {
 	}
 	for {
 		changed := t.catalog.Changed()
-		if !t.catalog.HasNamespace(id) {
+		if t.catalog.NamespaceByID(id) == nil {
 			return nil
 		}
 		select {

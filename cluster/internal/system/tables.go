@@ -44,7 +44,7 @@ func (t *Tables) finishPending(ctx context.Context) bool {
 		}
 	}
 	if !found {
-		_, err := t.CreateNamespace(ctx, api.DefaultNamespace)
+		_, err := t.CreateNamespace(ctx, api.DefaultNamespace, api.NamespaceOptions{})
 		var refusal *api.RefusedError
 		settled = settled && (err == nil || errors.As(err, &refusal))
 	}

@@ -563,8 +563,10 @@ type AddUserRequest struct {
 	// 1..256 bytes.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Empty: the user comes by client certificate only. Up to 72 bytes.
-	Password      string   `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
-	Roles         []string `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty"`
+	Password string   `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
+	Roles    []string `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty"`
+	// The namespace that the user gets through etcd's API. Empty: the node's --etcd-namespace.
+	EtcdNamespace string `protobuf:"bytes,4,opt,name=etcd_namespace,json=etcdNamespace,proto3" json:"etcd_namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -618,6 +620,13 @@ func (x *AddUserRequest) GetRoles() []string {
 		return x.Roles
 	}
 	return nil
+}
+
+func (x *AddUserRequest) GetEtcdNamespace() string {
+	if x != nil {
+		return x.EtcdNamespace
+	}
+	return ""
 }
 
 type AddUserResponse struct {
@@ -987,10 +996,12 @@ func (x *ListUsersResponse) GetUsers() []*User {
 
 // User is one user.
 type User struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Roles         []string               `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`
-	HasPassword   bool                   `protobuf:"varint,3,opt,name=has_password,json=hasPassword,proto3" json:"has_password,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Roles       []string               `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`
+	HasPassword bool                   `protobuf:"varint,3,opt,name=has_password,json=hasPassword,proto3" json:"has_password,omitempty"`
+	// As in AddUserRequest. It is "@ID" if that namespace was deleted.
+	EtcdNamespace string `protobuf:"bytes,4,opt,name=etcd_namespace,json=etcdNamespace,proto3" json:"etcd_namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1044,6 +1055,13 @@ func (x *User) GetHasPassword() bool {
 		return x.HasPassword
 	}
 	return false
+}
+
+func (x *User) GetEtcdNamespace() string {
+	if x != nil {
+		return x.EtcdNamespace
+	}
+	return ""
 }
 
 type GrantRoleRequest struct {
@@ -1725,11 +1743,12 @@ const file_conclave_v1_auth_proto_rawDesc = "" +
 	"\x11EnableAuthRequest\"\x14\n" +
 	"\x12EnableAuthResponse\"\x14\n" +
 	"\x12DisableAuthRequest\"\x15\n" +
-	"\x13DisableAuthResponse\"V\n" +
+	"\x13DisableAuthResponse\"}\n" +
 	"\x0eAddUserRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12\x14\n" +
-	"\x05roles\x18\x03 \x03(\tR\x05roles\"\x11\n" +
+	"\x05roles\x18\x03 \x03(\tR\x05roles\x12%\n" +
+	"\x0eetcd_namespace\x18\x04 \x01(\tR\retcdNamespace\"\x11\n" +
 	"\x0fAddUserResponse\"'\n" +
 	"\x11DeleteUserRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x14\n" +
@@ -1743,11 +1762,12 @@ const file_conclave_v1_auth_proto_rawDesc = "" +
 	"\x14RevokeTokensResponse\"\x12\n" +
 	"\x10ListUsersRequest\"<\n" +
 	"\x11ListUsersResponse\x12'\n" +
-	"\x05users\x18\x01 \x03(\v2\x11.conclave.v1.UserR\x05users\"S\n" +
+	"\x05users\x18\x01 \x03(\v2\x11.conclave.v1.UserR\x05users\"z\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12!\n" +
-	"\fhas_password\x18\x03 \x01(\bR\vhasPassword\":\n" +
+	"\fhas_password\x18\x03 \x01(\bR\vhasPassword\x12%\n" +
+	"\x0eetcd_namespace\x18\x04 \x01(\tR\retcdNamespace\":\n" +
 	"\x10GrantRoleRequest\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"\x13\n" +

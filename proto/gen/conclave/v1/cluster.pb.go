@@ -379,10 +379,12 @@ type ShardStatus struct {
 	// system or data
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// The name of the leading node; empty if none is known.
-	Leader        string `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
-	IsLeader      bool   `protobuf:"varint,4,opt,name=is_leader,json=isLeader,proto3" json:"is_leader,omitempty"`
-	Term          uint64 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
-	AppliedIndex  uint64 `protobuf:"varint,6,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	Leader       string `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
+	IsLeader     bool   `protobuf:"varint,4,opt,name=is_leader,json=isLeader,proto3" json:"is_leader,omitempty"`
+	Term         uint64 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	AppliedIndex uint64 `protobuf:"varint,6,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	// The node has no replica that serves the shard, so applied_index is 0.
+	Remote        bool `protobuf:"varint,7,opt,name=remote,proto3" json:"remote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -457,6 +459,13 @@ func (x *ShardStatus) GetAppliedIndex() uint64 {
 		return x.AppliedIndex
 	}
 	return 0
+}
+
+func (x *ShardStatus) GetRemote() bool {
+	if x != nil {
+		return x.Remote
+	}
+	return false
 }
 
 type GetStatusResponse struct {
@@ -670,7 +679,13 @@ type Member struct {
 	// registered yet; joining and leaving while the members change
 	Status string `protobuf:"bytes,8,opt,name=status,proto3" json:"status,omitempty"`
 	// The node has all data and no vote.
-	IsLearner     bool `protobuf:"varint,9,opt,name=is_learner,json=isLearner,proto3" json:"is_learner,omitempty"`
+	IsLearner bool   `protobuf:"varint,9,opt,name=is_learner,json=isLearner,proto3" json:"is_learner,omitempty"`
+	Zone      string `protobuf:"bytes,10,opt,name=zone,proto3" json:"zone,omitempty"`
+	// Its data replicas move to other nodes, and it gets no new ones.
+	Draining bool `protobuf:"varint,11,opt,name=draining,proto3" json:"draining,omitempty"`
+	// How many replicas of data shards it has, and how many of them lead.
+	Replicas      int32 `protobuf:"varint,12,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	Leaders       int32 `protobuf:"varint,13,opt,name=leaders,proto3" json:"leaders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -766,6 +781,34 @@ func (x *Member) GetIsLearner() bool {
 		return x.IsLearner
 	}
 	return false
+}
+
+func (x *Member) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *Member) GetDraining() bool {
+	if x != nil {
+		return x.Draining
+	}
+	return false
+}
+
+func (x *Member) GetReplicas() int32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return 0
+}
+
+func (x *Member) GetLeaders() int32 {
+	if x != nil {
+		return x.Leaders
+	}
+	return 0
 }
 
 type ListMembersResponse struct {
@@ -1594,14 +1637,15 @@ const file_conclave_v1_cluster_proto_rawDesc = "" +
 	"\x18RestoreNamespaceResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\"5\n" +
 	"\x10GetStatusRequest\x12!\n" +
-	"\fof_namespace\x18\x01 \x01(\tR\vofNamespace\"\xaa\x01\n" +
+	"\fof_namespace\x18\x01 \x01(\tR\vofNamespace\"\xc2\x01\n" +
 	"\vShardStatus\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x12\x1b\n" +
 	"\tis_leader\x18\x04 \x01(\bR\bisLeader\x12\x12\n" +
 	"\x04term\x18\x05 \x01(\x04R\x04term\x12#\n" +
-	"\rapplied_index\x18\x06 \x01(\x04R\fappliedIndex\"\xe5\x03\n" +
+	"\rapplied_index\x18\x06 \x01(\x04R\fappliedIndex\x12\x16\n" +
+	"\x06remote\x18\a \x01(\bR\x06remote\"\xe5\x03\n" +
 	"\x11GetStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -1620,7 +1664,7 @@ const file_conclave_v1_cluster_proto_rawDesc = "" +
 	"\x0fkeys_size_bytes\x18\r \x01(\x03R\rkeysSizeBytes\x12,\n" +
 	"\x12history_size_bytes\x18\x0e \x01(\x03R\x10historySizeBytes\"7\n" +
 	"\x12ListMembersRequest\x12!\n" +
-	"\fof_namespace\x18\x01 \x01(\tR\vofNamespace\"\x85\x02\n" +
+	"\fof_namespace\x18\x01 \x01(\tR\vofNamespace\"\xeb\x02\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bpeer_url\x18\x02 \x01(\tR\apeerUrl\x12\x1f\n" +
@@ -1635,7 +1679,12 @@ const file_conclave_v1_cluster_proto_rawDesc = "" +
 	"\tis_leader\x18\a \x01(\bR\bisLeader\x12\x16\n" +
 	"\x06status\x18\b \x01(\tR\x06status\x12\x1d\n" +
 	"\n" +
-	"is_learner\x18\t \x01(\bR\tisLearner\"c\n" +
+	"is_learner\x18\t \x01(\bR\tisLearner\x12\x12\n" +
+	"\x04zone\x18\n" +
+	" \x01(\tR\x04zone\x12\x1a\n" +
+	"\bdraining\x18\v \x01(\bR\bdraining\x12\x1a\n" +
+	"\breplicas\x18\f \x01(\x05R\breplicas\x12\x18\n" +
+	"\aleaders\x18\r \x01(\x05R\aleaders\"c\n" +
 	"\x13ListMembersResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12-\n" +

@@ -98,6 +98,9 @@ const (
 	// The request had no effect: the message names a node whose program does not know it.
 	// Finish upgrading the nodes.
 	ErrorReason_ERROR_REASON_NOT_UPGRADED ErrorReason = 47
+	// The request had no effect: it would grow a namespace that has reached its size quota.
+	// Renewals, releases, deletes and compaction still work.
+	ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ErrorReason = 48
 	// The user has no permission for what the request would do or show.
 	ErrorReason_ERROR_REASON_PERMISSION_DENIED ErrorReason = 50
 	// Users are enabled, and the request has no valid token or certificate, or the login no
@@ -178,6 +181,7 @@ var (
 		45: "ERROR_REASON_INTERNAL",
 		46: "ERROR_REASON_NO_SPACE",
 		47: "ERROR_REASON_NOT_UPGRADED",
+		48: "ERROR_REASON_QUOTA_EXCEEDED",
 		50: "ERROR_REASON_PERMISSION_DENIED",
 		51: "ERROR_REASON_UNAUTHENTICATED",
 		52: "ERROR_REASON_NOT_OWNER",
@@ -244,6 +248,7 @@ var (
 		"ERROR_REASON_INTERNAL":               45,
 		"ERROR_REASON_NO_SPACE":               46,
 		"ERROR_REASON_NOT_UPGRADED":           47,
+		"ERROR_REASON_QUOTA_EXCEEDED":         48,
 		"ERROR_REASON_PERMISSION_DENIED":      50,
 		"ERROR_REASON_UNAUTHENTICATED":        51,
 		"ERROR_REASON_NOT_OWNER":              52,
@@ -410,7 +415,7 @@ const file_conclave_v1_errors_proto_rawDesc = "" +
 	"retryAfter\x12\x16\n" +
 	"\x06leader\x18\x06 \x01(\tR\x06leader\x12,\n" +
 	"\x06circle\x18\a \x03(\v2\x14.conclave.v1.BlockedR\x06circle\x12\x14\n" +
-	"\x05value\x18\x1b \x01(\x03R\x05value*\x8b\x10\n" +
+	"\x05value\x18\x1b \x01(\x03R\x05value*\xac\x10\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12!\n" +
 	"\x1dERROR_REASON_INVALID_ARGUMENT\x10\x01\x12\x1a\n" +
@@ -458,7 +463,8 @@ const file_conclave_v1_errors_proto_rawDesc = "" +
 	"\x13ERROR_REASON_RESYNC\x10,\x12\x19\n" +
 	"\x15ERROR_REASON_INTERNAL\x10-\x12\x19\n" +
 	"\x15ERROR_REASON_NO_SPACE\x10.\x12\x1d\n" +
-	"\x19ERROR_REASON_NOT_UPGRADED\x10/\x12\"\n" +
+	"\x19ERROR_REASON_NOT_UPGRADED\x10/\x12\x1f\n" +
+	"\x1bERROR_REASON_QUOTA_EXCEEDED\x100\x12\"\n" +
 	"\x1eERROR_REASON_PERMISSION_DENIED\x102\x12 \n" +
 	"\x1cERROR_REASON_UNAUTHENTICATED\x103\x12\x1a\n" +
 	"\x16ERROR_REASON_NOT_OWNER\x104\x12\x1f\n" +

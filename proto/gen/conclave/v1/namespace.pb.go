@@ -27,11 +27,18 @@ type Namespace struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	ShardId uint64                 `protobuf:"varint,2,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
-	// active or deleting
+	// creating, active or deleting
 	State   string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
 	Created *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=created,proto3" json:"created,omitempty"`
 	// Unique among all namespaces, deleted ones included.
-	Id            uint32 `protobuf:"varint,5,opt,name=id,proto3" json:"id,omitempty"`
+	Id uint32 `protobuf:"varint,5,opt,name=id,proto3" json:"id,omitempty"`
+	// Its limits: the size in bytes, and writes per second. 0 is no limit.
+	MaxBytes  int64 `protobuf:"varint,6,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	MaxWrites int64 `protobuf:"varint,7,opt,name=max_writes,json=maxWrites,proto3" json:"max_writes,omitempty"`
+	// An estimate of its size. Absent unless it was requested and its shard responded.
+	UsedBytes *int64 `protobuf:"varint,8,opt,name=used_bytes,json=usedBytes,proto3,oneof" json:"used_bytes,omitempty"`
+	// Its shard has no other namespace.
+	OwnShard      bool `protobuf:"varint,9,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,10 +108,43 @@ func (x *Namespace) GetId() uint32 {
 	return 0
 }
 
+func (x *Namespace) GetMaxBytes() int64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *Namespace) GetMaxWrites() int64 {
+	if x != nil {
+		return x.MaxWrites
+	}
+	return 0
+}
+
+func (x *Namespace) GetUsedBytes() int64 {
+	if x != nil && x.UsedBytes != nil {
+		return *x.UsedBytes
+	}
+	return 0
+}
+
+func (x *Namespace) GetOwnShard() bool {
+	if x != nil {
+		return x.OwnShard
+	}
+	return false
+}
+
 type CreateNamespaceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1..64 of a-z, 0-9, '-', '_', '.'; starts with a letter or digit.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// As in Namespace.
+	MaxBytes  int64 `protobuf:"varint,2,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	MaxWrites int64 `protobuf:"varint,3,opt,name=max_writes,json=maxWrites,proto3" json:"max_writes,omitempty"`
+	// Create a shard for it alone. This requires placement.
+	OwnShard      bool `protobuf:"varint,4,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -144,6 +184,27 @@ func (x *CreateNamespaceRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *CreateNamespaceRequest) GetMaxBytes() int64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *CreateNamespaceRequest) GetMaxWrites() int64 {
+	if x != nil {
+		return x.MaxWrites
+	}
+	return 0
+}
+
+func (x *CreateNamespaceRequest) GetOwnShard() bool {
+	if x != nil {
+		return x.OwnShard
+	}
+	return false
 }
 
 type CreateNamespaceResponse struct {
@@ -273,7 +334,9 @@ func (*DeleteNamespaceResponse) Descriptor() ([]byte, []int) {
 type ListNamespacesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Return only the namespace with this name; if empty, return all.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Also return used_bytes, for the namespaces whose size the caller may see.
+	Usage         bool `protobuf:"varint,2,opt,name=usage,proto3" json:"usage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -313,6 +376,13 @@ func (x *ListNamespacesRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *ListNamespacesRequest) GetUsage() bool {
+	if x != nil {
+		return x.Usage
+	}
+	return false
 }
 
 type ListNamespacesResponse struct {
@@ -363,22 +433,34 @@ var File_conclave_v1_namespace_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_namespace_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/v1/namespace.proto\x12\vconclave.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x96\x01\n" +
+	"\x1bconclave/v1/namespace.proto\x12\vconclave.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa2\x02\n" +
 	"\tNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bshard_id\x18\x02 \x01(\x04R\ashardId\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x124\n" +
 	"\acreated\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12\x0e\n" +
-	"\x02id\x18\x05 \x01(\rR\x02id\",\n" +
+	"\x02id\x18\x05 \x01(\rR\x02id\x12\x1b\n" +
+	"\tmax_bytes\x18\x06 \x01(\x03R\bmaxBytes\x12\x1d\n" +
+	"\n" +
+	"max_writes\x18\a \x01(\x03R\tmaxWrites\x12\"\n" +
+	"\n" +
+	"used_bytes\x18\b \x01(\x03H\x00R\tusedBytes\x88\x01\x01\x12\x1b\n" +
+	"\town_shard\x18\t \x01(\bR\bownShardB\r\n" +
+	"\v_used_bytes\"\x85\x01\n" +
 	"\x16CreateNamespaceRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"O\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
+	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\x12\x1d\n" +
+	"\n" +
+	"max_writes\x18\x03 \x01(\x03R\tmaxWrites\x12\x1b\n" +
+	"\town_shard\x18\x04 \x01(\bR\bownShard\"O\n" +
 	"\x17CreateNamespaceResponse\x124\n" +
 	"\tnamespace\x18\x01 \x01(\v2\x16.conclave.v1.NamespaceR\tnamespace\",\n" +
 	"\x16DeleteNamespaceRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x19\n" +
-	"\x17DeleteNamespaceResponse\"+\n" +
+	"\x17DeleteNamespaceResponse\"A\n" +
 	"\x15ListNamespacesRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"P\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05usage\x18\x02 \x01(\bR\x05usage\"P\n" +
 	"\x16ListNamespacesResponse\x126\n" +
 	"\n" +
 	"namespaces\x18\x01 \x03(\v2\x16.conclave.v1.NamespaceR\n" +
@@ -434,6 +516,7 @@ func file_conclave_v1_namespace_proto_init() {
 	if File_conclave_v1_namespace_proto != nil {
 		return
 	}
+	file_conclave_v1_namespace_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -156,6 +156,14 @@ const (
 	Procedure_PROCEDURE_INSPECT_GET_KEY_HISTORY       Procedure = 230
 	Procedure_PROCEDURE_INSPECT_GET_CLUSTER_VIEW      Procedure = 231
 	Procedure_PROCEDURE_INSPECT_GET_PERMISSIONS       Procedure = 232
+	Procedure_PROCEDURE_TENANT_SET_QUOTA              Procedure = 240
+	Procedure_PROCEDURE_TENANT_SET_ETCD_NAMESPACE     Procedure = 241
+	Procedure_PROCEDURE_PLACEMENT_GET_PLACEMENT       Procedure = 250
+	Procedure_PROCEDURE_PLACEMENT_SET_PLACEMENT       Procedure = 251
+	Procedure_PROCEDURE_PLACEMENT_DRAIN_MEMBER        Procedure = 252
+	Procedure_PROCEDURE_PLACEMENT_ADD_SHARDS          Procedure = 253
+	Procedure_PROCEDURE_PLACEMENT_MOVE_SHARD          Procedure = 254
+	Procedure_PROCEDURE_PLACEMENT_DROP_SHARD          Procedure = 255
 )
 
 // Enum value maps for Procedure.
@@ -291,6 +299,14 @@ var (
 		230: "PROCEDURE_INSPECT_GET_KEY_HISTORY",
 		231: "PROCEDURE_INSPECT_GET_CLUSTER_VIEW",
 		232: "PROCEDURE_INSPECT_GET_PERMISSIONS",
+		240: "PROCEDURE_TENANT_SET_QUOTA",
+		241: "PROCEDURE_TENANT_SET_ETCD_NAMESPACE",
+		250: "PROCEDURE_PLACEMENT_GET_PLACEMENT",
+		251: "PROCEDURE_PLACEMENT_SET_PLACEMENT",
+		252: "PROCEDURE_PLACEMENT_DRAIN_MEMBER",
+		253: "PROCEDURE_PLACEMENT_ADD_SHARDS",
+		254: "PROCEDURE_PLACEMENT_MOVE_SHARD",
+		255: "PROCEDURE_PLACEMENT_DROP_SHARD",
 	}
 	Procedure_value = map[string]int32{
 		"PROCEDURE_UNSPECIFIED":                   0,
@@ -423,6 +439,14 @@ var (
 		"PROCEDURE_INSPECT_GET_KEY_HISTORY":       230,
 		"PROCEDURE_INSPECT_GET_CLUSTER_VIEW":      231,
 		"PROCEDURE_INSPECT_GET_PERMISSIONS":       232,
+		"PROCEDURE_TENANT_SET_QUOTA":              240,
+		"PROCEDURE_TENANT_SET_ETCD_NAMESPACE":     241,
+		"PROCEDURE_PLACEMENT_GET_PLACEMENT":       250,
+		"PROCEDURE_PLACEMENT_SET_PLACEMENT":       251,
+		"PROCEDURE_PLACEMENT_DRAIN_MEMBER":        252,
+		"PROCEDURE_PLACEMENT_ADD_SHARDS":          253,
+		"PROCEDURE_PLACEMENT_MOVE_SHARD":          254,
+		"PROCEDURE_PLACEMENT_DROP_SHARD":          255,
 	}
 )
 
@@ -586,7 +610,8 @@ type PipelineResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Replies []*Reply               `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"`
 	// The client URLs of the node that leads the shard of a change among the calls, if
-	// that is another node: calling it directly saves a hop.
+	// that is another node: calling it directly saves a hop. A read gets the same hint from a node
+	// that has no replica of its shard.
 	LeaderUrls []string `protobuf:"bytes,2,rep,name=leader_urls,json=leaderUrls,proto3" json:"leader_urls,omitempty"`
 	// Why the stream ends with this message. Set only on connections without HTTP/2,
 	// which have no other way to say so.
@@ -829,8 +854,10 @@ func (x *WatchCall) GetDone() uint64 {
 }
 
 type WatchManyResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	News          []*WatchNews           `protobuf:"bytes,1,rep,name=news,proto3" json:"news,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	News  []*WatchNews           `protobuf:"bytes,1,rep,name=news,proto3" json:"news,omitempty"`
+	// As in PipelineResponse, when a watch begins at a node that has no replica of its shard.
+	LeaderUrls    []string `protobuf:"bytes,15,rep,name=leader_urls,json=leaderUrls,proto3" json:"leader_urls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -868,6 +895,13 @@ func (*WatchManyResponse) Descriptor() ([]byte, []int) {
 func (x *WatchManyResponse) GetNews() []*WatchNews {
 	if x != nil {
 		return x.News
+	}
+	return nil
+}
+
+func (x *WatchManyResponse) GetLeaderUrls() []string {
+	if x != nil {
+		return x.LeaderUrls
 	}
 	return nil
 }
@@ -1036,9 +1070,11 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\bwatch_id\x18\x01 \x01(\x04R\awatchId\x12/\n" +
 	"\x05watch\x18\x02 \x01(\v2\x19.conclave.v1.WatchRequestR\x05watch\x12\x16\n" +
 	"\x06cancel\x18\x03 \x01(\bR\x06cancel\x12\x12\n" +
-	"\x04done\x18\x04 \x01(\x04R\x04done\"?\n" +
+	"\x04done\x18\x04 \x01(\x04R\x04done\"`\n" +
 	"\x11WatchManyResponse\x12*\n" +
-	"\x04news\x18\x01 \x03(\v2\x16.conclave.v1.WatchNewsR\x04news\"\x86\x01\n" +
+	"\x04news\x18\x01 \x03(\v2\x16.conclave.v1.WatchNewsR\x04news\x12\x1f\n" +
+	"\vleader_urls\x18\x0f \x03(\tR\n" +
+	"leaderUrls\"\x86\x01\n" +
 	"\tWatchNews\x12\x1b\n" +
 	"\twatch_ids\x18\x01 \x03(\x04R\bwatchIds\x12\x1a\n" +
 	"\bresponse\x18\x02 \x01(\fR\bresponse\x12,\n" +
@@ -1047,7 +1083,7 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\tCallError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
-	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xd2#\n" +
+	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\x83&\n" +
 	"\tProcedure\x12\x19\n" +
 	"\x15PROCEDURE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10PROCEDURE_KV_PUT\x10\x01\x12\x14\n" +
@@ -1179,7 +1215,15 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\x1bPROCEDURE_INSPECT_LIST_KEYS\x10\xe5\x01\x12&\n" +
 	"!PROCEDURE_INSPECT_GET_KEY_HISTORY\x10\xe6\x01\x12'\n" +
 	"\"PROCEDURE_INSPECT_GET_CLUSTER_VIEW\x10\xe7\x01\x12&\n" +
-	"!PROCEDURE_INSPECT_GET_PERMISSIONS\x10\xe8\x012\xae\x01\n" +
+	"!PROCEDURE_INSPECT_GET_PERMISSIONS\x10\xe8\x01\x12\x1f\n" +
+	"\x1aPROCEDURE_TENANT_SET_QUOTA\x10\xf0\x01\x12(\n" +
+	"#PROCEDURE_TENANT_SET_ETCD_NAMESPACE\x10\xf1\x01\x12&\n" +
+	"!PROCEDURE_PLACEMENT_GET_PLACEMENT\x10\xfa\x01\x12&\n" +
+	"!PROCEDURE_PLACEMENT_SET_PLACEMENT\x10\xfb\x01\x12%\n" +
+	" PROCEDURE_PLACEMENT_DRAIN_MEMBER\x10\xfc\x01\x12#\n" +
+	"\x1ePROCEDURE_PLACEMENT_ADD_SHARDS\x10\xfd\x01\x12#\n" +
+	"\x1ePROCEDURE_PLACEMENT_MOVE_SHARD\x10\xfe\x01\x12#\n" +
+	"\x1ePROCEDURE_PLACEMENT_DROP_SHARD\x10\xff\x012\xae\x01\n" +
 	"\x0fPipelineService\x12K\n" +
 	"\bPipeline\x12\x1c.conclave.v1.PipelineRequest\x1a\x1d.conclave.v1.PipelineResponse(\x010\x01\x12N\n" +
 	"\tWatchMany\x12\x1d.conclave.v1.WatchManyRequest\x1a\x1e.conclave.v1.WatchManyResponse(\x010\x01B\xae\x01\n" +

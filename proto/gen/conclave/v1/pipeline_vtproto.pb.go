@@ -386,6 +386,15 @@ func (m *WatchManyResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.LeaderUrls) > 0 {
+		for iNdEx := len(m.LeaderUrls) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.LeaderUrls[iNdEx])
+			copy(dAtA[i:], m.LeaderUrls[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.LeaderUrls[iNdEx])))
+			i--
+			dAtA[i] = 0x7a
+		}
+	}
 	if len(m.News) > 0 {
 		for iNdEx := len(m.News) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.News[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -668,6 +677,12 @@ func (m *WatchManyResponse) SizeVT() (n int) {
 	if len(m.News) > 0 {
 		for _, e := range m.News {
 			l = e.SizeVT()
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if len(m.LeaderUrls) > 0 {
+		for _, s := range m.LeaderUrls {
+			l = len(s)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
@@ -1556,6 +1571,38 @@ func (m *WatchManyResponse) UnmarshalVT(dAtA []byte) error {
 			if err := m.News[len(m.News)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
+			iNdEx = postIndex
+		case 15:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LeaderUrls", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LeaderUrls = append(m.LeaderUrls, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
@@ -2763,6 +2810,42 @@ func (m *WatchManyResponse) UnmarshalVTUnsafe(dAtA []byte) error {
 			if err := m.News[len(m.News)-1].UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
+			iNdEx = postIndex
+		case 15:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LeaderUrls", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			var stringValue string
+			if intStringLen > 0 {
+				stringValue = unsafe.String(&dAtA[iNdEx], intStringLen)
+			}
+			m.LeaderUrls = append(m.LeaderUrls, stringValue)
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

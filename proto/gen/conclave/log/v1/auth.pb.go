@@ -159,10 +159,12 @@ type AddUser struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Empty: the user has no password, and comes by certificate.
-	PasswordHash  []byte   `protobuf:"bytes,2,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"`
-	Roles         []string `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PasswordHash []byte   `protobuf:"bytes,2,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"`
+	Roles        []string `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty"`
+	// As in SetEtcdNamespace.
+	EtcdNamespaceId uint32 `protobuf:"varint,4,opt,name=etcd_namespace_id,json=etcdNamespaceId,proto3" json:"etcd_namespace_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AddUser) Reset() {
@@ -214,6 +216,13 @@ func (x *AddUser) GetRoles() []string {
 		return x.Roles
 	}
 	return nil
+}
+
+func (x *AddUser) GetEtcdNamespaceId() uint32 {
+	if x != nil {
+		return x.EtcdNamespaceId
+	}
+	return 0
 }
 
 // RightsChange is the result of all commands about users, roles and permissions.
@@ -413,6 +422,60 @@ func (x *RevokeTokens) GetName() string {
 	return ""
 }
 
+// SetEtcdNamespace sets the namespace that a user gets through etcd's API.
+type SetEtcdNamespace struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	User  string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	// 0: the one that the node is configured with.
+	NamespaceId   uint32 `protobuf:"varint,2,opt,name=namespace_id,json=namespaceId,proto3" json:"namespace_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetEtcdNamespace) Reset() {
+	*x = SetEtcdNamespace{}
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetEtcdNamespace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetEtcdNamespace) ProtoMessage() {}
+
+func (x *SetEtcdNamespace) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetEtcdNamespace.ProtoReflect.Descriptor instead.
+func (*SetEtcdNamespace) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SetEtcdNamespace) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *SetEtcdNamespace) GetNamespaceId() uint32 {
+	if x != nil {
+		return x.NamespaceId
+	}
+	return 0
+}
+
 type GrantRole struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -423,7 +486,7 @@ type GrantRole struct {
 
 func (x *GrantRole) Reset() {
 	*x = GrantRole{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[7]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -435,7 +498,7 @@ func (x *GrantRole) String() string {
 func (*GrantRole) ProtoMessage() {}
 
 func (x *GrantRole) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[7]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -448,7 +511,7 @@ func (x *GrantRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRole.ProtoReflect.Descriptor instead.
 func (*GrantRole) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{7}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GrantRole) GetUser() string {
@@ -475,7 +538,7 @@ type RevokeRole struct {
 
 func (x *RevokeRole) Reset() {
 	*x = RevokeRole{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[8]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -487,7 +550,7 @@ func (x *RevokeRole) String() string {
 func (*RevokeRole) ProtoMessage() {}
 
 func (x *RevokeRole) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[8]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -500,7 +563,7 @@ func (x *RevokeRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeRole.ProtoReflect.Descriptor instead.
 func (*RevokeRole) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{8}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RevokeRole) GetUser() string {
@@ -526,7 +589,7 @@ type AddRole struct {
 
 func (x *AddRole) Reset() {
 	*x = AddRole{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[9]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -538,7 +601,7 @@ func (x *AddRole) String() string {
 func (*AddRole) ProtoMessage() {}
 
 func (x *AddRole) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[9]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -551,7 +614,7 @@ func (x *AddRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddRole.ProtoReflect.Descriptor instead.
 func (*AddRole) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{9}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AddRole) GetName() string {
@@ -570,7 +633,7 @@ type DeleteRole struct {
 
 func (x *DeleteRole) Reset() {
 	*x = DeleteRole{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[10]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -582,7 +645,7 @@ func (x *DeleteRole) String() string {
 func (*DeleteRole) ProtoMessage() {}
 
 func (x *DeleteRole) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[10]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -595,7 +658,7 @@ func (x *DeleteRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRole.ProtoReflect.Descriptor instead.
 func (*DeleteRole) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{10}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteRole) GetName() string {
@@ -619,7 +682,7 @@ type GrantPermission struct {
 
 func (x *GrantPermission) Reset() {
 	*x = GrantPermission{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[11]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -631,7 +694,7 @@ func (x *GrantPermission) String() string {
 func (*GrantPermission) ProtoMessage() {}
 
 func (x *GrantPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[11]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -644,7 +707,7 @@ func (x *GrantPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantPermission.ProtoReflect.Descriptor instead.
 func (*GrantPermission) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{11}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GrantPermission) GetRole() string {
@@ -679,7 +742,7 @@ type RevokePermission struct {
 
 func (x *RevokePermission) Reset() {
 	*x = RevokePermission{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[12]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +754,7 @@ func (x *RevokePermission) String() string {
 func (*RevokePermission) ProtoMessage() {}
 
 func (x *RevokePermission) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[12]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +767,7 @@ func (x *RevokePermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePermission.ProtoReflect.Descriptor instead.
 func (*RevokePermission) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{12}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RevokePermission) GetRole() string {
@@ -737,7 +800,7 @@ type EnableAuth struct {
 
 func (x *EnableAuth) Reset() {
 	*x = EnableAuth{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[13]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -749,7 +812,7 @@ func (x *EnableAuth) String() string {
 func (*EnableAuth) ProtoMessage() {}
 
 func (x *EnableAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[13]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -762,7 +825,7 @@ func (x *EnableAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableAuth.ProtoReflect.Descriptor instead.
 func (*EnableAuth) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{13}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EnableAuth) GetTokenKey() []byte {
@@ -794,7 +857,7 @@ type DisableAuth struct {
 
 func (x *DisableAuth) Reset() {
 	*x = DisableAuth{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[14]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +869,7 @@ func (x *DisableAuth) String() string {
 func (*DisableAuth) ProtoMessage() {}
 
 func (x *DisableAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[14]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +882,7 @@ func (x *DisableAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableAuth.ProtoReflect.Descriptor instead.
 func (*DisableAuth) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{14}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{15}
 }
 
 // RaiseFloor makes a shard refuse commands that were let in by older rights.
@@ -835,7 +898,7 @@ type RaiseFloor struct {
 
 func (x *RaiseFloor) Reset() {
 	*x = RaiseFloor{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[15]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -847,7 +910,7 @@ func (x *RaiseFloor) String() string {
 func (*RaiseFloor) ProtoMessage() {}
 
 func (x *RaiseFloor) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[15]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -860,7 +923,7 @@ func (x *RaiseFloor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFloor.ProtoReflect.Descriptor instead.
 func (*RaiseFloor) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{15}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RaiseFloor) GetRevision() uint64 {
@@ -885,7 +948,7 @@ type RaiseFloorResult struct {
 
 func (x *RaiseFloorResult) Reset() {
 	*x = RaiseFloorResult{}
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[16]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -897,7 +960,7 @@ func (x *RaiseFloorResult) String() string {
 func (*RaiseFloorResult) ProtoMessage() {}
 
 func (x *RaiseFloorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_auth_proto_msgTypes[16]
+	mi := &file_conclave_log_v1_auth_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -910,7 +973,7 @@ func (x *RaiseFloorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFloorResult.ProtoReflect.Descriptor instead.
 func (*RaiseFloorResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{16}
+	return file_conclave_log_v1_auth_proto_rawDescGZIP(), []int{17}
 }
 
 var File_conclave_log_v1_auth_proto protoreflect.FileDescriptor
@@ -927,11 +990,12 @@ const file_conclave_log_v1_auth_proto_rawDesc = "" +
 	"\x05right\x18\x05 \x01(\x0e2\x16.conclave.log.v1.RightR\x05right\"9\n" +
 	"\bKeyRange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
-	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"X\n" +
+	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"\x8e\x01\n" +
 	"\aAddUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
 	"\rpassword_hash\x18\x02 \x01(\fR\fpasswordHash\x12\x14\n" +
-	"\x05roles\x18\x03 \x03(\tR\x05roles\"@\n" +
+	"\x05roles\x18\x03 \x03(\tR\x05roles\x124\n" +
+	"\x11etcd_namespace_id\x18\x04 \x01(\rB\b\xaa\xf4\xbc\x8e\f\x02\b\rR\x0fetcdNamespaceId\"@\n" +
 	"\fRightsChange\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05floor\x18\x02 \x01(\x04R\x05floor\" \n" +
@@ -942,7 +1006,10 @@ const file_conclave_log_v1_auth_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
 	"\rpassword_hash\x18\x02 \x01(\fR\fpasswordHash\"\"\n" +
 	"\fRevokeTokens\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"3\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"I\n" +
+	"\x10SetEtcdNamespace\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12!\n" +
+	"\fnamespace_id\x18\x02 \x01(\rR\vnamespaceId\"3\n" +
 	"\tGrantRole\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"4\n" +
@@ -992,7 +1059,7 @@ func file_conclave_log_v1_auth_proto_rawDescGZIP() []byte {
 	return file_conclave_log_v1_auth_proto_rawDescData
 }
 
-var file_conclave_log_v1_auth_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_conclave_log_v1_auth_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_conclave_log_v1_auth_proto_goTypes = []any{
 	(*Permission)(nil),       // 0: conclave.log.v1.Permission
 	(*KeyRange)(nil),         // 1: conclave.log.v1.KeyRange
@@ -1001,22 +1068,23 @@ var file_conclave_log_v1_auth_proto_goTypes = []any{
 	(*DeleteUser)(nil),       // 4: conclave.log.v1.DeleteUser
 	(*ChangePassword)(nil),   // 5: conclave.log.v1.ChangePassword
 	(*RevokeTokens)(nil),     // 6: conclave.log.v1.RevokeTokens
-	(*GrantRole)(nil),        // 7: conclave.log.v1.GrantRole
-	(*RevokeRole)(nil),       // 8: conclave.log.v1.RevokeRole
-	(*AddRole)(nil),          // 9: conclave.log.v1.AddRole
-	(*DeleteRole)(nil),       // 10: conclave.log.v1.DeleteRole
-	(*GrantPermission)(nil),  // 11: conclave.log.v1.GrantPermission
-	(*RevokePermission)(nil), // 12: conclave.log.v1.RevokePermission
-	(*EnableAuth)(nil),       // 13: conclave.log.v1.EnableAuth
-	(*DisableAuth)(nil),      // 14: conclave.log.v1.DisableAuth
-	(*RaiseFloor)(nil),       // 15: conclave.log.v1.RaiseFloor
-	(*RaiseFloorResult)(nil), // 16: conclave.log.v1.RaiseFloorResult
-	(Thing)(0),               // 17: conclave.log.v1.Thing
-	(Right)(0),               // 18: conclave.log.v1.Right
+	(*SetEtcdNamespace)(nil), // 7: conclave.log.v1.SetEtcdNamespace
+	(*GrantRole)(nil),        // 8: conclave.log.v1.GrantRole
+	(*RevokeRole)(nil),       // 9: conclave.log.v1.RevokeRole
+	(*AddRole)(nil),          // 10: conclave.log.v1.AddRole
+	(*DeleteRole)(nil),       // 11: conclave.log.v1.DeleteRole
+	(*GrantPermission)(nil),  // 12: conclave.log.v1.GrantPermission
+	(*RevokePermission)(nil), // 13: conclave.log.v1.RevokePermission
+	(*EnableAuth)(nil),       // 14: conclave.log.v1.EnableAuth
+	(*DisableAuth)(nil),      // 15: conclave.log.v1.DisableAuth
+	(*RaiseFloor)(nil),       // 16: conclave.log.v1.RaiseFloor
+	(*RaiseFloorResult)(nil), // 17: conclave.log.v1.RaiseFloorResult
+	(Thing)(0),               // 18: conclave.log.v1.Thing
+	(Right)(0),               // 19: conclave.log.v1.Right
 }
 var file_conclave_log_v1_auth_proto_depIdxs = []int32{
-	17, // 0: conclave.log.v1.Permission.thing:type_name -> conclave.log.v1.Thing
-	18, // 1: conclave.log.v1.Permission.right:type_name -> conclave.log.v1.Right
+	18, // 0: conclave.log.v1.Permission.thing:type_name -> conclave.log.v1.Thing
+	19, // 1: conclave.log.v1.Permission.right:type_name -> conclave.log.v1.Right
 	0,  // 2: conclave.log.v1.GrantPermission.permission:type_name -> conclave.log.v1.Permission
 	0,  // 3: conclave.log.v1.RevokePermission.permission:type_name -> conclave.log.v1.Permission
 	4,  // [4:4] is the sub-list for method output_type
@@ -1038,7 +1106,7 @@ func file_conclave_log_v1_auth_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_auth_proto_rawDesc), len(file_conclave_log_v1_auth_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -85,6 +85,8 @@ const (
 	Namespace_STATE_UNSPECIFIED Namespace_State = 0
 	Namespace_STATE_ACTIVE      Namespace_State = 1
 	Namespace_STATE_DELETING    Namespace_State = 2
+	// Its own shard is not active yet.
+	Namespace_STATE_CREATING Namespace_State = 3
 )
 
 // Enum value maps for Namespace_State.
@@ -93,11 +95,13 @@ var (
 		0: "STATE_UNSPECIFIED",
 		1: "STATE_ACTIVE",
 		2: "STATE_DELETING",
+		3: "STATE_CREATING",
 	}
 	Namespace_State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
 		"STATE_ACTIVE":      1,
 		"STATE_DELETING":    2,
+		"STATE_CREATING":    3,
 	}
 )
 
@@ -259,8 +263,12 @@ type Node struct {
 	JoinsAsLearner bool `protobuf:"varint,13,opt,name=joins_as_learner,json=joinsAsLearner,proto3" json:"joins_as_learner,omitempty"`
 	// The replica of the data directory that it replaces, until that is out of the shards.
 	RemovedReplicaId uint64 `protobuf:"varint,14,opt,name=removed_replica_id,json=removedReplicaId,proto3" json:"removed_replica_id,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Its failure domain; empty if it has none.
+	Zone string `protobuf:"bytes,15,opt,name=zone,proto3" json:"zone,omitempty"`
+	// Its data replicas move to other nodes, and it gets no new ones.
+	Draining      bool `protobuf:"varint,16,opt,name=draining,proto3" json:"draining,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Node) Reset() {
@@ -389,6 +397,20 @@ func (x *Node) GetRemovedReplicaId() uint64 {
 		return x.RemovedReplicaId
 	}
 	return 0
+}
+
+func (x *Node) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *Node) GetDraining() bool {
+	if x != nil {
+		return x.Draining
+	}
+	return false
 }
 
 // RegisterNode makes a node known, or refreshes its addresses. It is refused
@@ -1246,12 +1268,16 @@ func (x *RefoundResult) GetEnded() int64 {
 }
 
 type Namespace struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Id            uint32                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
-	ShardId       uint64                 `protobuf:"varint,3,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
-	State         Namespace_State        `protobuf:"varint,4,opt,name=state,proto3,enum=conclave.log.v1.Namespace_State" json:"state,omitempty"`
-	CreatedMs     int64                  `protobuf:"varint,5,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id        uint32                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	ShardId   uint64                 `protobuf:"varint,3,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
+	State     Namespace_State        `protobuf:"varint,4,opt,name=state,proto3,enum=conclave.log.v1.Namespace_State" json:"state,omitempty"`
+	CreatedMs int64                  `protobuf:"varint,5,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	// Absent if it has no limit.
+	Quota *Quota `protobuf:"bytes,6,opt,name=quota,proto3" json:"quota,omitempty"`
+	// Its shard has no other namespace, and is deleted with it.
+	OwnShard      bool `protobuf:"varint,7,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1321,18 +1347,193 @@ func (x *Namespace) GetCreatedMs() int64 {
 	return 0
 }
 
+func (x *Namespace) GetQuota() *Quota {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
+}
+
+func (x *Namespace) GetOwnShard() bool {
+	if x != nil {
+		return x.OwnShard
+	}
+	return false
+}
+
+// Quota has the limits of a namespace; 0 is no limit. Leaders enforce them before they log a
+// command, and apply ignores them.
+type Quota struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MaxBytes int64                  `protobuf:"varint,1,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	// Per second.
+	MaxWrites     int64 `protobuf:"varint,2,opt,name=max_writes,json=maxWrites,proto3" json:"max_writes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Quota) Reset() {
+	*x = Quota{}
+	mi := &file_conclave_log_v1_system_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Quota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Quota) ProtoMessage() {}
+
+func (x *Quota) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_system_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Quota.ProtoReflect.Descriptor instead.
+func (*Quota) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Quota) GetMaxBytes() int64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *Quota) GetMaxWrites() int64 {
+	if x != nil {
+		return x.MaxWrites
+	}
+	return 0
+}
+
+// SetQuota changes the limits that are present.
+type SetQuota struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	MaxBytes      *int64                 `protobuf:"varint,2,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"`
+	MaxWrites     *int64                 `protobuf:"varint,3,opt,name=max_writes,json=maxWrites,proto3,oneof" json:"max_writes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetQuota) Reset() {
+	*x = SetQuota{}
+	mi := &file_conclave_log_v1_system_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetQuota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetQuota) ProtoMessage() {}
+
+func (x *SetQuota) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_system_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
+func (*SetQuota) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *SetQuota) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetQuota) GetMaxBytes() int64 {
+	if x != nil && x.MaxBytes != nil {
+		return *x.MaxBytes
+	}
+	return 0
+}
+
+func (x *SetQuota) GetMaxWrites() int64 {
+	if x != nil && x.MaxWrites != nil {
+		return *x.MaxWrites
+	}
+	return 0
+}
+
+type SetQuotaResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     *Namespace             `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetQuotaResult) Reset() {
+	*x = SetQuotaResult{}
+	mi := &file_conclave_log_v1_system_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetQuotaResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetQuotaResult) ProtoMessage() {}
+
+func (x *SetQuotaResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_system_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetQuotaResult.ProtoReflect.Descriptor instead.
+func (*SetQuotaResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *SetQuotaResult) GetNamespace() *Namespace {
+	if x != nil {
+		return x.Namespace
+	}
+	return nil
+}
+
 type CreateNamespace struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The data shards to choose from; the one with the fewest namespaces wins.
 	ShardIds      []uint64 `protobuf:"varint,2,rep,packed,name=shard_ids,json=shardIds,proto3" json:"shard_ids,omitempty"`
+	Quota         *Quota   `protobuf:"bytes,3,opt,name=quota,proto3" json:"quota,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateNamespace) Reset() {
 	*x = CreateNamespace{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[20]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1545,7 @@ func (x *CreateNamespace) String() string {
 func (*CreateNamespace) ProtoMessage() {}
 
 func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[20]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1558,7 @@ func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespace.ProtoReflect.Descriptor instead.
 func (*CreateNamespace) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{20}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CreateNamespace) GetName() string {
@@ -1374,6 +1575,13 @@ func (x *CreateNamespace) GetShardIds() []uint64 {
 	return nil
 }
 
+func (x *CreateNamespace) GetQuota() *Quota {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
+}
+
 type CreateNamespaceResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     *Namespace             `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1383,7 +1591,7 @@ type CreateNamespaceResult struct {
 
 func (x *CreateNamespaceResult) Reset() {
 	*x = CreateNamespaceResult{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[21]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +1603,7 @@ func (x *CreateNamespaceResult) String() string {
 func (*CreateNamespaceResult) ProtoMessage() {}
 
 func (x *CreateNamespaceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[21]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +1616,7 @@ func (x *CreateNamespaceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespaceResult.ProtoReflect.Descriptor instead.
 func (*CreateNamespaceResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{21}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CreateNamespaceResult) GetNamespace() *Namespace {
@@ -1430,7 +1638,7 @@ type DeleteNamespace struct {
 
 func (x *DeleteNamespace) Reset() {
 	*x = DeleteNamespace{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[22]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1650,7 @@ func (x *DeleteNamespace) String() string {
 func (*DeleteNamespace) ProtoMessage() {}
 
 func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[22]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1663,7 @@ func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespace.ProtoReflect.Descriptor instead.
 func (*DeleteNamespace) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{22}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DeleteNamespace) GetName() string {
@@ -1481,7 +1689,7 @@ type DeleteNamespaceResult struct {
 
 func (x *DeleteNamespaceResult) Reset() {
 	*x = DeleteNamespaceResult{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[23]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1701,7 @@ func (x *DeleteNamespaceResult) String() string {
 func (*DeleteNamespaceResult) ProtoMessage() {}
 
 func (x *DeleteNamespaceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[23]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1714,7 @@ func (x *DeleteNamespaceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespaceResult.ProtoReflect.Descriptor instead.
 func (*DeleteNamespaceResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{23}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteNamespaceResult) GetNamespace() *Namespace {
@@ -1525,7 +1733,7 @@ type DropNamespace struct {
 
 func (x *DropNamespace) Reset() {
 	*x = DropNamespace{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[24]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1537,7 +1745,7 @@ func (x *DropNamespace) String() string {
 func (*DropNamespace) ProtoMessage() {}
 
 func (x *DropNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[24]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1550,7 +1758,7 @@ func (x *DropNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropNamespace.ProtoReflect.Descriptor instead.
 func (*DropNamespace) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{24}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{27}
 }
 
 type DropNamespaceResult struct {
@@ -1561,7 +1769,7 @@ type DropNamespaceResult struct {
 
 func (x *DropNamespaceResult) Reset() {
 	*x = DropNamespaceResult{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[25]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1781,7 @@ func (x *DropNamespaceResult) String() string {
 func (*DropNamespaceResult) ProtoMessage() {}
 
 func (x *DropNamespaceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[25]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1794,7 @@ func (x *DropNamespaceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropNamespaceResult.ProtoReflect.Descriptor instead.
 func (*DropNamespaceResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{25}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{28}
 }
 
 // ComputeHash makes every replica hash its state at this entry's index.
@@ -1598,7 +1806,7 @@ type ComputeHash struct {
 
 func (x *ComputeHash) Reset() {
 	*x = ComputeHash{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[26]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1610,7 +1818,7 @@ func (x *ComputeHash) String() string {
 func (*ComputeHash) ProtoMessage() {}
 
 func (x *ComputeHash) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[26]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1623,7 +1831,7 @@ func (x *ComputeHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHash.ProtoReflect.Descriptor instead.
 func (*ComputeHash) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{26}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{29}
 }
 
 type ComputeHashResult struct {
@@ -1635,7 +1843,7 @@ type ComputeHashResult struct {
 
 func (x *ComputeHashResult) Reset() {
 	*x = ComputeHashResult{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[27]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1647,7 +1855,7 @@ func (x *ComputeHashResult) String() string {
 func (*ComputeHashResult) ProtoMessage() {}
 
 func (x *ComputeHashResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[27]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1660,7 +1868,7 @@ func (x *ComputeHashResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHashResult.ProtoReflect.Descriptor instead.
 func (*ComputeHashResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{27}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ComputeHashResult) GetIndex() uint64 {
@@ -1681,7 +1889,7 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"C\n" +
 	"\x10ClaimEpochResult\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x19\n" +
-	"\bclock_ms\x18\x02 \x01(\x03R\aclockMs\"\xd4\x04\n" +
+	"\bclock_ms\x18\x02 \x01(\x03R\aclockMs\"\x98\x05\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1e\n" +
@@ -1701,7 +1909,9 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\x05stage\x18\v \x01(\x0e2\x1b.conclave.log.v1.Node.StageB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x05stage\x12\"\n" +
 	"\alearner\x18\f \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\alearner\x122\n" +
 	"\x10joins_as_learner\x18\r \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x0ejoinsAsLearner\x126\n" +
-	"\x12removed_replica_id\x18\x0e \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x10removedReplicaId\"W\n" +
+	"\x12removed_replica_id\x18\x0e \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x10removedReplicaId\x12\x1c\n" +
+	"\x04zone\x18\x0f \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\rR\x04zone\x12$\n" +
+	"\bdraining\x18\x10 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\rR\bdraining\"W\n" +
 	"\x05Stage\x12\x15\n" +
 	"\x11STAGE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTAGE_ADDING\x10\x01\x12\x12\n" +
@@ -1758,21 +1968,39 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\fkeep_history\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\vkeepHistory\x12\x1e\n" +
 	"\x05floor\x18\x05 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\x05floor\"%\n" +
 	"\rRefoundResult\x12\x14\n" +
-	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\xe7\x01\n" +
+	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\xc6\x02\n" +
 	"\tNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x19\n" +
 	"\bshard_id\x18\x03 \x01(\x04R\ashardId\x126\n" +
 	"\x05state\x18\x04 \x01(\x0e2 .conclave.log.v1.Namespace.StateR\x05state\x12\x1d\n" +
 	"\n" +
-	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\"D\n" +
+	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\x12,\n" +
+	"\x05quota\x18\x06 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12\x1b\n" +
+	"\town_shard\x18\a \x01(\bR\bownShard\"X\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATE_ACTIVE\x10\x01\x12\x12\n" +
-	"\x0eSTATE_DELETING\x10\x02\"B\n" +
+	"\x0eSTATE_DELETING\x10\x02\x12\x12\n" +
+	"\x0eSTATE_CREATING\x10\x03\"C\n" +
+	"\x05Quota\x12\x1b\n" +
+	"\tmax_bytes\x18\x01 \x01(\x03R\bmaxBytes\x12\x1d\n" +
+	"\n" +
+	"max_writes\x18\x02 \x01(\x03R\tmaxWrites\"\x81\x01\n" +
+	"\bSetQuota\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
+	"\tmax_bytes\x18\x02 \x01(\x03H\x00R\bmaxBytes\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"max_writes\x18\x03 \x01(\x03H\x01R\tmaxWrites\x88\x01\x01B\f\n" +
+	"\n" +
+	"_max_bytesB\r\n" +
+	"\v_max_writes\"J\n" +
+	"\x0eSetQuotaResult\x128\n" +
+	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"z\n" +
 	"\x0fCreateNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
-	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\"Q\n" +
+	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\x126\n" +
+	"\x05quota\x18\x03 \x01(\v2\x16.conclave.log.v1.QuotaB\b\xaa\xf4\xbc\x8e\f\x02\b\rR\x05quota\"Q\n" +
 	"\x15CreateNamespaceResult\x128\n" +
 	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"A\n" +
 	"\x0fDeleteNamespace\x12\x12\n" +
@@ -1800,7 +2028,7 @@ func file_conclave_log_v1_system_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_log_v1_system_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_log_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_conclave_log_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_conclave_log_v1_system_proto_goTypes = []any{
 	(Node_Stage)(0),               // 0: conclave.log.v1.Node.Stage
 	(Namespace_State)(0),          // 1: conclave.log.v1.Namespace.State
@@ -1824,14 +2052,17 @@ var file_conclave_log_v1_system_proto_goTypes = []any{
 	(*Refound)(nil),               // 19: conclave.log.v1.Refound
 	(*RefoundResult)(nil),         // 20: conclave.log.v1.RefoundResult
 	(*Namespace)(nil),             // 21: conclave.log.v1.Namespace
-	(*CreateNamespace)(nil),       // 22: conclave.log.v1.CreateNamespace
-	(*CreateNamespaceResult)(nil), // 23: conclave.log.v1.CreateNamespaceResult
-	(*DeleteNamespace)(nil),       // 24: conclave.log.v1.DeleteNamespace
-	(*DeleteNamespaceResult)(nil), // 25: conclave.log.v1.DeleteNamespaceResult
-	(*DropNamespace)(nil),         // 26: conclave.log.v1.DropNamespace
-	(*DropNamespaceResult)(nil),   // 27: conclave.log.v1.DropNamespaceResult
-	(*ComputeHash)(nil),           // 28: conclave.log.v1.ComputeHash
-	(*ComputeHashResult)(nil),     // 29: conclave.log.v1.ComputeHashResult
+	(*Quota)(nil),                 // 22: conclave.log.v1.Quota
+	(*SetQuota)(nil),              // 23: conclave.log.v1.SetQuota
+	(*SetQuotaResult)(nil),        // 24: conclave.log.v1.SetQuotaResult
+	(*CreateNamespace)(nil),       // 25: conclave.log.v1.CreateNamespace
+	(*CreateNamespaceResult)(nil), // 26: conclave.log.v1.CreateNamespaceResult
+	(*DeleteNamespace)(nil),       // 27: conclave.log.v1.DeleteNamespace
+	(*DeleteNamespaceResult)(nil), // 28: conclave.log.v1.DeleteNamespaceResult
+	(*DropNamespace)(nil),         // 29: conclave.log.v1.DropNamespace
+	(*DropNamespaceResult)(nil),   // 30: conclave.log.v1.DropNamespaceResult
+	(*ComputeHash)(nil),           // 31: conclave.log.v1.ComputeHash
+	(*ComputeHashResult)(nil),     // 32: conclave.log.v1.ComputeHashResult
 }
 var file_conclave_log_v1_system_proto_depIdxs = []int32{
 	0,  // 0: conclave.log.v1.Node.stage:type_name -> conclave.log.v1.Node.Stage
@@ -1846,13 +2077,16 @@ var file_conclave_log_v1_system_proto_depIdxs = []int32{
 	4,  // 9: conclave.log.v1.FinishNodeResult.node:type_name -> conclave.log.v1.Node
 	4,  // 10: conclave.log.v1.Refound.nodes:type_name -> conclave.log.v1.Node
 	1,  // 11: conclave.log.v1.Namespace.state:type_name -> conclave.log.v1.Namespace.State
-	21, // 12: conclave.log.v1.CreateNamespaceResult.namespace:type_name -> conclave.log.v1.Namespace
-	21, // 13: conclave.log.v1.DeleteNamespaceResult.namespace:type_name -> conclave.log.v1.Namespace
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	22, // 12: conclave.log.v1.Namespace.quota:type_name -> conclave.log.v1.Quota
+	21, // 13: conclave.log.v1.SetQuotaResult.namespace:type_name -> conclave.log.v1.Namespace
+	22, // 14: conclave.log.v1.CreateNamespace.quota:type_name -> conclave.log.v1.Quota
+	21, // 15: conclave.log.v1.CreateNamespaceResult.namespace:type_name -> conclave.log.v1.Namespace
+	21, // 16: conclave.log.v1.DeleteNamespaceResult.namespace:type_name -> conclave.log.v1.Namespace
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_system_proto_init() }
@@ -1861,13 +2095,14 @@ func file_conclave_log_v1_system_proto_init() {
 		return
 	}
 	file_conclave_log_v1_marks_proto_init()
+	file_conclave_log_v1_system_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_system_proto_rawDesc), len(file_conclave_log_v1_system_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   28,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -90,6 +90,9 @@ const (
 	Outcome_STATUS_UNKNOWN Outcome_Status = 4
 	// Certainly not applied: a node has too little disk space or memory.
 	Outcome_STATUS_NO_SPACE Outcome_Status = 5
+	// Certainly not applied: the namespace is over a quota, which detail names.
+	Outcome_STATUS_OVER_SIZE_QUOTA  Outcome_Status = 6
+	Outcome_STATUS_OVER_WRITE_QUOTA Outcome_Status = 7
 )
 
 // Enum value maps for Outcome_Status.
@@ -101,14 +104,18 @@ var (
 		3: "STATUS_OVERLOADED",
 		4: "STATUS_UNKNOWN",
 		5: "STATUS_NO_SPACE",
+		6: "STATUS_OVER_SIZE_QUOTA",
+		7: "STATUS_OVER_WRITE_QUOTA",
 	}
 	Outcome_Status_value = map[string]int32{
-		"STATUS_UNSPECIFIED": 0,
-		"STATUS_OK":          1,
-		"STATUS_NOT_LEADER":  2,
-		"STATUS_OVERLOADED":  3,
-		"STATUS_UNKNOWN":     4,
-		"STATUS_NO_SPACE":    5,
+		"STATUS_UNSPECIFIED":      0,
+		"STATUS_OK":               1,
+		"STATUS_NOT_LEADER":       2,
+		"STATUS_OVERLOADED":       3,
+		"STATUS_UNKNOWN":          4,
+		"STATUS_NO_SPACE":         5,
+		"STATUS_OVER_SIZE_QUOTA":  6,
+		"STATUS_OVER_WRITE_QUOTA": 7,
 	}
 )
 
@@ -474,7 +481,9 @@ type Outcome struct {
 	Result []byte `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`
 	Detail string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
 	// With STATUS_NO_SPACE: the node that is at its memory limit, if that is the cause.
-	MemoryNode    string `protobuf:"bytes,5,opt,name=memory_node,json=memoryNode,proto3" json:"memory_node,omitempty"`
+	MemoryNode string `protobuf:"bytes,5,opt,name=memory_node,json=memoryNode,proto3" json:"memory_node,omitempty"`
+	// With STATUS_OVER_WRITE_QUOTA: when a retry can succeed.
+	RetryAfterMs  int64 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -542,6 +551,13 @@ func (x *Outcome) GetMemoryNode() string {
 		return x.MemoryNode
 	}
 	return ""
+}
+
+func (x *Outcome) GetRetryAfterMs() int64 {
+	if x != nil {
+		return x.RetryAfterMs
+	}
+	return 0
 }
 
 type IdentifyRequest struct {
@@ -652,7 +668,9 @@ type IdentifyResponse struct {
 	// The newest command format that the responding node knows.
 	Format uint32 `protobuf:"varint,18,opt,name=format,proto3" json:"format,omitempty"`
 	// The node is a founder and has never registered.
-	Awaited       bool `protobuf:"varint,19,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	Awaited bool `protobuf:"varint,19,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	// The cluster has a placement policy, so a node that joins starts only the system shard.
+	Placed        bool `protobuf:"varint,20,opt,name=placed,proto3" json:"placed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -816,6 +834,13 @@ func (x *IdentifyResponse) GetFormat() uint32 {
 func (x *IdentifyResponse) GetAwaited() bool {
 	if x != nil {
 		return x.Awaited
+	}
+	return false
+}
+
+func (x *IdentifyResponse) GetPlaced() bool {
+	if x != nil {
+		return x.Placed
 	}
 	return false
 }
@@ -1075,7 +1100,9 @@ type StatusResponse struct {
 	MemoryPressure MemoryPressure `protobuf:"varint,9,opt,name=memory_pressure,json=memoryPressure,proto3,enum=conclave.peer.v1.MemoryPressure" json:"memory_pressure,omitempty"`
 	UptimeMs       int64          `protobuf:"varint,12,opt,name=uptime_ms,json=uptimeMs,proto3" json:"uptime_ms,omitempty"`
 	// The free space on the data directory's disk. Absent if the disk is not monitored.
-	FreeBytes     *int64 `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"`
+	FreeBytes *int64 `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"`
+	// The node's --etcd-namespace.
+	EtcdNamespace string `protobuf:"bytes,14,opt,name=etcd_namespace,json=etcdNamespace,proto3" json:"etcd_namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1187,6 +1214,13 @@ func (x *StatusResponse) GetFreeBytes() int64 {
 	return 0
 }
 
+func (x *StatusResponse) GetEtcdNamespace() string {
+	if x != nil {
+		return x.EtcdNamespace
+	}
+	return ""
+}
+
 type ShardStatus struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ShardId         uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
@@ -1194,8 +1228,13 @@ type ShardStatus struct {
 	Term            uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	LeaderReplicaId uint64                 `protobuf:"varint,4,opt,name=leader_replica_id,json=leaderReplicaId,proto3" json:"leader_replica_id,omitempty"`
 	IsLeader        bool                   `protobuf:"varint,5,opt,name=is_leader,json=isLeader,proto3" json:"is_leader,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	ReplicaId       uint64                 `protobuf:"varint,6,opt,name=replica_id,json=replicaId,proto3" json:"replica_id,omitempty"`
+	// The size of the state, a few seconds old. Only reported with placement.
+	StateBytes int64 `protobuf:"varint,7,opt,name=state_bytes,json=stateBytes,proto3" json:"state_bytes,omitempty"`
+	// The node leads at an operator's request, so balancing leaves the shard alone.
+	Pinned        bool `protobuf:"varint,8,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardStatus) Reset() {
@@ -1263,10 +1302,33 @@ func (x *ShardStatus) GetIsLeader() bool {
 	return false
 }
 
+func (x *ShardStatus) GetReplicaId() uint64 {
+	if x != nil {
+		return x.ReplicaId
+	}
+	return 0
+}
+
+func (x *ShardStatus) GetStateBytes() int64 {
+	if x != nil {
+		return x.StateBytes
+	}
+	return 0
+}
+
+func (x *ShardStatus) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
+	}
+	return false
+}
+
 type TransferLeaderRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ShardId       uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
-	ToReplicaId   uint64                 `protobuf:"varint,2,opt,name=to_replica_id,json=toReplicaId,proto3" json:"to_replica_id,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	ShardId     uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
+	ToReplicaId uint64                 `protobuf:"varint,2,opt,name=to_replica_id,json=toReplicaId,proto3" json:"to_replica_id,omitempty"`
+	// The transfer is for balance, so a leader that is pinned or new rejects it.
+	Balance       bool `protobuf:"varint,3,opt,name=balance,proto3" json:"balance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1313,6 +1375,13 @@ func (x *TransferLeaderRequest) GetToReplicaId() uint64 {
 		return x.ToReplicaId
 	}
 	return 0
+}
+
+func (x *TransferLeaderRequest) GetBalance() bool {
+	if x != nil {
+		return x.Balance
+	}
+	return false
 }
 
 type TransferLeaderResponse struct {
@@ -1375,27 +1444,30 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\acommand\x18\x03 \x01(\fR\acommand\"d\n" +
 	"\x0fProposeResponse\x125\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x19.conclave.peer.v1.OutcomeR\boutcomes\x12\x1a\n" +
-	"\bstopping\x18\x02 \x01(\bR\bstopping\"\xb6\x02\n" +
+	"\bstopping\x18\x02 \x01(\bR\bstopping\"\x95\x03\n" +
 	"\aOutcome\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\x04R\x06callId\x128\n" +
 	"\x06status\x18\x02 \x01(\x0e2 .conclave.peer.v1.Outcome.StatusR\x06status\x12\x16\n" +
 	"\x06result\x18\x03 \x01(\fR\x06result\x12\x16\n" +
 	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x1f\n" +
 	"\vmemory_node\x18\x05 \x01(\tR\n" +
-	"memoryNode\"\x86\x01\n" +
+	"memoryNode\x12$\n" +
+	"\x0eretry_after_ms\x18\x06 \x01(\x03R\fretryAfterMs\"\xbf\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x15\n" +
 	"\x11STATUS_NOT_LEADER\x10\x02\x12\x15\n" +
 	"\x11STATUS_OVERLOADED\x10\x03\x12\x12\n" +
 	"\x0eSTATUS_UNKNOWN\x10\x04\x12\x13\n" +
-	"\x0fSTATUS_NO_SPACE\x10\x05\"z\n" +
+	"\x0fSTATUS_NO_SPACE\x10\x05\x12\x1a\n" +
+	"\x16STATUS_OVER_SIZE_QUOTA\x10\x06\x12\x1b\n" +
+	"\x17STATUS_OVER_WRITE_QUOTA\x10\a\"z\n" +
 	"\x0fIdentifyRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
 	"\bpeer_url\x18\x03 \x01(\tR\apeerUrl\x12\x19\n" +
-	"\btoken_id\x18\x04 \x01(\x04R\atokenId\"\x95\x05\n" +
+	"\btoken_id\x18\x04 \x01(\x04R\atokenId\"\xad\x05\n" +
 	"\x10IdentifyResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x12\n" +
@@ -1423,7 +1495,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\vfounder_url\x18\x11 \x01(\tR\n" +
 	"founderUrl\x12\x16\n" +
 	"\x06format\x18\x12 \x01(\rR\x06format\x12\x18\n" +
-	"\aawaited\x18\x13 \x01(\bR\aawaited\"\x81\x01\n" +
+	"\aawaited\x18\x13 \x01(\bR\aawaited\x12\x16\n" +
+	"\x06placed\x18\x14 \x01(\bR\x06placed\"\x81\x01\n" +
 	"\x0eIdentifiedNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -1441,7 +1514,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xc4\x03\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xeb\x03\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -1456,18 +1529,25 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x0fmemory_pressure\x18\t \x01(\x0e2 .conclave.peer.v1.MemoryPressureR\x0ememoryPressure\x12\x1b\n" +
 	"\tuptime_ms\x18\f \x01(\x03R\buptimeMs\x12\"\n" +
 	"\n" +
-	"free_bytes\x18\r \x01(\x03H\x01R\tfreeBytes\x88\x01\x01B\x0e\n" +
+	"free_bytes\x18\r \x01(\x03H\x01R\tfreeBytes\x88\x01\x01\x12%\n" +
+	"\x0eetcd_namespace\x18\x0e \x01(\tR\retcdNamespaceB\x0e\n" +
 	"\f_spare_bytesB\r\n" +
-	"\v_free_bytes\"\xaa\x01\n" +
+	"\v_free_bytes\"\x82\x02\n" +
 	"\vShardStatus\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12*\n" +
 	"\x11leader_replica_id\x18\x04 \x01(\x04R\x0fleaderReplicaId\x12\x1b\n" +
-	"\tis_leader\x18\x05 \x01(\bR\bisLeader\"V\n" +
+	"\tis_leader\x18\x05 \x01(\bR\bisLeader\x12\x1d\n" +
+	"\n" +
+	"replica_id\x18\x06 \x01(\x04R\treplicaId\x12\x1f\n" +
+	"\vstate_bytes\x18\a \x01(\x03R\n" +
+	"stateBytes\x12\x16\n" +
+	"\x06pinned\x18\b \x01(\bR\x06pinned\"p\n" +
 	"\x15TransferLeaderRequest\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\"\n" +
-	"\rto_replica_id\x18\x02 \x01(\x04R\vtoReplicaId\"\x18\n" +
+	"\rto_replica_id\x18\x02 \x01(\x04R\vtoReplicaId\x12\x18\n" +
+	"\abalance\x18\x03 \x01(\bR\abalance\"\x18\n" +
 	"\x16TransferLeaderResponse*i\n" +
 	"\x0eMemoryPressure\x12\x1f\n" +
 	"\x1bMEMORY_PRESSURE_UNSPECIFIED\x10\x00\x12\x18\n" +

@@ -233,9 +233,11 @@ type User struct {
 	PasswordHash []byte   `protobuf:"bytes,3,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"`
 	Roles        []string `protobuf:"bytes,4,rep,name=roles,proto3" json:"roles,omitempty"`
 	// The revision of the rights at which earlier tokens ended.
-	Credentials   uint64 `protobuf:"varint,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Credentials uint64 `protobuf:"varint,5,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	// See SetEtcdNamespace.
+	EtcdNamespaceId uint32 `protobuf:"varint,6,opt,name=etcd_namespace_id,json=etcdNamespaceId,proto3" json:"etcd_namespace_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *User) Reset() {
@@ -299,6 +301,13 @@ func (x *User) GetRoles() []string {
 func (x *User) GetCredentials() uint64 {
 	if x != nil {
 		return x.Credentials
+	}
+	return 0
+}
+
+func (x *User) GetEtcdNamespaceId() uint32 {
+	if x != nil {
+		return x.EtcdNamespaceId
 	}
 	return 0
 }
@@ -425,13 +434,14 @@ const file_conclave_query_v1_auth_proto_rawDesc = "" +
 	"gone_roles\x18\n" +
 	" \x03(\tR\tgoneRoles\x12+\n" +
 	"\x11etcd_certificates\x18\v \x01(\bR\x10etcdCertificates\x12\x1b\n" +
-	"\tfrom_etcd\x18\f \x01(\bR\bfromEtcd\"\x87\x01\n" +
+	"\tfrom_etcd\x18\f \x01(\bR\bfromEtcd\"\xb3\x01\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
 	"\rpassword_hash\x18\x03 \x01(\fR\fpasswordHash\x12\x14\n" +
 	"\x05roles\x18\x04 \x03(\tR\x05roles\x12 \n" +
-	"\vcredentials\x18\x05 \x01(\x04R\vcredentials\"Y\n" +
+	"\vcredentials\x18\x05 \x01(\x04R\vcredentials\x12*\n" +
+	"\x11etcd_namespace_id\x18\x06 \x01(\rR\x0fetcdNamespaceId\"Y\n" +
 	"\x04Role\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12=\n" +
 	"\vpermissions\x18\x02 \x03(\v2\x1b.conclave.log.v1.PermissionR\vpermissions\":\n" +

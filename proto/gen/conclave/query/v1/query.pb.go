@@ -121,6 +121,8 @@ type Query struct {
 	//	*Query_ListServices
 	//	*Query_ListNodes
 	//	*Query_ListNamespaces
+	//	*Query_GetPlacement
+	//	*Query_GetUsage
 	//	*Query_GetStatus
 	//	*Query_GetRights
 	//	*Query_GetHead
@@ -446,6 +448,24 @@ func (x *Query) GetListNamespaces() *ListNamespaces {
 	return nil
 }
 
+func (x *Query) GetGetPlacement() *GetPlacement {
+	if x != nil {
+		if x, ok := x.Body.(*Query_GetPlacement); ok {
+			return x.GetPlacement
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetGetUsage() *GetUsage {
+	if x != nil {
+		if x, ok := x.Body.(*Query_GetUsage); ok {
+			return x.GetUsage
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetGetStatus() *GetStatus {
 	if x != nil {
 		if x, ok := x.Body.(*Query_GetStatus); ok {
@@ -716,6 +736,14 @@ type Query_ListNamespaces struct {
 	ListNamespaces *ListNamespaces `protobuf:"bytes,71,opt,name=list_namespaces,json=listNamespaces,proto3,oneof"`
 }
 
+type Query_GetPlacement struct {
+	GetPlacement *GetPlacement `protobuf:"bytes,160,opt,name=get_placement,json=getPlacement,proto3,oneof"`
+}
+
+type Query_GetUsage struct {
+	GetUsage *GetUsage `protobuf:"bytes,161,opt,name=get_usage,json=getUsage,proto3,oneof"`
+}
+
 type Query_GetStatus struct {
 	GetStatus *GetStatus `protobuf:"bytes,72,opt,name=get_status,json=getStatus,proto3,oneof"`
 }
@@ -840,6 +868,10 @@ func (*Query_ListNodes) isQuery_Body() {}
 
 func (*Query_ListNamespaces) isQuery_Body() {}
 
+func (*Query_GetPlacement) isQuery_Body() {}
+
+func (*Query_GetUsage) isQuery_Body() {}
+
 func (*Query_GetStatus) isQuery_Body() {}
 
 func (*Query_GetRights) isQuery_Body() {}
@@ -913,6 +945,8 @@ type Answer struct {
 	//	*Answer_ListServices
 	//	*Answer_ListNodes
 	//	*Answer_ListNamespaces
+	//	*Answer_GetPlacement
+	//	*Answer_GetUsage
 	//	*Answer_GetStatus
 	//	*Answer_GetRights
 	//	*Answer_GetHead
@@ -1252,6 +1286,24 @@ func (x *Answer) GetListNamespaces() *ListNamespacesResult {
 	return nil
 }
 
+func (x *Answer) GetGetPlacement() *GetPlacementResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_GetPlacement); ok {
+			return x.GetPlacement
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetGetUsage() *GetUsageResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_GetUsage); ok {
+			return x.GetUsage
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetGetStatus() *GetStatusResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_GetStatus); ok {
@@ -1521,6 +1573,14 @@ type Answer_ListNamespaces struct {
 	ListNamespaces *ListNamespacesResult `protobuf:"bytes,71,opt,name=list_namespaces,json=listNamespaces,proto3,oneof"`
 }
 
+type Answer_GetPlacement struct {
+	GetPlacement *GetPlacementResult `protobuf:"bytes,160,opt,name=get_placement,json=getPlacement,proto3,oneof"`
+}
+
+type Answer_GetUsage struct {
+	GetUsage *GetUsageResult `protobuf:"bytes,161,opt,name=get_usage,json=getUsage,proto3,oneof"`
+}
+
 type Answer_GetStatus struct {
 	GetStatus *GetStatusResult `protobuf:"bytes,72,opt,name=get_status,json=getStatus,proto3,oneof"`
 }
@@ -1644,6 +1704,10 @@ func (*Answer_ListServices) isAnswer_Body() {}
 func (*Answer_ListNodes) isAnswer_Body() {}
 
 func (*Answer_ListNamespaces) isAnswer_Body() {}
+
+func (*Answer_GetPlacement) isAnswer_Body() {}
+
+func (*Answer_GetUsage) isAnswer_Body() {}
 
 func (*Answer_GetStatus) isAnswer_Body() {}
 
@@ -2387,14 +2451,16 @@ func (x *MutexEvent) GetHold() *MutexHold {
 	return nil
 }
 
-// SystemEvent reports a change to nodes, namespaces or rights.
+// SystemEvent reports a change to nodes, namespaces, shards or rights.
 type SystemEvent struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace *v1.Namespace          `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Node      *v1.Node               `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Removed   bool                   `protobuf:"varint,3,opt,name=removed,proto3" json:"removed,omitempty"`
 	// Users, roles or permissions changed: the revision of the rights since.
-	Rights        uint64 `protobuf:"varint,4,opt,name=rights,proto3" json:"rights,omitempty"`
+	Rights uint64 `protobuf:"varint,4,opt,name=rights,proto3" json:"rights,omitempty"`
+	// The placement policy or a row of the shard table changed.
+	Placement     bool `protobuf:"varint,5,opt,name=placement,proto3" json:"placement,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2457,11 +2523,18 @@ func (x *SystemEvent) GetRights() uint64 {
 	return 0
 }
 
+func (x *SystemEvent) GetPlacement() bool {
+	if x != nil {
+		return x.Placement
+	}
+	return false
+}
+
 var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xb2\x1b\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xcc\x1c\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2501,7 +2574,9 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\rlist_services\x18= \x01(\v2\x1f.conclave.query.v1.ListServicesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\flistServices\x12G\n" +
 	"\n" +
 	"list_nodes\x18F \x01(\v2\x1c.conclave.query.v1.ListNodesB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\tlistNodes\x12V\n" +
-	"\x0flist_namespaces\x18G \x01(\v2!.conclave.query.v1.ListNamespacesB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\x0elistNamespaces\x12G\n" +
+	"\x0flist_namespaces\x18G \x01(\v2!.conclave.query.v1.ListNamespacesB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\x0elistNamespaces\x12Q\n" +
+	"\rget_placement\x18\xa0\x01 \x01(\v2\x1f.conclave.query.v1.GetPlacementB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\fgetPlacement\x12E\n" +
+	"\tget_usage\x18\xa1\x01 \x01(\v2\x1b.conclave.query.v1.GetUsageB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\bgetUsage\x12G\n" +
 	"\n" +
 	"get_status\x18H \x01(\v2\x1c.conclave.query.v1.GetStatusB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\tgetStatus\x12G\n" +
 	"\n" +
@@ -2528,7 +2603,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"\xc6\x1a\n" +
+	"\x04body\"\xd8\x1b\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2569,7 +2644,9 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\rlist_services\x18= \x01(\v2%.conclave.query.v1.ListServicesResultH\x00R\flistServices\x12C\n" +
 	"\n" +
 	"list_nodes\x18F \x01(\v2\".conclave.query.v1.ListNodesResultH\x00R\tlistNodes\x12R\n" +
-	"\x0flist_namespaces\x18G \x01(\v2'.conclave.query.v1.ListNamespacesResultH\x00R\x0elistNamespaces\x12C\n" +
+	"\x0flist_namespaces\x18G \x01(\v2'.conclave.query.v1.ListNamespacesResultH\x00R\x0elistNamespaces\x12M\n" +
+	"\rget_placement\x18\xa0\x01 \x01(\v2%.conclave.query.v1.GetPlacementResultH\x00R\fgetPlacement\x12A\n" +
+	"\tget_usage\x18\xa1\x01 \x01(\v2!.conclave.query.v1.GetUsageResultH\x00R\bgetUsage\x12C\n" +
 	"\n" +
 	"get_status\x18H \x01(\v2\".conclave.query.v1.GetStatusResultH\x00R\tgetStatus\x12:\n" +
 	"\n" +
@@ -2658,12 +2735,13 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
 	"MutexEvent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
-	"\x04hold\x18\x02 \x01(\v2\x1c.conclave.query.v1.MutexHoldR\x04hold\"\xa4\x01\n" +
+	"\x04hold\x18\x02 \x01(\v2\x1c.conclave.query.v1.MutexHoldR\x04hold\"\xc2\x01\n" +
 	"\vSystemEvent\x128\n" +
 	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\x12)\n" +
 	"\x04node\x18\x02 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\x12\x18\n" +
 	"\aremoved\x18\x03 \x01(\bR\aremoved\x12\x16\n" +
-	"\x06rights\x18\x04 \x01(\x04R\x06rightsB\xcd\x01\n" +
+	"\x06rights\x18\x04 \x01(\x04R\x06rights\x12\x1c\n" +
+	"\tplacement\x18\x05 \x01(\bR\tplacementB\xcd\x01\n" +
 	"\x15com.conclave.query.v1B\n" +
 	"QueryProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
@@ -2722,76 +2800,80 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*ListServices)(nil),           // 37: conclave.query.v1.ListServices
 	(*ListNodes)(nil),              // 38: conclave.query.v1.ListNodes
 	(*ListNamespaces)(nil),         // 39: conclave.query.v1.ListNamespaces
-	(*GetStatus)(nil),              // 40: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 41: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 42: conclave.query.v1.GetHead
-	(*GetImport)(nil),              // 43: conclave.query.v1.GetImport
-	(*ExportKeys)(nil),             // 44: conclave.query.v1.ExportKeys
-	(*GetRate)(nil),                // 45: conclave.query.v1.GetRate
-	(*ListRates)(nil),              // 46: conclave.query.v1.ListRates
-	(*GetCounter)(nil),             // 47: conclave.query.v1.GetCounter
-	(*ListCounters)(nil),           // 48: conclave.query.v1.ListCounters
-	(*GetBarrier)(nil),             // 49: conclave.query.v1.GetBarrier
-	(*ListBarriers)(nil),           // 50: conclave.query.v1.ListBarriers
-	(*GetSchedule)(nil),            // 51: conclave.query.v1.GetSchedule
-	(*ListSchedules)(nil),          // 52: conclave.query.v1.ListSchedules
-	(*ListDueSchedules)(nil),       // 53: conclave.query.v1.ListDueSchedules
-	(*GetGroup)(nil),               // 54: conclave.query.v1.GetGroup
-	(*ListGroups)(nil),             // 55: conclave.query.v1.ListGroups
-	(*v1.Refusal)(nil),             // 56: conclave.log.v1.Refusal
-	(*v1.RangeResult)(nil),         // 57: conclave.log.v1.RangeResult
-	(*v1.TxnResult)(nil),           // 58: conclave.log.v1.TxnResult
-	(*HashKeysResult)(nil),         // 59: conclave.query.v1.HashKeysResult
-	(*CountKeysResult)(nil),        // 60: conclave.query.v1.CountKeysResult
-	(*ListKeysResult)(nil),         // 61: conclave.query.v1.ListKeysResult
-	(*GetKeyHistoryResult)(nil),    // 62: conclave.query.v1.GetKeyHistoryResult
-	(*GetLeaseResult)(nil),         // 63: conclave.query.v1.GetLeaseResult
-	(*ListLeasesResult)(nil),       // 64: conclave.query.v1.ListLeasesResult
-	(*ListWaitsResult)(nil),        // 65: conclave.query.v1.ListWaitsResult
-	(*CountLeasesResult)(nil),      // 66: conclave.query.v1.CountLeasesResult
-	(*ListPossessionsResult)(nil),  // 67: conclave.query.v1.ListPossessionsResult
-	(*GetMutexResult)(nil),         // 68: conclave.query.v1.GetMutexResult
-	(*ListMutexesResult)(nil),      // 69: conclave.query.v1.ListMutexesResult
-	(*GetWaitGraphResult)(nil),     // 70: conclave.query.v1.GetWaitGraphResult
-	(*ListHoldsResult)(nil),        // 71: conclave.query.v1.ListHoldsResult
-	(*GetElectionResult)(nil),      // 72: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 73: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 74: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 75: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 76: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 77: conclave.query.v1.ListQueuesResult
-	(*SearchJobsResult)(nil),       // 78: conclave.query.v1.SearchJobsResult
-	(*GroupDeadJobsResult)(nil),    // 79: conclave.query.v1.GroupDeadJobsResult
-	(*ListWorkersResult)(nil),      // 80: conclave.query.v1.ListWorkersResult
-	(*ListInstancesResult)(nil),    // 81: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 82: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 83: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 84: conclave.query.v1.ListNamespacesResult
-	(*GetStatusResult)(nil),        // 85: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 86: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 87: conclave.query.v1.GetHeadResult
-	(*GetImportResult)(nil),        // 88: conclave.query.v1.GetImportResult
-	(*ExportKeysResult)(nil),       // 89: conclave.query.v1.ExportKeysResult
-	(*GetRateResult)(nil),          // 90: conclave.query.v1.GetRateResult
-	(*ListRatesResult)(nil),        // 91: conclave.query.v1.ListRatesResult
-	(*GetCounterResult)(nil),       // 92: conclave.query.v1.GetCounterResult
-	(*ListCountersResult)(nil),     // 93: conclave.query.v1.ListCountersResult
-	(*GetBarrierResult)(nil),       // 94: conclave.query.v1.GetBarrierResult
-	(*ListBarriersResult)(nil),     // 95: conclave.query.v1.ListBarriersResult
-	(*GetScheduleResult)(nil),      // 96: conclave.query.v1.GetScheduleResult
-	(*ListSchedulesResult)(nil),    // 97: conclave.query.v1.ListSchedulesResult
-	(*ListDueSchedulesResult)(nil), // 98: conclave.query.v1.ListDueSchedulesResult
-	(*GetGroupResult)(nil),         // 99: conclave.query.v1.GetGroupResult
-	(*ListGroupsResult)(nil),       // 100: conclave.query.v1.ListGroupsResult
-	(v1.TicketOutcome)(0),          // 101: conclave.log.v1.TicketOutcome
-	(*v1.ClaimedJob)(nil),          // 102: conclave.log.v1.ClaimedJob
-	(*KVEvent)(nil),                // 103: conclave.query.v1.KVEvent
-	(*EndedHold)(nil),              // 104: conclave.query.v1.EndedHold
-	(*Leader)(nil),                 // 105: conclave.query.v1.Leader
-	(*v1.Instance)(nil),            // 106: conclave.log.v1.Instance
-	(*MutexHold)(nil),              // 107: conclave.query.v1.MutexHold
-	(*v1.Namespace)(nil),           // 108: conclave.log.v1.Namespace
-	(*v1.Node)(nil),                // 109: conclave.log.v1.Node
+	(*GetPlacement)(nil),           // 40: conclave.query.v1.GetPlacement
+	(*GetUsage)(nil),               // 41: conclave.query.v1.GetUsage
+	(*GetStatus)(nil),              // 42: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 43: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 44: conclave.query.v1.GetHead
+	(*GetImport)(nil),              // 45: conclave.query.v1.GetImport
+	(*ExportKeys)(nil),             // 46: conclave.query.v1.ExportKeys
+	(*GetRate)(nil),                // 47: conclave.query.v1.GetRate
+	(*ListRates)(nil),              // 48: conclave.query.v1.ListRates
+	(*GetCounter)(nil),             // 49: conclave.query.v1.GetCounter
+	(*ListCounters)(nil),           // 50: conclave.query.v1.ListCounters
+	(*GetBarrier)(nil),             // 51: conclave.query.v1.GetBarrier
+	(*ListBarriers)(nil),           // 52: conclave.query.v1.ListBarriers
+	(*GetSchedule)(nil),            // 53: conclave.query.v1.GetSchedule
+	(*ListSchedules)(nil),          // 54: conclave.query.v1.ListSchedules
+	(*ListDueSchedules)(nil),       // 55: conclave.query.v1.ListDueSchedules
+	(*GetGroup)(nil),               // 56: conclave.query.v1.GetGroup
+	(*ListGroups)(nil),             // 57: conclave.query.v1.ListGroups
+	(*v1.Refusal)(nil),             // 58: conclave.log.v1.Refusal
+	(*v1.RangeResult)(nil),         // 59: conclave.log.v1.RangeResult
+	(*v1.TxnResult)(nil),           // 60: conclave.log.v1.TxnResult
+	(*HashKeysResult)(nil),         // 61: conclave.query.v1.HashKeysResult
+	(*CountKeysResult)(nil),        // 62: conclave.query.v1.CountKeysResult
+	(*ListKeysResult)(nil),         // 63: conclave.query.v1.ListKeysResult
+	(*GetKeyHistoryResult)(nil),    // 64: conclave.query.v1.GetKeyHistoryResult
+	(*GetLeaseResult)(nil),         // 65: conclave.query.v1.GetLeaseResult
+	(*ListLeasesResult)(nil),       // 66: conclave.query.v1.ListLeasesResult
+	(*ListWaitsResult)(nil),        // 67: conclave.query.v1.ListWaitsResult
+	(*CountLeasesResult)(nil),      // 68: conclave.query.v1.CountLeasesResult
+	(*ListPossessionsResult)(nil),  // 69: conclave.query.v1.ListPossessionsResult
+	(*GetMutexResult)(nil),         // 70: conclave.query.v1.GetMutexResult
+	(*ListMutexesResult)(nil),      // 71: conclave.query.v1.ListMutexesResult
+	(*GetWaitGraphResult)(nil),     // 72: conclave.query.v1.GetWaitGraphResult
+	(*ListHoldsResult)(nil),        // 73: conclave.query.v1.ListHoldsResult
+	(*GetElectionResult)(nil),      // 74: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 75: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 76: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 77: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 78: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 79: conclave.query.v1.ListQueuesResult
+	(*SearchJobsResult)(nil),       // 80: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobsResult)(nil),    // 81: conclave.query.v1.GroupDeadJobsResult
+	(*ListWorkersResult)(nil),      // 82: conclave.query.v1.ListWorkersResult
+	(*ListInstancesResult)(nil),    // 83: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 84: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 85: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 86: conclave.query.v1.ListNamespacesResult
+	(*GetPlacementResult)(nil),     // 87: conclave.query.v1.GetPlacementResult
+	(*GetUsageResult)(nil),         // 88: conclave.query.v1.GetUsageResult
+	(*GetStatusResult)(nil),        // 89: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 90: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 91: conclave.query.v1.GetHeadResult
+	(*GetImportResult)(nil),        // 92: conclave.query.v1.GetImportResult
+	(*ExportKeysResult)(nil),       // 93: conclave.query.v1.ExportKeysResult
+	(*GetRateResult)(nil),          // 94: conclave.query.v1.GetRateResult
+	(*ListRatesResult)(nil),        // 95: conclave.query.v1.ListRatesResult
+	(*GetCounterResult)(nil),       // 96: conclave.query.v1.GetCounterResult
+	(*ListCountersResult)(nil),     // 97: conclave.query.v1.ListCountersResult
+	(*GetBarrierResult)(nil),       // 98: conclave.query.v1.GetBarrierResult
+	(*ListBarriersResult)(nil),     // 99: conclave.query.v1.ListBarriersResult
+	(*GetScheduleResult)(nil),      // 100: conclave.query.v1.GetScheduleResult
+	(*ListSchedulesResult)(nil),    // 101: conclave.query.v1.ListSchedulesResult
+	(*ListDueSchedulesResult)(nil), // 102: conclave.query.v1.ListDueSchedulesResult
+	(*GetGroupResult)(nil),         // 103: conclave.query.v1.GetGroupResult
+	(*ListGroupsResult)(nil),       // 104: conclave.query.v1.ListGroupsResult
+	(v1.TicketOutcome)(0),          // 105: conclave.log.v1.TicketOutcome
+	(*v1.ClaimedJob)(nil),          // 106: conclave.log.v1.ClaimedJob
+	(*KVEvent)(nil),                // 107: conclave.query.v1.KVEvent
+	(*EndedHold)(nil),              // 108: conclave.query.v1.EndedHold
+	(*Leader)(nil),                 // 109: conclave.query.v1.Leader
+	(*v1.Instance)(nil),            // 110: conclave.log.v1.Instance
+	(*MutexHold)(nil),              // 111: conclave.query.v1.MutexHold
+	(*v1.Namespace)(nil),           // 112: conclave.log.v1.Namespace
+	(*v1.Node)(nil),                // 113: conclave.log.v1.Node
 }
 var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	12,  // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
@@ -2822,91 +2904,95 @@ var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	37,  // 25: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
 	38,  // 26: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
 	39,  // 27: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
-	40,  // 28: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	41,  // 29: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	42,  // 30: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
-	3,   // 31: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
-	43,  // 32: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
-	44,  // 33: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
-	45,  // 34: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
-	46,  // 35: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
-	47,  // 36: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
-	48,  // 37: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
-	49,  // 38: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
-	50,  // 39: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
-	51,  // 40: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
-	52,  // 41: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
-	53,  // 42: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
-	54,  // 43: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
-	55,  // 44: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
-	56,  // 45: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
-	57,  // 46: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
-	58,  // 47: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
-	59,  // 48: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
-	60,  // 49: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
-	61,  // 50: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
-	62,  // 51: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
-	63,  // 52: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
-	64,  // 53: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
-	65,  // 54: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
-	66,  // 55: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
-	67,  // 56: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
-	68,  // 57: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
-	69,  // 58: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
-	70,  // 59: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
-	71,  // 60: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
-	72,  // 61: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	73,  // 62: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	74,  // 63: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	75,  // 64: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	76,  // 65: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	77,  // 66: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	78,  // 67: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
-	79,  // 68: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
-	80,  // 69: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
-	81,  // 70: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	82,  // 71: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	83,  // 72: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	84,  // 73: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	85,  // 74: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	86,  // 75: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	87,  // 76: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
-	4,   // 77: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
-	88,  // 78: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
-	89,  // 79: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
-	90,  // 80: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
-	91,  // 81: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
-	92,  // 82: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
-	93,  // 83: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
-	94,  // 84: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
-	95,  // 85: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
-	96,  // 86: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
-	97,  // 87: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
-	98,  // 88: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
-	99,  // 89: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
-	100, // 90: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
-	101, // 91: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
-	102, // 92: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
-	103, // 93: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
-	4,   // 94: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
-	6,   // 95: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
-	7,   // 96: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
-	8,   // 97: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
-	9,   // 98: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
-	10,  // 99: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
-	11,  // 100: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	104, // 101: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
-	0,   // 102: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
-	105, // 103: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
-	106, // 104: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
-	107, // 105: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
-	108, // 106: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
-	109, // 107: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
-	108, // [108:108] is the sub-list for method output_type
-	108, // [108:108] is the sub-list for method input_type
-	108, // [108:108] is the sub-list for extension type_name
-	108, // [108:108] is the sub-list for extension extendee
-	0,   // [0:108] is the sub-list for field type_name
+	40,  // 28: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
+	41,  // 29: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
+	42,  // 30: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	43,  // 31: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	44,  // 32: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	3,   // 33: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
+	45,  // 34: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
+	46,  // 35: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
+	47,  // 36: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
+	48,  // 37: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
+	49,  // 38: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
+	50,  // 39: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
+	51,  // 40: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
+	52,  // 41: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
+	53,  // 42: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
+	54,  // 43: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
+	55,  // 44: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
+	56,  // 45: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
+	57,  // 46: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
+	58,  // 47: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
+	59,  // 48: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
+	60,  // 49: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
+	61,  // 50: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
+	62,  // 51: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
+	63,  // 52: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
+	64,  // 53: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
+	65,  // 54: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
+	66,  // 55: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
+	67,  // 56: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
+	68,  // 57: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
+	69,  // 58: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
+	70,  // 59: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
+	71,  // 60: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
+	72,  // 61: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
+	73,  // 62: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
+	74,  // 63: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	75,  // 64: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	76,  // 65: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	77,  // 66: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	78,  // 67: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	79,  // 68: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	80,  // 69: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
+	81,  // 70: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
+	82,  // 71: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
+	83,  // 72: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	84,  // 73: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	85,  // 74: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	86,  // 75: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	87,  // 76: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
+	88,  // 77: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
+	89,  // 78: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	90,  // 79: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	91,  // 80: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	4,   // 81: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
+	92,  // 82: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
+	93,  // 83: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
+	94,  // 84: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
+	95,  // 85: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
+	96,  // 86: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
+	97,  // 87: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
+	98,  // 88: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
+	99,  // 89: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
+	100, // 90: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
+	101, // 91: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
+	102, // 92: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
+	103, // 93: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
+	104, // 94: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
+	105, // 95: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
+	106, // 96: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
+	107, // 97: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
+	4,   // 98: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
+	6,   // 99: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
+	7,   // 100: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
+	8,   // 101: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
+	9,   // 102: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
+	10,  // 103: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
+	11,  // 104: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
+	108, // 105: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
+	0,   // 106: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
+	109, // 107: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
+	110, // 108: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
+	111, // 109: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
+	112, // 110: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
+	113, // 111: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
+	112, // [112:112] is the sub-list for method output_type
+	112, // [112:112] is the sub-list for method input_type
+	112, // [112:112] is the sub-list for extension type_name
+	112, // [112:112] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_query_proto_init() }
@@ -2957,6 +3043,8 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_ListServices)(nil),
 		(*Query_ListNodes)(nil),
 		(*Query_ListNamespaces)(nil),
+		(*Query_GetPlacement)(nil),
+		(*Query_GetUsage)(nil),
 		(*Query_GetStatus)(nil),
 		(*Query_GetRights)(nil),
 		(*Query_GetHead)(nil),
@@ -3004,6 +3092,8 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_ListServices)(nil),
 		(*Answer_ListNodes)(nil),
 		(*Answer_ListNamespaces)(nil),
+		(*Answer_GetPlacement)(nil),
+		(*Answer_GetUsage)(nil),
 		(*Answer_GetStatus)(nil),
 		(*Answer_GetRights)(nil),
 		(*Answer_GetHead)(nil),

@@ -411,11 +411,191 @@ func (x *GetStatusResult) GetDeletedBytes() int64 {
 	return 0
 }
 
+type GetPlacement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetPlacement) Reset() {
+	*x = GetPlacement{}
+	mi := &file_conclave_query_v1_system_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetPlacement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetPlacement) ProtoMessage() {}
+
+func (x *GetPlacement) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_system_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetPlacement.ProtoReflect.Descriptor instead.
+func (*GetPlacement) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_system_proto_rawDescGZIP(), []int{8}
+}
+
+type GetPlacementResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absent while every node has every shard.
+	Placement *v1.Placement `protobuf:"bytes,1,opt,name=placement,proto3" json:"placement,omitempty"`
+	// By ID.
+	Shards        []*v1.Shard `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`
+	LastShardId   uint64      `protobuf:"varint,3,opt,name=last_shard_id,json=lastShardId,proto3" json:"last_shard_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetPlacementResult) Reset() {
+	*x = GetPlacementResult{}
+	mi := &file_conclave_query_v1_system_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetPlacementResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetPlacementResult) ProtoMessage() {}
+
+func (x *GetPlacementResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_system_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetPlacementResult.ProtoReflect.Descriptor instead.
+func (*GetPlacementResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_system_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *GetPlacementResult) GetPlacement() *v1.Placement {
+	if x != nil {
+		return x.Placement
+	}
+	return nil
+}
+
+func (x *GetPlacementResult) GetShards() []*v1.Shard {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+func (x *GetPlacementResult) GetLastShardId() uint64 {
+	if x != nil {
+		return x.LastShardId
+	}
+	return 0
+}
+
+// GetUsage asks a replica for the size of the query's namespace.
+type GetUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetUsage) Reset() {
+	*x = GetUsage{}
+	mi := &file_conclave_query_v1_system_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetUsage) ProtoMessage() {}
+
+func (x *GetUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_system_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetUsage.ProtoReflect.Descriptor instead.
+func (*GetUsage) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_system_proto_rawDescGZIP(), []int{10}
+}
+
+type GetUsageResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An estimate that includes the history, and the writes that are still in memory.
+	Bytes         int64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetUsageResult) Reset() {
+	*x = GetUsageResult{}
+	mi := &file_conclave_query_v1_system_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetUsageResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetUsageResult) ProtoMessage() {}
+
+func (x *GetUsageResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_system_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetUsageResult.ProtoReflect.Descriptor instead.
+func (*GetUsageResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_system_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *GetUsageResult) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 var File_conclave_query_v1_system_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_system_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/query/v1/system.proto\x12\x11conclave.query.v1\x1a\x1cconclave/log/v1/system.proto\"%\n" +
+	"\x1econclave/query/v1/system.proto\x12\x11conclave.query.v1\x1a\x1fconclave/log/v1/placement.proto\x1a\x1cconclave/log/v1/system.proto\"%\n" +
 	"\tListNodes\x12\x18\n" +
 	"\aremoved\x18\x01 \x01(\bR\aremoved\">\n" +
 	"\x0fListNodesResult\x12+\n" +
@@ -440,7 +620,16 @@ const file_conclave_query_v1_system_proto_rawDesc = "" +
 	"\x06leases\x18\x06 \x01(\x03R\x06leases\x12\x1d\n" +
 	"\n" +
 	"disk_bytes\x18\a \x01(\x03R\tdiskBytes\x12#\n" +
-	"\rdeleted_bytes\x18\b \x01(\x03R\fdeletedBytesB\xce\x01\n" +
+	"\rdeleted_bytes\x18\b \x01(\x03R\fdeletedBytes\"\x0e\n" +
+	"\fGetPlacement\"\xa2\x01\n" +
+	"\x12GetPlacementResult\x128\n" +
+	"\tplacement\x18\x01 \x01(\v2\x1a.conclave.log.v1.PlacementR\tplacement\x12.\n" +
+	"\x06shards\x18\x02 \x03(\v2\x16.conclave.log.v1.ShardR\x06shards\x12\"\n" +
+	"\rlast_shard_id\x18\x03 \x01(\x04R\vlastShardId\"\n" +
+	"\n" +
+	"\bGetUsage\"&\n" +
+	"\x0eGetUsageResult\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x03R\x05bytesB\xce\x01\n" +
 	"\x15com.conclave.query.v1B\vSystemProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
 var (
@@ -455,7 +644,7 @@ func file_conclave_query_v1_system_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_system_proto_rawDescData
 }
 
-var file_conclave_query_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_conclave_query_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_conclave_query_v1_system_proto_goTypes = []any{
 	(*ListNodes)(nil),            // 0: conclave.query.v1.ListNodes
 	(*ListNodesResult)(nil),      // 1: conclave.query.v1.ListNodesResult
@@ -465,17 +654,25 @@ var file_conclave_query_v1_system_proto_goTypes = []any{
 	(*GetHeadResult)(nil),        // 5: conclave.query.v1.GetHeadResult
 	(*GetStatus)(nil),            // 6: conclave.query.v1.GetStatus
 	(*GetStatusResult)(nil),      // 7: conclave.query.v1.GetStatusResult
-	(*v1.Node)(nil),              // 8: conclave.log.v1.Node
-	(*v1.Namespace)(nil),         // 9: conclave.log.v1.Namespace
+	(*GetPlacement)(nil),         // 8: conclave.query.v1.GetPlacement
+	(*GetPlacementResult)(nil),   // 9: conclave.query.v1.GetPlacementResult
+	(*GetUsage)(nil),             // 10: conclave.query.v1.GetUsage
+	(*GetUsageResult)(nil),       // 11: conclave.query.v1.GetUsageResult
+	(*v1.Node)(nil),              // 12: conclave.log.v1.Node
+	(*v1.Namespace)(nil),         // 13: conclave.log.v1.Namespace
+	(*v1.Placement)(nil),         // 14: conclave.log.v1.Placement
+	(*v1.Shard)(nil),             // 15: conclave.log.v1.Shard
 }
 var file_conclave_query_v1_system_proto_depIdxs = []int32{
-	8, // 0: conclave.query.v1.ListNodesResult.nodes:type_name -> conclave.log.v1.Node
-	9, // 1: conclave.query.v1.ListNamespacesResult.namespaces:type_name -> conclave.log.v1.Namespace
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	12, // 0: conclave.query.v1.ListNodesResult.nodes:type_name -> conclave.log.v1.Node
+	13, // 1: conclave.query.v1.ListNamespacesResult.namespaces:type_name -> conclave.log.v1.Namespace
+	14, // 2: conclave.query.v1.GetPlacementResult.placement:type_name -> conclave.log.v1.Placement
+	15, // 3: conclave.query.v1.GetPlacementResult.shards:type_name -> conclave.log.v1.Shard
+	4,  // [4:4] is the sub-list for method output_type
+	4,  // [4:4] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_system_proto_init() }
@@ -489,7 +686,7 @@ func file_conclave_query_v1_system_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_system_proto_rawDesc), len(file_conclave_query_v1_system_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

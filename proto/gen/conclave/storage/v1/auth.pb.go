@@ -181,9 +181,11 @@ type UserRecord struct {
 	// Sorted.
 	Roles []string `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty"`
 	// The revision of the rights at which earlier tokens ended.
-	Credentials   uint64 `protobuf:"varint,4,opt,name=credentials,proto3" json:"credentials,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Credentials uint64 `protobuf:"varint,4,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	// See SetEtcdNamespace.
+	EtcdNamespaceId uint32 `protobuf:"varint,5,opt,name=etcd_namespace_id,json=etcdNamespaceId,proto3" json:"etcd_namespace_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UserRecord) Reset() {
@@ -240,6 +242,13 @@ func (x *UserRecord) GetRoles() []string {
 func (x *UserRecord) GetCredentials() uint64 {
 	if x != nil {
 		return x.Credentials
+	}
+	return 0
+}
+
+func (x *UserRecord) GetEtcdNamespaceId() uint32 {
+	if x != nil {
+		return x.EtcdNamespaceId
 	}
 	return 0
 }
@@ -306,13 +315,14 @@ const file_conclave_storage_v1_auth_proto_rawDesc = "" +
 	"\tfrom_etcd\x18\a \x01(\bR\bfromEtcd\"<\n" +
 	"\x12RightsChangeRecord\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
-	"\x04role\x18\x02 \x01(\tR\x04role\"y\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\"\xa5\x01\n" +
 	"\n" +
 	"UserRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12#\n" +
 	"\rpassword_hash\x18\x02 \x01(\fR\fpasswordHash\x12\x14\n" +
 	"\x05roles\x18\x03 \x03(\tR\x05roles\x12 \n" +
-	"\vcredentials\x18\x04 \x01(\x04R\vcredentials\"K\n" +
+	"\vcredentials\x18\x04 \x01(\x04R\vcredentials\x12*\n" +
+	"\x11etcd_namespace_id\x18\x05 \x01(\rR\x0fetcdNamespaceId\"K\n" +
 	"\n" +
 	"RoleRecord\x12=\n" +
 	"\vpermissions\x18\x01 \x03(\v2\x1b.conclave.log.v1.PermissionR\vpermissionsB\xda\x01\n" +

@@ -73,6 +73,7 @@ func (m *UserRecord) CloneVT() *UserRecord {
 	r := new(UserRecord)
 	r.Id = m.Id
 	r.Credentials = m.Credentials
+	r.EtcdNamespaceId = m.EtcdNamespaceId
 	if rhs := m.PasswordHash; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -202,6 +203,9 @@ func (this *UserRecord) EqualVT(that *UserRecord) bool {
 		}
 	}
 	if this.Credentials != that.Credentials {
+		return false
+	}
+	if this.EtcdNamespaceId != that.EtcdNamespaceId {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -413,6 +417,11 @@ func (m *UserRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.EtcdNamespaceId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EtcdNamespaceId))
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.Credentials != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Credentials))
 		i--
@@ -570,6 +579,9 @@ func (m *UserRecord) SizeVT() (n int) {
 	}
 	if m.Credentials != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Credentials))
+	}
+	if m.EtcdNamespaceId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.EtcdNamespaceId))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1043,6 +1055,25 @@ func (m *UserRecord) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Credentials |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EtcdNamespaceId", wireType)
+			}
+			m.EtcdNamespaceId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.EtcdNamespaceId |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -1614,6 +1645,25 @@ func (m *UserRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Credentials |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EtcdNamespaceId", wireType)
+			}
+			m.EtcdNamespaceId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.EtcdNamespaceId |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

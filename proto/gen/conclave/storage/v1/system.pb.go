@@ -29,8 +29,12 @@ type SystemRecord struct {
 	LastReplicaId uint64 `protobuf:"varint,1,opt,name=last_replica_id,json=lastReplicaId,proto3" json:"last_replica_id,omitempty"`
 	// The newest namespace's id.
 	LastNamespaceId uint32 `protobuf:"varint,2,opt,name=last_namespace_id,json=lastNamespaceId,proto3" json:"last_namespace_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Absent while every node has every shard.
+	Placement *v1.Placement `protobuf:"bytes,3,opt,name=placement,proto3" json:"placement,omitempty"`
+	// With placement: the highest ID that a shard has had.
+	LastShardId   uint64 `protobuf:"varint,4,opt,name=last_shard_id,json=lastShardId,proto3" json:"last_shard_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SystemRecord) Reset() {
@@ -77,6 +81,20 @@ func (x *SystemRecord) GetLastNamespaceId() uint32 {
 	return 0
 }
 
+func (x *SystemRecord) GetPlacement() *v1.Placement {
+	if x != nil {
+		return x.Placement
+	}
+	return nil
+}
+
+func (x *SystemRecord) GetLastShardId() uint64 {
+	if x != nil {
+		return x.LastShardId
+	}
+	return 0
+}
+
 // NodeRecord is a member of the cluster; its name is in the key.
 type NodeRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -101,6 +119,8 @@ type NodeRecord struct {
 	Stage          v1.Node_Stage `protobuf:"varint,12,opt,name=stage,proto3,enum=conclave.log.v1.Node_Stage" json:"stage,omitempty"`
 	Learner        bool          `protobuf:"varint,13,opt,name=learner,proto3" json:"learner,omitempty"`
 	JoinsAsLearner bool          `protobuf:"varint,14,opt,name=joins_as_learner,json=joinsAsLearner,proto3" json:"joins_as_learner,omitempty"`
+	Zone           string        `protobuf:"bytes,15,opt,name=zone,proto3" json:"zone,omitempty"`
+	Draining       bool          `protobuf:"varint,16,opt,name=draining,proto3" json:"draining,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -233,6 +253,20 @@ func (x *NodeRecord) GetJoinsAsLearner() bool {
 	return false
 }
 
+func (x *NodeRecord) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *NodeRecord) GetDraining() bool {
+	if x != nil {
+		return x.Draining
+	}
+	return false
+}
+
 // PlacementRecord records which shard a namespace lives in; its name is in the key.
 type PlacementRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -240,6 +274,8 @@ type PlacementRecord struct {
 	ShardId       uint64                 `protobuf:"varint,2,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
 	State         v1.Namespace_State     `protobuf:"varint,3,opt,name=state,proto3,enum=conclave.log.v1.Namespace_State" json:"state,omitempty"`
 	CreatedMs     int64                  `protobuf:"varint,4,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	Quota         *v1.Quota              `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"`
+	OwnShard      bool                   `protobuf:"varint,6,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -302,14 +338,30 @@ func (x *PlacementRecord) GetCreatedMs() int64 {
 	return 0
 }
 
+func (x *PlacementRecord) GetQuota() *v1.Quota {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
+}
+
+func (x *PlacementRecord) GetOwnShard() bool {
+	if x != nil {
+		return x.OwnShard
+	}
+	return false
+}
+
 var File_conclave_storage_v1_system_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_system_proto_rawDesc = "" +
 	"\n" +
-	" conclave/storage/v1/system.proto\x12\x13conclave.storage.v1\x1a\x1cconclave/log/v1/system.proto\"b\n" +
+	" conclave/storage/v1/system.proto\x12\x13conclave.storage.v1\x1a\x1fconclave/log/v1/placement.proto\x1a\x1cconclave/log/v1/system.proto\"\xc0\x01\n" +
 	"\fSystemRecord\x12&\n" +
 	"\x0flast_replica_id\x18\x01 \x01(\x04R\rlastReplicaId\x12*\n" +
-	"\x11last_namespace_id\x18\x02 \x01(\rR\x0flastNamespaceId\"\xee\x03\n" +
+	"\x11last_namespace_id\x18\x02 \x01(\rR\x0flastNamespaceId\x128\n" +
+	"\tplacement\x18\x03 \x01(\v2\x1a.conclave.log.v1.PlacementR\tplacement\x12\"\n" +
+	"\rlast_shard_id\x18\x04 \x01(\x04R\vlastShardId\"\x9e\x04\n" +
 	"\n" +
 	"NodeRecord\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1e\n" +
@@ -331,13 +383,17 @@ const file_conclave_storage_v1_system_proto_rawDesc = "" +
 	"startNonce\x121\n" +
 	"\x05stage\x18\f \x01(\x0e2\x1b.conclave.log.v1.Node.StageR\x05stage\x12\x18\n" +
 	"\alearner\x18\r \x01(\bR\alearner\x12(\n" +
-	"\x10joins_as_learner\x18\x0e \x01(\bR\x0ejoinsAsLearner\"\x93\x01\n" +
+	"\x10joins_as_learner\x18\x0e \x01(\bR\x0ejoinsAsLearner\x12\x12\n" +
+	"\x04zone\x18\x0f \x01(\tR\x04zone\x12\x1a\n" +
+	"\bdraining\x18\x10 \x01(\bR\bdraining\"\xde\x01\n" +
 	"\x0fPlacementRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x19\n" +
 	"\bshard_id\x18\x02 \x01(\x04R\ashardId\x126\n" +
 	"\x05state\x18\x03 \x01(\x0e2 .conclave.log.v1.Namespace.StateR\x05state\x12\x1d\n" +
 	"\n" +
-	"created_ms\x18\x04 \x01(\x03R\tcreatedMsB\xdc\x01\n" +
+	"created_ms\x18\x04 \x01(\x03R\tcreatedMs\x12,\n" +
+	"\x05quota\x18\x05 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12\x1b\n" +
+	"\town_shard\x18\x06 \x01(\bR\bownShardB\xdc\x01\n" +
 	"\x17com.conclave.storage.v1B\vSystemProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
 var (
@@ -357,17 +413,21 @@ var file_conclave_storage_v1_system_proto_goTypes = []any{
 	(*SystemRecord)(nil),    // 0: conclave.storage.v1.SystemRecord
 	(*NodeRecord)(nil),      // 1: conclave.storage.v1.NodeRecord
 	(*PlacementRecord)(nil), // 2: conclave.storage.v1.PlacementRecord
-	(v1.Node_Stage)(0),      // 3: conclave.log.v1.Node.Stage
-	(v1.Namespace_State)(0), // 4: conclave.log.v1.Namespace.State
+	(*v1.Placement)(nil),    // 3: conclave.log.v1.Placement
+	(v1.Node_Stage)(0),      // 4: conclave.log.v1.Node.Stage
+	(v1.Namespace_State)(0), // 5: conclave.log.v1.Namespace.State
+	(*v1.Quota)(nil),        // 6: conclave.log.v1.Quota
 }
 var file_conclave_storage_v1_system_proto_depIdxs = []int32{
-	3, // 0: conclave.storage.v1.NodeRecord.stage:type_name -> conclave.log.v1.Node.Stage
-	4, // 1: conclave.storage.v1.PlacementRecord.state:type_name -> conclave.log.v1.Namespace.State
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 0: conclave.storage.v1.SystemRecord.placement:type_name -> conclave.log.v1.Placement
+	4, // 1: conclave.storage.v1.NodeRecord.stage:type_name -> conclave.log.v1.Node.Stage
+	5, // 2: conclave.storage.v1.PlacementRecord.state:type_name -> conclave.log.v1.Namespace.State
+	6, // 3: conclave.storage.v1.PlacementRecord.quota:type_name -> conclave.log.v1.Quota
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_system_proto_init() }
