@@ -8,6 +8,7 @@
 // before it:
 //
 //	api           errors and value types
+//	planner       where replicas and leaders go; a pure function
 //	datadir       the data directory and the node's identity
 //	raftdb        the store of the Raft log
 //	replica       Dragonboat, and this node's replicas

@@ -17,6 +17,7 @@ var clusterOrder = []struct {
 }{
 	{"enginesettings", ""},
 	{"api", ""},
+	{"planner", ""},
 	{"datadir", "api"},
 	{"raftdb", ""},
 	{"replica", "enginesettings api datadir raftdb"},
