@@ -40,6 +40,17 @@ func (m *Machine) HistoryBytes() (current, history int64) {
 	return current, max(0, history-m.DeletedBytes())
 }
 
+// ReclaimNamespace frees the disk space of a namespace's deleted records.
+func (m *Machine) ReclaimNamespace(ctx context.Context, namespace uint32) error {
+	m.mu.RLock()
+	db := m.mu.db
+	m.mu.RUnlock()
+	if db == nil {
+		return ErrClosed
+	}
+	return db.ReclaimNamespace(ctx, keys.Namespace(namespace))
+}
+
 // sweepPatience is how long awaitSweeps waits for the next step, which needs a quorum.
 const sweepPatience = 2 * time.Second
 

@@ -16,6 +16,7 @@ type commitment struct {
 	number  uint64
 	batch   *pebble.Batch
 	written [len(coldTables)]int64 // bytes, by table
+	runs    []namespaceRun
 	// done is closed when err is set and the commit is in Pebble.
 	done chan struct{}
 	err  error
@@ -45,6 +46,8 @@ func (d *DB) settle() error {
 // insert gives a commit to Pebble, and makes later views see it.
 func (d *DB) insert(c *commitment) error {
 	d.log.memory.add(c.batch.Len())
+	d.log.namespaces.add(c.runs)
+	d.log.splits.isolation.wrote(c.runs)
 	if err := errors.Join(c.batch.Commit(pebble.NoSync), c.batch.Close()); err != nil {
 		return err
 	}

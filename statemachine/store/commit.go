@@ -34,8 +34,7 @@ func (b *Batch) Commit() error {
 		return nil
 	}
 	c := &commitment{number: number, batch: d.pebble.NewBatch()}
-	var err error
-	if c.written, err = b.write(c.batch, c.number); err != nil {
+	if err := b.write(c); err != nil {
 		return fmt.Errorf("store: commit: %w", errors.Join(err, c.batch.Close()))
 	}
 	if c.batch.Count() >= d.aside {
@@ -66,35 +65,40 @@ func (b *Batch) empty() bool {
 
 // write adds all changes to a Pebble batch: first the ranges, then the last value of
 // every changed record, table by table. It updates recent and gaps before Pebble has
-// the changes. It returns how many bytes it wrote to each cold table.
-func (b *Batch) write(out *pebble.Batch, commit uint64) (written [len(coldTables)]int64, err error) {
+// the changes. It counts the bytes by cold table and by namespace.
+func (b *Batch) write(c *commitment) error {
+	out, commit := c.batch, c.number
+	c.runs = b.db.runs[:0]
 	gaps := &b.db.gaps
 	gaps.beginCommit(commit)
 	defer gaps.endCommit()
 	for _, r := range b.ranges {
 		if err := out.DeleteRange([]byte(r.from), []byte(r.to), nil); err != nil {
-			return written, err
+			return err
 		}
 	}
 	for _, record := range b.dirty {
 		b.db.remember(record.key, record.value, commit)
 		gaps.write(record.key, record.value)
+		c.runs = countRecord(c.runs, record.key, record.value)
 		if err := writeRecord(out, record.key, record.value); err != nil {
-			return written, err
+			return err
 		}
 	}
 	for i := range b.lanes {
 		err := b.lanes[i].each(func(w *write) error {
 			b.db.remember(w.key, w.value, commit)
 			gaps.write(w.key, w.value)
-			written[i] += int64(len(w.key) + len(w.value))
+			c.runs = countRecord(c.runs, w.key, w.value)
+			c.written[i] += int64(len(w.key) + len(w.value))
 			return writeRecord(out, w.key, w.value)
 		})
 		if err != nil {
-			return written, err
+			return err
 		}
 	}
-	return written, nil
+	b.db.runs = c.runs
+	return nil
 }
 
 // writeRecord adds one record to a Pebble batch; a nil value deletes it.

@@ -59,6 +59,8 @@ type DB struct {
 	// unflushed is how many bytes were written to each cold table since the last call
 	// of flush, by its index in coldTables.
 	unflushed [len(coldTables)]atomic.Int64
+	// runs is the buffer for the runs of a commit, which is settled before the next one.
+	runs []namespaceRun
 
 	mu struct {
 		sync.Mutex

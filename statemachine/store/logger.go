@@ -20,7 +20,8 @@ type logger struct {
 	// opened is set when Pebble has opened the DB.
 	opened atomic.Bool
 	// memory counts the bytes that flushes have yet to write.
-	memory unwritten
+	memory     unwritten
+	namespaces unwrittenByNamespace
 	// splits follows the compactions.
 	splits splits
 }
@@ -61,9 +62,13 @@ func (l *logger) listener() *pebble.EventListener {
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) { l.Fatalf("damaged data: %s", info) },
 		DiskSlow:       func(info pebble.DiskSlowInfo) { l.log.Warn().Msgf("slow disk: %s", info) },
-		FlushBegin:     func(pebble.FlushInfo) { l.memory.beginFlush() },
+		FlushBegin: func(pebble.FlushInfo) {
+			l.memory.beginFlush()
+			l.namespaces.beginFlush()
+		},
 		FlushEnd: func(pebble.FlushInfo) {
 			l.memory.endFlush()
+			l.namespaces.endFlush()
 			l.manifestMoved.Store(true)
 		},
 		CompactionEnd: func(info pebble.CompactionInfo) {

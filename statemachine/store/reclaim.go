@@ -38,13 +38,8 @@ func (d *DB) Reclaim(ctx context.Context, least int64) (freed int64, err error) 
 	if err != nil {
 		return 0, fmt.Errorf("store: reclaim: %w", err)
 	}
-	for i := 1; i < len(bounds); i++ {
-		if err := ctx.Err(); err != nil {
-			return 0, err
-		}
-		if err := d.pebble.Compact(ctx, bounds[i-1], bounds[i], false); err != nil {
-			return 0, fmt.Errorf("store: reclaim: %w", err)
-		}
+	if err := d.compactBetween(ctx, bounds); err != nil {
+		return 0, err
 	}
 	if least == 0 {
 		if err := d.separateInline(ctx); err != nil {
@@ -52,6 +47,19 @@ func (d *DB) Reclaim(ctx context.Context, least int64) (freed int64, err error) 
 		}
 	}
 	return max(0, before-d.tableBytes()), nil
+}
+
+// compactBetween compacts the spans between sorted bounds, one at a time.
+func (d *DB) compactBetween(ctx context.Context, bounds [][]byte) error {
+	for i := 1; i < len(bounds); i++ {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := d.pebble.Compact(ctx, bounds[i-1], bounds[i], false); err != nil {
+			return fmt.Errorf("store: reclaim: %w", err)
+		}
+	}
+	return nil
 }
 
 // tableBytes returns the size of the tables and blob files in use, without those that are being deleted.

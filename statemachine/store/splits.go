@@ -18,6 +18,9 @@ const blobParts = 16
 //
 // The zero value is ready. It is safe for concurrent use.
 type splits struct {
+	// isolation adds the bounds of namespaces.
+	isolation isolation
+
 	mu sync.Mutex // protects the fields below
 	// first has the first key of each table below level 0 that has blob files.
 	first map[pebble.TableNum][]byte
@@ -35,7 +38,7 @@ func (s *splits) opened(db *pebble.DB) error {
 		tables = append(tables, table.TableInfo)
 	}
 	s.replace(nil, tables)
-	return nil
+	return s.isolation.opened(db)
 }
 
 // compacted records the result of a compaction.
@@ -76,5 +79,5 @@ func (s *splits) policy(start []byte) (_ pebble.SpanPolicy, end []byte, _ error)
 	if i := slices.IndexFunc(s.keys, func(key []byte) bool { return bytes.Compare(key, start) > 0 }); i >= 0 {
 		end = s.keys[i]
 	}
-	return pebble.SpanPolicy{}, end, nil
+	return pebble.SpanPolicy{}, s.isolation.end(start, end), nil
 }
