@@ -67,6 +67,7 @@ const (
 	withClaim    = "claim-jobs queue=x lease=1; "
 	withSchedule = `put-schedule name=s schedule='cron:"c" job{queue:"x"}' due=10s; `
 	withLocks    = `acquire-locks parts='name:"shared" units:1 upgradable:true' parts='name:"free"' lease=2 ask=1; `
+	withPolicy   = "set-placement placement=replicas:1 shard-ids=2; "
 	readKeys     = `role=x permission='thing:THING_KEY key:"k" right:RIGHT_READ'`
 )
 
@@ -119,6 +120,12 @@ var commandRows = []string{
 	"remove-node name=n3; finish-node name=n3 replica=3 stage=REMOVING",
 	"create-namespace name=new shard-ids=2",
 	"delete-namespace name=n100",
+	"set-quota name=n100 max-bytes=1000",
+	"set-etcd-namespace user=u100 namespace=2",
+	strings.TrimSuffix(withPolicy, "; "),
+	withPolicy + "drain-node name=n3",
+	withPolicy + "add-shard shard=4 nodes=n1 namespace=new",
+	withPolicy + "add-shard shard=4 nodes=n1; change-shard shard=4 version=1 change=ACTIVATE auth-disabled=true",
 	"add-user name=new roles=x password-hash=h",
 	"delete-user name=u100",
 	"change-password name=u100 password-hash=g",
@@ -183,6 +190,7 @@ var growing = map[string]string{
 	"break_barrier":    "the parties that it notifies",
 	"put_schedule":     "10,000 schedules, which it counts",
 	"create_namespace": "the namespaces, which it counts",
+	"change_shard":     "the namespaces, to activate or drop a shard",
 	"delete_role":      "the users",
 	"refound":          "it runs before the cluster serves clients",
 	"timerSettle":      "1,000 members and 4,096 partitions",
