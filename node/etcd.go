@@ -54,6 +54,7 @@ func (p *etcdPort) open(n *Node, opts Options) (err error) {
 	}
 	p.older = etcdv2.New(etcdv2.Config{
 		Cluster:   c,
+		Rights:    c,
 		Guarded:   c.Enabled,
 		Namespace: opts.Settings.EtcdNamespace,
 		Log:       opts.Log,

@@ -22,6 +22,9 @@ func AddUser(tx Tx, cmd *logv1.AddUser) (*logv1.RightsChange, *logv1.Refusal) {
 	if tx.Get(userKey(tx, cmd.GetName())) != nil {
 		return nil, refuse(logv1.Reason_REASON_USER_EXISTS, "user %q exists", cmd.GetName())
 	}
+	if refusal := checkMapping(tx, cmd.GetEtcdNamespaceId()); refusal != nil {
+		return nil, refusal
+	}
 	user := &storagev1.UserRecord{PasswordHash: cmd.GetPasswordHash(), EtcdNamespaceId: cmd.GetEtcdNamespaceId()}
 	for _, role := range cmd.GetRoles() {
 		if refusal := checkRole(tx, role); refusal != nil {
@@ -78,6 +81,9 @@ func RevokeTokens(tx Tx, cmd *logv1.RevokeTokens) (*logv1.RightsChange, *logv1.R
 // not reach the previous one any more.
 func SetEtcdNamespace(tx Tx, cmd *logv1.SetEtcdNamespace) (*logv1.RightsChange, *logv1.Refusal) {
 	user, refusal := loadUser(tx, cmd.GetUser())
+	if refusal == nil {
+		refusal = checkMapping(tx, cmd.GetNamespaceId())
+	}
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -88,6 +94,15 @@ func SetEtcdNamespace(tx Tx, cmd *logv1.SetEtcdNamespace) (*logv1.RightsChange, 
 	user.EtcdNamespaceId = cmd.GetNamespaceId()
 	save(tx, userKey(tx, cmd.GetUser()), user)
 	return changeRights(tx, rights, true, aboutUser(cmd.GetUser())), nil
+}
+
+// checkMapping rejects a mapping while authentication is disabled. Calls then have no user, so all
+// tenants would share one namespace. DisableAuth keeps the same invariant.
+func checkMapping(r Reader, namespace uint32) *logv1.Refusal {
+	if namespace == 0 || loadRights(r).GetEnabled() {
+		return nil
+	}
+	return refuse(logv1.Reason_REASON_AUTH_DISABLED, "a user can have an etcd namespace only while authentication is enabled")
 }
 
 // GrantRole gives a role to a user. As in etcd, a role that the user has is no change.
@@ -222,11 +237,21 @@ func EnableAuth(tx Tx, cmd *logv1.EnableAuth) (*logv1.RightsChange, *logv1.Refus
 	return &logv1.RightsChange{Revision: rights.GetRevision(), Floor: rights.GetFloor()}, nil
 }
 
-// DisableAuth turns users off. It does nothing if they are off.
+// DisableAuth turns users off. It does nothing if they are off, and fails while a user is mapped.
 func DisableAuth(tx Tx, _ *logv1.DisableAuth) (*logv1.RightsChange, *logv1.Refusal) {
 	rights := loadRights(tx)
 	if !rights.GetEnabled() {
 		return &logv1.RightsChange{Revision: rights.GetRevision()}, nil
+	}
+	var mapped []string
+	scanUsers(tx, func(name string, user *storagev1.UserRecord) {
+		if user.GetEtcdNamespaceId() != 0 {
+			mapped = append(mapped, name)
+		}
+	})
+	if len(mapped) > 0 {
+		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT,
+			"user %q has an etcd namespace, and without authentication all etcd clients would share one; clear the etcd namespaces of all users first", mapped[0])
 	}
 	rights.Enabled, rights.TokenKey, rights.EtcdCertificates, rights.FromEtcd = false, nil, false, false
 	rights.Revision++

@@ -2,6 +2,7 @@ package rights
 
 import (
 	"context"
+	"sync/atomic"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -20,16 +21,26 @@ type caller struct {
 	from string
 	// audited is set if the caller asks that all its commands be audited.
 	audited bool
+	// mapping is 1 more than the user's etcd namespace ID when the call's namespace was chosen, and
+	// 0 before that.
+	mapping atomic.Uint64
 }
 
 type callerKey struct{}
 
-func with(ctx context.Context, c caller) context.Context {
-	return context.WithValue(ctx, callerKey{}, &c)
+func with(ctx context.Context, c *caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// Node returns a context for what a node asks for itself, such as whether it is healthy.
-func Node(ctx context.Context) context.Context { return with(ctx, caller{node: true}) }
+// Node returns a context for what a node asks for itself, such as whether it is healthy. If
+// EtcdNamespace has chosen the namespace of ctx, that choice stays.
+func Node(ctx context.Context) context.Context {
+	node := &caller{node: true}
+	if c := callerOf(ctx); c != nil {
+		node.mapping.Store(c.mapping.Load())
+	}
+	return with(ctx, node)
+}
 
 func callerOf(ctx context.Context) *caller {
 	c, _ := ctx.Value(callerKey{}).(*caller)

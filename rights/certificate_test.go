@@ -31,7 +31,7 @@ func TestCertificateUsers(t *testing.T) {
 	} {
 		for etcdRules, want := range map[bool]string{false: c.earlier, true: c.etcd} {
 			table := newTable(&queryv1.Rights{Enabled: true, EtcdCertificates: etcdRules, Users: []*queryv1.User{{Name: "root", Id: 1}}})
-			u, refusal := table.who(with(t.Context(), caller{cert: NewGuard(nil, c.cfg).certificate(c.cert)}))
+			u, refusal := table.who(with(t.Context(), &caller{cert: NewGuard(nil, c.cfg).certificate(c.cert)}))
 			if (u != nil) != (want == "") || !strings.Contains(refusal.GetDetail(), want) {
 				t.Errorf("%s, etcd's rules %t: %v, want %q", name, etcdRules, refusal, want)
 			}
@@ -44,7 +44,7 @@ func TestCertificatesAfterEtcd(t *testing.T) {
 	table := newTable(&queryv1.Rights{Enabled: true, EtcdCertificates: true, FromEtcd: true, Users: []*queryv1.User{{Name: "root", Id: 1}}})
 	for _, ignored := range []bool{false, true} {
 		cert := NewGuard(nil, Config{IgnoreCertificates: ignored}).certificate(authority.Client("root", time.Hour))
-		if u, refusal := table.who(with(t.Context(), caller{cert: cert})); (u == nil) != ignored {
+		if u, refusal := table.who(with(t.Context(), &caller{cert: cert})); (u == nil) != ignored {
 			t.Errorf("ignored %t: %v", ignored, refusal)
 		}
 	}

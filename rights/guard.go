@@ -146,6 +146,9 @@ func (t *table) allow(ctx context.Context, namespace uint32, needs func(found fu
 		return theNode, nil
 	}
 	u, refusal := t.who(ctx)
+	if refusal == nil {
+		refusal = u.checkMapping(ctx)
+	}
 	if refusal != nil {
 		return nil, refusal
 	}

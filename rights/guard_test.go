@@ -186,7 +186,7 @@ func TestPlacesLeftBehind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ada := with(t.Context(), caller{cert: certificateOf("ada")})
+	ada := with(t.Context(), &caller{cert: certificateOf("ada")})
 	acquire := func(lease, waitMS int64) *logv1.Result {
 		t.Helper()
 		session, err := g.Propose(ada, where.Shard, &logv1.Command{NamespaceId: where.ID, Body: &logv1.Command_GrantLease{
@@ -261,14 +261,14 @@ func TestHiddenMutexes(t *testing.T) {
 			}}},
 		} {
 			cmd.NamespaceId = where.ID
-			if result, err := g.Propose(with(t.Context(), caller{cert: certificateOf("root")}), where.Shard, cmd); err != nil || result.GetRefusal() != nil {
+			if result, err := g.Propose(with(t.Context(), &caller{cert: certificateOf("root")}), where.Shard, cmd); err != nil || result.GetRefusal() != nil {
 				t.Fatal(result.GetRefusal(), err)
 			}
 		}
 	}
 	ask := &queryv1.Query{NamespaceId: where.ID, Body: &queryv1.Query_GetMutex{GetMutex: &queryv1.GetMutex{Name: "m", Waiters: 10}}}
 	for user, want := range map[string][]string{"ada": {"m"}, "root": {"m", "secret"}} {
-		answer, err := g.Query(with(t.Context(), caller{cert: certificateOf(user)}), where.Shard, cluster.ReadOptions{}, ask)
+		answer, err := g.Query(with(t.Context(), &caller{cert: certificateOf(user)}), where.Shard, cluster.ReadOptions{}, ask)
 		if err != nil {
 			t.Fatal(err)
 		}

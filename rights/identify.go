@@ -34,14 +34,14 @@ func (g *Guard) Identify(next http.Handler) http.Handler {
 // "Bearer" before it, and connection may be nil. Nothing is read or compared until somebody
 // asks: pages that are open to everybody must answer without a majority, too.
 func (g *Guard) Caller(ctx context.Context, text string, connection *tls.ConnectionState, from string) context.Context {
-	c := caller{from: from}
+	c := &caller{from: from}
 	if word, rest, found := strings.Cut(text, " "); found && strings.EqualFold(word, "bearer") {
 		text = strings.TrimSpace(rest)
 	}
 	name, password, basic := basicAuth(text)
 	switch {
 	case basic:
-		c.login, c.basic = g.basicLogin(with(ctx, c), name, password), true
+		c.login, c.basic = g.basicLogin(with(ctx, &caller{from: from}), name, password), true
 	case g.cfg.JWTs.is(text):
 		c.login = g.recent.shown(text, time.Now(), g.table.Load().GetTokenKey(), g.cfg.JWTs.shown)
 	case text != "":

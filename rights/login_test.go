@@ -22,7 +22,7 @@ func TestGuessingIsBounded(t *testing.T) {
 	}
 	none := newTable(&queryv1.Rights{})
 	ada := &user{User: &queryv1.User{Name: "ada", PasswordHash: hash}}
-	from := with(t.Context(), caller{from: "10.0.0.1:5"})
+	from := with(t.Context(), &caller{from: "10.0.0.1:5"})
 	var guessing sync.WaitGroup
 	for range 3 * triesPerUser {
 		guessing.Go(func() {
@@ -38,7 +38,7 @@ func TestGuessingIsBounded(t *testing.T) {
 	if right, err := l.try(from, none, "grace", ada, "right"); !right {
 		t.Errorf("another user: %v", err)
 	}
-	if right, err := l.try(with(t.Context(), caller{from: "10.0.0.2:5"}), none, "ada", ada, "right"); !right {
+	if right, err := l.try(with(t.Context(), &caller{from: "10.0.0.2:5"}), none, "ada", ada, "right"); !right {
 		t.Errorf("from another address: %v", err)
 	}
 	if right, err := l.try(from, none, "nobody", nil, "nobody"); right || err != nil {

@@ -25,6 +25,8 @@ var (
 type Export struct {
 	// Administrator reports whether the caller administers the cluster.
 	Administrator bool
+	// Tenant reports whether the caller's mapping chose the namespace.
+	Tenant bool
 	// Exists reports whether the cluster has users or roles.
 	Exists bool
 	// Auth is set if it was requested. Only an administrator's has credentials.
@@ -58,10 +60,18 @@ func (g *Guard) ExportAuth(ctx context.Context, where cluster.Namespace, withAut
 		return Export{}, &cluster.RefusedError{Refusal: refusal}
 	}
 	export.Exists = t.users.Len()+t.roles.Len() > 0
+	mapping, _ := callerOf(ctx).fixedMapping()
+	export.Tenant = mapping != 0
 	switch {
 	case !withAuth:
 	case export.Administrator:
-		export.Auth, export.Omitted = etcdauth.FromRights(t.records(), where.ID)
+		// etcd's format has no mappings: after a restore, all its users share the namespace.
+		records := t.records()
+		removed := withoutOtherTenants(records, where.ID, export.Tenant)
+		export.Auth, export.Omitted = etcdauth.FromRights(records, where.ID)
+		if removed {
+			export.Omitted = append(export.Omitted, "the users and roles of other etcd namespaces")
+		}
 		if export.Exists {
 			g.audit.did(ctx, t, "export users and roles for a snapshot of namespace "+where.Name, nil)
 		}

@@ -157,7 +157,7 @@ func permits(permissions []*logv1.Permission, namespace uint32, all []asked) boo
 func TestTransactionsAgainstBruteForce(t *testing.T) {
 	testtier.Slow(t)
 	r := &txns{Rand: rand.New(rand.NewPCG(3, 4))}
-	ctx := with(context.Background(), caller{cert: certificateOf("u")})
+	ctx := with(context.Background(), &caller{cert: certificateOf("u")})
 	allowed, denied := 0, 0
 	for range 10_000 {
 		role := r.role()

@@ -67,7 +67,7 @@ func (g *Guard) User(ctx context.Context, name string) (*queryv1.User, error) {
 
 // publicUser returns a user without the hash; the one of a user with a password is not empty.
 func publicUser(u *user) *queryv1.User {
-	public := &queryv1.User{Name: u.GetName(), Id: u.GetId(), Roles: u.GetRoles()}
+	public := &queryv1.User{Name: u.GetName(), Id: u.GetId(), Roles: u.GetRoles(), EtcdNamespaceId: u.GetEtcdNamespaceId()}
 	if u.hash() != nil {
 		public.PasswordHash = []byte{0}
 	}
@@ -106,6 +106,11 @@ func (g *Guard) administrators(ctx context.Context) (*table, error) {
 
 // AddUser adds a user; an empty password is none.
 func (g *Guard) AddUser(ctx context.Context, name, password string, roles []string) error {
+	return g.AddMappedUser(ctx, name, password, roles, cluster.Namespace{})
+}
+
+// AddMappedUser adds a user who gets a namespace through etcd's APIs, unless that is zero.
+func (g *Guard) AddMappedUser(ctx context.Context, name, password string, roles []string, where cluster.Namespace) error {
 	if _, err := g.administrators(ctx); err != nil {
 		return err // before a hash is computed for it
 	}
@@ -113,8 +118,12 @@ func (g *Guard) AddUser(ctx context.Context, name, password string, roles []stri
 	if err != nil {
 		return err
 	}
-	return g.Change(ctx, strings.TrimSpace("add user "+name+" "+strings.Join(roles, " ")), &logv1.Command{Body: &logv1.Command_AddUser{
-		AddUser: &logv1.AddUser{Name: name, PasswordHash: hash, Roles: roles},
+	what := strings.TrimSpace("add user " + name + " " + strings.Join(roles, " "))
+	if where.ID != 0 {
+		what += " with the etcd namespace " + where.Name
+	}
+	return g.Change(ctx, what, &logv1.Command{Body: &logv1.Command_AddUser{
+		AddUser: &logv1.AddUser{Name: name, PasswordHash: hash, Roles: roles, EtcdNamespaceId: where.ID},
 	}})
 }
 

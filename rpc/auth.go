@@ -45,6 +45,7 @@ func (h authHandler) calls() []*procedure {
 		calling(procedures.ListRoles, h.ListRoles),
 		calling(procedures.GrantPermission, h.GrantPermission),
 		calling(procedures.RevokePermission, h.RevokePermission),
+		calling(procedures.SetEtcdNamespace, h.SetEtcdNamespace),
 	}
 }
 
@@ -88,10 +89,15 @@ func (h authHandler) AddUser(ctx context.Context, req *conclavev1.AddUserRequest
 	for _, role := range req.GetRoles() {
 		c.name("roles", role)
 	}
+	c.etcdNamespace(req.GetEtcdNamespace())
 	if err := c.done(); err != nil {
 		return nil, err
 	}
-	return &conclavev1.AddUserResponse{}, rightsChanged(ctx, h.rights.AddUser(ctx, req.GetName(), req.GetPassword(), req.GetRoles()))
+	where, err := h.etcdNamespace(ctx, req.GetEtcdNamespace())
+	if err != nil {
+		return nil, err
+	}
+	return &conclavev1.AddUserResponse{}, rightsChanged(ctx, h.rights.AddMappedUser(ctx, req.GetName(), req.GetPassword(), req.GetRoles(), where))
 }
 
 func (h authHandler) DeleteUser(ctx context.Context, req *conclavev1.DeleteUserRequest) (*conclavev1.DeleteUserResponse, error) {
@@ -121,7 +127,15 @@ func (h authHandler) ListUsers(ctx context.Context, _ *conclavev1.ListUsersReque
 	if err != nil {
 		return nil, apierror.Unanswered(ctx, err)
 	}
-	return &conclavev1.ListUsersResponse{Users: translate.Each(users, translate.User)}, nil
+	namespaces, err := h.rights.AllNamespaces(ctx)
+	if err != nil {
+		return nil, apierror.Unanswered(ctx, err)
+	}
+	shown := translate.Each(users, translate.User)
+	for i, u := range users {
+		shown[i].EtcdNamespace = mappingName(u.GetEtcdNamespaceId(), namespaces)
+	}
+	return &conclavev1.ListUsersResponse{Users: shown}, nil
 }
 
 func (h authHandler) GrantRole(ctx context.Context, req *conclavev1.GrantRoleRequest) (*conclavev1.GrantRoleResponse, error) {

@@ -22,6 +22,9 @@ type UserInfo struct {
 	Roles []string
 	// HasPassword is false for a user who comes by client certificate only.
 	HasPassword bool
+	// EtcdNamespace is the namespace that the user gets through etcd's API. It is empty for the
+	// node's --etcd-namespace, and "@ID" if the namespace was deleted.
+	EtcdNamespace string
 }
 
 // RoleInfo describes a role.
@@ -75,7 +78,8 @@ func (c *Client) EnableAuth(ctx context.Context) error {
 	return withOp(err, "enable authentication")
 }
 
-// DisableAuth permits everything to everybody again. Users and roles stay.
+// DisableAuth permits everything to everybody again. Users and roles stay. It fails while a user
+// has an etcd namespace.
 func (c *Client) DisableAuth(ctx context.Context) error {
 	_, err := call(ctx, c, repeats, procedures.DisableAuth, &conclavev1.DisableAuthRequest{})
 	return withOp(err, "disable authentication")
@@ -112,7 +116,7 @@ func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
 		return nil, withOp(err, "list users")
 	}
 	return each(res.GetUsers(), func(u *conclavev1.User) UserInfo {
-		return UserInfo{Name: u.GetName(), Roles: u.GetRoles(), HasPassword: u.GetHasPassword()}
+		return UserInfo{Name: u.GetName(), Roles: u.GetRoles(), HasPassword: u.GetHasPassword(), EtcdNamespace: u.GetEtcdNamespace()}
 	}), nil
 }
 

@@ -20,7 +20,7 @@ import (
 )
 
 // authServer is etcd's Auth service. etcd's permissions are for keys, so it shows and changes
-// those for keys of the namespace that etcd's clients see, and leaves the others alone.
+// those for keys of the caller's namespace, and leaves the others alone.
 type authServer struct {
 	*Server
 	pb.UnsafeAuthServer
@@ -45,6 +45,9 @@ func checkName(name string) error {
 
 // authHeader returns the header of a response that reads no keys.
 func (a authServer) authHeader(ctx context.Context) (*pb.ResponseHeader, error) {
+	if _, err := a.where(ctx); err != nil { // as the caller, whose mapping chooses it
+		return nil, a.explain(ctx, err)
+	}
 	return a.presentHeader(rights.Node(ctx), true) // whoever got this far may know the revision
 }
 
@@ -96,7 +99,7 @@ func (a authServer) Authenticate(ctx context.Context, req *pb.AuthenticateReques
 		return nil, err
 	}
 	token, _, err := a.config.Rights.Login(ctx, req.GetName(), req.GetPassword())
-	header, err := a.changed(ctx, err)
+	header, err := a.changed(a.config.Rights.Caller(ctx, token, nil, ""), err) // of the user's namespace
 	if err != nil {
 		return nil, err
 	}

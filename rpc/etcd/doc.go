@@ -1,4 +1,4 @@
-// Package etcd serves etcd's v3 API from one namespace, with the same messages, errors
+// Package etcd serves etcd's v3 API from the caller's namespace, with the same messages, errors
 // and corner cases, so that every etcd client works unchanged.
 //
 // There is one implementation of etcd's generated interfaces. It is served in three

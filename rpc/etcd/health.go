@@ -22,7 +22,7 @@ type healthAnswer struct {
 	Reason string `json:"reason"`
 }
 
-// healthPage reports whether reads of the namespace work: linearizable ones or, with
+// healthPage reports whether reads of the node's namespace work: linearizable ones or, with
 // ?serializable=true, those of this node alone. As in etcd, a disk that is nearly full is
 // also unhealthy, unless ?exclude=NOSPACE is given.
 func (s *Server) healthPage(w http.ResponseWriter, r *http.Request) {
@@ -50,14 +50,14 @@ func (s *Server) healthPage(w http.ResponseWriter, r *http.Request) {
 
 // unhealthy returns etcd's reason why reads do not work, or "" if they do.
 func (s *Server) unhealthy(ctx context.Context, serializable bool) string {
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	ctx, cancel := context.WithTimeout(rights.Node(ctx), healthTimeout)
 	defer cancel()
 	where, err := s.where(ctx)
 	if err == nil && !serializable && s.cluster.Standing(where.Shard).LeaderID == 0 {
 		return "RAFT NO LEADER"
 	}
 	if err == nil {
-		_, err = s.presentHeader(rights.Node(ctx), serializable)
+		_, err = s.presentHeader(ctx, serializable)
 	}
 	if s.draining.Err() != nil {
 		err = rpctypes.ErrGRPCStopped

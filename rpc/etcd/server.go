@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"os"
 	"sync"
@@ -10,8 +11,11 @@ import (
 
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/leaders"
 )
@@ -26,7 +30,7 @@ type Config struct {
 	// Rights says who calls, and manages users. It is the Cluster, too, unless there are no
 	// users.
 	Rights *rights.Guard
-	// Namespace is the namespace that etcd's clients see; empty means "default".
+	// Namespace is the namespace of clients whose user is not mapped to one; empty means "default".
 	Namespace string
 	// ProgressEvery is how often an idle watch with progress_notify gets its progress;
 	// 0 means etcd's ten minutes.
@@ -118,9 +122,16 @@ func (s *Server) Close() {
 	s.looking.Wait()
 }
 
-// where finds the namespace that etcd's clients see.
+// where finds the caller's namespace: the one that its user is mapped to, or else the node's.
 func (s *Server) where(ctx context.Context) (cluster.Namespace, error) {
-	return s.cluster.Namespace(ctx, s.config.Namespace)
+	where, mapped, err := s.config.Rights.EtcdNamespace(ctx)
+	if !mapped {
+		return s.cluster.Namespace(ctx, s.config.Namespace)
+	}
+	if gone, ok := errors.AsType[*cluster.RefusedError](err); ok && gone.Refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND {
+		err = status.Error(codes.FailedPrecondition, "conclave: "+gone.Refusal.GetDetail())
+	}
+	return where, err
 }
 
 // untilDrained returns a context that is also done when the server drains. The caller must

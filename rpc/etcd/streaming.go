@@ -13,7 +13,8 @@ import (
 // streaming returns the namespace and the context of a stream. The context is also done
 // when the server drains and when this node has known no leader for long. Its cause is then
 // etcd's error for clients that require a leader, and for others one that makes them use
-// another node. The caller must call done.
+// another node. It is also done when the user is mapped to another namespace. The caller
+// must call done.
 func (s *Server) streaming(ctx context.Context) (_ context.Context, _ cluster.Namespace, done func(), _ error) {
 	where, err := s.where(ctx)
 	if err != nil {
@@ -26,6 +27,14 @@ func (s *Server) streaming(ctx context.Context) (_ context.Context, _ cluster.Na
 	ctx, cancel := context.WithCancelCause(ctx)
 	led := context.AfterFunc(s.leaders.Lost(where.Shard), func() { cancel(leaderless) })
 	serving := context.AfterFunc(s.draining, func() { cancel(rpctypes.ErrGRPCStopped) })
+	if s.config.Rights != nil {
+		go func() { // ends with ctx
+			if s.config.Rights.Remapped(ctx) != nil {
+				// Clients do not retry this error. A watch must not resume in another namespace.
+				cancel(rpctypes.ErrGRPCPermissionDenied)
+			}
+		}()
+	}
 	return ctx, where, func() {
 		led()
 		serving()

@@ -169,7 +169,7 @@ func (s *Server) leader(r *http.Request) uint64 {
 
 // shard is that of the shown namespace; 0 if it is not known.
 func (s *Server) shard(r *http.Request) uint64 {
-	where, err := s.config.Cluster.Namespace(r.Context(), s.config.Namespace)
+	where, err := s.where(r.Context())
 	if err != nil {
 		return 0
 	}

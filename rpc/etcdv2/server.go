@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/rights"
 )
 
 // requestTimeout bounds what does not wait for changes. It is etcd's.
@@ -18,8 +20,10 @@ const requestTimeout = 7 * time.Second
 type Config struct {
 	// Cluster is what the calls are carried out with. Required.
 	Cluster Cluster
-	// Namespace is the one whose keys are shown; empty is "default".
+	// Namespace is the one of clients whose user is not mapped to one; empty is "default".
 	Namespace string
+	// Rights has the mappings of users to namespaces. Nil means that there are none.
+	Rights *rights.Guard
 	// OnEtcdPort reports whether a request came in on a port for etcd's clients, rather
 	// than on the client port. Nil means that none does.
 	OnEtcdPort func(context.Context) bool
@@ -110,7 +114,7 @@ func (s *Server) do(ctx context.Context, in *space, req *request) (*event, int64
 	case http.MethodPut:
 		return in.put(req).run(ctx)
 	case http.MethodPost:
-		leave, err := s.lines.enter(ctx, req.path)
+		leave, err := s.lines.enter(ctx, in.where.Name+req.path)
 		if err != nil {
 			return nil, 0, err
 		}

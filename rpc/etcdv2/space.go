@@ -27,9 +27,17 @@ type space struct {
 	leases map[int64]*queryv1.LeaseInfo
 }
 
-// space finds the namespace that is shown.
+// where finds the caller's namespace: the one that its user is mapped to, or else the node's.
+func (s *Server) where(ctx context.Context) (cluster.Namespace, error) {
+	if where, mapped, err := s.config.Rights.EtcdNamespace(ctx); mapped {
+		return where, err
+	}
+	return s.config.Cluster.Namespace(ctx, s.config.Namespace)
+}
+
+// space returns the caller's namespace for one request.
 func (s *Server) space(ctx context.Context) (*space, error) {
-	where, err := s.config.Cluster.Namespace(ctx, s.config.Namespace)
+	where, err := s.where(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,13 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, req *request) {
 		return
 	}
 	defer watcher.Close()
+	if s.config.Rights != nil {
+		go func() { // ends with ctx
+			if s.config.Rights.Remapped(ctx) != nil {
+				cancel()
+			}
+		}()
+	}
 	known, err := history(watcher, int64(min(req.waitIndex, math.MaxInt64)), index)
 	if err != nil {
 		s.explain(ctx, err).write(w)

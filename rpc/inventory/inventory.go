@@ -75,7 +75,10 @@ func Omitted(ctx context.Context, c Cluster, where cluster.Namespace, format For
 	if format == Keys && !users.Administrator {
 		omitted = append(omitted, "any counters and rate limits that the user may not read")
 	}
-	others, err := OthersInUse(ctx, c, where, cluster.ReadOptions{Serializable: true})
+	var others []string
+	if !users.Tenant { // a tenant's snapshot must not depend on the shards of others
+		others, err = OthersInUse(ctx, c, where, cluster.ReadOptions{Serializable: true})
+	}
 	switch {
 	case err != nil:
 		return nil, err

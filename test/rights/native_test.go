@@ -407,6 +407,7 @@ var native = []row{
 	{call: "conclave.v1.AuthService/DisableAuth", body: `{}`, needs: "admin cluster", disables: true},
 	{call: "conclave.v1.AuthService/AddUser", body: `{"name":"$new"}`, needs: "admin cluster"},
 	{call: "conclave.v1.AuthService/AddUser", body: `{"name":"$new","roles":["root"]}`, needs: "admin cluster"},
+	{call: "conclave.v1.TenantService/SetEtcdNamespace", body: `{"user":"$user"}`, needs: "admin cluster", before: hasUser},
 	{call: "conclave.v1.AuthService/DeleteUser", body: `{"name":"$user"}`, needs: "admin cluster", before: hasUser},
 	{call: "conclave.v1.AuthService/ChangePassword", body: `{"name":"$user"}`, needs: "admin cluster", before: hasUser},
 	{call: "conclave.v1.AuthService/RevokeTokens", body: `{"name":"$user"}`, needs: "admin cluster", before: hasUser},

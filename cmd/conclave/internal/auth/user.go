@@ -1,8 +1,10 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,11 +20,13 @@ const userHelp = `Manage users and their roles. They take effect once authentica
 const userExample = `  conclave user add worker --role billing
   conclave user add worker:secret                   # the password is on the command line
   conclave user add n1.example.org --no-password    # authenticates with a client certificate
-  conclave user grant-role worker reports`
+  conclave user grant-role worker reports
+  conclave user add blue --no-password --role blue --etcd-namespace blue`
 
 func newUserCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("user", "Manage users", userHelp,
-		newUserAddCommand(a), newUserListCommand(a), newUserPasswdCommand(a), newUserLogoutCommand(a),
+		newUserAddCommand(a), newUserGetCommand(a), newUserListCommand(a), newUserSetCommand(a),
+		newUserPasswdCommand(a), newUserLogoutCommand(a),
 		newUserGrantCommand(a), newUserRevokeCommand(a), newUserDeleteCommand(a))
 	group.Example = userExample
 	return group
@@ -31,6 +35,7 @@ func newUserCommand(a *cli.App) *cobra.Command {
 func newUserAddCommand(a *cli.App) *cobra.Command {
 	var roles []string
 	var none bool
+	var namespace string
 	cmd := &cobra.Command{
 		Use:   "add NAME[:PASSWORD]",
 		Short: "Add a user",
@@ -42,6 +47,9 @@ first line of standard input.`,
 			if none && given {
 				return cli.UsageErrorf("--no-password cannot be combined with NAME:PASSWORD")
 			}
+			if cmd.Flags().Changed(etcdNamespaceFlag) && namespace == "" {
+				return cli.UsageErrorf("--etcd-namespace must not be empty")
+			}
 			if !none && !given {
 				var err error
 				if password, err = newPassword(cmd.Context(), a, name); err != nil {
@@ -49,12 +57,39 @@ first line of standard input.`,
 				}
 			}
 			return applyChange(a, cmd, fmt.Sprintf("user %s added", name), func(c *conclave.Client, ctx context.Context) error {
-				return c.AddUser(ctx, name, password, roles...)
+				return c.AddEtcdUser(ctx, name, password, namespace, roles...)
 			})
 		},
 	}
 	cmd.Flags().StringSliceVar(&roles, "role", nil, "role to grant to the user; can be repeated")
 	cmd.Flags().BoolVar(&none, "no-password", false, "allow only client certificate authentication")
+	cmd.Flags().StringVar(&namespace, etcdNamespaceFlag, "", "namespace that the user gets through etcd's API, instead of the node's --etcd-namespace")
+	return cmd
+}
+
+const etcdNamespaceFlag = "etcd-namespace"
+
+func newUserSetCommand(a *cli.App) *cobra.Command {
+	var namespace string
+	cmd := &cobra.Command{
+		Use:   "set NAME --etcd-namespace NAMESPACE",
+		Short: "Change the namespace that a user gets through etcd's API",
+		Long: `Change the namespace that a user gets through etcd's API, and end the user's streams
+there. Data and permissions do not move. Authentication must be enabled.`,
+		Example: `  conclave user set blue --etcd-namespace blue
+  conclave user set blue --etcd-namespace ''    # the node's --etcd-namespace`,
+		Args: cli.Args("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed(etcdNamespaceFlag) {
+				return cli.UsageErrorf("--etcd-namespace is required")
+			}
+			done := fmt.Sprintf("%s has the etcd namespace %s", args[0], cmp.Or(namespace, "of the node"))
+			return applyChange(a, cmd, done, func(c *conclave.Client, ctx context.Context) error {
+				return c.SetEtcdNamespace(ctx, args[0], namespace)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&namespace, etcdNamespaceFlag, "", "the namespace, or '' for the node's --etcd-namespace")
 	return cmd
 }
 
@@ -62,6 +97,45 @@ type userJSON struct {
 	Name        string   `json:"name"`
 	Roles       []string `json:"roles"`
 	HasPassword bool     `json:"has_password"`
+	// EtcdNamespace is "@ID" if the namespace was deleted.
+	EtcdNamespace string `json:"etcd_namespace,omitempty"`
+}
+
+// userTable returns a table of users. It has a column for etcd namespaces if any user has one.
+func userTable(users []conclave.UserInfo) (views []userJSON, table output.Result) {
+	views, table.Header = []userJSON{}, []string{"NAME", "ROLES", "HAS PASSWORD"}
+	if slices.ContainsFunc(users, func(u conclave.UserInfo) bool { return u.EtcdNamespace != "" }) {
+		table.Header = append(table.Header, "ETCD NAMESPACE")
+	}
+	for _, u := range users {
+		views = append(views, userJSON{u.Name, append([]string{}, u.Roles...), u.HasPassword, u.EtcdNamespace})
+		row := []string{u.Name, strings.Join(u.Roles, ","), fmt.Sprint(u.HasPassword), u.EtcdNamespace}
+		table.Rows = append(table.Rows, row[:len(table.Header)])
+	}
+	table.Data = views
+	return views, table
+}
+
+func newUserGetCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "get NAME",
+		Short: "Show a user's roles and etcd namespace",
+		Args:  cli.Args("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				users, err := c.Users(ctx)
+				if err != nil {
+					return err
+				}
+				views, table := userTable(slices.DeleteFunc(users, func(u conclave.UserInfo) bool { return u.Name != args[0] }))
+				if len(views) == 0 {
+					return &conclave.Error{Reason: "USER_NOT_FOUND", Message: fmt.Sprintf("user %q does not exist", args[0])}
+				}
+				table.Data = views[0]
+				return a.Print(table)
+			})
+		},
+	}
 }
 
 func newUserListCommand(a *cli.App) *cobra.Command {
@@ -75,12 +149,8 @@ func newUserListCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				views, rows := []userJSON{}, [][]string{}
-				for _, u := range users {
-					views = append(views, userJSON{u.Name, append([]string{}, u.Roles...), u.HasPassword})
-					rows = append(rows, []string{u.Name, strings.Join(u.Roles, ","), fmt.Sprint(u.HasPassword)})
-				}
-				return a.Print(output.Result{Data: views, Header: []string{"NAME", "ROLES", "HAS PASSWORD"}, Rows: rows})
+				_, table := userTable(users)
+				return a.Print(table)
 			})
 		},
 	}
