@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"regexp"
@@ -32,8 +33,14 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	}
 	state := answer.GetGetStatus()
 	header := m.header(where.Shard, answer.GetRevision())
-	size, deleted := state.GetDiskBytes(), state.GetDeletedBytes()
-	if m.config.Size != nil {
+	u, err := m.usageOf(ctx, where)
+	if err != nil {
+		return nil, err
+	}
+	size, deleted, quota := state.GetDiskBytes(), state.GetDeletedBytes(), m.config.Quota
+	if u.own {
+		size, deleted, quota = u.used, 0, cmp.Or(u.quota, quota)
+	} else if m.config.Size != nil {
 		size, deleted = m.config.Size()
 	}
 	res := &pb.StatusResponse{
@@ -45,7 +52,7 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 		RaftTerm:         header.GetRaftTerm(),
 		DbSize:           max(1, size), // etcdctl divides by it
 		DbSizeInUse:      max(1, size-deleted),
-		DbSizeQuota:      m.config.Quota,
+		DbSizeQuota:      quota,
 		StorageVersion:   clusterVersion,
 		IsLearner:        m.cluster.Status().IsLearner(),
 		DowngradeInfo:    &pb.DowngradeInfo{},
@@ -58,7 +65,7 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	if res.GetLeader() == 0 {
 		res.Errors = append(res.Errors, status.Convert(rpctypes.ErrGRPCNoLeader).Message())
 	}
-	for _, alarm := range m.alarms() {
+	for _, alarm := range m.withQuotaAlarm(m.alarms(), where, u) {
 		res.Errors = append(res.Errors, alarm.String())
 	}
 	for _, node := range m.cluster.Status().NoMemory {
@@ -67,9 +74,9 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	return res, nil
 }
 
-// Alarm lists the nodes that are low on disk or memory, or over their quota. Such an alarm ends by
-// itself when its cause does, and cannot be raised. Disarming it defragments the nodes
-// that lack disk space.
+// Alarm lists the nodes that are low on disk or memory, or over their quota, and this node if the
+// caller's namespace is over its own. Such an alarm ends by itself when its cause does, and cannot
+// be raised. Disarming it defragments the nodes that lack disk space.
 // There is no alarm for a damaged store, which stops its node.
 func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if req.GetAction() == pb.AlarmRequest_ACTIVATE && req.GetAlarm() != pb.AlarmType_NONE {
@@ -79,10 +86,16 @@ func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb
 	if err != nil {
 		return nil, err
 	}
+	where, err := m.where(ctx)
+	if err != nil {
+		return nil, m.explain(ctx, err)
+	}
 	res := &pb.AlarmResponse{Header: header}
 	switch req.GetAction() {
 	case pb.AlarmRequest_GET:
-		res.Alarms = m.alarmsOf(req)
+		var u usage
+		u, err = m.usageOf(ctx, where)
+		res.Alarms = selected(req, m.withQuotaAlarm(m.alarms(), where, u))
 	case pb.AlarmRequest_DEACTIVATE:
 		res.Alarms, err = m.disarm(ctx, req)
 	}
@@ -92,9 +105,9 @@ func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb
 	return res, nil
 }
 
-// alarmsOf returns the alarms that a request selects.
-func (m maintenanceServer) alarmsOf(req *pb.AlarmRequest) []*pb.AlarmMember {
-	return slices.DeleteFunc(m.alarms(), func(alarm *pb.AlarmMember) bool {
+// selected returns the alarms that a request selects.
+func selected(req *pb.AlarmRequest, alarms []*pb.AlarmMember) []*pb.AlarmMember {
+	return slices.DeleteFunc(alarms, func(alarm *pb.AlarmMember) bool {
 		return req.GetAlarm() != pb.AlarmType_NONE && req.GetAlarm() != alarm.GetAlarm() ||
 			req.GetMemberID() != 0 && req.GetMemberID() != alarm.GetMemberID()
 	})
@@ -102,14 +115,14 @@ func (m maintenanceServer) alarmsOf(req *pb.AlarmRequest) []*pb.AlarmMember {
 
 // disarm tries to end the selected alarms, and returns those that have ended.
 func (m maintenanceServer) disarm(ctx context.Context, req *pb.AlarmRequest) ([]*pb.AlarmMember, error) {
-	before := m.alarmsOf(req)
+	before := selected(req, m.alarms())
 	if len(before) == 0 || m.config.Rights == nil {
 		return nil, nil
 	}
 	if err := m.config.Rights.Disarm(ctx); err != nil {
 		return nil, err
 	}
-	after := m.alarmsOf(req)
+	after := selected(req, m.alarms())
 	return slices.DeleteFunc(before, func(alarm *pb.AlarmMember) bool {
 		return slices.ContainsFunc(after, func(left *pb.AlarmMember) bool { return left.GetMemberID() == alarm.GetMemberID() })
 	}), nil

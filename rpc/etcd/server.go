@@ -40,6 +40,9 @@ type Config struct {
 	// Size returns the size that the quota limits, and how much of it is deleted records. Default:
 	// those of the namespace's shard.
 	Size func() (total, deleted int64)
+	// Usage returns the size of a namespace and its quota, 0 for none. Tenants and the clients of a
+	// namespace with a quota see these instead of Size and Quota. It may be nil.
+	Usage func(ctx context.Context, where cluster.Namespace) (used, quota int64, err error)
 	// Scratch makes a directory for a snapshot of a state of so many bytes, which the caller
 	// removes. It fails if there is no room. Default: one for temporary files.
 	Scratch func(bytes int64) (dir string, err error)

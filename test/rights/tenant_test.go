@@ -3,6 +3,7 @@ package rights
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/authority"
 )
 
@@ -21,6 +23,11 @@ import (
 func (s *site) tenant(name string) (token string) {
 	s.t.Helper()
 	s.must("NamespaceService/CreateNamespace", `{"name":"`+name+`"}`)
+	return s.tenantOf(name)
+}
+
+func (s *site) tenantOf(name string) (token string) {
+	s.t.Helper()
 	s.must("AuthService/GrantPermission", `{"role":"role-`+name+`","permission":{"namespace":"`+name+`","rights":["admin"]}}`)
 	s.must("AuthService/AddUser", `{"name":"user-`+name+`","password":"secret","roles":["role-`+name+`"],"etcdNamespace":"`+name+`"}`)
 	return s.login("user-" + name)
@@ -226,4 +233,43 @@ func TestTenantSnapshots(t *testing.T) {
 	check(s.root, []string{"user-plain", "$2a$"}, "blue", "green")
 	s.remap("root", "blue")
 	check(s.root, []string{"value-blue", "user-blue", "role-blue"}, "green", "user-plain")
+}
+
+func TestTenantSizeAndAlarm(t *testing.T) {
+	t.Parallel()
+	const quota = 1 << 20
+	s := newGuarded(t)
+	green := s.tenant("green")
+	_, err := s.node.Cluster().CreateNamespaceWith(t.Context(), "blue", cluster.NamespaceOptions{MaxBytes: quota})
+	noError(t, err)
+	blue := s.tenantOf("blue")
+	kv, upkeep := pb.NewKVClient(s.etcd), pb.NewMaintenanceClient(s.etcd)
+	look := func(token string) (*pb.StatusResponse, []*pb.AlarmMember) {
+		status, err := upkeep.Status(withToken(t, token), &pb.StatusRequest{})
+		noError(t, err)
+		alarms, err := upkeep.Alarm(withToken(t, token), &pb.AlarmRequest{})
+		noError(t, err)
+		return status, alarms.GetAlarms()
+	}
+	if status, alarms := look(blue); status.GetDbSizeQuota() != quota || len(alarms) > 0 {
+		t.Errorf("the empty tenant: %v, %v", status, alarms)
+	}
+	for i := range 8 {
+		value := make([]byte, quota/4)
+		rand.Read(value)
+		if _, err := kv.Put(withToken(t, blue), &pb.PutRequest{Key: []byte{byte(i)}, Value: value}); !errors.Is(err, rpctypes.ErrGRPCNoSpace) {
+			noError(t, err)
+		}
+	}
+	status, alarms := look(blue)
+	if status.GetDbSize() < quota || len(status.GetErrors()) != 1 || len(alarms) != 1 || alarms[0].GetAlarm() != pb.AlarmType_NOSPACE {
+		t.Errorf("the full tenant: %v, %v", status, alarms)
+	}
+	shows(t, s.grpc(blue, "etcdserverpb.Maintenance/Alarm", `{"action":"DEACTIVATE","alarm":"NOSPACE"}`))
+	if status, alarms := look(green); status.GetDbSize() > quota/4 || len(status.GetErrors())+len(alarms) > 0 {
+		t.Errorf("the other tenant: %v, %v", status, alarms)
+	}
+	if status, body := s.v2(blue, "GET", "/health", ""); status != http.StatusOK {
+		t.Errorf("the node's health: %d %s", status, body)
+	}
 }
