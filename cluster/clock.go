@@ -86,10 +86,13 @@ func (c *Clock) shardIDs() (shards []uint64) {
 	if len(nodes) == 0 {
 		return []uint64{SystemShard} // which has no leader
 	}
-	for _, r := range nodes[0].All() {
-		shards = append(shards, r.Shard())
+	for _, node := range nodes {
+		for _, r := range node.All() {
+			shards = append(shards, r.Shard())
+		}
 	}
-	return shards
+	slices.Sort(shards)
+	return slices.Compact(shards)
 }
 
 // elapse moves the log clock of a shard, once, even if its leader changes meanwhile.

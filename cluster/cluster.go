@@ -12,12 +12,17 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/failover"
+	"github.com/conclavehq/conclave/cluster/internal/governor"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
+	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/membership"
 	"github.com/conclavehq/conclave/cluster/internal/peerport"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/reader"
+	"github.com/conclavehq/conclave/cluster/internal/reconciler"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
+	"github.com/conclavehq/conclave/cluster/internal/remote"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/statelimit"
@@ -45,6 +50,8 @@ type Cluster struct {
 	catalog    *catalog.Catalog
 	client     *peers.Client
 	peers      *peers.Pool
+	locator    *locator.Locator
+	reader     *reader.Reader
 	disk       *diskspace.Monitor
 	memory     *statelimit.Monitor
 	router     *router.Router
@@ -57,6 +64,9 @@ type Cluster struct {
 	registrar *registration.Registrar
 	tables    *system.Tables
 	backups   *backups.Backups
+
+	reconciler *reconciler.Reconciler
+	governor   *governor.Governor
 }
 
 // Start creates or opens this node's data and joins its cluster. It returns when the
@@ -102,6 +112,8 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	c.port.Serve(peerport.Node{
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Memory: c.memory, Router: c.router, Leadership: c.leadership,
 		Failover: c.failover, Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs, Started: c.started,
+		Peers: c.peers, EtcdNamespace: c.cfg.EtcdNamespace,
+		Remote: &remote.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping},
 	})
 	if err := c.guard.Err(); err != nil {
 		return err
@@ -109,6 +121,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
 		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
 	c.cfg.Clock.join(c.replicas)
+	c.life.run(c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run)
 	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.memory.Run, c.failover.Run)
 	return nil
 }

@@ -24,12 +24,12 @@ func (c *Cluster) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Co
 	c.router.ProposeAll(ctx, shard, cmds, decided)
 }
 
-// Query answers a query from this node's replica.
+// Query answers a query from this node's replica or, if it has none, from another node's.
 func (c *Cluster) Query(ctx context.Context, shard uint64, opts ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	return c.router.Query(ctx, shard, opts, q)
 }
 
-// QueryAll answers many queries from one state of this node's replica, and waits for
+// QueryAll answers many queries from one state of a shard, and waits for
 // that state only once. It calls answered in this goroutine, in order. An error applies
 // to all queries that were not answered.
 func (c *Cluster) QueryAll(ctx context.Context, shard uint64, opts ReadOptions, queries []*queryv1.Query,
@@ -42,21 +42,13 @@ func (c *Cluster) CommandFormat() uint32 {
 	return c.catalog.Format()
 }
 
-// Subscribe subscribes to the events that this node's replica of a shard applies. Neither it
-// nor Watch checks permissions: see package rights.
-func (c *Cluster) Subscribe(_ context.Context, shard uint64, f feed.Filter) (*feed.Subscription, error) {
-	s, ok := c.replicas.Replica(shard)
-	if !ok {
-		return nil, ErrNoShard
-	}
-	return s.State().Subscribe(f), nil
+// Subscribe subscribes to the events of a shard. The subscription gets feed.ErrReset when they begin
+// to come from another replica. Neither it nor Watch checks permissions: see package rights.
+func (c *Cluster) Subscribe(ctx context.Context, shard uint64, f feed.Filter) (*feed.Subscription, error) {
+	return c.reader.Subscribe(ctx, shard, f)
 }
 
-// Watch begins a watch of keys on this node's replica of a shard.
-func (c *Cluster) Watch(_ context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error) {
-	s, ok := c.replicas.Replica(shard)
-	if !ok {
-		return nil, ErrNoShard
-	}
-	return s.State().Watch(req)
+// Watch begins a watch of keys in a shard.
+func (c *Cluster) Watch(ctx context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error) {
+	return c.reader.Watch(ctx, shard, req)
 }

@@ -24,6 +24,8 @@ type Config struct {
 	// Dir is the data directory. It is created if it does not exist.
 	Dir string
 
+	// Zone is this node's failure domain. Placement spreads the replicas of a shard over zones.
+	Zone string
 	// WALDir is a directory for the Raft log, on a disk of its own. Empty means that the log is
 	// in Dir.
 	WALDir string
@@ -51,6 +53,8 @@ type Config struct {
 	// EtcdURLs are the URLs of the port for etcd's clients. Empty means that they use
 	// ClientURLs.
 	EtcdURLs []string
+	// EtcdNamespace is the namespace of those clients. The node warns if another one has a different one.
+	EtcdNamespace string
 
 	// InitialCluster lists the members that a new cluster begins with, including this node.
 	// The set of names is part of the cluster's identity. Once the data directory has one,
@@ -157,6 +161,8 @@ type Config struct {
 	Log zerolog.Logger
 }
 
+const defaultDataShards = 2
+
 // withDefaults fills in zero fields and returns an error if the configuration is
 // invalid.
 func (c Config) withDefaults() (Config, error) {
@@ -167,7 +173,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("a data directory is required")
 	}
 	c.ClusterToken = cmp.Or(c.ClusterToken, "conclave")
-	c.DataShards = cmp.Or(c.DataShards, 2)
+	c.DataShards = cmp.Or(c.DataShards, defaultDataShards)
 	c.Tick = cmp.Or(c.Tick, 20*time.Millisecond)
 	c.HeartbeatTicks = cmp.Or(c.HeartbeatTicks, 5)
 	c.ElectionTicks = cmp.Or(c.ElectionTicks, 10*c.HeartbeatTicks)

@@ -34,3 +34,15 @@ func (c *Cluster) Defragment(ctx context.Context) error {
 func (c *Cluster) Disarm(ctx context.Context) error {
 	return c.disk.Disarm(ctx)
 }
+
+// freeBytes returns the disk space that new replicas may use, negative if it is unknown.
+func (c *Cluster) freeBytes() int64 {
+	switch usage := c.disk.Usage(); {
+	case usage.Short || c.memory.Pressure() != 0:
+		return 0
+	case usage.Least == 0:
+		return -1
+	default:
+		return usage.Free
+	}
+}

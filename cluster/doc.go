@@ -12,14 +12,19 @@
 //	datadir       the data directory and the node's identity
 //	raftdb        the store of the Raft log
 //	replica       Dragonboat, and this node's replicas
-//	catalog       the cached node and namespace tables
+//	catalog       the cached node, namespace and shard tables
 //	peers         clients for the other nodes
+//	locator       the leader of each shard, and the last status of each node
+//	remote        the protocol for using another node's replica
+//	reader        queries and events of any shard, from this node or another
 //	diskspace     free space, quota, write admission
 //	statelimit    in-memory state against its limit, write admission
 //	router        commands to their leader, queries to a replica
 //	leadership    leadership transfers
 //	failover      early elections after a leader's process has ended
 //	membership    adding, removing and replacing members
+//	reconciler    replicas and Raft memberships that agree with the shard table
+//	governor      changes of the shard table, and the balance of leaders
 //	registration  this node's registration, probes and conflicts
 //	system        namespaces and permissions
 //	recovery      restore, conversion, --force-new-cluster

@@ -30,10 +30,8 @@ func MemberID(cluster, replicaID uint64) uint64 {
 // Standing returns this node's standing in a shard, without asking other nodes.
 func (c *Cluster) Standing(shard uint64) Standing {
 	standing := Standing{ClusterID: c.id.ClusterID, MemberID: MemberID(c.id.ClusterID, c.id.ReplicaID)}
-	if s, ok := c.replicas.Replica(shard); ok {
-		info, _ := s.Leadership()
-		standing.LeaderID, standing.Term = MemberID(c.id.ClusterID, info.Leader), info.Term
-	}
+	leader := c.locator.Leader(shard)
+	standing.LeaderID, standing.Term = MemberID(c.id.ClusterID, leader.NodeID), leader.Term
 	return standing
 }
 

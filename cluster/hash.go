@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
@@ -19,7 +20,7 @@ type NodeHash struct {
 
 // Hash has every replica of a shard hash its state at the same log index. All hashes
 // must be equal. A node that does not respond before ctx is done has an error instead of
-// a hash.
+// a hash. With placement, the replicas are the voters of the shard.
 func (c *Cluster) Hash(ctx context.Context, shard uint64) (index uint64, hashes []NodeHash, err error) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
@@ -34,6 +35,9 @@ func (c *Cluster) Hash(ctx context.Context, shard uint64) (index uint64, hashes 
 	}
 	index = result.GetComputeHash().GetIndex()
 	nodes := c.catalog.Nodes()
+	if shard != SystemShard && c.catalog.Placed() {
+		nodes = slices.DeleteFunc(nodes, func(n *logv1.Node) bool { return c.catalog.Voter(n.GetName(), shard) == nil })
+	}
 	hashes = make([]NodeHash, len(nodes))
 	var asking sync.WaitGroup
 	for i, node := range nodes {

@@ -8,19 +8,20 @@ import (
 )
 
 // Ready returns a channel that is closed when this node is registered in its cluster,
-// which requires a quorum, and knows the default namespace and a leader of every shard.
+// which requires a quorum, and knows the default namespace and a leader of every shard. With
+// placement, a leader of the system shard is enough.
 func (c *Cluster) Ready() <-chan struct{} {
 	return c.registrar.Ready()
 }
 
 // Healthy returns nil if this node can serve, i.e. if every shard has a leader,
-// otherwise what is wrong.
+// otherwise what is wrong. With placement, only the system shard counts.
 func (c *Cluster) Healthy() error {
 	if c.life.stopping.Err() != nil {
 		return ErrStopped
 	}
 	for _, s := range c.replicas.All() {
-		if info, _ := s.Leadership(); info.Leader == 0 {
+		if info, _ := s.Leadership(); info.Leader == 0 && (s.Shard() == SystemShard || !c.catalog.Placed()) {
 			return ErrNoLeader
 		}
 	}
@@ -32,16 +33,23 @@ func (c *Cluster) Healthy() error {
 // other nodes cause is not an error: a node without a quorum works.
 func (c *Cluster) Works(ctx context.Context) error {
 	for _, s := range c.replicas.All() {
-		if err := s.Works(ctx); err != nil && c.life.stopping.Err() == nil {
+		if !s.Serving() {
+			continue
+		}
+		if err := s.Works(ctx); err != nil && c.life.stopping.Err() == nil && s.Serving() {
 			return fmt.Errorf("the replica of shard %d is not responding: %w", s.Shard(), err)
 		}
 	}
 	return nil
 }
 
-// ReadShards reads from this node's replica of every shard, and returns the first error.
+// ReadShards reads from this node's replica of every shard, and returns the first error. With
+// placement, it skips the data shards that have no replica here or no leader.
 func (c *Cluster) ReadShards(ctx context.Context, read ReadOptions) error {
-	for _, id := range c.id.Shards() {
+	for _, id := range c.catalog.Shards() {
+		if id != SystemShard && c.catalog.Placed() && !(c.HasReplica(id) && c.locator.Leader(id).Known) {
+			continue
+		}
 		if _, err := c.router.Query(ctx, id, read, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}}); err != nil {
 			return fmt.Errorf("shard %d: %w", id, err)
 		}
@@ -53,7 +61,7 @@ func (c *Cluster) ReadShards(ctx context.Context, read ReadOptions) error {
 // shards.
 func (c *Cluster) Current() bool {
 	for _, s := range c.replicas.All() {
-		if !s.Current() {
+		if !s.Current() || !c.HasReplica(s.Shard()) {
 			return false
 		}
 	}

@@ -59,6 +59,10 @@ func (c *Cluster) resume(ctx context.Context, stored datadir.Identity) (datadir.
 	if err := c.cfg.checkIdentity(stored); err != nil {
 		return stored, err
 	}
+	if have := len(stored.DataShards); c.cfg.DataShards != have && c.cfg.DataShards != defaultDataShards && !stored.Placed {
+		c.cfg.Log.Warn().Msgf("--data-shards %d has no effect, because the cluster was created with %d: "+
+			"to add shards, run `conclave placement set` and `conclave shard add`", c.cfg.DataShards, have)
+	}
 	if err := c.cfg.dir().PlaceLog(c.cfg.WALDir, stored, c.cfg.Log); err != nil {
 		return stored, err
 	}

@@ -31,6 +31,9 @@ func (c *Cluster) CreateNamespace(ctx context.Context, name string) (*logv1.Name
 
 // CreateNamespaceWith is CreateNamespace with limits, or in a shard of its own.
 func (c *Cluster) CreateNamespaceWith(ctx context.Context, name string, opts NamespaceOptions) (*logv1.Namespace, error) {
+	if opts.OwnShard {
+		return c.governor.CreateNamespace(ctx, name, opts.Quota())
+	}
 	return c.tables.CreateNamespace(ctx, name, opts)
 }
 

@@ -26,10 +26,11 @@ func (c *Cluster) RaiseFloors(ctx context.Context) error {
 	return c.tables.RaiseFloors(ctx)
 }
 
-// Floor returns the permission revision below which this node's replica of a shard
-// rejects commands, 0 if auth is disabled.
+// Floor returns the permission revision below which a shard rejects commands, as of everything that
+// this node has read from it; 0 if auth is disabled. It is the highest possible revision if the node
+// has no replica of the shard and has read nothing from it.
 func (c *Cluster) Floor(shard uint64) uint64 {
-	return c.router.Floor(shard)
+	return c.reader.Floor(shard)
 }
 
 // Stamped returns a context whose changes to the system shard were authorized at a permission

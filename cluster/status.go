@@ -1,6 +1,10 @@
 package cluster
 
-import logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+import (
+	"slices"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
 
 // Status is this node's view of itself and its shards.
 type Status struct {
@@ -8,8 +12,10 @@ type Status struct {
 	ClusterID uint64
 	ReplicaID uint64
 	Version   string
-	Shards    []ShardStatus
-	Members   []*logv1.Node
+	// Placed reports whether the cluster has placement. Shards has all active shards nevertheless.
+	Placed  bool
+	Shards  []ShardStatus
+	Members []*logv1.Node
 	// Unstarted lists the founders that have never registered, and so are not in Members.
 	Unstarted []*logv1.Node
 	// Conflicts lists the peers that are running, but not as members of this cluster.
@@ -30,10 +36,29 @@ type Status struct {
 func (c *Cluster) Status() Status {
 	return Status{
 		Name: c.id.Name, ClusterID: c.id.ClusterID, ReplicaID: c.id.ReplicaID, Version: c.cfg.Version,
-		Shards: c.peers.LocalShards(), Members: c.catalog.Nodes(), Unstarted: c.catalog.Unstarted(),
+		Placed: c.catalog.Placed(), Shards: c.shards(), Members: c.catalog.Nodes(), Unstarted: c.catalog.Unstarted(),
 		Conflicts: c.registrar.Conflicts(), Successor: c.registrar.Successor(),
 		NoSpace: c.disk.Alarms(), NoMemory: c.memory.Alarms(), KeyHistory: c.disk.KeyHistory(),
 	}
+}
+
+// shards returns the status of all active shards.
+func (c *Cluster) shards() []ShardStatus {
+	local := c.peers.LocalShards()
+	if !c.catalog.Placed() {
+		return local
+	}
+	var all []ShardStatus
+	for _, id := range c.catalog.Shards() {
+		r, ok := c.replicas.Replica(id)
+		if i := slices.IndexFunc(local, func(s ShardStatus) bool { return s.Shard == id }); i >= 0 && ok && r.Serving() {
+			all = append(all, local[i])
+			continue
+		}
+		leader := c.locator.Leader(id)
+		all = append(all, ShardStatus{Shard: id, Term: leader.Term, Leader: leader.Node, IsLeader: leader.Local != nil, Remote: true})
+	}
+	return all
 }
 
 // StateMemory returns the size of the records that this node's replicas must keep in memory.
@@ -52,13 +77,12 @@ func (s Status) IsLearner() bool {
 // LeaderURLs returns the client URLs of the node that leads a shard; nil if that is
 // this node, or unknown.
 func (c *Cluster) LeaderURLs(shard uint64) []string {
-	s, ok := c.replicas.Replica(shard)
-	if !ok {
+	leader := c.locator.Leader(shard)
+	if leader.Node == "" || leader.Node == c.id.Name {
 		return nil
 	}
-	info, _ := s.Leadership()
-	if info.Leader == 0 || info.Leader == s.ID() {
-		return nil
-	}
-	return c.catalog.Node(c.catalog.NameOf(info.Leader)).GetClientUrls()
+	return c.catalog.Node(leader.Node).GetClientUrls()
 }
+
+// HasReplica reports whether this node answers reads of a shard from a replica of its own.
+func (c *Cluster) HasReplica(shard uint64) bool { return c.locator.Serving(shard) != nil }

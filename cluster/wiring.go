@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"os"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/backups"
@@ -11,9 +12,13 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/failover"
+	"github.com/conclavehq/conclave/cluster/internal/governor"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
+	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/membership"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/reader"
+	"github.com/conclavehq/conclave/cluster/internal/reconciler"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
@@ -25,6 +30,10 @@ import (
 
 // This file derives the options of each component from Config, and connects the components. All
 // calls from a lower component to a higher one are set up here.
+
+// detourVariable makes a node use its data replicas as if they were on another node, so that any
+// test also covers a node without replicas.
+const detourVariable = "CONCLAVE_TEST_REMOTE"
 
 // assemble creates the components of a node that has an identity. It opens and starts nothing.
 func (c *Cluster) assemble() {
@@ -39,31 +48,45 @@ func (c *Cluster) assemble() {
 	c.catalog = cfg.newCatalog(c.id, c.replicas)
 	c.client = peers.NewClient(cfg.network(), c.catalog, cfg.ClusterToken)
 	c.peers = peers.NewPool(c.life.running, c.client, c.replicas)
+	c.locator = locator.New(locator.Options{
+		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, ElectionTimeout: cfg.electionTimeout(),
+		Detour: os.Getenv(detourVariable) != "", EtcdNamespace: cfg.EtcdNamespace, Stopping: stopping, Log: cfg.Log,
+	})
+	c.reader = reader.New(stopping, c.life.running, c.replicas, c.catalog, c.locator, cfg.Log)
 	c.memory = statelimit.New(statelimit.Options{Name: cfg.Name, Limit: cfg.StateMemory, Used: c.replicas.StateMemory, Log: cfg.Log})
 	disk := cfg.diskspace(stopping)
 	disk.OnStatus = c.memory.Hear
 	c.disk = diskspace.New(disk, c.replicas, c.catalog, c.peers)
-	c.router = router.New(stopping, c.replicas, c.catalog, c.peers, statelimit.Gate{Memory: c.memory, Disk: c.disk})
-	c.leadership = leadership.New(c.replicas, c.catalog, c.peers)
-	electionTimeout := time.Duration(cfg.ElectionTicks) * cfg.Tick
+	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, statelimit.Gate{Memory: c.memory, Disk: c.disk})
+	c.leadership = leadership.New(c.replicas, c.catalog, c.peers, c.locator)
+	electionTimeout := cfg.electionTimeout()
 	c.failover = failover.New(failover.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Connected: c.port.Mux().Connected,
 		ElectionTimeout: electionTimeout, Log: cfg.Log,
 	})
 	c.members = membership.New(membership.Options{
-		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Router: c.router, Leadership: c.leadership,
+		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Locator: c.locator, Router: c.router, Leadership: c.leadership,
 		ElectionTimeout: electionTimeout, Stopping: stopping, Log: cfg.Log,
 	})
 	c.registrar = registration.New(registration.Options{
-		Dir: cfg.dir(), ClientURLs: cfg.ClientURLs, Version: cfg.Version,
+		Dir: cfg.dir(), ClientURLs: cfg.ClientURLs, Version: cfg.Version, Zone: cfg.Zone,
 		Replicas: c.replicas, Catalog: c.catalog, Client: c.client, Peers: c.peers, Router: c.router,
 		Fatal: c.fatal, Log: cfg.Log,
 	})
-	c.tables = system.New(stopping, c.registrar.Ready(), c.replicas, c.catalog, c.router)
+	c.tables = system.New(stopping, c.registrar.Ready(), c.replicas, c.catalog, c.router, c.reader)
 	c.backups = backups.New(backups.Options{
-		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Tables: c.tables,
+		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Locator: c.locator, Reader: c.reader, Router: c.router, Tables: c.tables,
 		Recovery: cfg.recovery(), Version: cfg.Version, Log: cfg.Log,
 	})
+	c.reconciler = reconciler.New(reconciler.Options{
+		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Router: c.router, Leadership: c.leadership, Members: c.members,
+		Fatal: c.fatal, Log: cfg.Log,
+	})
+	c.governor = governor.New(governor.Options{
+		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Locator: c.locator, Router: c.router, Leadership: c.leadership,
+		FreeBytes: c.freeBytes, Stopping: stopping, Log: cfg.Log,
+	})
+
 	c.peers.Watch(c.disk.WatchPeer)
 	c.peers.Watch(c.registrar.WatchPeer)
 	c.guard.Follow(c.catalog)
@@ -99,6 +122,8 @@ func (c *Config) newCatalog(id datadir.Identity, replicas *replica.Host) *catalo
 		Secure: c.Secure, Replicas: replicas, Log: c.Log,
 	})
 }
+
+func (c *Config) electionTimeout() time.Duration { return time.Duration(c.ElectionTicks) * c.Tick }
 
 func (c *Config) dir() datadir.Dir { return datadir.Dir(c.Dir) }
 

@@ -42,6 +42,9 @@ func CreateNamespace(tx Tx, cmd *logv1.CreateNamespace) (*logv1.CreateNamespaceR
 		CreatedMs: tx.WallMS(),
 		Quota:     quotaOrNone(cmd.GetQuota()),
 	}
+	if shard := new(logv1.Shard); load(tx, shardKey(tx, rec.GetShardId()), shard) {
+		saveShard(tx, shard) // with a new version, so that a drop of the empty shard is rejected
+	}
 	return &logv1.CreateNamespaceResult{Namespace: saveNamespace(tx, name, rec)}, nil
 }
 

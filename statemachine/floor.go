@@ -43,6 +43,7 @@ func (p *progress) raiseFloor(shard *storagev1.ShardRecord) {
 	if shard.GetFloorDown() {
 		floor = 0
 	}
+	p.visible.Store(shard.GetAppliedIndex())
 	p.floor.Store(floor)
 	p.floorRevision.Store(shard.GetFloor())
 }

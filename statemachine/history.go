@@ -27,6 +27,9 @@ func (m *Machine) Watch(req feed.WatchRequest) (*feed.Watcher, error) {
 	return m.feed.Watch(history{machine: m}, req)
 }
 
+// Feed returns the feed of this replica and its history, from which a watch can be served elsewhere.
+func (m *Machine) Feed() (*feed.Feed, feed.PartHistory) { return m.feed, history{machine: m} }
+
 // history reads changes from the machine's DB for watchers. Each part is read from its
 // own view, so a slow watcher holds no view.
 type history struct {

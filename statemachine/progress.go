@@ -12,6 +12,7 @@ import (
 // any goroutine may read it.
 type progress struct {
 	applied atomic.Uint64
+	visible atomic.Uint64
 	epoch   atomic.Uint64
 	clock   atomic.Int64
 	floor   atomic.Uint64
@@ -104,6 +105,10 @@ func (p *progress) close() {
 
 // Applied returns the index of the last applied log entry. Queries see its changes.
 func (m *Machine) Applied() uint64 { return m.progress.applied.Load() }
+
+// Visible returns an index after which no query has seen an entry. Like the floor, it is raised
+// before a commit can be read, so it may be ahead of Applied.
+func (m *Machine) Visible() uint64 { return m.progress.visible.Load() }
 
 // WaitApplied waits until the log entry at an index is applied.
 func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {

@@ -76,6 +76,15 @@ func (t *Transport) receiveBatch(payload []byte, peer Hello, samples *stats.Dura
 	return nil
 }
 
+// AwaitChunks waits for the snapshot chunks that are being stored. Call it after AcceptSnapshot has
+// begun to reject a replica and before its data is deleted: Dragonboat would panic on such a chunk.
+func (m *Mux) AwaitChunks() {
+	if t := m.raft(); t != nil {
+		t.chunks.Lock()
+		defer t.chunks.Unlock()
+	}
+}
+
 func (t *Transport) receiveChunk(payload []byte, order *chunkOrder) error {
 	chunk, err := decodeChunk(payload)
 	if err != nil {
@@ -84,6 +93,8 @@ func (t *Transport) receiveChunk(payload []byte, order *chunkOrder) error {
 	if err := order.vet(chunk); err != nil {
 		return err
 	}
+	t.chunks.RLock()
+	defer t.chunks.RUnlock()
 	if accept := t.cfg.AcceptSnapshot; accept != nil && !accept(chunk.ShardID, chunk.ReplicaID) {
 		return fmt.Errorf("%w: replica %d of shard %d is not running on this node",
 			errBadFrame, chunk.ReplicaID, chunk.ShardID)

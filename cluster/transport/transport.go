@@ -62,6 +62,9 @@ func (f *Factory) Validate(addr string) bool { return addr != "" }
 
 // Transport connects a NodeHost to the peer port.
 type Transport struct {
+	// chunks is held for reading while a snapshot chunk is checked and stored.
+	chunks sync.RWMutex
+
 	cfg     Config
 	mux     *Mux
 	log     zerolog.Logger

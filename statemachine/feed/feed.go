@@ -40,6 +40,8 @@ type Feed struct {
 		keys map[uint32]int
 		// touched is scratch space of Publish.
 		touched []*topic
+		// sinks get everything that is published; see Relay.
+		sinks []Sink
 	}
 }
 
@@ -113,13 +115,16 @@ func (f *Feed) PublishExcept(omitted []Filter, events []*queryv1.Event, progress
 		}
 		f.mu.revisions[p.Namespace] = p.Revision
 	}
+	for _, sink := range f.mu.sinks {
+		sink.PublishExcept(omitted, events, progress, index)
+	}
 }
 
 // WantsKeys reports whether there is a subscription to keys of a namespace.
 func (f *Feed) WantsKeys(namespace uint32) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.mu.keys[namespace] > 0
+	return f.mu.keys[namespace] > 0 || slices.ContainsFunc(f.mu.sinks, func(s Sink) bool { return s.WantsKeys(namespace) })
 }
 
 // interruptLocked interrupts the subscriptions that overlap a key range, because events are missing.
@@ -252,6 +257,9 @@ func (f *Feed) Reset(progress []Progress, index uint64) {
 			s.interrupt(ErrReset, 0)
 		}
 	}
+	for _, sink := range f.mu.sinks {
+		sink.Reset(progress, index)
+	}
 }
 
 // ResetNamespace interrupts the subscriptions of a dropped namespace with ErrReset.
@@ -266,6 +274,9 @@ func (f *Feed) ResetNamespace(namespace uint32) {
 		for _, s := range t.subscribers {
 			s.interrupt(ErrReset, 0)
 		}
+	}
+	for _, sink := range f.mu.sinks {
+		sink.ResetNamespace(namespace)
 	}
 }
 

@@ -1,6 +1,10 @@
 package api
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -84,4 +88,19 @@ type PlacedReplica struct {
 	// Reason and Since are set while it joins or leaves.
 	Reason string
 	Since  time.Time
+}
+
+// NamesIn lists the namespaces of some shards for a message.
+func NamesIn(namespaces []*logv1.Namespace, shards ...uint64) string {
+	const most = 20
+	var names []string
+	for _, ns := range namespaces {
+		if slices.Contains(shards, ns.GetShardId()) {
+			names = append(names, ns.GetName())
+		}
+	}
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return cmp.Or(strings.Join(names, ", "), "none")
 }

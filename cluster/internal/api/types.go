@@ -47,6 +47,8 @@ type ShardStatus struct {
 	Elections uint64
 	// Committed is the last index that the node knows to be committed. It is 0 for another node.
 	Committed uint64
+	// Remote is set if the node has no replica that serves the shard. Only Term and the leader are known then.
+	Remote bool
 }
 
 // Outcome is the outcome of one of the commands given to ProposeAll.

@@ -2,7 +2,9 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -10,12 +12,15 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/locator"
+	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/system"
 	"github.com/conclavehq/conclave/internal/backup"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -24,6 +29,8 @@ type Options struct {
 	Replicas *replica.Host
 	Catalog  *catalog.Catalog
 	Disk     *diskspace.Monitor
+	Locator  *locator.Locator
+	Reader   *reader.Reader
 	Router   *router.Router
 	Tables   *system.Tables
 	// Recovery configures the staging of a namespace.
@@ -39,24 +46,54 @@ type Backups struct{ opts Options }
 // New returns the backups of a node.
 func New(opts Options) *Backups { return &Backups{opts} }
 
-// Backup writes the state of each shard from this node's replica, including everything that was
-// acknowledged before the call. Each state is from one moment; that of the system shard, which has
-// the namespaces and users, is the earliest.
+// Backup writes the state of each shard, including everything that was acknowledged before the call.
+// Each state is from one moment; that of the system shard, which has the namespaces and users, is the
+// earliest. It fails if a shard is unavailable.
 func (b *Backups) Backup(ctx context.Context, out io.Writer) error {
-	return b.write(out, b.backupHeader(b.opts.Catalog.Identity().Shards()), func(r *replica.Replica, out io.Writer) error {
-		return r.Save(ctx, out)
+	before, err := b.opts.Catalog.LatestTable(ctx)
+	if err != nil {
+		return err
+	}
+	shards := b.opts.Catalog.Identity().Shards()
+	if before != nil {
+		shards = append([]uint64{api.SystemShard}, catalog.Active(before.Rows())...)
+	}
+	return backup.Write(out, b.backupHeader(shards), func(shard uint64, out io.Writer) error {
+		if shard != api.SystemShard {
+			return b.save(ctx, &peerv1.SaveRequest{ShardId: shard}, out)
+		}
+		if err := b.opts.Replicas.System().Save(ctx, out); err != nil {
+			return err
+		}
+		if err := b.opts.Catalog.Refresh(ctx); err != nil {
+			return err
+		}
+		if !sameShards(before, b.opts.Catalog.Table()) { // the header might not match the saved table
+			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "a shard was created or deleted during the backup: run it again")
+		}
+		return nil
 	})
 }
 
-// write writes a backup with the shards of a header.
-func (b *Backups) write(out io.Writer, header backup.Header, save func(*replica.Replica, io.Writer) error) error {
-	return backup.Write(out, header, func(shard uint64, out io.Writer) error {
-		r, ok := b.opts.Replicas.Replica(shard)
-		if !ok {
-			return api.ErrNoShard
-		}
-		return save(r, out)
+// sameShards reports whether two tables have the same shards in the same states, and none was created
+// in between.
+func sameShards(a, b *catalog.Table) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.GetLastShardId() == b.GetLastShardId() && slices.EqualFunc(a.Rows(), b.Rows(), func(x, y *logv1.Shard) bool {
+		return x.GetId() == y.GetId() && x.GetState() == y.GetState()
 	})
+}
+
+// save writes the snapshot of a data shard, and names its namespaces if it has no quorum.
+func (b *Backups) save(ctx context.Context, req *peerv1.SaveRequest, out io.Writer) error {
+	err := b.opts.Reader.Save(ctx, req, out)
+	if !errors.Is(err, api.ErrNoLeader) {
+		return err
+	}
+	return api.Reject(logv1.Reason_REASON_WRONG_STATE, "cannot back up shard %d, which has no quorum (namespaces: %s): start its nodes; see `conclave shard list`",
+		req.GetShardId(), api.NamesIn(b.opts.Catalog.Namespaces(), req.GetShardId()))
 }
 
 // BackupNamespace writes everything that a namespace has, as it is at one moment after the call
@@ -70,9 +107,9 @@ func (b *Backups) BackupNamespace(ctx context.Context, name string, from int64, 
 		return err
 	}
 	header := b.backupHeader([]uint64{ns.Shard})
-	header.Namespace = &backup.Namespace{Name: ns.Name, ID: ns.ID, Protected: b.opts.Router.Floor(api.SystemShard) > 0}
-	return b.write(out, header, func(r *replica.Replica, out io.Writer) error {
-		return r.SaveNamespace(ctx, ns.ID, from, out)
+	header.Namespace = &backup.Namespace{Name: ns.Name, ID: ns.ID, Protected: b.opts.Reader.Floor(api.SystemShard) > 0}
+	return backup.Write(out, header, func(shard uint64, out io.Writer) error {
+		return b.save(ctx, &peerv1.SaveRequest{ShardId: shard, NamespaceId: ns.ID, FromRevision: from}, out)
 	})
 }
 
@@ -94,16 +131,20 @@ func (b *Backups) readable(ctx context.Context, ns api.Namespace, revision int64
 
 // BackupBytes estimates the size of the backup of a namespace or, without a name, of all.
 func (b *Backups) BackupBytes(name string) (bytes int64) {
+	shards, ns := b.opts.Catalog.Shards(), b.opts.Catalog.Namespace(name)
 	if name != "" {
-		ns := b.opts.Catalog.Namespace(name)
-		s, ok := b.opts.Replicas.Replica(ns.GetShardId())
-		if !ok { // also for an unknown namespace, whose shard is 0
-			return 0
-		}
-		return s.State().NamespaceBytes(ns.GetId())
+		shards = []uint64{ns.GetShardId()} // 0 for an unknown namespace
 	}
-	for _, s := range b.opts.Replicas.All() {
-		bytes += s.State().SnapshotBytes()
+	for _, shard := range shards {
+		switch local, ok := b.opts.Replicas.Replica(shard); {
+		case !ok:
+			status, _ := b.opts.Locator.Report(b.opts.Locator.Leader(shard).Node)
+			bytes += locator.StatusOf(status, shard).GetStateBytes()
+		case name == "":
+			bytes += local.State().SnapshotBytes()
+		default:
+			bytes += local.State().NamespaceBytes(ns.GetId())
+		}
 	}
 	return bytes
 }

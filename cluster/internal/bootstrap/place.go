@@ -75,7 +75,7 @@ func meant(opts *Options, id datadir.Identity, v *view) bool {
 func enterCluster(opts *Options, id datadir.Identity, v *view) (datadir.Identity, error) {
 	switch {
 	case v.GetMustJoin():
-		id.Join, id.Learner = true, v.GetJoinsAsLearner()
+		id.Join, id.Learner, id.Placed = true, v.GetJoinsAsLearner(), v.GetPlaced()
 		id.Generation, id.ReplicaID = v.GetGeneration(), v.GetReplicaId()
 		if v.GetClusterId() != id.ClusterID { // it began with other members
 			id.Members = v.GetFounders()

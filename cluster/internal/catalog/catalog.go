@@ -33,7 +33,7 @@ type Options struct {
 	Log      zerolog.Logger
 }
 
-// Catalog is this node's copy of the system shard's tables of nodes and namespaces,
+// Catalog is this node's copy of the system shard's tables of nodes, namespaces and shards,
 // reloaded whenever this replica applies a change. It may be behind the cluster.
 type Catalog struct {
 	opts Options
@@ -41,6 +41,8 @@ type Catalog struct {
 	configured map[string]string
 	// loaded is set once Load has succeeded.
 	loaded atomic.Bool
+	// table is nil without placement.
+	table atomic.Pointer[Table]
 	// loading is held by Refresh, and locked before mu, so that no load overwrites a later
 	// one.
 	loading sync.Mutex
@@ -110,14 +112,17 @@ func (c *Catalog) Refresh(ctx context.Context) error {
 	defer c.loading.Unlock()
 	serves := c.opts.Replicas.System().Leader().Serves()
 	system := c.opts.Replicas.System().State()
-	nodes, err := system.Query(ctx, &queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}})
+	var answers [3]*queryv1.Answer
+	err := system.QueryAll(ctx, []*queryv1.Query{
+		{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}},
+		{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}},
+		{Body: &queryv1.Query_GetPlacement{GetPlacement: &queryv1.GetPlacement{}}},
+	}, func(i int, answer *queryv1.Answer) { answers[i] = answer })
 	if err != nil {
 		return err
 	}
-	namespaces, err := system.Query(ctx, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
-	if err != nil {
-		return err
-	}
+	nodes, namespaces := answers[0], answers[1]
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.mu.nodes
@@ -134,6 +139,7 @@ func (c *Catalog) Refresh(ctx context.Context) error {
 		c.mu.nodes[node.GetName()] = node
 	}
 	c.addHeardLocked()
+	c.setTable(answers[2].GetGetPlacement())
 	c.mu.namespaces = make(map[uint32]*logv1.Namespace)
 	c.mu.active = make(map[string]*logv1.Namespace)
 	for _, ns := range namespaces.GetListNamespaces().GetNamespaces() {

@@ -1,4 +1,4 @@
-// Package catalog caches the node and namespace tables of the system shard. From them it derives
+// Package catalog caches the node, namespace and shard tables of the system shard. From them it derives
 // each node's address, which nodes may connect, and the command format that all nodes support.
 //
 // It may import api, datadir and replica, and reports changes upward only through Observer. Its one

@@ -81,6 +81,9 @@ func (c *Catalog) UnnamedAt(url string) string {
 
 // NameOf returns the name of the node with a replica ID, empty if unknown.
 func (c *Catalog) NameOf(replica uint64) string {
+	if table := c.Table(); table != nil && table.owners[replica] != "" {
+		return table.owners[replica]
+	}
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for name, node := range c.mu.nodes {

@@ -85,9 +85,9 @@ func (d Dir) CheckComplete(id Identity) error {
 	if _, err := os.Stat(d.RaftLog()); errors.Is(err, fs.ErrNotExist) {
 		return id.Lost("the Raft log is missing from " + string(d))
 	}
-	for _, shard := range id.Shards() {
-		if _, err := os.Stat(d.State(shard, id.ReplicaID)); errors.Is(err, fs.ErrNotExist) {
-			return id.Lost(fmt.Sprintf("the state of shard %d is missing from %s", shard, d))
+	for _, r := range id.Hosted() {
+		if _, err := os.Stat(d.State(r.Shard, r.ID)); errors.Is(err, fs.ErrNotExist) && r.Stage == Running {
+			return id.Lost(fmt.Sprintf("the state of shard %d is missing from %s", r.Shard, d))
 		}
 	}
 	return nil

@@ -1,7 +1,7 @@
 // Package datadir owns a node's data directory: its layout, its lock, and the small files that
 // identify the node. It starts no goroutines and may import only package api.
 //
-//	identity        the node's identity
+//	identity        the node's identity and, with placement, its replicas
 //	starts          the starts of the node that this directory has seen
 //	superseded      present if the node must not serve as a second cluster (package bootstrap)
 //	LOCK            held by the process that uses the directory

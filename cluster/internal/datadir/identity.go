@@ -13,11 +13,11 @@ import (
 // "conclave-identity 1 CRC", the CRC-32C of the rest, which is JSON.
 const identityFile = "identity"
 
-// identityVersion is that of an identity with Learner or Seeded, which versions that do not know
-// them must not open. All others are written as version 1.
-const identityVersion = 2
+// An identity is written with the lowest version that has its fields, because a binary that does not
+// know them must not open it: 2 for Learner or Seeded, and 3 for Placed.
+const identityVersion = 3
 
-// Identity identifies a data directory. It never changes, except for Complete and Forced.
+// Identity identifies a data directory. It never changes, except for Complete, Forced, Placed and Replicas.
 type Identity struct {
 	ClusterID uint64 `json:"cluster_id"`
 	// Members are the nodes that the cluster began with. Token is the
@@ -44,6 +44,10 @@ type Identity struct {
 	// Complete is set once all replicas exist. From then on, a missing one means that
 	// its data was lost.
 	Complete bool `json:"complete"`
+	// Placed reports whether the cluster has placement. Then this node's data replicas are Replicas,
+	// and DataShards only says which shards the cluster began with.
+	Placed   bool      `json:"placed,omitempty"`
+	Replicas []Replica `json:"replicas,omitempty"`
 }
 
 // NewIdentity returns the identity of a founder of a new cluster, with a new incarnation.
@@ -65,11 +69,6 @@ func NewIdentity(name, token string, founders []api.Peer, shards int) Identity {
 	}
 }
 
-// Shards returns the IDs of all shards that this node has a replica of.
-func (id Identity) Shards() []uint64 {
-	return append([]uint64{api.SystemShard}, id.DataShards...)
-}
-
 // Identity reads the directory's identity. It returns nil if there is none.
 func (d Dir) Identity() (*Identity, error) {
 	id := &Identity{}
@@ -86,8 +85,11 @@ func (d Dir) Identity() (*Identity, error) {
 // SaveIdentity writes the identity so that a crash leaves the old file or the new one.
 func (d Dir) SaveIdentity(id Identity) error {
 	version := 1
-	if id.Learner || id.Seeded {
+	switch {
+	case id.Placed:
 		version = identityVersion
+	case id.Learner || id.Seeded:
+		version = 2
 	}
 	return d.Save(identityFile, version, id)
 }

@@ -23,6 +23,9 @@ const (
 // Submit has a replica propose encoded commands, as leader.Submit does, except those for which
 // a node lacks disk space. They fail with api.ErrNoSpace.
 func (m *Monitor) Submit(to *replica.Replica, places []leader.Place, commands [][]byte) ([]leader.Place, error) {
+	if m.ledger.tight.Load() && m.catalog.Placed() && !m.ledger.concerns(func(node string) bool { return m.catalog.Hosts(node, to.Shard()) }, m.opts.Name, time.Now()) {
+		return to.Leader().Submit(places, commands, nil)
+	}
 	return m.ledger.submit(to.Leader(), to.State(), places, commands)
 }
 
@@ -37,6 +40,25 @@ func (l *ledger) submit(to *leader.Leader, state replica.State, places []leader.
 		l.refund(granted)
 	}
 	return places, err
+}
+
+// concerns reports whether one of the nodes that host a shard is short, or has less to spare than a
+// command could delete. self is this node, which hosts it.
+func (l *ledger) concerns(hosts func(node string) bool, self string, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for node := range l.mu.until {
+		if node == self || hosts(node) {
+			return true
+		}
+	}
+	for node, spare := range l.mu.spare {
+		if now.Before(spare.until) && spare.bytes < 2*l.mu.state && hosts(node) {
+			return true
+		}
+	}
+	own, watched := l.mu.own.spare()
+	return watched && own < 2*l.mu.state
 }
 
 // withoutSpace returns which commands lack disk space: those that grow the state

@@ -105,27 +105,38 @@ func (m *Monitor) Run(ctx context.Context) {
 func (m *Monitor) replace(ctx context.Context, node string) {
 	ctx, cancel := context.WithTimeout(ctx, m.opts.ElectionTimeout)
 	defer cancel()
-	leader := m.opts.Catalog.Node(node).GetReplicaId()
 	elections := make(map[uint64]election) // by shard
 	for wait := firstPause; ; wait = min(2*wait, lastPause) {
-		shards := m.orphans(leader)
+		shards := m.orphans(node)
 		if len(shards) == 0 {
 			return
 		}
-		voters, began := shards[0].Voters(), time.Now()
-		responses := m.poll(ctx, node, voters)
+		groups, began := make([][]string, len(shards)), time.Now()
+		for i, r := range shards {
+			for _, id := range r.Voters() {
+				groups[i] = append(groups[i], m.opts.Catalog.NameOf(id))
+			}
+		}
+		responses := m.poll(ctx, node, groups)
 		roundTrip := time.Since(began)
-		if !responses[shards[0].ID()].GetLost() {
+		if !responses[m.opts.Catalog.Identity().Name].GetLost() {
 			return
 		}
-		if len(responses) < quorum(voters) && ctx.Err() == nil {
+		if quorums(groups, responses) == 0 && ctx.Err() == nil {
 			m.opts.Log.Info().Str("leader", node).Msg("lost the leader, and no quorum responds; the election timeout applies")
 			pause.For(ctx, lastPause) // before the poll of another node starts this again
 			return
 		}
 		for _, r := range shards {
-			own, latest, ok := successor(r.Shard(), r.ID(), r.Voters(), responses)
-			if !ok || !leaderless(r, leader) {
+			voters, byID, leader := r.Voters(), make(map[uint64]*peerv1.PollResponse), uint64(0)
+			for _, id := range voters {
+				name := m.opts.Catalog.NameOf(id)
+				if byID[id] = responses[name]; name == node {
+					leader = id
+				}
+			}
+			own, latest, ok := successor(r.Shard(), r.ID(), voters, byID)
+			if !ok || leader == 0 || !m.leaderless(r, node) {
 				continue
 			}
 			e := elections[r.Shard()].observe(latest, time.Now())
@@ -151,49 +162,66 @@ func (m *Monitor) replace(ctx context.Context, node string) {
 
 // orphans returns this node's voting replicas that follow a leader, or have known none for less than an
 // election timeout: an election that fails leaves all replicas without a leader.
-func (m *Monitor) orphans(leader uint64) []*replica.Replica {
+func (m *Monitor) orphans(leader string) []*replica.Replica {
 	return slices.DeleteFunc(slices.Clone(m.opts.Replicas.All()), func(r *replica.Replica) bool {
 		known, _ := r.Leadership()
-		orphan := known.Leader == leader || known.Leader == 0 && time.Since(r.LeaderLost()) < m.opts.ElectionTimeout
-		return leader == 0 || !orphan || !slices.Contains(r.Voters(), r.ID())
+		orphan := m.leaderless(r, leader) && (known.Leader != 0 || time.Since(r.LeaderLost()) < m.opts.ElectionTimeout)
+		return !orphan || !m.opts.Catalog.Hosts(leader, r.Shard()) || !slices.Contains(r.Voters(), r.ID())
 	})
 }
 
-// leaderless reports whether a replica knows no leader other than a former one.
-func leaderless(r *replica.Replica, former uint64) bool {
+// leaderless reports whether a replica knows no leader other than one on a node.
+func (m *Monitor) leaderless(r *replica.Replica, former string) bool {
 	known, _ := r.Leadership()
-	return known.Leader == 0 || known.Leader == former
+	return known.Leader == 0 || m.opts.Catalog.NameOf(known.Leader) == former
 }
 
-// poll asks all voters but one whether they have lost that one, and returns the responses by replica ID.
-// Once this node and a quorum have responded, the others get as much time again.
-func (m *Monitor) poll(ctx context.Context, leader string, voters []uint64) map[uint64]*peerv1.PollResponse {
+// quorums returns in how many groups of voters a quorum has responded.
+func quorums(groups [][]string, responses map[string]*peerv1.PollResponse) (count int) {
+	for _, voters := range groups {
+		responded := 0
+		for _, name := range voters {
+			if responses[name] != nil {
+				responded++
+			}
+		}
+		if responded > len(voters)/2 {
+			count++
+		}
+	}
+	return count
+}
+
+// poll asks the voters of some shards whether they have lost one of them, and returns the responses by
+// node. Once this node and a quorum of each shard have responded, the others get as much time again.
+func (m *Monitor) poll(ctx context.Context, leader string, groups [][]string) map[string]*peerv1.PollResponse {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type reply struct {
-		from     uint64
+		from     string
 		response *peerv1.PollResponse // nil if the call failed
 	}
-	self, began := m.opts.Replicas.System().ID(), time.Now()
+	self, began := m.opts.Catalog.Identity().Name, time.Now()
+	voters := slices.Compact(slices.Sorted(slices.Values(slices.Concat(groups...))))
 	replies, open := make(chan reply, len(voters)), 0
-	for _, id := range voters {
-		peer := m.opts.Peers.ByReplica(id)
-		if id != self && (peer == nil || peer.Name() == leader) {
+	for _, name := range voters {
+		peer := m.opts.Peers.Get(name)
+		if name != self && (peer == nil || peer.Name() == leader) {
 			continue
 		}
 		open++
 		asking.Go(func() {
-			if id == self {
-				replies <- reply{id, m.check(ctx, leader)}
+			if name == self {
+				replies <- reply{name, m.check(ctx, leader)}
 				return
 			}
 			response, _ := peer.Poll(ctx, leader) // a node that does not respond does not count
-			replies <- reply{id, response}
+			replies <- reply{name, response}
 		})
 	}
-	responses := make(map[uint64]*peerv1.PollResponse)
+	responses := make(map[string]*peerv1.PollResponse)
 	var late <-chan time.Time
 	for ; open > 0; open-- {
 		select {
@@ -204,7 +232,7 @@ func (m *Monitor) poll(ctx context.Context, leader string, voters []uint64) map[
 		case <-late:
 			return responses
 		}
-		if late == nil && responses[self] != nil && len(responses) >= quorum(voters) {
+		if late == nil && responses[self] != nil && quorums(groups, responses) == len(groups) {
 			late = time.After(time.Since(began) + lastPause/4)
 		}
 	}

@@ -35,7 +35,7 @@ func (m *Monitor) check(ctx context.Context, leader string) *peerv1.PollResponse
 	}
 	response := &peerv1.PollResponse{Lost: true}
 	for _, r := range m.opts.Replicas.All() {
-		if !leaderless(r, m.opts.Catalog.Node(leader).GetReplicaId()) {
+		if !m.leaderless(r, leader) {
 			continue
 		}
 		position, err := m.position(r)

@@ -1,6 +1,6 @@
 // Package leadership transfers the leadership of shards between nodes: on request, before a member
 // is removed, and before this node stops.
 //
-// It may import api, replica, catalog and peers. It keeps no state, and its goroutines end before
+// It may import api, replica, catalog, peers and locator. It keeps no state, and its goroutines end before
 // its calls return.
 package leadership

@@ -33,7 +33,7 @@ func (t *Transfers) ResignAll(ctx context.Context) {
 	resigning.Wait()
 }
 
-// Resign transfers a shard that this node leads to another node, trying the most advanced first.
+// Resign transfers a shard that this node leads to another node.
 func (t *Transfers) Resign(ctx context.Context, s *replica.Replica) error {
 	for _, node := range t.successors(ctx, s) {
 		err := t.Yield(ctx, s, node)
@@ -44,21 +44,43 @@ func (t *Transfers) Resign(ctx context.Context, s *replica.Replica) error {
 	return api.ErrNoLeader
 }
 
-// successors returns the other nodes that vote and respond, the most advanced in the shard first.
+// successors returns the other nodes that vote in a shard and respond. Those that lead the fewest
+// shards come first, unless they are far behind.
 func (t *Transfers) successors(ctx context.Context, s *replica.Replica) []*logv1.Node {
-	applied := make(map[string]uint64)
+	lag, leads := make(map[string]uint64), make(map[string]int)
 	var nodes []*logv1.Node
-	for _, node := range t.catalog.Nodes() {
-		if node.GetName() == t.catalog.Identity().Name || !votes(node) {
+	for _, member := range t.catalog.Nodes() {
+		name, node := member.GetName(), t.catalog.Voter(member.GetName(), s.Shard())
+		if name == t.catalog.Identity().Name || node == nil {
 			continue
 		}
-		if index, err := t.peers.Applied(ctx, node.GetName(), s.Shard()); err == nil {
-			applied[node.GetName()] = index
-			nodes = append(nodes, node)
+		own := s.State().Applied()
+		shards, err := t.peers.Shards(ctx, name)
+		if err != nil {
+			continue
+		}
+		for _, theirs := range shards {
+			if theirs.IsLeader {
+				leads[name]++
+			}
+			if theirs.Shard == s.Shard() {
+				lag[name], nodes = (own-min(own, theirs.Applied))/smallLag, append(nodes, node)
+			}
 		}
 	}
+	if len(nodes) > 0 { // shards that resign together must not all choose the same node
+		turn := int(s.Shard()/2) % len(nodes)
+		nodes = slices.Concat(nodes[turn:], nodes[:turn])
+	}
 	slices.SortStableFunc(nodes, func(a, b *logv1.Node) int {
-		return cmp.Compare(applied[b.GetName()], applied[a.GetName()])
+		return cmp.Or(cmp.Compare(lag[a.GetName()], lag[b.GetName()]), cmp.Compare(leads[a.GetName()]/manyLeaders, leads[b.GetName()]/manyLeaders))
 	})
 	return nodes
 }
+
+// Nodes count as equal if their lags differ by less than about smallLag entries, and the numbers of
+// their leaders by less than about manyLeaders.
+const (
+	smallLag    = 8
+	manyLeaders = 4
+)

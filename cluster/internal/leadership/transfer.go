@@ -3,14 +3,17 @@ package leadership
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
 // Transfers moves leadership. It is safe for concurrent use.
@@ -18,11 +21,12 @@ type Transfers struct {
 	replicas *replica.Host
 	catalog  *catalog.Catalog
 	peers    *peers.Pool
+	locator  *locator.Locator
 }
 
 // New returns the transfers of a node.
-func New(replicas *replica.Host, known *catalog.Catalog, pool *peers.Pool) *Transfers {
-	return &Transfers{replicas: replicas, catalog: known, peers: pool}
+func New(replicas *replica.Host, known *catalog.Catalog, pool *peers.Pool, leaders *locator.Locator) *Transfers {
+	return &Transfers{replicas: replicas, catalog: known, peers: pool, locator: leaders}
 }
 
 const (
@@ -33,10 +37,13 @@ const (
 	// drainPause is how long to wait between checks whether everything proposed is
 	// applied, here and on the next leader.
 	drainPause = 2 * time.Millisecond
+	// leastTenure is how long a new leader is left alone by balancing.
+	leastTenure = 3 * time.Second
 )
 
 // Transfer makes a node the leader of a shard, or of all shards if shard is 0,
-// and waits until this node sees the change.
+// and waits until this node sees the change. With placement, all shards are those that the node has.
+// Balancing leaves them alone until their next election.
 func (t *Transfers) Transfer(ctx context.Context, shard uint64, node string) error {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
@@ -47,20 +54,63 @@ func (t *Transfers) Transfer(ctx context.Context, shard uint64, node string) err
 	if !votes(record) {
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q does not vote in every shard, so it cannot lead", node)
 	}
-	replicas := t.replicas.All()
-	if shard != 0 {
-		s, ok := t.replicas.Replica(shard)
-		if !ok {
-			return api.ErrNoShard
-		}
-		replicas = []*replica.Replica{s}
+	shards := []uint64{shard}
+	if shard == 0 {
+		shards = slices.DeleteFunc(t.catalog.Shards(), func(id uint64) bool { return t.catalog.Voter(node, id) == nil })
+	} else if err := t.locator.Check(ctx, shard); err != nil {
+		return api.ErrNoShard
 	}
-	for _, s := range replicas {
-		if err := t.Move(ctx, s, record); err != nil {
-			return fmt.Errorf("cannot transfer the leadership of shard %d to node %q: %w", s.Shard(), node, err)
+	for _, id := range shards {
+		to := t.catalog.Voter(node, id)
+		if to == nil {
+			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q has no voting replica of shard %d; see `conclave shard list`", node, id)
 		}
+		if err := t.Move(ctx, id, to); err != nil {
+			return fmt.Errorf("cannot transfer the leadership of shard %d to node %q: %w", id, node, err)
+		}
+		t.pin(ctx, id, node)
 	}
 	return nil
+}
+
+// pin exempts a shard that a node leads from balancing.
+func (t *Transfers) pin(ctx context.Context, shard uint64, node string) {
+	r, ok := t.replicas.Replica(shard)
+	if p := t.peers.Get(node); p != nil {
+		if _, err := p.Replicas().Pin(ctx, &peerv1.PinRequest{ShardId: shard}); err != nil {
+			t.replicas.System().Log().Debug().Err(err).Str("peer", node).Msg("cannot pin the leader; an older version has no balancing")
+		}
+	} else if ok {
+		r.Pin()
+	}
+}
+
+// Movable reports whether balancing may move the leadership of a replica that leads.
+func Movable(r *replica.Replica) bool {
+	led, pinned := r.Tenure()
+	return !pinned && led >= leastTenure
+}
+
+// Balance asks the leader of a shard once to transfer its leadership to a node, if it is movable.
+func (t *Transfers) Balance(ctx context.Context, shard uint64, node string) error {
+	leader, to := t.locator.Leader(shard), t.catalog.Voter(node, shard)
+	if to == nil || leader.Local != nil && !Movable(leader.Local) {
+		return api.ErrUnavailable
+	}
+	return t.request(ctx, shard, leader, to, true)
+}
+
+// request asks a leader to transfer its leadership.
+func (t *Transfers) request(ctx context.Context, shard uint64, leader locator.Leader, to *logv1.Node, balance bool) error {
+	if leader.Local != nil {
+		return t.Yield(ctx, leader.Local, to)
+	}
+	p := t.locator.Peer(leader.Node)
+	if p == nil {
+		return api.ErrNoLeader
+	}
+	defer t.locator.Ask(shard)
+	return p.TransferLeader(ctx, shard, to.GetReplicaId(), balance)
 }
 
 // votes reports whether a node votes in all shards, and stays.
@@ -69,25 +119,16 @@ func votes(node *logv1.Node) bool {
 }
 
 // Move asks the shard's leader to transfer its leadership, until the target leads.
-func (t *Transfers) Move(ctx context.Context, s *replica.Replica, to *logv1.Node) error {
+func (t *Transfers) Move(ctx context.Context, shard uint64, to *logv1.Node) error {
 	for {
-		leader, moved, err := s.WaitLeader(ctx)
-		switch {
-		case err != nil:
+		leader, err := t.locator.WaitLeader(ctx, shard)
+		if err != nil || leader.Node == to.GetName() {
 			return err
-		case leader == to.GetReplicaId():
-			return nil
-		case leader == s.ID():
-			err = t.Yield(ctx, s, to)
-		default:
-			if p := t.peers.ByReplica(leader); p != nil {
-				err = p.TransferLeader(ctx, s.Shard(), to.GetReplicaId())
-			}
 		}
-		if err != nil {
-			s.Log().Debug().Err(err).Msg("cannot transfer leadership yet")
+		if err := t.request(ctx, shard, leader, to, false); err != nil {
+			t.replicas.System().Log().Debug().Err(err).Uint64("of", shard).Msg("cannot transfer leadership yet")
 		}
-		pause.Unless(ctx, moved, retryTransfer)
+		pause.Unless(ctx, leader.Moved, retryTransfer)
 	}
 }
 

@@ -62,7 +62,8 @@ func (c *Controller) addedBefore(ctx context.Context, name, url string, learner 
 	return nil, rejection
 }
 
-// Remove removes a node permanently, unless the running nodes would have no quorum without it.
+// Remove removes a node permanently, unless the running nodes would have no quorum without it. With
+// placement, its data replicas first move to other nodes.
 func (c *Controller) Remove(ctx context.Context, name string) error {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
@@ -76,8 +77,11 @@ func (c *Controller) Remove(ctx context.Context, name string) error {
 		node = c.catalog.Founder(name)
 	}
 	if stage := node.GetStage(); stage != logv1.Node_STAGE_REMOVING && stage != logv1.Node_STAGE_REMOVED { // not a retry
-		for _, s := range c.replicas.All() {
-			if err := c.mayRemove(ctx, s, name, node.GetReplicaId(), false); err != nil {
+		if err := c.checkShardsOf(ctx, name); err != nil {
+			return err
+		}
+		for _, s := range c.everywhere() {
+			if err := c.MayRemove(ctx, s, name, node.GetReplicaId(), false); err != nil {
 				return err
 			}
 		}
@@ -103,7 +107,7 @@ func (c *Controller) Promote(ctx context.Context, name string) error {
 		return err
 	}
 	if node.GetLearner() {
-		for _, s := range c.replicas.All() {
+		for _, s := range c.everywhere() {
 			if err := c.caughtUp(ctx, s, node); err != nil {
 				return err
 			}
@@ -184,7 +188,7 @@ func (c *Controller) Replace(ctx context.Context, name string) (*logv1.Node, err
 		return node, c.untilReconciled(ctx, node, result.GetIndex())
 	}
 	node.RemovedReplicaId = result.GetReplaceNode().GetRemovedReplicaId()
-	for _, s := range c.replicas.All() {
+	for _, s := range c.everywhere() {
 		if err := c.retry(ctx, func(ctx context.Context) error { return c.enter(ctx, s, node) }); err != nil {
 			return nil, fmt.Errorf("node %q is being replaced, but not yet in shard %d; run the replacement again: %w",
 				name, s.Shard(), err)

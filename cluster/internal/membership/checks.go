@@ -17,9 +17,9 @@ import (
 // lastFounderFormat is the command format that has AddNode.last_founder_id.
 const lastFounderFormat = 8
 
-// mayRemove returns an error if a shard would have no quorum without a replica. If replaced is
+// MayRemove returns an error if a shard would have no quorum without a replica. If replaced is
 // set, a replica that is not running yet takes its vote.
-func (c *Controller) mayRemove(ctx context.Context, s *replica.Replica, name string, id uint64, replaced bool) error {
+func (c *Controller) MayRemove(ctx context.Context, s *replica.Replica, name string, id uint64, replaced bool) error {
 	members, err := s.Members(ctx)
 	if err != nil {
 		return err
@@ -108,9 +108,29 @@ func (c *Controller) mayReplace(ctx context.Context, name string, node *logv1.No
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q is running with its data, so it is not replaced; "+
 			"find the failed node with `conclave member list`, or stop %s first if you mean to discard its data", name, name)
 	}
-	for _, s := range c.replicas.All() {
-		if err := c.mayRemove(ctx, s, name, id, true); err != nil {
+	for _, s := range c.everywhere() {
+		if err := c.MayRemove(ctx, s, name, id, true); err != nil {
 			return err
+		}
+	}
+	return c.checkShardsOf(ctx, name)
+}
+
+// checkShardsOf returns an error if a placed shard has a replica on a node and no leader. It could
+// not replace that replica, which may have the only copy of its data.
+func (c *Controller) checkShardsOf(ctx context.Context, name string) error {
+	if !c.catalog.Placed() {
+		return nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, 3*c.electionTimeout)
+	defer cancel()
+	for _, shard := range c.catalog.Shards()[1:] {
+		if !c.catalog.Hosts(name, shard) || c.locator.Leader(shard).Known {
+			continue
+		}
+		if _, err := c.locator.WaitLeader(waiting, shard); err != nil {
+			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "shard %d has a replica on node %q and no quorum: start its nodes (see `conclave shard list`) "+
+				"or, if they are lost, save its data and run `conclave shard drop %d --lost`", shard, name, shard)
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
+	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
@@ -25,6 +26,7 @@ type Options struct {
 	Replicas   *replica.Host
 	Catalog    *catalog.Catalog
 	Peers      *peers.Pool
+	Locator    *locator.Locator
 	Router     *router.Router
 	Leadership *leadership.Transfers
 	// ElectionTimeout is how long a learner may take to catch up before it is promoted.
@@ -42,6 +44,7 @@ type Controller struct {
 	replicas        *replica.Host
 	catalog         *catalog.Catalog
 	peers           *peers.Pool
+	locator         *locator.Locator
 	router          *router.Router
 	leadership      *leadership.Transfers
 	electionTimeout time.Duration
@@ -53,7 +56,7 @@ type Controller struct {
 func New(opts Options) *Controller {
 	return &Controller{
 		self: opts.Catalog.Identity().Name, replicas: opts.Replicas, catalog: opts.Catalog, peers: opts.Peers,
-		router: opts.Router, leadership: opts.Leadership, electionTimeout: opts.ElectionTimeout,
+		locator: opts.Locator, router: opts.Router, leadership: opts.Leadership, electionTimeout: opts.ElectionTimeout,
 		stopping: opts.Stopping, log: opts.Log,
 	}
 }
@@ -61,6 +64,15 @@ func New(opts Options) *Controller {
 // Run reconciles the Raft membership with the node table whenever this node leads the system shard,
 // until ctx is done.
 func (c *Controller) Run(ctx context.Context) { c.catalog.Reconcile(ctx, c.reconcileAll) }
+
+// everywhere returns this node's replicas of the shards that every node has. With placement, that is
+// only the system shard.
+func (c *Controller) everywhere() []*replica.Replica {
+	if c.catalog.Placed() {
+		return c.replicas.All()[:1]
+	}
+	return c.replicas.All()
+}
 
 // Member is a node of the cluster: its record in the system shard and its current
 // status.

@@ -46,11 +46,14 @@ var errPending = errors.New("not yet")
 
 // reconcile does what the stage of a node asks for.
 func (c *Controller) reconcile(ctx context.Context, node *logv1.Node) error {
-	all := c.replicas.All()
+	all := c.everywhere()
 	system, data := all[:1], all[1:]
 	shards, step := slices.Concat(data, system), c.leave
 	switch node.GetStage() {
 	case logv1.Node_STAGE_REMOVING:
+		if c.catalog.Placed() && slices.ContainsFunc(c.catalog.Table().Rows(), func(s *logv1.Shard) bool { return catalog.ReplicaOn(s, node.GetName()) != nil }) {
+			return errPending // its replicas move first
+		}
 		if node.GetName() == c.self { // another leader continues
 			return errors.Join(errPending, c.leadership.Resign(ctx, c.replicas.System()))
 		}
@@ -58,7 +61,7 @@ func (c *Controller) reconcile(ctx context.Context, node *logv1.Node) error {
 		if catalog.Unnamed(node.GetName()) {
 			return nil // it starts later, and then reports its name
 		}
-		for _, s := range c.replicas.All() {
+		for _, s := range c.everywhere() {
 			if err := c.attempt(ctx, s, node, c.enter); err != nil {
 				return err
 			}
@@ -163,13 +166,13 @@ func (c *Controller) remove(ctx context.Context, s *replica.Replica, name string
 	if err != nil || !members.Has(id) {
 		return err
 	}
-	if err := c.mayRemove(ctx, s, name, id, false); err != nil {
+	if err := c.MayRemove(ctx, s, name, id, false); err != nil {
 		return err
 	}
 	// A leader that removes itself stops before all others know that it did. If only one is
 	// left, that one would wait for its vote forever.
 	if info, _ := s.Leadership(); info.Leader == id {
-		if err := c.leadership.Move(ctx, s, c.catalog.Node(c.self)); err != nil {
+		if err := c.leadership.Move(ctx, s.Shard(), c.catalog.Node(c.self)); err != nil {
 			return err
 		}
 	}

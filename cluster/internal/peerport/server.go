@@ -20,6 +20,9 @@ import (
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )
 
+// maxStreams limits the calls on one connection. A node without replicas makes one for each read.
+const maxStreams = 4096
+
 // Options configures a Server.
 type Options struct {
 	// Listeners accept connections from other nodes. MaxConnections limits their total.
@@ -69,6 +72,7 @@ func Listen(opts Options) (*Server, error) {
 	routes.HandleFunc("POST "+recovery.FoundersPath, s.serveFounder)
 	routes.HandleFunc("/"+peerv1connect.PeerServiceName+"/", s.servePeer)
 	routes.HandleFunc("/"+peerv1connect.FailoverServiceName+"/", s.servePeer)
+	routes.HandleFunc("/"+peerv1connect.ReplicaServiceName+"/", s.servePeer)
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
@@ -81,7 +85,7 @@ func Listen(opts Options) (*Server, error) {
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    64 << 10,
-		HTTP2:             &http.HTTP2Config{SendPingTimeout: peers.PingAfter, PingTimeout: peers.PingTimeout},
+		HTTP2:             &http.HTTP2Config{SendPingTimeout: peers.PingAfter, PingTimeout: peers.PingTimeout, MaxConcurrentStreams: maxStreams},
 	}
 	s.served.Go(func() { _ = s.http.Serve(mux.HTTP()) })
 	return s, nil
@@ -96,6 +100,7 @@ func (s *Server) Serve(node Node) {
 	members := http.NewServeMux()
 	members.Handle(peerv1connect.NewPeerServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxMessage)))
 	members.Handle(peerv1connect.NewFailoverServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxUnauthenticatedMessage)))
+	members.Handle(peerv1connect.NewReplicaServiceHandler(node.Remote, connect.WithReadMaxBytes(peers.MaxMessage)))
 	h.members = members
 	_, h.outsiders = peerv1connect.NewPeerServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxUnauthenticatedMessage))
 	s.node.Store(h)
@@ -119,7 +124,7 @@ func (s *Server) serveFounder(w http.ResponseWriter, r *http.Request) {
 	s.opts.Founder.Serve(w, r, transport.Certificate(connOf(r)), members, &s.rejections)
 }
 
-// servePeer serves PeerService and FailoverService to nodes of this cluster. Other nodes may only call Identify, from
+// servePeer serves the peer protocol to nodes of this cluster. Other nodes may only call Identify, from
 // which they learn that they are in a different cluster.
 func (s *Server) servePeer(w http.ResponseWriter, r *http.Request) {
 	from, cert := peers.CallerOf(r.Header), transport.Certificate(connOf(r))

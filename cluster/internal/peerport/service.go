@@ -11,11 +11,14 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/failover"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
+	"github.com/conclavehq/conclave/cluster/internal/remote"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/leader"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )
@@ -24,16 +27,19 @@ import (
 type Node struct {
 	Replicas   *replica.Host
 	Catalog    *catalog.Catalog
+	Peers      *peers.Pool
+	Remote     *remote.Server
 	Disk       *diskspace.Monitor
 	Memory     *statelimit.Monitor
 	Router     *router.Router
 	Leadership *leadership.Transfers
 	Failover   *failover.Monitor
 	Registrar  *registration.Registrar
-	// Version and EtcdURLs are reported in the node's status.
-	Version  string
-	EtcdURLs []string
-	Started  time.Time
+	// Version, EtcdURLs and EtcdNamespace are reported in the node's status.
+	Version       string
+	EtcdURLs      []string
+	EtcdNamespace string
+	Started       time.Time
 }
 
 // service implements PeerService and FailoverService. Server.servePeer has checked the caller.
@@ -76,21 +82,15 @@ func (s service) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
 	response.MemoryPressure, response.UptimeMs = s.node.Memory.Pressure(), time.Since(s.node.Started).Milliseconds()
-	for _, r := range s.node.Replicas.All() {
-		info, _ := r.Leadership()
-		response.Shards = append(response.Shards, &peerv1.ShardStatus{
-			ShardId: r.Shard(), AppliedIndex: r.State().Applied(), Term: info.Term,
-			LeaderReplicaId: info.Leader, IsLeader: info.Leader == r.ID(),
-		})
-	}
+	response.Shards, response.EtcdNamespace = s.node.Peers.Report(), s.node.EtcdNamespace
 	return response, nil
 }
 
 // TransferLeader implements PeerService.
 func (s service) TransferLeader(ctx context.Context, req *peerv1.TransferLeaderRequest) (*peerv1.TransferLeaderResponse, error) {
 	r, ok := s.node.Replicas.Replica(req.GetShardId())
-	to := s.node.Catalog.Node(s.node.Catalog.NameOf(req.GetToReplicaId()))
-	if !ok || to == nil || !r.Leads() {
+	to := &logv1.Node{Name: s.node.Catalog.NameOf(req.GetToReplicaId()), ReplicaId: req.GetToReplicaId()}
+	if !ok || to.GetName() == "" || !r.Leads() || req.GetBalance() && !leadership.Movable(r) {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, leader.ErrNotApplied)
 	}
 	if err := s.node.Leadership.Yield(ctx, r, to); err != nil {

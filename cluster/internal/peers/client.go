@@ -70,7 +70,7 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // service returns a client for the PeerService at a URL.
 func (c *Client) service(url string) peerv1connect.PeerServiceClient {
-	return peerv1connect.NewPeerServiceClient(c.http, url,
-		connect.WithReadMaxBytes(MaxMessage),
-		connect.WithAcceptCompression("gzip", nil, nil))
+	return peerv1connect.NewPeerServiceClient(c.http, url, callOptions...)
 }
+
+var callOptions = []connect.ClientOption{connect.WithReadMaxBytes(MaxMessage), connect.WithAcceptCompression("gzip", nil, nil)}

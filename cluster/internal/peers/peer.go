@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,33 +20,38 @@ type Peer struct {
 	client   *Client
 	replicas *replica.Host
 	calls    *forwarder
+	// heard gets each status of the node.
+	heard func(node string, asked time.Time, status *peerv1.StatusResponse)
 	// etcdURLs are from the node's last status; nil before the first one.
 	etcdURLs atomic.Pointer[[]string]
 	// stop ends the goroutines of this peer.
 	stop context.CancelFunc
 
-	mu  sync.Mutex
-	url string
+	clients atomic.Pointer[clients]
+}
+
+// clients call a node at one URL.
+type clients struct {
+	url      string
+	peer     peerv1connect.PeerServiceClient
+	replicas peerv1connect.ReplicaServiceClient
 }
 
 // Name returns the node's name.
 func (p *Peer) Name() string { return p.name }
 
 // URL returns the node's current peer URL.
-func (p *Peer) URL() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.url
-}
+func (p *Peer) URL() string { return p.clients.Load().url }
 
+// setURL is called with the pool's lock held.
 func (p *Peer) setURL(url string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.url = url
+	if known := p.clients.Load(); known == nil || known.url != url {
+		p.clients.Store(&clients{url, p.client.service(url), peerv1connect.NewReplicaServiceClient(p.client.http, url, callOptions...)})
+	}
 }
 
 // service returns a client for the peer's current address.
-func (p *Peer) service() peerv1connect.PeerServiceClient { return p.client.service(p.URL()) }
+func (p *Peer) service() peerv1connect.PeerServiceClient { return p.clients.Load().peer }
 
 // Proposal is an encoded command that is forwarded.
 type Proposal struct {
@@ -77,10 +81,12 @@ func (p *Peer) Forward(ctx context.Context, shard uint64, proposals []Proposal, 
 func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, StatusTimeout)
 	defer cancel()
+	asked := time.Now()
 	response, err := p.service().Status(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+	p.heard(p.name, asked, response)
 	for _, theirs := range response.GetShards() {
 		if r, ok := p.replicas.Replica(theirs.GetShardId()); ok {
 			r.SetProgress(p.name, theirs.GetAppliedIndex())
@@ -114,8 +120,12 @@ func (p *Peer) Hash(ctx context.Context, shard, index uint64) (string, error) {
 	return response.GetHash(), err
 }
 
-// TransferLeader asks the node to transfer its leadership of a shard to a replica.
-func (p *Peer) TransferLeader(ctx context.Context, shard, to uint64) error {
-	_, err := p.service().TransferLeader(ctx, &peerv1.TransferLeaderRequest{ShardId: shard, ToReplicaId: to})
+// TransferLeader asks the node to transfer its leadership of a shard to a replica. With balance, a
+// leader that is pinned or new rejects that.
+func (p *Peer) TransferLeader(ctx context.Context, shard, to uint64, balance bool) error {
+	_, err := p.service().TransferLeader(ctx, &peerv1.TransferLeaderRequest{ShardId: shard, ToReplicaId: to, Balance: balance})
 	return err
 }
+
+// Replicas returns a client for the node's replicas.
+func (p *Peer) Replicas() peerv1connect.ReplicaServiceClient { return p.clients.Load().replicas }

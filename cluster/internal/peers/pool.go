@@ -5,9 +5,11 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
 // Pool has a Peer for each other member. It is the catalog's Observer, and safe for concurrent use.
@@ -22,11 +24,20 @@ type Pool struct {
 	mu       sync.Mutex // protects what follows
 	peers    map[string]*Peer
 	watchers []func(context.Context, *Peer)
+	heard    func(string, time.Time, *peerv1.StatusResponse)
 }
 
 // NewPool returns an empty pool whose goroutines end when ctx is done; see Wait.
 func NewPool(ctx context.Context, client *Client, replicas *replica.Host) *Pool {
-	return &Pool{client: client, catalog: client.catalog, replicas: replicas, running: ctx, peers: make(map[string]*Peer)}
+	return &Pool{client: client, catalog: client.catalog, replicas: replicas, running: ctx, peers: make(map[string]*Peer),
+		heard: func(string, time.Time, *peerv1.StatusResponse) {}}
+}
+
+// OnStatus passes each status of a peer that is added later to a function, with the time of the request.
+func (p *Pool) OnStatus(heard func(node string, asked time.Time, status *peerv1.StatusResponse)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.heard = heard
 }
 
 // Watch runs a function in a goroutine for each peer that is added later. Its context is done when
@@ -56,14 +67,30 @@ func (p *Pool) SetPeer(name, url string) {
 	if p.running.Err() != nil {
 		return
 	}
-	ctx, stop := context.WithCancel(p.running)
-	peer := &Peer{name: name, url: url, client: p.client, replicas: p.replicas, stop: stop}
-	peer.calls = newForwarder(peer.service)
+	ctx, peer := p.startLocked(name, url)
 	p.peers[name] = peer
-	p.work.Go(func() { peer.calls.run(ctx) })
 	for _, watch := range p.watchers {
 		p.work.Go(func() { watch(ctx, peer) })
 	}
+}
+
+// startLocked returns a new peer and the context of its goroutines.
+func (p *Pool) startLocked(name, url string) (context.Context, *Peer) {
+	ctx, stop := context.WithCancel(p.running)
+	peer := &Peer{name: name, client: p.client, replicas: p.replicas, heard: p.heard, stop: stop}
+	peer.setURL(url)
+	peer.calls = newForwarder(peer.service)
+	p.work.Go(func() { peer.calls.run(ctx) })
+	return ctx, peer
+}
+
+// Self returns a new peer that calls this node's own peer port. It is not among the pool's peers.
+func (p *Pool) Self() *Peer {
+	url := p.catalog.PeerURL()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, peer := p.startLocked(p.client.id.Name, url)
+	return peer
 }
 
 // RemovePeer removes a peer and ends its goroutines.

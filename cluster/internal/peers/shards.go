@@ -21,6 +21,22 @@ func (p *Pool) LocalShards() []api.ShardStatus {
 	return shards
 }
 
+// Report returns the status of this node's replicas for another node.
+func (p *Pool) Report() (shards []*peerv1.ShardStatus) {
+	for _, r := range p.replicas.All() {
+		info, _ := r.Leadership()
+		status := &peerv1.ShardStatus{
+			ShardId: r.Shard(), ReplicaId: r.ID(), AppliedIndex: r.State().Applied(), Term: info.Term,
+			LeaderReplicaId: info.Leader, IsLeader: info.Leader == r.ID(),
+		}
+		if _, status.Pinned = r.Tenure(); p.catalog.Placed() {
+			status.StateBytes = r.Size()
+		}
+		shards = append(shards, status)
+	}
+	return shards
+}
+
 // Shards returns a member's view of its replicas. The member may be this node.
 func (p *Pool) Shards(ctx context.Context, name string) ([]api.ShardStatus, error) {
 	shards, _, err := p.Describe(ctx, name)

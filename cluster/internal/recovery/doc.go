@@ -5,7 +5,8 @@
 //   - from the state and log that survive a permanent quorum loss (force.go, survivor.go).
 //
 // In each case the new shards are built in a staging directory (founding.go), which then replaces
-// the node's data. staged.go prepares a single namespace in the same way, for package backups.
+// the node's data. staged.go prepares a single namespace in the same way, for package backups,
+// and rescue.go writes a backup from the directories of stopped nodes.
 //
 // It may import api, datadir, replica, catalog and peers. Its goroutines end with its calls.
 package recovery

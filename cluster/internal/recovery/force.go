@@ -5,22 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
-	dbsm "github.com/lni/dragonboat/v4/statemachine"
-
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
-	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/cluster/seed"
 	"github.com/conclavehq/conclave/internal/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
-	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
@@ -84,44 +78,34 @@ type forcing struct {
 // stage builds the data of the new cluster in the staging directory, and returns what may be lost. If this node is
 // the only one of its cluster, it returns nothing.
 func (f *forcing) stage(ctx context.Context) (loss string, err error) {
-	shards := make(map[uint64]*survivor)
-	defer func() {
-		for _, r := range shards {
-			err = errors.Join(err, r.Close())
-		}
-	}()
-	size := int64(0)
-	for _, id := range f.id.Shards() {
-		r, err := openSurvivor(f.opts, &f.id, id)
-		if err != nil {
-			return "", err
-		}
-		shards[id] = r
+	left, err := openRemains(f.opts, f.id)
+	defer func() { err = errors.Join(err, left.close()) }()
+	if err != nil {
+		return "", err
+	}
+	shards, size := left.shards, int64(0)
+	for _, r := range shards {
 		size += r.SnapshotBytes()
 	}
 	if free, _, err := f.opts.Stat(string(f.opts.Dir)); err == nil && free < size {
 		return "", fmt.Errorf("--force-new-cluster makes a copy of the state, which needs %d MiB, and the disk of %s has %d MiB free: free some space first",
 			size>>20, f.opts.Dir, free>>20)
 	}
-	host, err := replica.OpenIsolated(f.opts.Dir, f.id, f.opts.AdvertisePeerURL, f.opts.Tick)
+	last, err := left.tables(ctx)
 	if err != nil {
 		return "", err
 	}
-	defer host.Close()
-	for _, id := range f.id.Shards() {
-		if err := shards[id].openLog(host, &f.id); err != nil {
-			return "", err
-		}
-	}
-	nodes, err := f.lastNodes(ctx, shards[api.SystemShard])
-	if err != nil {
-		return "", err
-	}
+	nodes, data := last.nodes, last.dataShards(f.id)
 	if alone, err := f.checkLost(ctx, nodes); err != nil || alone {
 		return "", err
 	}
 
-	next := f.nextIdentity(nodes)
+	if missing := slices.DeleteFunc(slices.Clone(data), func(id uint64) bool { return left.has(last, id) }); len(missing) > 0 {
+		return "", fmt.Errorf("--force-new-cluster: this node lacks the shards %v (namespaces: %s): "+
+			"save the cluster from the directories of several stopped nodes with `conclave snapshot save --all --data-dir DIR --data-dir DIR2`, and restore it",
+			missing, api.NamesIn(last.namespaces, missing...))
+	}
+	next := f.nextIdentity(last)
 	founded := &founding{
 		opts: f.opts, dir: f.opts.Dir.Staging(), id: next,
 		nodes: []*logv1.Node{{
@@ -130,7 +114,7 @@ func (f *forcing) stage(ctx context.Context) (loss string, err error) {
 		}},
 	}
 	now := time.Now()
-	for _, id := range f.id.Shards() {
+	for _, id := range append([]uint64{api.SystemShard}, data...) {
 		founded.floor, founded.skip = restored.Jump(shards[id].latest(), now)
 		from, err := shards[id].origin(ctx)
 		if err != nil {
@@ -144,35 +128,10 @@ func (f *forcing) stage(ctx context.Context) (loss string, err error) {
 		}
 	}
 	loss = "writes, releases and grants that only the failed nodes had stored are lost"
-	if at := shards[f.id.DataShards[0]].latest(); !at.IsZero() {
+	if at := shards[data[0]].latest(); !at.IsZero() {
 		loss += ", from about " + at.UTC().Format("2006-01-02 15:04:05 MST") + " onward"
 	}
-	return loss, founded.dir.SaveIdentity(next)
-}
-
-// lastNodes returns all nodes that ever were in the cluster, by the end of the log.
-func (f *forcing) lastNodes(ctx context.Context, system *survivor) (nodes []*logv1.Node, err error) {
-	from, err := system.origin(ctx)
-	if err != nil {
-		return nil, err
-	}
-	scratch := string(f.opts.Dir.Staging())
-	defer func() { err = errors.Join(err, from.state.Close(), os.RemoveAll(scratch)) }()
-	var machine replica.Machine
-	_, err = seed.Grow(func() dbsm.IOnDiskStateMachine {
-		machine = f.opts.NewMachine(replica.MachineConfig{
-			Shard: api.SystemShard, Dir: scratch, Results: func(uint64, []*logv1.Result) {}, Log: f.opts.Log,
-		})
-		return machine
-	}, from.state, func(dbsm.IOnDiskStateMachine) error {
-		if err := from.replay(machine); err != nil {
-			return err
-		}
-		answer, err := machine.Query(ctx, &queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}})
-		nodes = answer.GetListNodes().GetNodes()
-		return err
-	})
-	return nodes, err
+	return loss, founded.dir.SaveIdentity(founded.id)
 }
 
 // checkLost fails if a majority of the nodes can still respond. alone reports whether there is
@@ -223,7 +182,7 @@ func (f *forcing) checkLost(ctx context.Context, nodes []*logv1.Node) (alone boo
 
 // nextIdentity returns this node's identity in a new cluster. No other cluster that is made of this
 // one gets the same ID.
-func (f *forcing) nextIdentity(nodes []*logv1.Node) datadir.Identity {
+func (f *forcing) nextIdentity(last tables) datadir.Identity {
 	next := f.id
 	next.ClusterID = max(1, rand.Uint64())
 	next.Former, next.Seeded = f.id.ClusterID, true
@@ -231,8 +190,13 @@ func (f *forcing) nextIdentity(nodes []*logv1.Node) datadir.Identity {
 	next.Incarnation = max(1, rand.Uint64())
 	next.Generation = 1
 	next.ReplicaID = uint64(len(f.id.Members))
-	for _, node := range nodes {
+	for _, node := range last.nodes {
 		next.ReplicaID = max(next.ReplicaID, node.GetReplicaId(), node.GetRemovedReplicaId())
+	}
+	for _, row := range last.rows {
+		for _, r := range row.GetReplicas() {
+			next.ReplicaID = max(next.ReplicaID, r.GetId())
+		}
 	}
 	next.ReplicaID += replicaSkip
 	next.Join, next.Learner, next.Forced = false, false, true

@@ -91,6 +91,9 @@ func (f *Founder) foundWith(ctx context.Context, founder *founders.Founder, toke
 		return err
 	}
 	for _, shard := range node.id.Shards() {
+		if !node.hosts(node.id.Name, shard) {
+			continue
+		}
 		if err := seed.Clone(preparedShard(f.opts.Dir, shard), node.dir.State(shard, node.id.ReplicaID)); err != nil {
 			return fmt.Errorf("cannot build shard %d: %w", shard, err)
 		}

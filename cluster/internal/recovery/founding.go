@@ -9,6 +9,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/seed"
@@ -35,6 +36,8 @@ type founding struct {
 	format uint32
 	// namespaces are those of each shard, known once the system shard is made.
 	namespaces map[uint64][]uint32
+	// rows has the nodes of each data shard by then. It is nil without placement.
+	rows []*logv1.Shard
 }
 
 // origin is what a shard begins with: a snapshot, and the entries of the log that it lacks.
@@ -79,11 +82,33 @@ func (f *founding) make(ctx context.Context, shard uint64, from origin) error {
 	}
 	members := make(map[uint64]string)
 	for _, node := range f.nodes {
+		if !f.hosts(node.GetName(), shard) {
+			continue
+		}
 		members[node.GetReplicaId()] = datadir.NodeHostID(f.id.ClusterID, node.GetName(), node.GetGeneration())
 	}
 	return seed.Plant(replica.HostConfig(f.dir, f.id, f.opts.AdvertisePeerURL, f.opts.Tick), seed.Replica{
 		Shard: shard, ID: f.id.ReplicaID, Index: index, Term: w.epoch, Members: members,
 	})
+}
+
+// hosts reports whether a node of the new cluster has a shard. The system shard must have been made.
+func (f *founding) hosts(node string, shard uint64) bool {
+	return shard == api.SystemShard || !f.id.Placed || slices.ContainsFunc(f.rows, func(row *logv1.Shard) bool {
+		return row.GetId() == shard && catalog.ReplicaOn(row, node) != nil
+	})
+}
+
+// place records the shard table of the new cluster, if it has one, and this node's replicas in it.
+func (f *founding) place(ctx context.Context, system replica.Machine) error {
+	answer, err := system.Query(ctx, &queryv1.Query{Body: &queryv1.Query_GetPlacement{GetPlacement: &queryv1.GetPlacement{}}})
+	f.rows, f.id.Placed, f.id.Replicas = answer.GetGetPlacement().GetShards(), answer.GetGetPlacement().GetPlacement() != nil, nil
+	for _, row := range f.rows {
+		if own := catalog.ReplicaOn(row, f.id.Name); own != nil {
+			f.id.Replicas = append(f.id.Replicas, datadir.Replica{Shard: row.GetId(), ID: own.GetId(), Stage: datadir.Running})
+		}
+	}
+	return err
 }
 
 // refoundSystem makes the nodes those of the new cluster, and learns what namespaces there are.
@@ -102,7 +127,7 @@ func (f *founding) refoundSystem(ctx context.Context, w *offlineLog) error {
 			f.namespaces[ns.GetShardId()] = append(f.namespaces[ns.GetShardId()], ns.GetId())
 		}
 	}
-	return nil
+	return f.place(ctx, w.machine)
 }
 
 // refound takes the namespaces of a data shard into the new cluster.

@@ -22,18 +22,20 @@ import (
 // are taken as committed, because the lost nodes may have acknowledged them.
 type survivor struct {
 	replica.Machine
-	shard uint64
-	log   dragonboat.ReadonlyLogReader
+	record datadir.Replica
+	shard  uint64
+	log    dragonboat.ReadonlyLogReader
 }
 
 // readBytes is how much of the log is read at a time.
 const readBytes = 8 << 20
 
 // openSurvivor opens the state of a shard. Close closes it.
-func openSurvivor(opts *Options, id *datadir.Identity, shard uint64) (*survivor, error) {
-	r := &survivor{shard: shard, Machine: opts.NewMachine(replica.MachineConfig{
-		Shard: shard, Replica: id.ReplicaID, Dir: opts.Dir.State(shard, id.ReplicaID), Existing: true,
-		Results: func(uint64, []*logv1.Result) {}, DataShards: len(id.DataShards), Log: opts.Log,
+func openSurvivor(opts *Options, id *datadir.Identity, record datadir.Replica) (*survivor, error) {
+	shard := record.Shard
+	r := &survivor{record: record, shard: shard, Machine: opts.NewMachine(replica.MachineConfig{
+		Shard: shard, Replica: record.ID, Dir: opts.Dir.State(shard, record.ID), Existing: true,
+		Results: func(uint64, []*logv1.Result) {}, DataShards: max(1, len(id.Hosted())-1), Log: opts.Log,
 	})}
 	if _, err := r.Machine.Open(make(chan struct{})); err != nil {
 		return nil, fmt.Errorf("cannot open the state of shard %d: %w", shard, err)
@@ -43,7 +45,7 @@ func openSurvivor(opts *Options, id *datadir.Identity, shard uint64) (*survivor,
 
 // openLog opens the log in quarantine, where nothing is added to it.
 func (r *survivor) openLog(host *dragonboat.NodeHost, id *datadir.Identity) error {
-	if !host.HasNodeInfo(r.shard, id.ReplicaID) {
+	if !host.HasNodeInfo(r.shard, r.record.ID) {
 		return id.Lost(fmt.Sprintf("the Raft log has no entries of shard %d", r.shard))
 	}
 	// The reader is taken during Open, for the reason given in package replica.
@@ -51,7 +53,7 @@ func (r *survivor) openLog(host *dragonboat.NodeHost, id *datadir.Identity) erro
 	machine := untouched{survivor: r, onOpen: func() { r.log, logErr = host.GetLogReader(r.shard) }}
 	err := host.StartOnDiskReplica(nil, false, func(uint64, uint64) dbsm.IOnDiskStateMachine { return machine },
 		config.Config{
-			ShardID: r.shard, ReplicaID: id.ReplicaID, IsNonVoting: id.Learner, CheckQuorum: true, PreVote: true,
+			ShardID: r.shard, ReplicaID: r.record.ID, IsNonVoting: r.record.Learner, CheckQuorum: true, PreVote: true,
 			HeartbeatRTT: 100, ElectionRTT: 1_000_000, // it asks for no votes
 			WaitReady: true,
 		})

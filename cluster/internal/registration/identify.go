@@ -41,7 +41,7 @@ func (r *Registrar) Identify(ctx context.Context, req *peerv1.IdentifyRequest) *
 		}
 		return response
 	}
-	response.Known = true
+	response.Known, response.Placed = true, r.catalog.Placed() // after the record, so at least as new
 	response.Incarnation = node.GetIncarnation()
 	response.Generation = node.GetGeneration()
 	response.ReplicaId = node.GetReplicaId()

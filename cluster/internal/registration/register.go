@@ -25,7 +25,7 @@ func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
 		result, err := r.router.Propose(ctx, api.SystemShard, cmd)
 		if err == nil && result.GetRefusal() == nil {
 			if !complete {
-				work.Go(func() { r.registerStart(ctx) })
+				work.Go(func() { r.registerStart(ctx, cmd) })
 			}
 			break
 		}
@@ -60,6 +60,9 @@ func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
 		}
 	}
 	for _, s := range r.replicas.All() {
+		if r.catalog.Placed() && s.Shard() != api.SystemShard {
+			break // one shard without a quorum must not keep a node from serving the others
+		}
 		if _, _, err := s.WaitLeader(ctx); err != nil {
 			return // stopping
 		}
@@ -68,7 +71,7 @@ func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
 }
 
 // registration returns the command that registers this node. It includes the
-// node's start if all nodes know that field; complete reports whether it does.
+// node's start and zone if all nodes know these fields; complete reports whether it has both.
 func (r *Registrar) registration() (cmd *logv1.Command, complete bool) {
 	node := &logv1.Node{
 		Name:        r.id.Name,
@@ -82,23 +85,29 @@ func (r *Registrar) registration() (cmd *logv1.Command, complete bool) {
 		Starts:      r.history.Count,
 		StartNonces: r.history.Nonces[:],
 	}
+	node.Zone = r.opts.Zone
 	cmd = &logv1.Command{Body: &logv1.Command_RegisterNode{RegisterNode: &logv1.RegisterNode{Node: node}}}
 	if r.router.CheckFormat(cmd) == nil {
 		return cmd, true
 	}
-	node.Starts, node.StartNonces = 0, nil
+	if node.Zone = ""; r.router.CheckFormat(cmd) != nil {
+		node.Starts, node.StartNonces = 0, nil
+	}
 	return cmd, false
 }
 
-// registerStart registers again once all nodes know of starts: those of a new cluster
-// learn of each other by registering.
-func (r *Registrar) registerStart(ctx context.Context) {
+// registerStart registers again when all nodes know more fields than the last registration had:
+// those of a new cluster learn of each other by registering.
+func (r *Registrar) registerStart(ctx context.Context, last *logv1.Command) {
 	for {
 		changed := r.catalog.Changed()
-		if cmd, complete := r.registration(); complete {
+		if cmd, complete := r.registration(); !cmd.EqualVT(last) {
 			result, err := r.router.Propose(ctx, api.SystemShard, cmd)
 			if err == nil && result.GetRefusal() == nil {
-				return
+				if last = cmd; complete {
+					return
+				}
+				continue
 			}
 			if result.GetRefusal().GetReason() == logv1.Reason_REASON_NODE_REPLACED {
 				r.opts.Dir.WithdrawStart(r.history)

@@ -23,9 +23,9 @@ const retryPause = 500 * time.Millisecond
 // Options has the components and settings that a Registrar uses.
 type Options struct {
 	Dir datadir.Dir
-	// ClientURLs and Version go into this node's record.
-	ClientURLs []string
-	Version    string
+	// ClientURLs, Version and Zone go into this node's record.
+	ClientURLs    []string
+	Version, Zone string
 
 	Replicas *replica.Host
 	Catalog  *catalog.Catalog
@@ -89,7 +89,7 @@ func (r *Registrar) Run(ctx context.Context) {
 }
 
 // Ready returns a channel that is closed when this node is registered, and knows the default
-// namespace and a leader of every shard.
+// namespace and a leader of every shard or, with placement, of the system shard.
 func (r *Registrar) Ready() <-chan struct{} { return r.ready }
 
 // Conflicts returns the current conflicts, sorted by node.

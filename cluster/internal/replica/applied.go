@@ -25,6 +25,9 @@ type appliedMark struct {
 	found uint64
 }
 
+// markSuffix follows the path of the state in that of the file.
+const markSuffix = ".applied"
+
 // markBytes is the length of the file: two words, big endian.
 const markBytes = 8 + 4
 

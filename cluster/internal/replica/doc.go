@@ -5,6 +5,6 @@
 // The package hides Dragonboat from those above it, and knows nothing about other nodes except
 // their replica IDs. It may import api and datadir.
 //
-// Host.Run owns the goroutines. Per replica they are those of leader.Run, keepLog, and
+// Host owns the goroutines, which end before Run returns. Per replica they are those of leader.Run, keepLog, and
 // campaignAlone until there is a leader.
 package replica

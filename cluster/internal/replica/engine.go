@@ -50,9 +50,18 @@ func openHost(dir datadir.Dir, open func() (*dragonboat.NodeHost, error)) (raft 
 	return raft, nil
 }
 
-// applyWorkers returns a number of workers that gives each shard its own, so that a slow command
-// delays only its shard. Dragonboat assigns them by the shard ID modulo that number.
-func applyWorkers(id datadir.Identity) uint64 { return slices.Max(id.Shards()) + 1 }
+// ApplyWorkers is the number of workers that apply entries. Dragonboat assigns them by the shard ID
+// modulo that number, so a slow command delays few other shards, if any.
+const ApplyWorkers = 61
+
+// applyWorkers returns ApplyWorkers, or just one per shard for a node that was started alone: each
+// worker wakes up regularly.
+func applyWorkers(id datadir.Identity) uint64 {
+	if id.Placed || id.Join || len(id.Members) > 1 {
+		return ApplyWorkers
+	}
+	return slices.Max(id.Shards()) + 1
+}
 
 // HostConfig returns Dragonboat's configuration for a data directory, without the transport.
 func HostConfig(dir datadir.Dir, id datadir.Identity, peerURL string, tick time.Duration) config.NodeHostConfig {

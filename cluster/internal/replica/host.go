@@ -50,15 +50,21 @@ type Host struct {
 	replicas atomic.Pointer[[]*Replica]
 	alone    atomic.Bool
 
+	// changing is held while replicas is replaced, and protects saved, the identity on disk.
+	changing sync.Mutex
+	saved    datadir.Identity
+
 	applies stats.Durations
 }
 
 // NewHost returns a host with a replica of each shard of the identity. It opens no files.
 func NewHost(opts Options) *Host {
-	h := &Host{opts: opts}
+	h := &Host{opts: opts, saved: opts.Identity}
+	h.saved.Complete = true // before anything saves it
 	var replicas []*Replica
-	for _, shard := range opts.Identity.Shards() {
-		replicas = append(replicas, newReplica(h, shard))
+	hosted := opts.Identity.Hosted()
+	for _, record := range hosted {
+		replicas = append(replicas, newReplica(h, record, len(hosted)-1))
 	}
 	h.replicas.Store(&replicas)
 	return h
@@ -116,7 +122,7 @@ func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *t
 			return err
 		}
 	}
-	return nil
+	return h.resume(ctx)
 }
 
 // Runs reports whether Raft runs a replica on this node.
@@ -127,13 +133,17 @@ func (h *Host) Runs(shard, id uint64) bool {
 
 // Run does the background work of the replicas until ctx is done.
 func (h *Host) Run(ctx context.Context) {
-	var work sync.WaitGroup
+	h.changing.Lock()
 	for _, r := range h.All() {
-		work.Go(func() { r.asLeader.Run(ctx) })
-		work.Go(func() { r.keepLog(ctx) })
-		work.Go(func() { r.campaignAlone(ctx) })
+		r.work(ctx)
 	}
-	work.Wait()
+	h.changing.Unlock()
+	<-ctx.Done()
+	h.changing.Lock()
+	defer h.changing.Unlock()
+	for _, r := range h.All() {
+		r.working.Wait()
+	}
 }
 
 // StopProposals fails the commands that wait for a log entry, and rejects new ones.
@@ -160,7 +170,7 @@ type leaderEvents struct{ host *Host }
 
 // LeaderUpdated implements raftio.IRaftEventListener.
 func (e leaderEvents) LeaderUpdated(info raftio.LeaderInfo) {
-	if r, ok := e.host.Replica(info.ShardID); ok {
+	if r, ok := e.host.Replica(info.ShardID); ok && r.id == info.ReplicaID {
 		r.leaderUpdated(Leadership{Leader: info.LeaderID, Term: info.Term})
 	}
 }

@@ -86,7 +86,7 @@ type leaderMachine interface {
 // MachineConfig is the configuration of a replica's machine.
 type MachineConfig struct {
 	Shard, Replica uint64
-	// DataShards is the number of data shards that share the node's memory. It is 0 for a
+	// DataShards is the number of data shards that share the node's memory now. It is 0 for a
 	// machine that is used alone, as in a restore.
 	DataShards int
 	// Dir is the machine's own directory; it may not exist yet.

@@ -33,6 +33,12 @@ func (m Members) Has(id uint64) bool {
 	return learns || m.Votes(id)
 }
 
+// Removed reports whether a replica was removed, so that it can never be added.
+func (m Members) Removed(id uint64) bool {
+	_, removed := m.raft.Removed[id]
+	return removed
+}
+
 // Members reads the membership of the shard linearizably. A request that is lost in a leader
 // change is retried.
 func (r *Replica) Members(ctx context.Context) (Members, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/leader"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -24,6 +25,7 @@ type Leadership struct {
 type Replica struct {
 	host      *Host
 	shard, id uint64
+	record    datadir.Replica // as it was before the start
 	machine   *hosted
 	state     State // the part of machine that other packages may use
 	reads     *reads
@@ -34,6 +36,12 @@ type Replica struct {
 	log    zerolog.Logger
 	// started is set once Raft runs the replica.
 	started atomic.Bool
+	// serving is the result of Serving, and deleted is set once Host.Delete has begun.
+	serving, deleted atomic.Bool
+	// endWork ends the goroutines that working counts. Host.changing protects it.
+	endWork context.CancelFunc
+	working sync.WaitGroup
+	size    atomic.Pointer[measuredSize]
 	// committed is the last commit index that Raft has reported.
 	committed atomic.Uint64
 
@@ -44,26 +52,31 @@ type Replica struct {
 		lost time.Time
 		// elections counts the terms with a leader that this replica has seen, and ledTerm is the last.
 		elections, ledTerm uint64
+		// led is when the latest term with a leader began, and pinned the term that Pin was called in.
+		led    time.Time
+		pinned uint64
 		// moved is closed, and replaced, whenever leader changes.
 		moved chan struct{}
 	}
 }
 
-func newReplica(h *Host, shard uint64) *Replica {
-	opts := &h.opts
+// newReplica returns a replica that shares the node's memory with dataShards data replicas in all.
+func newReplica(h *Host, record datadir.Replica, dataShards int) *Replica {
+	opts, shard := &h.opts, record.Shard
 	r := &Replica{
-		host: h, shard: shard, id: opts.Identity.ReplicaID,
+		host: h, shard: shard, id: record.ID, record: record,
 		keeper: logKeeper{overhead: opts.CompactionOverhead},
 		log:    opts.Log.With().Uint64("shard", shard).Logger(),
 	}
+	r.serving.Store(shard == api.SystemShard || !opts.Identity.Placed && record.ID == opts.Identity.ReplicaID)
 	r.mu.moved = make(chan struct{})
 	r.reads = newReads(r.readIndex, func() <-chan struct{} {
 		_, moved := r.Leadership()
 		return moved
 	})
 	machine := opts.NewMachine(MachineConfig{
-		Shard: shard, Replica: r.id, Dir: opts.Dir.State(shard, r.id), Existing: opts.Identity.Complete,
-		SyncEvery: opts.SnapshotEntries, SyncBytes: opts.SnapshotBytes, DataShards: len(opts.Identity.DataShards),
+		Shard: shard, Replica: r.id, Dir: opts.Dir.State(shard, r.id), Existing: record.Stage == datadir.Running,
+		SyncEvery: opts.SnapshotEntries, SyncBytes: opts.SnapshotBytes, DataShards: max(1, dataShards),
 		Results: func(batchID uint64, results []*logv1.Result) { r.asLeader.Applied(batchID, results) },
 		Log:     r.log,
 	})
@@ -103,8 +116,11 @@ func (r *Replica) Closed() bool { return r.machine.closed.Load() }
 func (r *Replica) leaderUpdated(info Leadership) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.deleted.Load() {
+		info = Leadership{}
+	}
 	if info.Leader != 0 && info.Term != r.mu.ledTerm {
-		r.mu.elections, r.mu.ledTerm = r.mu.elections+1, info.Term
+		r.mu.elections, r.mu.ledTerm, r.mu.led = r.mu.elections+1, info.Term, time.Now()
 	}
 	if info.Leader == 0 && r.mu.leader.Leader != 0 {
 		r.mu.lost = time.Now()

@@ -25,17 +25,13 @@ func (r *Replica) start(ctx context.Context) error {
 	join := false
 	switch {
 	case known:
-	case id.Complete:
+	case r.record.Stage == datadir.Running:
 		return id.Lost(fmt.Sprintf("the Raft log in %s has no entries of shard %d", opts.Dir, r.shard))
-	case id.Join:
-		join = true
 	default:
-		members = make(map[uint64]string)
-		for i, name := range id.Members {
-			members[uint64(i+1)] = datadir.NodeHostID(id.ClusterID, name, 1)
-		}
+		members, join = r.record.Founders, len(r.record.Founders) == 0
 	}
-	mark, err := openMark(opts.Dir.State(r.shard, r.id) + ".applied")
+
+	mark, err := openMark(opts.Dir.State(r.shard, r.id) + markSuffix)
 	if err != nil {
 		return fmt.Errorf("cannot open the state of shard %d: %w", r.shard, err)
 	}
@@ -44,7 +40,7 @@ func (r *Replica) start(ctx context.Context) error {
 		return nh.StartOnDiskReplica(members, join,
 			func(uint64, uint64) dbsm.IOnDiskStateMachine { return r.machine },
 			config.Config{
-				ShardID: r.shard, ReplicaID: r.id, IsNonVoting: id.Learner,
+				ShardID: r.shard, ReplicaID: r.id, IsNonVoting: r.record.Learner,
 				CheckQuorum: true, PreVote: true, OrderedConfigChange: true,
 				HeartbeatRTT: opts.HeartbeatTicks, ElectionRTT: opts.ElectionTicks,
 				SnapshotEntries: 0, CompactionOverhead: opts.CompactionOverhead, // keepLog compacts the log

@@ -33,8 +33,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
 	r.proposals.Pending.Add(int64(len(cmds)))
-	local, _ := r.replicas.Replica(shard)
-	all := round{router: r, replica: local, decided: decided}
+	all := round{router: r, shard: shard, decided: decided}
 	size := 0
 	for _, cmd := range cmds {
 		size += cmd.SizeVT()
@@ -46,8 +45,6 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 		command := encoded[:n:n]
 		encoded = encoded[n:]
 		switch {
-		case local == nil:
-			err = api.ErrNoShard
 		case err == nil && n > leader.MaxCommandBytes:
 			err = api.ErrTooLarge
 		case err == nil:

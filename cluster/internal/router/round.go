@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/leader"
@@ -23,7 +24,7 @@ type submission struct {
 // into the next attempt together.
 type round struct {
 	router  *Router
-	replica *replica.Replica
+	shard   uint64
 	decided func([]api.Outcome)
 
 	open []submission  // for the next attempt
@@ -32,18 +33,21 @@ type round struct {
 
 // run makes attempts until all commands are decided.
 func (r *round) run(ctx context.Context) {
-	var tried uint64
+	var tried string
 	for wait := minRetryPause; len(r.open) > 0; wait = min(2*wait, maxRetryPause) {
-		leading, moved, err := r.replica.WaitLeader(ctx)
+		leading, err := r.router.locator.WaitLeader(ctx, r.shard)
 		if err != nil {
 			r.giveUp(err)
 			return
 		}
-		if leading != tried {
-			tried, wait = leading, minRetryPause
+		if leading.Node != tried {
+			tried, wait = leading.Node, minRetryPause
 		}
-		r.attempt(ctx, leading, moved)
-		if len(r.open) == 0 || pause.Unless(ctx, moved, wait) {
+		r.attempt(ctx, leading)
+		if len(r.open) > 0 && leading.Reported {
+			r.router.locator.Ask(r.shard)
+		}
+		if len(r.open) == 0 || pause.Unless(ctx, leading.Moved, wait) {
 			continue
 		}
 		if ctx.Err() != nil {
@@ -57,21 +61,21 @@ func (r *round) run(ctx context.Context) {
 // attempt has the leading replica propose the open commands once. If another node leads
 // and loses the leadership, retryable commands are not waited for: a leader that is cut
 // off may never respond, but the next one will.
-func (r *round) attempt(ctx context.Context, leading uint64, moved <-chan struct{}) {
+func (r *round) attempt(ctx context.Context, leading locator.Leader) {
 	open := r.open
 	r.open = nil
-	if leading == r.replica.ID() {
-		r.local(ctx, open)
+	if leading.Local != nil {
+		r.local(ctx, leading.Local, open)
 		return
 	}
 	var forwarded peers.Forwarded
 	err := leader.ErrNotApplied // this node does not know the leader's record
-	if p := r.router.peers.ByReplica(leading); p != nil {
+	if p := r.router.locator.Peer(leading.Node); p != nil {
 		proposals := make([]peers.Proposal, len(open))
 		for i, s := range open {
 			proposals[i] = peers.Proposal{Command: s.command, Repeatable: s.repeatable}
 		}
-		forwarded, err = p.Forward(ctx, r.replica.Shard(), proposals, moved)
+		forwarded, err = p.Forward(ctx, r.shard, proposals, leading.Moved)
 	}
 	for i, p := range open {
 		if err != nil {
@@ -86,12 +90,12 @@ func (r *round) attempt(ctx context.Context, leading uint64, moved <-chan struct
 
 // local has this node propose the commands, and delivers the outcomes of each log entry
 // together.
-func (r *round) local(ctx context.Context, open []submission) {
+func (r *round) local(ctx context.Context, to *replica.Replica, open []submission) {
 	commands := make([][]byte, len(open))
 	for i, p := range open {
 		commands[i] = p.command
 	}
-	places, err := r.router.gate.Submit(r.replica, make([]leader.Place, 0, len(open)), commands)
+	places, err := r.router.gate.Submit(to, make([]leader.Place, 0, len(open)), commands)
 	if err != nil {
 		for _, p := range open {
 			r.record(p, api.Outcome{Err: err})
@@ -103,7 +107,7 @@ func (r *round) local(ctx context.Context, open []submission) {
 		if i > 0 && !places[i].Beside(places[i-1]) {
 			r.deliver()
 		}
-		result, err := r.replica.Leader().Wait(ctx, places[i])
+		result, err := to.Leader().Wait(ctx, places[i])
 		r.record(p, api.Outcome{Result: result, Err: err})
 	}
 	r.deliver()

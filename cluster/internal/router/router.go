@@ -5,7 +5,8 @@ import (
 	"sync/atomic"
 
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/locator"
+	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/internal/stats"
@@ -15,7 +16,8 @@ import (
 type Router struct {
 	replicas *replica.Host
 	catalog  *catalog.Catalog
-	peers    *peers.Pool
+	locator  *locator.Locator
+	reader   *reader.Reader
 	gate     statelimit.Gate
 	stopping context.Context
 
@@ -31,6 +33,6 @@ type Router struct {
 func (r *Router) Proposals() *stats.Proposals { return &r.proposals }
 
 // New returns a router. Its calls return api.ErrStopped once stopping is done.
-func New(stopping context.Context, replicas *replica.Host, known *catalog.Catalog, pool *peers.Pool, gate statelimit.Gate) *Router {
-	return &Router{replicas: replicas, catalog: known, peers: pool, gate: gate, stopping: stopping, draining: make(chan struct{})}
+func New(stopping context.Context, replicas *replica.Host, known *catalog.Catalog, leaders *locator.Locator, reads *reader.Reader, gate statelimit.Gate) *Router {
+	return &Router{replicas: replicas, catalog: known, locator: leaders, reader: reads, gate: gate, stopping: stopping, draining: make(chan struct{})}
 }

@@ -19,15 +19,6 @@ func (r *Router) ProposeSystem(ctx context.Context, cmd *logv1.Command) (*logv1.
 	return result, err
 }
 
-// Floor returns the permission revision below which this node's replica of a shard
-// rejects commands, 0 if auth is disabled.
-func (r *Router) Floor(shard uint64) uint64 {
-	if s, ok := r.replicas.Replica(shard); ok {
-		return s.State().Floor()
-	}
-	return 0
-}
-
 type stampKey struct{}
 
 // Stamped returns a context whose changes to the system shard were authorized at a permission
@@ -40,7 +31,7 @@ func Stamped(ctx context.Context, revision uint64) context.Context {
 func (r *Router) stamp(ctx context.Context, cmd *logv1.Command) {
 	if revision, ok := ctx.Value(stampKey{}).(uint64); ok {
 		cmd.Rights = revision
-	} else if cmd.GetRights() == 0 && r.Floor(api.SystemShard) > 0 {
+	} else if cmd.GetRights() == 0 && r.reader.Floor(api.SystemShard) > 0 {
 		cmd.Rights = math.MaxUint64
 	}
 }

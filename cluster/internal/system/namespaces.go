@@ -1,11 +1,18 @@
 package system
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/internal/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -77,12 +84,42 @@ func (t *Tables) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error)
 // CreateNamespace creates a namespace on the shared data shard with the fewest namespaces.
 func (t *Tables) CreateNamespace(ctx context.Context, name string, opts api.NamespaceOptions) (*logv1.Namespace, error) {
 	create := &logv1.CreateNamespace{Name: name, ShardIds: t.catalog.Identity().DataShards, Quota: opts.Quota()}
+	if t.catalog.Placed() {
+		create.ShardIds = nil // the table has them
+	}
 	result, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_CreateNamespace{CreateNamespace: create}})
 	if err != nil {
 		return nil, err
 	}
 	return result.GetCreateNamespace().GetNamespace(), nil
 }
+
+// createDefault creates the default namespace. With placement, it was dropped with a lost shard. Then
+// its revisions continue as after a restore, so that no fencing token repeats (promise R2).
+func (t *Tables) createDefault(ctx context.Context) error {
+	create := &logv1.CreateNamespace{Name: api.DefaultNamespace, ShardIds: t.catalog.Identity().DataShards}
+	if rows := t.catalog.Table().Rows(); len(rows) > 0 {
+		usable := slices.DeleteFunc(slices.Clone(rows), func(s *logv1.Shard) bool {
+			return s.GetOwner() != 0 || s.GetState() != logv1.Shard_STATE_ACTIVE
+		})
+		if len(usable) == 0 {
+			return api.ErrNoShard
+		}
+		create.ShardIds = []uint64{usable[rand.N(len(usable))].GetId()} // another one may be lost, too
+		floor, skip := restored.Jump(time.Now(), time.Now())
+		result, err := t.router.Propose(ctx, create.GetShardIds()[0], &logv1.Command{
+			NamespaceId: defaultID, Rights: math.MaxUint64, Body: &logv1.Command_Refound{Refound: &logv1.Refound{Skip: skip, Floor: floor, KeepHistory: true}},
+		})
+		if err != nil || result.GetRefusal() != nil {
+			return fmt.Errorf("cannot prepare the default namespace: %s: %w", result.GetRefusal().GetDetail(), cmp.Or(err, api.ErrUnavailable))
+		}
+	}
+	_, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_CreateNamespace{CreateNamespace: create}})
+	return err
+}
+
+// defaultID is the ID of the default namespace.
+const defaultID = 1
 
 // DeleteNamespace deletes a namespace and everything in it. It returns when the name
 // can be reused. If ctx ends first, it returns ErrUnavailable, and the deletion
@@ -113,13 +150,21 @@ func (t *Tables) DeleteNamespace(ctx context.Context, name string) error {
 	}
 }
 
+// dropTimeout limits one attempt to drop the data of a namespace in a placed shard.
+const dropTimeout = 3 * time.Second
+
 // finishDeletion drops a namespace's data and then its record. Both steps are
 // idempotent, so it can be interrupted anywhere.
 func (t *Tables) finishDeletion(ctx context.Context, ns *logv1.Namespace) error {
-	if _, err := t.router.Propose(ctx, ns.GetShardId(), &logv1.Command{
+	dropping, cancel := context.WithCancel(ctx)
+	if t.catalog.Placed() { // a shard without a quorum must not delay other changes
+		dropping, cancel = context.WithTimeout(ctx, dropTimeout)
+	}
+	defer cancel()
+	if _, err := t.router.Propose(dropping, ns.GetShardId(), &logv1.Command{
 		NamespaceId: ns.GetId(),
 		Body:        &logv1.Command_DropNamespace{DropNamespace: &logv1.DropNamespace{}},
-	}); err != nil {
+	}); err != nil && !ns.GetOwnShard() { // an own shard is deleted with the record
 		return err
 	}
 	_, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_DeleteNamespace{

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -47,20 +48,35 @@ func (t *Tables) RaiseFloors(ctx context.Context) error {
 	if err != nil {
 		return api.ErrUnfinished
 	}
+	// Read after the floor: a shard that becomes active later has received it.
+	placed, err := t.router.Query(ctx, api.SystemShard, api.ReadOptions{Serializable: true},
+		&queryv1.Query{Body: &queryv1.Query_GetPlacement{GetPlacement: &queryv1.GetPlacement{}}})
+	if err != nil {
+		return api.ErrUnfinished
+	}
+	shards := t.catalog.Identity().Shards()[1:]
+	if placed.GetGetPlacement().GetPlacement() != nil {
+		shards = catalog.Active(placed.GetGetPlacement().GetShards())
+	}
 	floor := &logv1.RaiseFloor{Revision: rights.GetFloor(), Off: !rights.GetEnabled()}
 	type outcome struct {
 		shard uint64
 		err   error
 	}
 	outcomes, asked := make(chan outcome), 0
-	for _, s := range t.replicas.All() {
-		id, heard := s.Shard(), s.State().FloorRevision()
-		if id == api.SystemShard || heard > floor.GetRevision() || heard == floor.GetRevision() && (floor.GetOff() || s.State().Floor() != 0) {
+	for _, id := range shards {
+		heard, known := t.reader.Position(id)
+		if heard.Floor > floor.GetRevision() || heard.Floor == floor.GetRevision() && (floor.GetOff() || known && !heard.AuthDisabled) {
 			continue
 		}
 		asked++
 		go func() {
 			_, err := t.router.Propose(ctx, id, &logv1.Command{Body: &logv1.Command_RaiseFloor{RaiseFloor: floor}})
+			if err == nil {
+				t.reader.NoteFloor(ctx, id, floor)
+			} else if t.catalog.Table().Deleted(id) {
+				err = nil
+			}
 			outcomes <- outcome{id, err}
 		}()
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -16,14 +17,15 @@ type Tables struct {
 	replicas *replica.Host
 	catalog  *catalog.Catalog
 	router   *router.Router
+	reader   *reader.Reader
 	ready    <-chan struct{}
 	stopping context.Context
 }
 
 // New returns the tables of a node. ready is closed when the node has joined its cluster, and
 // stopping is done when it begins to reject calls.
-func New(stopping context.Context, ready <-chan struct{}, replicas *replica.Host, known *catalog.Catalog, routes *router.Router) *Tables {
-	return &Tables{replicas: replicas, catalog: known, router: routes, ready: ready, stopping: stopping}
+func New(stopping context.Context, ready <-chan struct{}, replicas *replica.Host, known *catalog.Catalog, routes *router.Router, reads *reader.Reader) *Tables {
+	return &Tables{replicas: replicas, catalog: known, router: routes, reader: reads, ready: ready, stopping: stopping}
 }
 
 // Run completes pending changes whenever this node leads the system shard, until ctx is done.
@@ -44,7 +46,7 @@ func (t *Tables) finishPending(ctx context.Context) bool {
 		}
 	}
 	if !found {
-		_, err := t.CreateNamespace(ctx, api.DefaultNamespace, api.NamespaceOptions{})
+		err := t.createDefault(ctx)
 		var refusal *api.RefusedError
 		settled = settled && (err == nil || errors.As(err, &refusal))
 	}

@@ -1,0 +1,87 @@
+package governor
+
+import (
+	"slices"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/locator"
+	"github.com/conclavehq/conclave/cluster/internal/planner"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+var roles = map[logv1.Replica_Role]planner.Role{
+	logv1.Replica_ROLE_JOINING: planner.Joining, logv1.Replica_ROLE_VOTING: planner.Voting, logv1.Replica_ROLE_LEAVING: planner.Leaving,
+}
+
+// view returns the cluster as this node sees it. The table is nil without placement.
+func (g *Governor) view(table *catalog.Table) planner.View {
+	view := planner.View{Balance: true}
+	if table != nil {
+		policy := table.GetPlacement()
+		view.Replicas, view.Balance = int(policy.GetReplicas()), !policy.GetNoBalance()
+		view.RepairAfter = time.Duration(policy.GetRepairAfterMs()) * time.Millisecond
+	}
+	statuses := make(map[string]*peerv1.StatusResponse)
+	var everywhere []*logv1.Replica
+	for _, record := range g.Catalog.Nodes() {
+		var node planner.Node
+		node, statuses[record.GetName()] = g.node(record)
+		view.Nodes = append(view.Nodes, node)
+		r := &logv1.Replica{Id: record.GetReplicaId(), Node: record.GetName(), Generation: record.GetGeneration(), Role: logv1.Replica_ROLE_VOTING}
+		if !record.GetLearner() {
+			everywhere = append(everywhere, r)
+		}
+	}
+	// Leaders move in this order. The first data shard, which has the default namespace, is the last.
+	rows := slices.Clone(table.Rows())
+	if table == nil {
+		for _, id := range g.Catalog.Shards()[1:] {
+			rows = append(rows, &logv1.Shard{Id: id, Replicas: everywhere})
+		}
+	}
+	for _, row := range slices.Backward(append(rows, &logv1.Shard{Id: api.SystemShard, Replicas: everywhere})) {
+		view.Shards = append(view.Shards, g.shard(row, statuses))
+	}
+	return view
+}
+
+// node returns a node for the planner, and its last status.
+func (g *Governor) node(record *logv1.Node) (planner.Node, *peerv1.StatusResponse) {
+	removing := record.GetStage() == logv1.Node_STAGE_REMOVING
+	node := planner.Node{
+		Name: record.GetName(), Zone: record.GetZone(), Draining: record.GetDraining() || removing, Removing: removing, FreeBytes: -1,
+		Eligible: record.GetStage() == logv1.Node_STAGE_UNSPECIFIED && record.GetIncarnation() != 0 && !record.GetLearner() && !record.GetDraining(),
+	}
+	if node.Name == g.self {
+		node.Uptime, node.FreeBytes = time.Since(g.started), g.FreeBytes()
+		return node, &peerv1.StatusResponse{Shards: g.Peers.Report()}
+	}
+	status, silent := g.Locator.Report(node.Name)
+	node.Silent, node.Uptime = silent, time.Duration(status.GetUptimeMs())*time.Millisecond
+	switch {
+	case status.GetNoSpace() || status.GetMemoryPressure() != 0:
+		node.FreeBytes = 0
+	case status != nil && status.FreeBytes != nil:
+		node.FreeBytes = status.GetFreeBytes()
+	}
+	return node, status
+}
+
+func (g *Governor) shard(row *logv1.Shard, statuses map[string]*peerv1.StatusResponse) planner.Shard {
+	shard := planner.Shard{
+		ID: row.GetId(), System: row.GetId() == api.SystemShard, Creating: row.GetState() == logv1.Shard_STATE_CREATING,
+		Leader: g.Locator.Leader(row.GetId()).Node,
+	}
+	shard.Pinned = locator.StatusOf(statuses[shard.Leader], shard.ID).GetPinned()
+	for _, r := range row.GetReplicas() {
+		shard.Replicas = append(shard.Replicas, planner.Replica{
+			ID: r.GetId(), Node: r.GetNode(), Role: roles[r.GetRole()], Replaces: r.GetReplaces(),
+			Lost: g.Catalog.Node(r.GetNode()).GetGeneration() != r.GetGeneration(),
+		})
+		shard.Bytes = max(shard.Bytes, locator.StatusOf(statuses[r.GetNode()], shard.ID).GetStateBytes())
+	}
+	return shard
+}

@@ -1,0 +1,197 @@
+// Package locator knows which node leads each shard, and what each node last reported. A serving
+// replica on this node knows its leader. For other shards, the locator relies on the status that all
+// nodes poll from each other, and asks the shard's nodes at once when a caller needs a leader.
+//
+// It may import api, replica, catalog and peers. Locator.Run owns its one long-lived goroutine.
+package locator
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/internal/pause"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+const (
+	// pollAllowance is added to the election timeout for the time that a report is valid, because
+	// statuses are polled.
+	pollAllowance = 1500 * time.Millisecond
+	// expirePause is how often reports are checked for their age.
+	expirePause = 250 * time.Millisecond
+)
+
+// Options configures a Locator.
+type Options struct {
+	Replicas        *replica.Host
+	Catalog         *catalog.Catalog
+	Peers           *peers.Pool
+	ElectionTimeout time.Duration
+	// Detour makes this node reach its own data replicas through its peer port, as it reaches those
+	// of other nodes. It is for tests.
+	Detour bool
+	// EtcdNamespace is compared with that of the other nodes.
+	EtcdNamespace string
+	// Stopping is done when the node begins to reject calls.
+	Stopping context.Context
+	Log      zerolog.Logger
+}
+
+// Locator is safe for concurrent use.
+type Locator struct {
+	opts    Options
+	self    string
+	started time.Time
+	asking  singleflight.Group
+	// detour calls this node; it is nil without Options.Detour.
+	detour *peers.Peer
+
+	mu      sync.Mutex // protects what follows
+	reports map[string]report
+	claims  map[uint64]*claim
+}
+
+// report is the latest status of a node, and when it was requested.
+type report struct {
+	status *peerv1.StatusResponse
+	at     time.Time
+}
+
+// claim is the last node that reported leading a shard.
+type claim struct {
+	node  string // empty if none is known
+	term  uint64
+	moved chan struct{} // closed and replaced when node changes
+}
+
+func (c *claim) set(node string) {
+	if c.node != node {
+		close(c.moved)
+		c.node, c.moved = node, make(chan struct{})
+	}
+}
+
+// New returns a locator that hears the statuses of all peers that the pool gets afterwards.
+func New(opts Options) *Locator {
+	l := &Locator{
+		opts: opts, self: opts.Catalog.Identity().Name, started: time.Now(),
+		reports: make(map[string]report), claims: make(map[uint64]*claim),
+	}
+	opts.Peers.OnStatus(l.hear)
+	if opts.Detour {
+		l.detour = opts.Peers.Self()
+	}
+	return l
+}
+
+// Peer returns the peer with a name, nil if there is none.
+func (l *Locator) Peer(name string) *peers.Peer {
+	if name == l.self {
+		return l.detour
+	}
+	return l.opts.Peers.Get(name)
+}
+
+// hear records the status of a node.
+func (l *Locator) hear(node string, asked time.Time, status *peerv1.StatusResponse) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last := l.reports[node]
+	if asked.Before(last.at) {
+		return
+	}
+	l.reports[node] = report{status, asked}
+	if theirs := status.GetEtcdNamespace(); theirs != "" && l.opts.EtcdNamespace != "" && theirs != l.opts.EtcdNamespace && theirs != last.status.GetEtcdNamespace() {
+		l.opts.Log.Warn().Str("peer", node).Str("theirs", theirs).Str("ours", l.opts.EtcdNamespace).
+			Msg("the node has another --etcd-namespace, so etcd clients get different data from it: set the same value on all nodes")
+	}
+	for _, s := range last.status.GetShards() {
+		if c := l.claims[s.GetShardId()]; c != nil && c.node == node && !StatusOf(status, s.GetShardId()).GetIsLeader() {
+			c.set("")
+		}
+	}
+	for _, s := range status.GetShards() {
+		if !s.GetIsLeader() {
+			continue
+		}
+		if c := l.claimLocked(s.GetShardId()); s.GetTerm() >= c.term {
+			c.term = s.GetTerm()
+			c.set(node)
+		}
+	}
+}
+
+func (l *Locator) claimLocked(shard uint64) *claim {
+	c := l.claims[shard]
+	if c == nil {
+		c = &claim{moved: make(chan struct{})}
+		l.claims[shard] = c
+	}
+	return c
+}
+
+// StatusOf returns a node's status of a shard, nil if it has no replica.
+func StatusOf(node *peerv1.StatusResponse, shard uint64) *peerv1.ShardStatus {
+	if i := slices.IndexFunc(node.GetShards(), func(s *peerv1.ShardStatus) bool { return s.GetShardId() == shard }); i >= 0 {
+		return node.GetShards()[i]
+	}
+	return nil
+}
+
+// Report returns the last status of another node, which may be nil, and for how long the node has not
+// responded. That is 0 while its status is current.
+func (l *Locator) Report(node string) (status *peerv1.StatusResponse, silent time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last, ok := l.reports[node]
+	switch {
+	case !ok:
+		return nil, max(1, time.Since(l.started))
+	case l.expired(last):
+		return last.status, time.Since(last.at)
+	}
+	return last.status, 0
+}
+
+func (l *Locator) expired(r report) bool {
+	return time.Since(r.at) > l.opts.ElectionTimeout+pollAllowance
+}
+
+// Run forgets leaders that have stopped responding, and deleted shards, until ctx is done.
+func (l *Locator) Run(ctx context.Context) {
+	for {
+		changed := l.opts.Catalog.Changed()
+		if l.Distributed() {
+			break
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+	for pause.For(ctx, expirePause) {
+		if l.detour != nil {
+			l.ask(l.detour)
+		}
+		table := l.opts.Catalog.Table()
+		l.mu.Lock()
+		for shard, c := range l.claims {
+			if table.Deleted(shard) {
+				close(c.moved)
+				delete(l.claims, shard)
+			} else if c.node != "" && l.expired(l.reports[c.node]) {
+				c.set("")
+			}
+		}
+		l.mu.Unlock()
+	}
+}

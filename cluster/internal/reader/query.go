@@ -1,0 +1,156 @@
+package reader
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/remote"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/internal/pause"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// QueryAll answers queries from one state of a shard. It calls answered in this goroutine, in order.
+// An error applies to all queries that were not answered.
+func (r *Reader) QueryAll(ctx context.Context, shard uint64, opts api.ReadOptions, queries []*queryv1.Query,
+	answered func(i int, answer *queryv1.Answer)) error {
+	if shard == api.SystemShard {
+		return r.queryLocal(ctx, r.replicas.System(), opts, queries, answered)
+	}
+	t, err := r.route(ctx, shard)
+	if err != nil {
+		return err
+	}
+	if local := t.local.Load(); local != nil {
+		done := 0
+		err := r.queryLocal(ctx, local, t.including(opts), queries, func(i int, answer *queryv1.Answer) {
+			done++
+			answered(i, answer)
+		})
+		if err == nil || done > 0 || !t.lost(ctx, local) {
+			return err
+		}
+	}
+
+	req := &peerv1.ReadRequest{ShardId: shard, MinIndex: opts.MinIndex, Serializable: opts.Serializable}
+	for _, q := range queries {
+		encoded, err := q.MarshalVT()
+		if err != nil {
+			return err
+		}
+		req.Queries = append(req.Queries, encoded)
+	}
+	response, err := t.read(ctx, req)
+	if errors.Is(err, errLocal) {
+		return r.QueryAll(ctx, shard, opts, queries, answered)
+	}
+	if err != nil {
+		return err
+	}
+	answers, err := response.Answers(len(queries))
+	if err != nil {
+		return err
+	}
+	for i, answer := range answers {
+		answered(i, answer)
+	}
+	return nil
+}
+
+func (r *Reader) queryLocal(ctx context.Context, local *replica.Replica, opts api.ReadOptions, queries []*queryv1.Query,
+	answered func(i int, answer *queryv1.Answer)) error {
+	ctx, cancel := ctx, func() {}
+	if !opts.Serializable || opts.MinIndex > local.State().Applied() { // this may have to wait
+		ctx, cancel = api.WithDefaultTimeout(ctx)
+	}
+	defer cancel()
+	err := local.Query(ctx, opts, queries, answered)
+	if err != nil && (r.stopping.Err() != nil || local.Closed()) {
+		err = api.ErrStopped
+	}
+	return err
+}
+
+// including returns options with which the local replica includes what other sources have returned.
+func (t *route) including(opts api.ReadOptions) api.ReadOptions {
+	if seen := t.seen.Load(); seen != nil {
+		opts.MinIndex = max(opts.MinIndex, seen.Index)
+	}
+	return opts
+}
+
+// lost reports whether a read of a replica failed because it has moved away, so that another may
+// succeed.
+func (t *route) lost(ctx context.Context, local *replica.Replica) bool {
+	return ctx.Err() == nil && t.reader.stopping.Err() == nil && t.reader.catalog.Placed() && !usable(local)
+}
+
+func usable(local *replica.Replica) bool { return local != nil && local.Serving() && !local.Closed() }
+
+// errLocal means that this node's replica has become the source.
+var errLocal = errors.New("this node has a replica now")
+
+// read has another node's replica serve a request, and records the position of the response.
+func (t *route) read(ctx context.Context, req *peerv1.ReadRequest) (remote.Response, error) {
+	ctx, cancel := api.WithDefaultTimeout(ctx)
+	defer cancel()
+	for wait := minPause; ; wait = min(2*wait, maxPause) {
+		req.MinIndex = max(req.GetMinIndex(), t.index())
+		for _, p := range t.reader.locator.Hosts(t.shard) {
+			response, err := remote.Read(ctx, p, req)
+			switch {
+			case err == nil:
+				t.note(response.Position)
+				return response, nil
+			case errors.Is(err, remote.ErrRejected):
+				return response, api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND, "%v", err)
+			case ctx.Err() == nil:
+				t.reader.retries.Debug().Err(err).Uint64("shard", t.shard).Str("peer", p.Name()).Msg("cannot read the node's replica")
+			}
+		}
+		t.reader.locator.Ask(t.shard)
+		pause.For(ctx, wait)
+		if err := t.giveUp(ctx); err != nil {
+			return remote.Response{}, err
+		}
+		if usable(t.local.Load()) {
+			return remote.Response{}, errLocal
+		}
+	}
+}
+
+// Save writes a snapshot of a shard, or of a namespace in it, with everything that was acknowledged
+// before the call.
+func (r *Reader) Save(ctx context.Context, req *peerv1.SaveRequest, out io.Writer) error {
+	for deadline := time.Now().Add(saveWait); ; {
+		if local := r.locator.Serving(req.GetShardId()); local != nil {
+			if !r.catalog.Placed() {
+				return remote.SaveFrom(ctx, local, req, out)
+			}
+			waiting, cancel := context.WithDeadline(ctx, deadline)
+			err := local.CatchUp(waiting)
+			cancel()
+			if err == nil {
+				return remote.SaveFrom(ctx, local, req, out)
+			}
+		}
+		for _, p := range r.locator.Hosts(req.GetShardId()) {
+			began, err := remote.Save(ctx, p, req, out)
+			if began || err == nil {
+				return err
+			}
+			r.retries.Debug().Err(err).Uint64("shard", req.GetShardId()).Msg("cannot save the node's replica")
+		}
+		if time.Now().After(deadline) || !pause.For(ctx, maxPause) {
+			return api.ErrNoLeader
+		}
+	}
+}
+
+// saveWait is how long Save looks for a replica that is up to date.
+const saveWait = 10 * time.Second

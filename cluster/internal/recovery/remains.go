@@ -1,0 +1,131 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/lni/dragonboat/v4"
+	dbsm "github.com/lni/dragonboat/v4/statemachine"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/seed"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// remains is the data directory of a stopped node, opened so that nothing is added to its logs.
+type remains struct {
+	opts   *Options
+	id     datadir.Identity
+	host   *dragonboat.NodeHost
+	shards map[uint64]*survivor
+}
+
+// openRemains opens the states and logs in opts.Dir. Call close even if it fails.
+func openRemains(opts *Options, id datadir.Identity) (r *remains, err error) {
+	r = &remains{opts: opts, id: id, shards: make(map[uint64]*survivor)}
+	for _, record := range id.Hosted() {
+		if record.Stage != datadir.Running {
+			continue
+		}
+		opened, err := openSurvivor(opts, &id, record)
+		if err != nil {
+			return r, err
+		}
+		r.shards[record.Shard] = opened
+	}
+	if r.host, err = replica.OpenIsolated(opts.Dir, id, opts.AdvertisePeerURL, opts.Tick); err != nil {
+		return r, err
+	}
+	for _, s := range r.shards {
+		if err := s.openLog(r.host, &id); err != nil {
+			return r, err
+		}
+	}
+	return r, nil
+}
+
+func (r *remains) close() (err error) {
+	if r.host != nil {
+		r.host.Close()
+	}
+	for _, s := range r.shards {
+		err = errors.Join(err, s.Close())
+	}
+	return err
+}
+
+// replayed calls use with a temporary copy of a shard's state, to which its whole log is applied.
+func (r *remains) replayed(ctx context.Context, shard uint64, use func(replica.Machine) error) (err error) {
+	from, err := r.shards[shard].origin(ctx)
+	if err != nil {
+		return err
+	}
+	scratch := string(r.opts.Dir.Staging())
+	defer func() { err = errors.Join(err, from.state.Close(), os.RemoveAll(scratch)) }()
+	var machine replica.Machine
+	_, err = seed.Grow(func() dbsm.IOnDiskStateMachine {
+		machine = r.opts.NewMachine(replica.MachineConfig{Shard: shard, Dir: scratch, Results: func(uint64, []*logv1.Result) {}, Log: r.opts.Log})
+		return machine
+	}, from.state, func(dbsm.IOnDiskStateMachine) error {
+		if err := from.replay(machine); err != nil {
+			return err
+		}
+		return use(machine)
+	})
+	return err
+}
+
+// tables are those of the system shard at the end of its log.
+type tables struct {
+	// nodes includes the removed ones.
+	nodes      []*logv1.Node
+	namespaces []*logv1.Namespace
+	// rows is nil without placement.
+	rows []*logv1.Shard
+	// protected is set if authentication is enabled.
+	protected bool
+}
+
+func (r *remains) tables(ctx context.Context) (t tables, err error) {
+	err = r.replayed(ctx, api.SystemShard, func(system replica.Machine) error {
+		t.protected = system.Floor() > 0
+		return system.QueryAll(ctx, []*queryv1.Query{
+			{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}},
+			{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}},
+			{Body: &queryv1.Query_GetPlacement{GetPlacement: &queryv1.GetPlacement{}}},
+		}, func(_ int, answer *queryv1.Answer) {
+			t.nodes = append(t.nodes, answer.GetListNodes().GetNodes()...)
+			t.namespaces = append(t.namespaces, answer.GetListNamespaces().GetNamespaces()...)
+			t.rows = append(t.rows, answer.GetGetPlacement().GetShards()...)
+		})
+	})
+	return t, err
+}
+
+// dataShards returns the active data shards of a node's cluster.
+func (t tables) dataShards(id datadir.Identity) []uint64 {
+	if t.rows == nil {
+		return id.DataShards
+	}
+	return catalog.Active(t.rows)
+}
+
+// has reports whether the directory has a replica of a shard that is not still copying the state.
+func (r *remains) has(t tables, shard uint64) bool {
+	s := r.shards[shard]
+	if s == nil {
+		return false
+	}
+	i := slices.IndexFunc(t.rows, func(row *logv1.Shard) bool { return row.GetId() == shard })
+	if i < 0 {
+		return true
+	}
+	own := catalog.ReplicaOn(t.rows[i], r.id.Name)
+	return own.GetId() == s.record.ID && own.GetRole() == logv1.Replica_ROLE_VOTING
+}

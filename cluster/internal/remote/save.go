@@ -1,0 +1,74 @@
+package remote
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// Save implements ReplicaService.
+func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *connect.ServerStream[peerv1.SaveResponse]) error {
+	r, err := s.open(ctx, req.GetShardId(), 0, false)
+	if err != nil {
+		return err
+	}
+	out := bufio.NewWriterSize(sender{stream}, chunkBytes)
+	if err := SaveFrom(ctx, r, req, out); err != nil {
+		return connect.NewError(connect.CodeUnavailable, err)
+	}
+	return out.Flush()
+}
+
+// SaveFrom writes the requested snapshot from a replica on this node.
+func SaveFrom(ctx context.Context, r *replica.Replica, req *peerv1.SaveRequest, out io.Writer) error {
+	if req.GetNamespaceId() == 0 {
+		return r.Save(ctx, out)
+	}
+	return r.SaveNamespace(ctx, req.GetNamespaceId(), req.GetFromRevision(), out)
+}
+
+type sender struct {
+	stream *connect.ServerStream[peerv1.SaveResponse]
+}
+
+// Write implements io.Writer.
+func (s sender) Write(data []byte) (int, error) {
+	for chunk := range slices.Chunk(data, chunkBytes) {
+		if err := s.stream.Send(&peerv1.SaveResponse{Data: chunk}); err != nil {
+			return 0, err
+		}
+	}
+	return len(data), nil
+}
+
+// Save writes a snapshot from another node. After an error, began reports whether anything was written.
+func Save(ctx context.Context, from *peers.Peer, req *peerv1.SaveRequest, out io.Writer) (began bool, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := from.Replicas().Save(ctx, req)
+	if err != nil {
+		return false, err
+	}
+	defer func() {
+		cancel() // Close would read the rest
+		_ = stream.Close()
+	}()
+	for ; stream.Receive(); began = true {
+		if _, err := out.Write(stream.Msg().GetData()); err != nil {
+			return true, err
+		}
+	}
+	if err := stream.Err(); err != nil {
+		return began, fmt.Errorf("%w: node %s did not send the snapshot: %w", api.ErrUnavailable, from.Name(), err)
+	}
+	return began, nil
+}

@@ -1,0 +1,67 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
+)
+
+// chunkBytes is the size of a message that has a part of a larger response.
+const chunkBytes = 1 << 20
+
+// Server implements ReplicaService. The peer port has checked the caller.
+type Server struct {
+	Replicas        *replica.Host
+	ElectionTimeout time.Duration
+	// Stopping is done when the node begins to reject calls.
+	Stopping context.Context
+}
+
+var _ peerv1connect.ReplicaServiceHandler = (*Server)(nil)
+
+var errNoReplica = connect.NewError(connect.CodeFailedPrecondition, errors.New("this node has no usable replica of the shard"))
+
+// usable reports whether other nodes may read a replica. One that leads is complete in any role.
+func (s *Server) usable(r *replica.Replica) bool {
+	return s.Stopping.Err() == nil && !r.Closed() && (r.Serving() || r.Leads())
+}
+
+// open returns a usable replica that has applied an index and, unless serializable is set, everything
+// that was acknowledged. It gives up soon, because another replica may do better.
+func (s *Server) open(ctx context.Context, shard, index uint64, serializable bool) (*replica.Replica, error) {
+	r, ok := s.Replicas.Replica(shard)
+	if !ok || shard == api.SystemShard || !s.usable(r) {
+		return nil, errNoReplica
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*s.ElectionTimeout)
+	defer cancel()
+	if !serializable && r.CatchUp(ctx) != nil || r.State().WaitApplied(ctx, index) != nil {
+		return nil, errNoReplica
+	}
+	return r, nil
+}
+
+// Pin implements ReplicaService.
+func (s *Server) Pin(_ context.Context, req *peerv1.PinRequest) (*peerv1.PinResponse, error) {
+	r, ok := s.Replicas.Replica(req.GetShardId())
+	if !ok {
+		return nil, errNoReplica
+	}
+	r.Pin()
+	return &peerv1.PinResponse{}, nil
+}
+
+func encodePosition(p replica.Position) *peerv1.Position {
+	return &peerv1.Position{Index: p.Index, Floor: p.Floor, AuthDisabled: p.AuthDisabled}
+}
+
+func decodePosition(p *peerv1.Position) replica.Position {
+	return replica.Position{Index: p.GetIndex(), Floor: p.GetFloor(), AuthDisabled: p.GetAuthDisabled()}
+}

@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/conclavehq/conclave/statemachine/feed"
+)
+
+// sizeLasts is how long Size repeats a measurement.
+const sizeLasts = 3 * time.Second
+
+// Serving reports whether this node answers its reads from the replica. One that joins is
+// incomplete, and one that leaves may never learn that it is out.
+func (r *Replica) Serving() bool { return r.serving.Load() }
+
+// SetServing sets the result of Serving, unless the replica is not running.
+func (r *Replica) SetServing(serving bool) { r.serving.Store(serving && r.started.Load()) }
+
+// Position describes a state after it was read.
+type Position struct {
+	// Index is an index after which no entry is in what was read.
+	Index uint64
+	// Floor is the last permission floor that the shard received. It applies unless AuthDisabled is set.
+	Floor        uint64
+	AuthDisabled bool
+}
+
+// Merge returns the later index and the later floor of two positions. At one revision,
+// authentication can only change from disabled to enabled.
+func (p Position) Merge(other Position) Position {
+	p.Index = max(p.Index, other.Index)
+	if other.Floor > p.Floor || other.Floor == p.Floor && !other.AuthDisabled {
+		p.Floor, p.AuthDisabled = other.Floor, other.AuthDisabled
+	}
+	return p
+}
+
+// feedMachine is a Machine whose events and history can be served from elsewhere. These methods are
+// not in Machine because that interface is released.
+type feedMachine interface {
+	Feed() (*feed.Feed, feed.PartHistory)
+	Visible() uint64
+}
+
+// Feed returns the replica's feed and history, or nil if its machine does not provide them.
+func (r *Replica) Feed() (*feed.Feed, feed.PartHistory) {
+	if m, ok := r.state.(feedMachine); ok {
+		return m.Feed()
+	}
+	return nil, nil
+}
+
+// Position returns a position that covers everything read from the replica before the call.
+func (r *Replica) Position() Position {
+	index := r.state.Applied()
+	if m, ok := r.state.(feedMachine); ok {
+		index = m.Visible()
+	}
+	revision, floor := r.state.FloorRevision(), r.state.Floor()
+	return Position{Index: index, Floor: max(revision, floor), AuthDisabled: floor == 0}
+}
+
+type measuredSize struct {
+	bytes int64
+	at    time.Time
+}
+
+// Size returns the size of the state, a few seconds old.
+func (r *Replica) Size() int64 {
+	size := r.size.Load()
+	if size == nil || time.Since(size.at) > sizeLasts {
+		size = &measuredSize{r.state.DiskBytes(), time.Now()}
+		r.size.Store(size)
+	}
+	return size.bytes
+}
+
+// Pin exempts the current leadership from balancing.
+func (r *Replica) Pin() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.pinned = r.mu.leader.Term
+}
+
+// Tenure returns how long the current leader has led, and whether Pin was called meanwhile.
+func (r *Replica) Tenure() (led time.Duration, pinned bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.mu.led), r.mu.pinned != 0 && r.mu.pinned == r.mu.leader.Term
+}
