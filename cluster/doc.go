@@ -18,6 +18,7 @@
 //	remote        the protocol for using another node's replica
 //	reader        queries and events of any shard, from this node or another
 //	diskspace     free space, quota, write admission
+//	quota         the limits of namespaces, write admission
 //	statelimit    in-memory state against its limit, write admission
 //	router        commands to their leader, queries to a replica
 //	leadership    leadership transfers

@@ -2,8 +2,12 @@ package cluster
 
 import (
 	"context"
+	"sync"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/quota"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -14,8 +18,7 @@ type QuotaError = api.QuotaError
 // NamespaceUsage returns the estimated size of a namespace on one of its replicas, and its size
 // quota, which is 0 if it has none. It needs no quorum and checks no permissions.
 func (c *Cluster) NamespaceUsage(ctx context.Context, ns Namespace) (used, maxBytes int64, err error) {
-	answer, err := c.router.Query(ctx, ns.Shard, ReadOptions{Serializable: true},
-		&queryv1.Query{NamespaceId: ns.ID, Body: &queryv1.Query_GetUsage{GetUsage: &queryv1.GetUsage{}}})
+	answer, err := c.router.Query(ctx, ns.Shard, ReadOptions{Serializable: true}, usageQuery(ns.ID))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -24,3 +27,51 @@ func (c *Cluster) NamespaceUsage(ctx context.Context, ns Namespace) (used, maxBy
 	}
 	return answer.GetGetUsage().GetBytes(), c.catalog.NamespaceByID(ns.ID).GetQuota().GetMaxBytes(), nil
 }
+
+func usageQuery(namespace uint32) *queryv1.Query {
+	return &queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_GetUsage{GetUsage: &queryv1.GetUsage{}}}
+}
+
+// sizesTimeout is how long NamespaceSizes waits for a shard.
+const sizesTimeout = 2 * time.Second
+
+// NamespaceSizes returns the estimated sizes of namespaces by ID. It omits those that are not active,
+// or whose shard does not respond.
+func (c *Cluster) NamespaceSizes(ctx context.Context, namespaces []*logv1.Namespace) map[uint32]int64 {
+	ctx, cancel := context.WithTimeout(ctx, sizesTimeout)
+	defer cancel()
+	byShard := make(map[uint64][]*queryv1.Query)
+	for _, ns := range namespaces {
+		if ns.GetState() == logv1.Namespace_STATE_ACTIVE {
+			byShard[ns.GetShardId()] = append(byShard[ns.GetShardId()], usageQuery(ns.GetId()))
+		}
+	}
+	var mu sync.Mutex // protects sizes
+	sizes := make(map[uint32]int64)
+	var asking sync.WaitGroup
+	for shard, queries := range byShard {
+		asking.Go(func() {
+			_ = c.router.QueryAll(ctx, shard, ReadOptions{Serializable: true}, queries, func(i int, answer *queryv1.Answer) {
+				if usage := answer.GetGetUsage(); usage != nil {
+					mu.Lock()
+					defer mu.Unlock()
+					sizes[queries[i].GetNamespaceId()] = usage.GetBytes()
+				}
+			})
+		})
+	}
+	asking.Wait()
+	return sizes
+}
+
+// SetQuota changes the limits of a namespace that are not nil; 0 is no limit. The shard's leader
+// enforces them once it has applied the change.
+func (c *Cluster) SetQuota(ctx context.Context, name string, maxBytes, maxWrites *int64) (*logv1.Namespace, error) {
+	return c.tables.SetQuota(ctx, name, maxBytes, maxWrites)
+}
+
+// TenantStats are a node's figures for a namespace that has a limit or its own shard.
+type TenantStats = quota.Stats
+
+// TenantStats returns the figures of all namespaces that have a limit or their own shard, by name.
+func (c *Cluster) TenantStats() []TenantStats { return c.quota.Stats() }

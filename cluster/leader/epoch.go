@@ -68,6 +68,7 @@ func (l *Leader) shutLocked() []*batch {
 		batch.taken = true
 	}
 	l.mu.queue, l.mu.ops, l.mu.bytes = nil, 0, 0
+	l.mu.shares.reset()
 	l.mu.flights, l.mu.bytesInFlight = nil, 0
 	l.mu.accepting, l.mu.serving = false, false
 	l.mu.gather.wanted = 0

@@ -72,8 +72,8 @@ type State interface {
 type Config struct {
 	// Node is this node's name, for the log.
 	Node string
-	// MaxOps and MaxBytes bound the queued commands. Beyond them, Submit returns
-	// ErrOverloaded.
+	// MaxOps and MaxBytes bound the queued commands. Beyond them, Submit rejects the
+	// namespaces above their share, and the others may add half as much again.
 	MaxOps, MaxBytes int
 	// Now returns the wall clock, by which schedules make jobs. Default: time.Now.
 	Now func() time.Time
@@ -118,8 +118,9 @@ type Leader struct {
 
 		epoch      uint64
 		nextID     uint64
-		queue      []*batch // the last one is filling
+		queue      []*batch // by round; the last one of each round is filling
 		ops, bytes int      // of the queue
+		shares     shares
 
 		// undecided has the proposed batches by ID. A batch stays here after its epoch
 		// is lost, until the log decides it.

@@ -31,7 +31,7 @@ func (l *Leader) flush() {
 	}
 }
 
-// dequeue takes the oldest batch off the queue for the caller to propose. It returns
+// dequeue takes the first batch off the queue for the caller to propose. It returns
 // nil if the queue is empty, the window is full, or another goroutine proposes.
 func (l *Leader) dequeue() *batch {
 	l.mu.Lock()
@@ -49,6 +49,7 @@ func (l *Leader) dequeue() *batch {
 		n := countLive(next.commands)
 		l.mu.ops -= n
 		l.mu.bytes -= next.bytes
+		l.leftLocked(next)
 		if n > 0 {
 			l.registerLocked(next, l.mu.epoch)
 			l.mu.proposing, next.since, next.format = true, now, l.config.Format()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Place is a submitted command's place in its log entry. It gives access to the
@@ -23,10 +24,10 @@ func (p Place) Done() <-chan struct{} { return p.batch.done }
 // Outcome returns the result of a command that is decided.
 func (p Place) Outcome() (*logv1.Result, error) { return p.batch.outcome(p.slot) }
 
-// Submit queues encoded commands in order and appends their places to places. It queues
-// all or none: it returns ErrNotApplied if this replica does not lead, and
-// ErrOverloaded if the queue is full. Commands marked in noRoom, which may be nil, are
-// not queued; their outcome is ErrNoSpace.
+// Submit queues encoded commands and appends their places to places. Those of one namespace keep
+// their order. It returns ErrNotApplied if this replica does not lead. A full queue rejects the
+// commands of the namespaces above their share: ErrOverloaded is their outcome, or Submit's error if
+// they are all. Commands marked in noRoom, which may be nil, are not queued; their outcome is ErrNoSpace.
 func (l *Leader) Submit(places []Place, commands [][]byte, noRoom []bool) ([]Place, error) {
 	size := 0
 	for _, command := range commands {
@@ -46,29 +47,28 @@ func (l *Leader) Submit(places []Place, commands [][]byte, noRoom []bool) ([]Pla
 func (l *Leader) enqueue(places []Place, commands [][]byte, noRoom []bool, size int) ([]Place, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	var over map[uint32]bool
 	switch {
 	case !l.mu.accepting:
 		return nil, ErrNotApplied
+	case len(commands) == 0:
 	case l.mu.ops+len(commands) > l.config.MaxOps, l.mu.ops > 0 && l.mu.bytes+size > l.config.MaxBytes:
-		return nil, ErrOverloaded
+		var all bool
+		if over, all = l.overShareLocked(commands); all {
+			return nil, ErrOverloaded
+		}
 	}
 	for i, command := range commands {
-		if noRoom != nil && noRoom[i] {
-			places = append(places, Place{batch: withoutRoom})
-		} else {
+		switch {
+		case noRoom != nil && noRoom[i]:
+			places = append(places, withoutRoom)
+		case over != nil && over[entry.NamespaceOf(command)]:
+			places = append(places, overShare)
+		default:
 			places = append(places, l.fillLocked(command))
 		}
 	}
 	return places, nil
-}
-
-func (l *Leader) fillLocked(command []byte) Place {
-	if n := len(l.mu.queue); n == 0 || !l.mu.queue[n-1].fits(len(command)) {
-		l.mu.queue = append(l.mu.queue, newBatch())
-	}
-	l.mu.ops++
-	l.mu.bytes += len(command)
-	return l.mu.queue[len(l.mu.queue)-1].add(command)
 }
 
 // Wait waits for the outcome of a command. If ctx is done first, it returns
@@ -98,6 +98,7 @@ func (l *Leader) withdraw(p Place) bool {
 	if p.batch.taken {
 		return false
 	}
+	l.mu.shares.remove(p.batch.commands[p.slot])
 	l.mu.ops--
 	l.mu.bytes -= len(p.batch.commands[p.slot])
 	p.batch.bytes -= len(p.batch.commands[p.slot])
@@ -105,10 +106,5 @@ func (l *Leader) withdraw(p Place) bool {
 	return true
 }
 
-// withoutRoom is the decided batch of all commands that there is no room for.
-var withoutRoom = func() *batch {
-	refused := newBatch()
-	refused.taken = true
-	refused.decide(nil, ErrNoSpace)
-	return refused
-}()
+// The places of the commands that are not queued for lack of disk space, and because the queue is full.
+var withoutRoom, overShare = Rejected(ErrNoSpace), Rejected(ErrOverloaded)

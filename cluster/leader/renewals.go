@@ -18,11 +18,16 @@ const stallAfter = 20 * time.Millisecond
 //
 // It returns the entry's clock. Only the proposing goroutine calls it.
 func (l *Leader) protectRenewals(next *batch, stamp int64) int64 {
-	if l.config.RenewalDeadline == nil || time.Since(next.opened) < stallAfter {
-		return stamp // the queued batches are younger
+	if l.config.RenewalDeadline == nil {
+		return stamp
 	}
 	l.mu.Lock()
 	waiting := slices.Concat([]*batch{next}, l.mu.stalled, l.mu.queue)
+	// A queued batch may be older than next, which has passed it.
+	if !slices.ContainsFunc(waiting, func(b *batch) bool { return time.Since(b.opened) >= stallAfter }) {
+		l.mu.Unlock()
+		return stamp
+	}
 	var stamped int64 // the clock of the entries in flight
 	if last := l.lastFlightLocked(); last != nil {
 		stamped = last.stamp

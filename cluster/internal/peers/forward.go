@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -271,6 +272,10 @@ func decodeOutcome(outcome *peerv1.Outcome) (*logv1.Result, error) {
 		return nil, leader.ErrNotApplied
 	case peerv1.Outcome_STATUS_OVERLOADED:
 		return nil, api.ErrOverloaded
+	case peerv1.Outcome_STATUS_OVER_SIZE_QUOTA:
+		return nil, &api.QuotaError{Message: outcome.GetDetail()}
+	case peerv1.Outcome_STATUS_OVER_WRITE_QUOTA:
+		return nil, &api.QuotaError{Message: outcome.GetDetail(), RetryAfter: time.Duration(max(1, outcome.GetRetryAfterMs())) * time.Millisecond}
 	case peerv1.Outcome_STATUS_NO_SPACE:
 		if node := outcome.GetMemoryNode(); node != "" {
 			return nil, &api.MemoryError{Node: node}

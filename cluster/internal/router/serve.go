@@ -160,21 +160,55 @@ func (r *Router) submit(parts []part, shard uint64, proposals []*peerv1.Proposal
 	return parts
 }
 
-// respond sends the outcomes of a message as they come.
+// respond sends the outcomes of a message as they come. Its parts may be decided in any order, because
+// the leader's queue is fair between namespaces.
 func respond(ctx context.Context, parts []part, to *replies) {
-	for _, part := range parts {
-		if part.places != nil {
-			select {
-			case <-part.places[0].Done():
-			case <-ctx.Done():
-				return
-			}
+	if len(parts) == 1 {
+		respondTogether(ctx, parts[0].done(), parts, to)
+		return
+	}
+	byEntry := make(map[<-chan struct{}][]part)
+	for _, p := range parts {
+		done := p.done()
+		byEntry[done] = append(byEntry[done], p)
+	}
+	var waiting sync.WaitGroup
+	for done, together := range byEntry {
+		waiting.Go(func() { respondTogether(ctx, done, together, to) })
+	}
+	waiting.Wait()
+}
+
+// respondTogether sends the outcomes of parts once done is closed, or at once if it is nil.
+func respondTogether(ctx context.Context, done <-chan struct{}, parts []part, to *replies) {
+	if done != nil {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return
 		}
-		for _, response := range inMessages(part.outcomes()) {
-			if to.send(response) != nil {
-				return // the stream has ended, as Receive will report
-			}
+	}
+	outcomes := parts[0].outcomes()
+	for _, p := range parts[1:] {
+		outcomes = append(outcomes, p.outcomes()...)
+	}
+	for _, response := range inMessages(outcomes) {
+		if to.send(response) != nil {
+			return // the stream has ended, as Receive will report
 		}
+	}
+}
+
+// done returns the channel that is closed when the part is decided, nil if it already is.
+func (p *part) done() <-chan struct{} {
+	if p.places == nil {
+		return nil
+	}
+	select {
+	case <-p.places[0].Done():
+		return nil
+	default:
+		return p.places[0].Done()
 	}
 }
 
@@ -204,6 +238,9 @@ func (p *part) outcomes() []*peerv1.Outcome {
 		if full, ok := errors.AsType[*api.MemoryError](err); ok {
 			outcomes[i].MemoryNode = full.Node
 		}
+		if over, ok := errors.AsType[*api.QuotaError](err); ok {
+			outcomes[i].RetryAfterMs = over.RetryAfter.Milliseconds()
+		}
 	}
 	return outcomes
 }
@@ -225,11 +262,16 @@ func (p *part) result(i int) ([]byte, error) {
 }
 
 func outcomeStatus(err error) peerv1.Outcome_Status {
+	_, overQuota := errors.AsType[*api.QuotaError](err)
 	switch {
 	case err == nil:
 		return peerv1.Outcome_STATUS_OK
 	case errors.Is(err, leader.ErrNotApplied):
 		return peerv1.Outcome_STATUS_NOT_LEADER
+	case overQuota && errors.Is(err, api.ErrNoSpace):
+		return peerv1.Outcome_STATUS_OVER_SIZE_QUOTA
+	case overQuota:
+		return peerv1.Outcome_STATUS_OVER_WRITE_QUOTA
 	case errors.Is(err, api.ErrNoSpace):
 		return peerv1.Outcome_STATUS_NO_SPACE
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, api.ErrTooLarge):

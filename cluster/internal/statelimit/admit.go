@@ -5,15 +5,17 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/quota"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/leader"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// Gate admits the commands for which all nodes have memory and disk space.
+// Gate admits the commands for which all nodes have memory and disk space, and their namespace has quota.
 type Gate struct {
 	Memory *Monitor
+	Quota  *quota.Monitor
 	Disk   *diskspace.Monitor
 }
 
@@ -22,7 +24,7 @@ type Gate struct {
 func (g Gate) Submit(to *replica.Replica, places []leader.Place, commands [][]byte) ([]leader.Place, error) {
 	worst := g.Memory.worst.Load()
 	if worst == nil {
-		return g.Disk.Submit(to, places, commands)
+		return g.Quota.Submit(g.Disk, to, places, commands)
 	}
 	rejected := make([]bool, len(commands))
 	var admitted [][]byte
@@ -31,7 +33,7 @@ func (g Gate) Submit(to *replica.Replica, places []leader.Place, commands [][]by
 			admitted = append(admitted, command)
 		}
 	}
-	queued, err := g.Disk.Submit(to, nil, admitted)
+	queued, err := g.Quota.Submit(g.Disk, to, nil, admitted)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,124 @@
+// Package quota enforces the limits of namespaces: their size, and their writes per second.
+//
+// Both are soft limits on the commands that may grow the state (see marks.proto). The shard's leader
+// checks them before it logs a command, and apply ignores them. Every replica measures its own
+// state, so a new leader knows the sizes, but it starts with full token buckets.
+package quota
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// measurePause is how often the sizes are measured.
+const measurePause = 250 * time.Millisecond
+
+// Monitor follows the namespaces that have a limit or their own shard. It is safe for concurrent use.
+type Monitor struct {
+	replicas *replica.Host
+	catalog  *catalog.Catalog
+	// tenants is nil if there are none. The map is replaced, never changed.
+	tenants atomic.Pointer[map[uint32]*tenant]
+}
+
+// tenant is a namespace that the monitor follows.
+type tenant struct {
+	record atomic.Pointer[logv1.Namespace]
+	size   size
+	writes bucket
+	// rejectedBySize and rejectedByWrites count the commands that this node rejected.
+	rejectedBySize, rejectedByWrites atomic.Int64
+}
+
+// New returns a monitor that admits everything until Run.
+func New(replicas *replica.Host, known *catalog.Catalog) *Monitor {
+	return &Monitor{replicas: replicas, catalog: known}
+}
+
+// Run follows the limits and measures the sizes until ctx is done.
+func (m *Monitor) Run(ctx context.Context) {
+	var reclaims sync.WaitGroup
+	defer reclaims.Wait()
+	changed := m.catalog.Changed()
+	m.follow(m.catalog.Namespaces())
+	for {
+		var next <-chan time.Time
+		if tenants := m.current(); tenants != nil {
+			for _, t := range tenants {
+				m.measure(ctx, t, &reclaims)
+			}
+			next = time.After(measurePause)
+		}
+		select {
+		case <-next:
+		case <-changed:
+			changed = m.catalog.Changed()
+			m.follow(m.catalog.Namespaces())
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (m *Monitor) current() map[uint32]*tenant {
+	if tenants := m.tenants.Load(); tenants != nil {
+		return *tenants
+	}
+	return nil
+}
+
+// follow replaces the set of tenants. Those that stay keep their measurements and tokens.
+func (m *Monitor) follow(namespaces []*logv1.Namespace) {
+	before, now := m.current(), make(map[uint32]*tenant)
+	for _, ns := range namespaces {
+		if ns.GetState() != logv1.Namespace_STATE_ACTIVE || ns.GetQuota() == nil && !ns.GetOwnShard() {
+			continue
+		}
+		t := before[ns.GetId()]
+		if t == nil {
+			t = new(tenant)
+		}
+		t.record.Store(ns)
+		now[ns.GetId()] = t
+	}
+	if len(now) == 0 {
+		m.tenants.Store(nil)
+	} else {
+		m.tenants.Store(&now)
+	}
+}
+
+// Stats are a node's figures for a namespace that has a limit or its own shard.
+type Stats struct {
+	Name string
+	ID   uint32
+	// MaxBytes and MaxWrites are its limits; 0 is none.
+	MaxBytes, MaxWrites int64
+	// UsedBytes is its size on this node. Measured is false if the node has no replica of it.
+	UsedBytes int64
+	Measured  bool
+	// RejectedBySize and RejectedByWrites count the commands that this node rejected as the leader.
+	RejectedBySize, RejectedByWrites int64
+}
+
+// Stats returns the figures of all namespaces that have a limit or their own shard, by name.
+func (m *Monitor) Stats() (all []Stats) {
+	for _, t := range m.current() {
+		ns := t.record.Load()
+		all = append(all, Stats{
+			Name: ns.GetName(), ID: ns.GetId(), MaxBytes: ns.GetQuota().GetMaxBytes(), MaxWrites: ns.GetQuota().GetMaxWrites(),
+			UsedBytes: t.size.used.Load(), Measured: t.size.measured.Load(),
+			RejectedBySize: t.rejectedBySize.Load(), RejectedByWrites: t.rejectedByWrites.Load(),
+		})
+	}
+	slices.SortFunc(all, func(a, b Stats) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}

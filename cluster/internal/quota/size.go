@@ -1,0 +1,106 @@
+package quota
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+const (
+	// sizeGrace is how long a namespace may exceed its quota before writes are rejected. A reclaim
+	// runs meanwhile, because replaced records and uncompressed writes in memory count until then.
+	sizeGrace = 500 * time.Millisecond
+	// A reclaim is followed by a pause of reclaimShare times its duration, up to maxReclaimPause.
+	reclaimShare    = 10
+	maxReclaimPause = 30 * time.Second
+	// While a namespace does not change, the pause doubles from minIdlePause to maxIdlePause. Those
+	// reclaims free what a compaction in steps or a long read still held.
+	minIdlePause = 500 * time.Millisecond
+	maxIdlePause = 5 * time.Minute
+)
+
+// size is a namespace's size on this node's replica.
+type size struct {
+	used     atomic.Int64
+	measured atomic.Bool
+	// exceeded is set once used has been above the quota for sizeGrace, since above.
+	exceeded atomic.Bool
+	above    time.Time // belongs to Run
+
+	// reclaiming is held from the decision to reclaim until the end. It protects what follows.
+	reclaiming sync.Mutex
+	// ended and took describe the last reclaim, and revisions the namespace at its start.
+	ended     time.Time
+	took      time.Duration
+	revisions [2]int64
+	idlePause time.Duration
+}
+
+// reclaimer is the method of a state machine that frees a namespace's disk space. It is not in
+// replica.State because that interface is released.
+type reclaimer interface {
+	ReclaimNamespace(ctx context.Context, namespace uint32) error
+}
+
+// measure updates a tenant's size, and starts a reclaim if one is due.
+func (m *Monitor) measure(ctx context.Context, t *tenant, reclaims *sync.WaitGroup) {
+	ns := t.record.Load()
+	var usage *queryv1.GetUsageResult
+	local, ok := m.replicas.Replica(ns.GetShardId())
+	if ok {
+		// After an error or a rejection, as during a restore, the size is unknown.
+		answer, _ := local.State().Query(ctx, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetUsage{GetUsage: &queryv1.GetUsage{}}})
+		usage = answer.GetGetUsage()
+	}
+	t.size.measured.Store(usage != nil)
+	if !t.size.observe(usage.GetBytes(), ns.GetQuota().GetMaxBytes(), time.Now()) || !t.size.reclaiming.TryLock() {
+		return
+	}
+	reclaims.Go(func() {
+		defer t.size.reclaiming.Unlock()
+		t.size.reclaimIfDue(ctx, local, ns.GetId())
+	})
+}
+
+// observe records a measurement, and reports whether it is above the limit, which may be 0.
+func (s *size) observe(used, limit int64, now time.Time) bool {
+	s.used.Store(used)
+	above := limit > 0 && used > limit
+	if !above {
+		s.above = time.Time{}
+	} else if s.above.IsZero() {
+		s.above = now
+	}
+	s.exceeded.Store(above && now.Sub(s.above) >= sizeGrace)
+	return above
+}
+
+// reclaimIfDue frees the space of deleted records. Pebble would only do so after further writes,
+// which are rejected.
+func (s *size) reclaimIfDue(ctx context.Context, local *replica.Replica, namespace uint32) {
+	state, ok := local.State().(reclaimer)
+	if !ok || time.Since(s.ended) < min(reclaimShare*s.took, maxReclaimPause) {
+		return
+	}
+	answer, err := local.State().Query(ctx, &queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_GetStatus{GetStatus: &queryv1.GetStatus{}}})
+	if err != nil {
+		return // the replica is closing
+	}
+	switch revisions := [2]int64{answer.GetRevision(), answer.GetGetStatus().GetCompactedRevision()}; {
+	case revisions != s.revisions:
+		s.revisions, s.idlePause = revisions, minIdlePause
+	case time.Since(s.ended) < s.idlePause:
+		return
+	default:
+		s.idlePause = min(max(2*s.idlePause, minIdlePause), maxIdlePause)
+	}
+	began := time.Now()
+	if err := state.ReclaimNamespace(ctx, namespace); err != nil && ctx.Err() == nil {
+		local.Log().Debug().Err(err).Uint32("namespace", namespace).Msg("cannot free the space of deleted records yet")
+	}
+	s.ended, s.took = time.Now(), time.Since(began)
+}

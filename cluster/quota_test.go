@@ -1,0 +1,132 @@
+package cluster_test
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// tenant is a namespace with limits in the default namespace's shard, used through a follower.
+type tenant struct {
+	*node
+	cluster.Namespace
+}
+
+func newTenant(t *testing.T, opts cluster.NamespaceOptions) tenant {
+	r := startRig(t, 3, func(c *cluster.Config) { c.DataShards = 1 })
+	follower := r.others(r.leader(r.nodes[0], shard))[0]
+	var created *logv1.Namespace
+	eventually(t, func() (err error) { // until all nodes have reported their format
+		created, err = follower.CreateNamespaceWith(within(t), "blue", opts)
+		return err
+	})
+	return tenant{follower, cluster.Namespace{Name: "blue", ID: created.GetId(), Shard: created.GetShardId()}}
+}
+
+func (b tenant) try(cmd *logv1.Command) (*logv1.Result, error) {
+	cmd.NamespaceId = b.ID
+	result, err := b.Propose(within(b.rig.t), b.Shard, cmd)
+	if result.GetRefusal() != nil {
+		err = &cluster.RefusedError{Refusal: result.GetRefusal()}
+	}
+	return result, err
+}
+
+func (b tenant) must(cmd *logv1.Command) *logv1.Result {
+	b.rig.t.Helper()
+	result, err := b.try(cmd)
+	if err != nil {
+		b.rig.t.Fatalf("%v: %v", cmd, err)
+	}
+	return result
+}
+
+// untilRejected repeats a put until a quota rejects it.
+func (b tenant) untilRejected() (over *cluster.QuotaError) {
+	b.rig.t.Helper()
+	eventually(b.rig.t, func() error {
+		_, err := b.try(putCommand("probe", ""))
+		if !errors.As(err, &over) {
+			return fmt.Errorf("the put was not rejected by a quota: %v", err)
+		}
+		return nil
+	})
+	return over
+}
+
+// lock takes a lock with lease 7.
+func (b tenant) lock() (token int64) {
+	b.must(&logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: 7, TtlMs: 600_000}}})
+	return b.must(&logv1.Command{Body: &logv1.Command_AcquireMutex{AcquireMutex: &logv1.AcquireMutex{Name: "m", LeaseId: 7}}}).GetRevision()
+}
+
+// cleanUp renews, releases, deletes and compacts.
+func (b tenant) cleanUp(token int64) {
+	b.must(&logv1.Command{Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: 7}}})
+	b.must(&logv1.Command{Body: &logv1.Command_ReleaseMutex{ReleaseMutex: &logv1.ReleaseMutex{Name: "m", Token: token}}})
+	deleted := b.must(&logv1.Command{Body: &logv1.Command_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: []byte{0}, RangeEnd: []byte{0}}}})
+	b.must(&logv1.Command{Body: &logv1.Command_Compact{Compact: &logv1.Compact{Revision: deleted.GetRevision()}}})
+}
+
+func TestSizeQuota(t *testing.T) {
+	const limit = 1 << 20
+	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: limit})
+	token := blue.lock()
+	value := make([]byte, 64<<10)
+	for i := range 20 {
+		_, _ = rand.Read(value)
+		if _, err := blue.try(putCommand(numbered("k", i), string(value))); err != nil && i < 15 {
+			t.Fatalf("put %d, within the quota: %v", i, err)
+		}
+	}
+	over := blue.untilRejected()
+	if !errors.Is(over, cluster.ErrNoSpace) || !strings.Contains(over.Error(), `"blue"`) || !strings.Contains(over.Error(), "size quota of 1048576") {
+		t.Errorf("rejected with %v", over)
+	}
+	blue.put("neighbor", "is not affected")
+
+	blue.cleanUp(token)
+	eventually(t, func() error { return second(blue.try(putCommand("again", ""))) })
+	for _, n := range blue.rig.nodes {
+		eventually(t, func() error {
+			if used, most, err := n.NamespaceUsage(within(t), blue.Namespace); err != nil || used > limit || most != limit {
+				return fmt.Errorf("node %s: %d of %d bytes, %v", n.config.Name, used, most, err)
+			}
+			return nil
+		})
+	}
+}
+
+func TestWriteQuota(t *testing.T) {
+	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: 1 << 30})
+	token := blue.lock()
+	if ns, err := blue.SetQuota(within(t), "blue", nil, new(int64(1))); err != nil || ns.GetQuota().GetMaxBytes() != 1<<30 {
+		t.Fatalf("%v, %v", ns, err)
+	}
+	over := blue.untilRejected()
+	if !errors.Is(over, cluster.ErrOverloaded) || over.RetryAfter <= 0 || !strings.Contains(over.Error(), `"blue" is over its write quota of 1 `) {
+		t.Errorf("rejected with %+v", *over)
+	}
+	blue.put("neighbor", "is not affected")
+	blue.cleanUp(token)
+
+	if _, err := blue.SetQuota(within(t), "blue", new(int64(0)), new(int64(0))); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range blue.rig.nodes {
+		eventually(t, func() error {
+			if stats := n.TenantStats(); len(stats) > 0 {
+				return fmt.Errorf("node %s still follows %v", n.config.Name, stats)
+			}
+			return nil
+		})
+	}
+	for range 5 {
+		blue.must(putCommand("unlimited", ""))
+	}
+}
