@@ -18,12 +18,9 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/membership"
 	"github.com/conclavehq/conclave/cluster/internal/peerport"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
-<<<<<<< HEAD
+	"github.com/conclavehq/conclave/cluster/internal/quota"
 	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/reconciler"
-=======
-	"github.com/conclavehq/conclave/cluster/internal/quota"
->>>>>>> 421e6a7c (quota: enforce the size and write quotas of namespaces)
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/remote"
@@ -126,11 +123,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
 		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
 	c.cfg.Clock.join(c.replicas)
-<<<<<<< HEAD
-	c.life.run(c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run)
-=======
-	c.life.run(c.quota.Run)
->>>>>>> 421e6a7c (quota: enforce the size and write quotas of namespaces)
+	c.life.run(c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run)
 	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.memory.Run, c.failover.Run)
 	return nil
 }

@@ -17,12 +17,9 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/membership"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
-<<<<<<< HEAD
+	"github.com/conclavehq/conclave/cluster/internal/quota"
 	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/reconciler"
-=======
-	"github.com/conclavehq/conclave/cluster/internal/quota"
->>>>>>> 421e6a7c (quota: enforce the size and write quotas of namespaces)
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
@@ -61,16 +58,10 @@ func (c *Cluster) assemble() {
 	disk := cfg.diskspace(stopping)
 	disk.OnStatus = c.memory.Hear
 	c.disk = diskspace.New(disk, c.replicas, c.catalog, c.peers)
-<<<<<<< HEAD
-	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, statelimit.Gate{Memory: c.memory, Disk: c.disk})
+	c.quota = quota.New(c.replicas, c.catalog)
+	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, statelimit.Gate{Memory: c.memory, Quota: c.quota, Disk: c.disk})
 	c.leadership = leadership.New(c.replicas, c.catalog, c.peers, c.locator)
 	electionTimeout := cfg.electionTimeout()
-=======
-	c.quota = quota.New(c.replicas, c.catalog)
-	c.router = router.New(stopping, c.replicas, c.catalog, c.peers, statelimit.Gate{Memory: c.memory, Quota: c.quota, Disk: c.disk})
-	c.leadership = leadership.New(c.replicas, c.catalog, c.peers)
-	electionTimeout := time.Duration(cfg.ElectionTicks) * cfg.Tick
->>>>>>> 421e6a7c (quota: enforce the size and write quotas of namespaces)
 	c.failover = failover.New(failover.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Connected: c.port.Mux().Connected,
 		ElectionTimeout: electionTimeout, Log: cfg.Log,

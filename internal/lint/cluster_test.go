@@ -27,16 +27,10 @@ var clusterOrder = []struct {
 	{"remote", "api replica peers"},
 	{"reader", "api replica catalog peers locator remote"},
 	{"diskspace", "api datadir replica catalog peers"},
-<<<<<<< HEAD
-	{"statelimit", "api replica diskspace"},
-	{"router", "api replica catalog peers locator reader statelimit"},
-	{"leadership", "api replica catalog peers locator"},
-=======
 	{"quota", "api replica catalog"},
 	{"statelimit", "api replica quota diskspace"},
-	{"router", "api replica catalog peers statelimit"},
-	{"leadership", "api replica catalog peers"},
->>>>>>> 421e6a7c (quota: enforce the size and write quotas of namespaces)
+	{"router", "api replica catalog peers locator reader statelimit"},
+	{"leadership", "api replica catalog peers locator"},
 	{"failover", "replica catalog peers"},
 	{"membership", "api replica catalog peers locator router leadership"},
 	{"reconciler", "datadir replica catalog peers router leadership membership"},
