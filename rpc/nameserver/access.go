@@ -29,9 +29,10 @@ func GuardedBy(g *rights.Guard) Access {
 	}
 }
 
-// authorize returns errNoName if the user may not read a resource.
-func (s *source) authorize(ctx context.Context, ns cluster.Namespace, thing logv1.Thing, name string) error {
-	viewer, err := s.access(ctx, s.cfg.User, ns.Shard)
+// authorize returns errNoName if the user may not read a resource, by permissions that are as
+// new as a shard requires.
+func (s *source) authorize(ctx context.Context, ns cluster.Namespace, shard uint64, thing logv1.Thing, name string) error {
+	viewer, err := s.access(ctx, s.cfg.User, shard)
 	if err == nil && !viewer.Reads(ns.ID, thing, name) {
 		return errNoName
 	}

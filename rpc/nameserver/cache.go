@@ -36,8 +36,9 @@ type cache struct {
 	domain  string
 	limit   int
 	metrics *metrics
-	// reads has an element for each service that is being read.
-	reads chan struct{}
+	// reads has an element for each service that is being read from this node, and remoteReads for
+	// each from other nodes.
+	reads, remoteReads chan struct{}
 
 	mu         sync.Mutex // protects the following, and what they refer to
 	namespaces map[uint32]*cachedNamespace
@@ -91,7 +92,8 @@ func (e *entry) expired() bool {
 func newCache(c Cluster, domain string, limit int, m *metrics) *cache {
 	return &cache{
 		cluster: c, domain: domain, limit: limit, metrics: m,
-		reads: make(chan struct{}, maxReads), namespaces: make(map[uint32]*cachedNamespace),
+		reads: make(chan struct{}, maxReads), remoteReads: make(chan struct{}, maxReads),
+		namespaces: make(map[uint32]*cachedNamespace),
 	}
 }
 
@@ -108,7 +110,7 @@ const (
 )
 
 // get returns a service. Concurrent calls share one read.
-func (c *cache) get(ctx context.Context, ns cluster.Namespace, name string) (*service, error) {
+func (c *cache) get(ctx context.Context, ns cluster.Namespace, name string, remote bool) (*service, error) {
 	e, next, err := c.entry(ctx, ns, name)
 	if next == retry {
 		<-e.done
@@ -118,27 +120,64 @@ func (c *cache) get(ctx context.Context, ns cluster.Namespace, name string) (*se
 		return nil, err
 	}
 	if next == read {
-		c.fill(ctx, e, ns, name)
+		c.fill(ctx, e, ns, name, remote)
 	}
 	<-e.done
 	return e.service, e.err
+}
+
+// peek returns a cached service that is not known to have changed, nil if there is none.
+func (c *cache) peek(ns cluster.Namespace, name string) *service {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	cached := c.namespaces[ns.ID]
+	if cached == nil {
+		return nil
+	}
+	c.invalidateLocked(cached)
+	if e := cached.entries[name]; e != nil && !e.outdated() {
+		return e.service
+	}
+	return nil
+}
+
+// subscribeLocked returns the cache of a namespace. It unlocks while it subscribes, because that may
+// wait for another node.
+func (c *cache) subscribeLocked(ctx context.Context, ns cluster.Namespace) (*cachedNamespace, error) {
+	if c.closed {
+		return nil, cluster.ErrStopped
+	}
+	if cached := c.namespaces[ns.ID]; cached != nil {
+		return cached, nil
+	}
+	changes, err := func() (*feed.Subscription, error) {
+		c.mu.Unlock()
+		defer c.mu.Lock()
+		ctx, cancel := context.WithTimeout(ctx, remoteTimeout)
+		defer cancel()
+		return c.cluster.Subscribe(ctx, ns.Shard, feed.Services(ns.ID))
+	}()
+	switch {
+	case err != nil:
+		return nil, err
+	case c.closed:
+		changes.Close()
+		return nil, cluster.ErrStopped
+	case c.namespaces[ns.ID] != nil:
+		changes.Close()
+	default:
+		c.namespaces[ns.ID] = &cachedNamespace{changes: changes, entries: make(map[string]*entry)}
+	}
+	return c.namespaces[ns.ID], nil
 }
 
 // entry returns the current entry of a service, which it may add.
 func (c *cache) entry(ctx context.Context, ns cluster.Namespace, name string) (*entry, step, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed {
-		return nil, share, cluster.ErrStopped
-	}
-	cached := c.namespaces[ns.ID]
-	if cached == nil {
-		changes, err := c.cluster.Subscribe(ctx, ns.Shard, feed.Services(ns.ID))
-		if err != nil {
-			return nil, share, err
-		}
-		cached = &cachedNamespace{changes: changes, entries: make(map[string]*entry)}
-		c.namespaces[ns.ID] = cached
+	cached, err := c.subscribeLocked(ctx, ns)
+	if err != nil {
+		return nil, share, err
 	}
 	c.invalidateLocked(cached)
 	var previous *entry
@@ -160,19 +199,25 @@ func (c *cache) entry(ctx context.Context, ns cluster.Namespace, name string) (*
 }
 
 // fill reads the service of a new entry.
-func (c *cache) fill(ctx context.Context, e *entry, ns cluster.Namespace, name string) {
+func (c *cache) fill(ctx context.Context, e *entry, ns cluster.Namespace, name string, remote bool) {
 	var svc *service
-	err := errReadAborted
-	c.reads <- struct{}{}
+	err, slots := errReadAborted, c.reads
+	if remote {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, remoteTimeout)
+		defer cancel()
+		slots = c.remoteReads
+	}
+	slots <- struct{}{}
 	defer func() { // also after a panic, because other queries wait
-		<-c.reads
+		<-slots
 		c.complete(e, ns.ID, name, svc, err)
 	}()
 	c.mu.Lock()
 	e.started = true
 	c.mu.Unlock()
 	c.metrics.reads.Inc()
-	svc, err = readService(ctx, c.cluster, ns, name, c.domain)
+	svc, err = readService(ctx, c.cluster, ns, remote, name, c.domain)
 }
 
 // complete records the result of a read, and keeps it unless it is empty or the cache is closed.

@@ -3,6 +3,7 @@ package nameserver
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,7 @@ var (
 )
 
 // freshness tracks when a linearizable read last confirmed that this node's replicas are current.
+// With placement, that covers only the system shard, and shards has the others.
 type freshness struct {
 	cluster  Cluster
 	maxStale time.Duration
@@ -35,6 +37,12 @@ type freshness struct {
 	started  time.Time
 	// confirmed is when the last successful read began; nil before the first.
 	confirmed atomic.Pointer[time.Time]
+	// shards has the data shards by ID; nil without placement.
+	shards atomic.Pointer[map[uint64]shardView]
+	// updating is held while shards is replaced.
+	updating sync.Mutex
+	// reads are those of the data shards, for which run waits.
+	reads sync.WaitGroup
 }
 
 func newFreshness(c Cluster, maxStale time.Duration, log zerolog.Logger) *freshness {
@@ -43,6 +51,12 @@ func newFreshness(c Cluster, maxStale time.Duration, log zerolog.Logger) *freshn
 
 // run confirms the state periodically until ctx is done.
 func (f *freshness) run(ctx context.Context) {
+	defer f.reads.Wait()
+	f.reads.Go(func() { // on its own, because the system shard may be the one without a quorum
+		for f.confirmShards(ctx); pause.For(ctx, confirmInterval); {
+			f.confirmShards(ctx)
+		}
+	})
 	for failing := false; ctx.Err() == nil; {
 		next := time.Now().Add(confirmInterval)
 		err := f.confirm(ctx)
@@ -65,8 +79,11 @@ func (f *freshness) confirm(ctx context.Context) error {
 	case <-ctx.Done():
 		return errNotLoaded
 	}
+	if f.shards.Load() == nil {
+		f.confirmShards(ctx) // with placement, ReadShards would skip replicas without a leader
+	}
 	began := time.Now()
-	if err := f.cluster.ReadShards(ctx, cluster.ReadOptions{}); err != nil {
+	if err := f.catchUp(ctx); err != nil {
 		return err
 	}
 	f.confirmed.Store(&began)
@@ -74,8 +91,10 @@ func (f *freshness) confirm(ctx context.Context) error {
 }
 
 // age returns the time since the last confirmation or, if there was none, since the start.
-func (f *freshness) age() (_ time.Duration, confirmed bool) {
-	if at := f.confirmed.Load(); at != nil {
+func (f *freshness) age() (_ time.Duration, confirmed bool) { return f.ageOf(f.confirmed.Load()) }
+
+func (f *freshness) ageOf(at *time.Time) (_ time.Duration, confirmed bool) {
+	if at != nil {
 		return time.Since(*at), true
 	}
 	return time.Since(f.started), false
@@ -84,13 +103,18 @@ func (f *freshness) age() (_ time.Duration, confirmed bool) {
 // check returns an error if the local state must not be served. If complete is false, the node has
 // restarted without a quorum: its records may be served, but it may lack others.
 func (f *freshness) check() (complete bool, err error) {
-	age, confirmed := f.age()
+	return f.judge(f.confirmed.Load(), func() bool { return errors.Is(f.cluster.Healthy(), cluster.ErrNoLeader) })
+}
+
+// judge is check for a state that was last confirmed at a time, which is nil if it never was.
+func (f *freshness) judge(at *time.Time, leaderless func() bool) (complete bool, err error) {
+	age, confirmed := f.ageOf(at)
 	switch {
 	case confirmed && f.maxStale > 0 && age > f.maxStale:
 		return false, errTooStale
 	case confirmed:
 		return true, nil
-	case f.maxStale > 0, age < startupDelay, !errors.Is(f.cluster.Healthy(), cluster.ErrNoLeader):
+	case f.maxStale > 0, age < startupDelay, !leaderless():
 		// The true age is unknown. With a leader, other nodes have better answers.
 		return false, errNotLoaded
 	}

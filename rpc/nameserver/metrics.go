@@ -51,8 +51,7 @@ func (s *Server) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{
 		m.responses, m.truncated, m.dropped, m.reads,
 		gauge("conclave_dns_state_age_seconds", "Time since a quorum confirmed the state that DNS serves, or since the start.", func() float64 {
-			age, _ := src.freshness.age()
-			return age.Seconds()
+			return src.freshness.oldest().Seconds()
 		}),
 		gauge("conclave_dns_cache_bytes", "Estimated size of the services in the DNS cache.", func() float64 {
 			bytes, _ := src.cache.totals()

@@ -32,12 +32,13 @@ type service struct {
 	bytes              int
 }
 
-// readService reads a service from the local replica.
-func readService(ctx context.Context, c Cluster, ns cluster.Namespace, name, domain string) (*service, error) {
+// readService reads a service from the local replica, or linearizably from a remote shard: another
+// node's replica could be older than the subscription that invalidates the result.
+func readService(ctx context.Context, c Cluster, ns cluster.Namespace, remote bool, name, domain string) (*service, error) {
 	svc := &service{byTag: make(map[string]*records), bytes: serviceBytes}
 	members := make(map[string][]*endpoint)
 	for after, more := "", true; more; {
-		answer, err := query(ctx, c, ns, cluster.ReadOptions{Serializable: true}, &queryv1.Query{
+		answer, err := query(ctx, c, ns, cluster.ReadOptions{Serializable: !remote}, &queryv1.Query{
 			Body: &queryv1.Query_ListInstances{ListInstances: &queryv1.ListInstances{Service: name, AfterId: after, Limit: pageSize}},
 		})
 		if err != nil {

@@ -55,15 +55,15 @@ func newSource(c Cluster, access Access, cfg Config, m *metrics) *source {
 	}
 }
 
-// service returns the records of a service from the local replica.
+// service returns the records of a service.
 func (s *source) service(ctx context.Context, n name) (*records, error) {
 	complete, err := s.freshness.check()
 	if err != nil {
 		return nil, err
 	}
 	found, err := s.permitted(ctx, logv1.Thing_THING_SERVICE, n, func(ns cluster.Namespace) (*records, error) {
-		svc, err := s.cache.get(ctx, ns, n.resource)
-		if err != nil {
+		svc, shardComplete, err := s.serviceOf(ctx, ns, n.resource)
+		if complete = complete && shardComplete; err != nil {
 			return nil, err
 		}
 		return svc.byTag[n.tag], nil
@@ -94,6 +94,9 @@ func (s *source) leader(ctx context.Context, n name) (*records, error) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	readLeader := func(ns cluster.Namespace) (*records, error) {
+		if view, known := s.freshness.shard(ns.Shard); known && !view.led {
+			return nil, errNoShardLeader
+		}
 		answer, err := query(ctx, s.cluster, ns, cluster.ReadOptions{}, &queryv1.Query{
 			Body: &queryv1.Query_GetElection{GetElection: &queryv1.GetElection{Name: n.resource}},
 		})
@@ -111,7 +114,7 @@ func (s *source) leader(ctx context.Context, n name) (*records, error) {
 		return found, err
 	}
 	// The namespace or a permission may be missing only on this node.
-	if err := s.cluster.ReadShards(ctx, cluster.ReadOptions{}); err != nil {
+	if err := s.freshness.catchUp(ctx); err != nil {
 		return nil, err
 	}
 	return s.permitted(ctx, logv1.Thing_THING_ELECTION, n, readLeader)
@@ -124,7 +127,8 @@ func (s *source) permitted(ctx context.Context, thing logv1.Thing, n name, read 
 	if !ok {
 		return nil, errNoName
 	}
-	if err := s.authorize(ctx, ns, thing, n.resource); err != nil {
+	// The permission floor of a remote shard is unknown until its data has been read.
+	if err := s.authorize(ctx, ns, cluster.SystemShard, thing, n.resource); err != nil {
 		return nil, err
 	}
 	found, err := read(ns)
@@ -132,7 +136,7 @@ func (s *source) permitted(ctx context.Context, thing logv1.Thing, n name, read 
 		return nil, err
 	}
 	// The data may be newer than a revocation that the first check did not know (promise A2).
-	if err := s.authorize(ctx, ns, thing, n.resource); err != nil {
+	if err := s.authorize(ctx, ns, ns.Shard, thing, n.resource); err != nil {
 		return nil, err
 	}
 	if found == nil {
