@@ -18,6 +18,9 @@ const (
 	betweenCountsFactor = 20
 )
 
+// recountAfter is the longest pause of a namespace whose count failed. The time until a timeout was not work.
+const recountAfter = time.Minute
+
 // KeyCounter counts the keys of namespaces in the background, and only while someone asks. It is safe for
 // concurrent use.
 type KeyCounter struct {
@@ -66,22 +69,24 @@ func (c *KeyCounter) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case where := <-c.wanted:
-			if began := time.Now(); !began.Before(c.last(where).due) {
-				c.count(ctx, where)
+			if began := time.Now(); !began.Before(c.last(where).due) && c.count(ctx, where) {
 				pause.For(ctx, rest.after(time.Since(began)))
 			}
 		}
 	}
 }
 
-func (c *KeyCounter) count(ctx context.Context, where cluster.Namespace) {
+func (c *KeyCounter) count(ctx context.Context, where cluster.Namespace) (counted bool) {
 	began, r := time.Now(), Reader{ctx: ctx, from: c.from, where: where}
 	next := keyCount{keys: r.countKeys(), pace: pace{least: time.Second, factor: keysRestFactor, last: c.last(where).pace.last}}
+	rest := next.pace.after(time.Since(began))
 	if next.known = r.err == nil; !next.known {
 		c.log.Debug().Err(r.err).Str("namespace", where.Name).Msg("cannot count the keys")
+		rest = min(rest, recountAfter)
 	}
-	next.due = time.Now().Add(next.pace.after(time.Since(began)))
+	next.due = time.Now().Add(rest)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.counts[where.ID] = next
+	return next.known
 }

@@ -32,7 +32,8 @@ type Cluster interface {
 }
 
 // Sample describes all namespaces at about one time. It does not change. A namespace whose shard has no
-// leader is only in Losses, because this node's replica may be outdated.
+// leader is only in Losses, because this node's replica may be outdated. So is one of which this
+// node has no replica.
 type Sample struct {
 	// Taken is zero before the first sample.
 	Taken      time.Time
@@ -86,10 +87,11 @@ func NewSampler(c Cluster, log zerolog.Logger) *Sampler {
 func (s *Sampler) Latest() *Sample { return s.latest.Load() }
 
 // Idle returns for at least how long a shard has had no commit, and so its log clock has not advanced.
+// It is 0 for a shard on other nodes.
 func (s *Sampler) Idle(shard uint64) time.Duration {
 	last, known := s.Latest().commits[shard]
 	for _, status := range s.cluster.Status().Shards {
-		if known && status.Shard == shard && status.Applied == last.index {
+		if known && status.Shard == shard && !status.Remote && status.Applied == last.index {
 			return time.Since(last.seen)
 		}
 	}
@@ -138,7 +140,10 @@ func (s *Sampler) sample(ctx context.Context, now time.Time) error {
 		if ns.GetState() != logv1.Namespace_STATE_ACTIVE {
 			continue
 		}
-		if read[ns.GetId()] = false; len(keys) < MaxNamespaces {
+		if _, local := s.commits[ns.GetShardId()]; local { // else its resources give up their rows
+			read[ns.GetId()] = false
+		}
+		if len(keys) < MaxNamespaces {
 			keys[ns.GetId()] = Key{NamespaceID: ns.GetId(), Namespace: ns.GetName()}
 		}
 		if idle, led := idle[ns.GetShardId()]; led {
@@ -173,15 +178,21 @@ func (s *Sampler) read(r *Reader, to *Sample, key Key, idle time.Duration) {
 	r.Schedules(func(v *queryv1.ScheduleInfo) { s.schedules.put(to.Schedules, key, v.GetName(), scheduleRow(v), now) })
 }
 
-// idleShards returns the shards that have a leader, and for at least how long each has had no commit.
+// idleShards returns the local shards that have a leader, and for at least how long each has had no commit.
 func (s *Sampler) idleShards(now time.Time) map[uint64]time.Duration {
-	idle := make(map[uint64]time.Duration)
+	idle, before := make(map[uint64]time.Duration), s.commits
+	s.commits = make(map[uint64]lastCommit)
 	for _, shard := range s.cluster.Status().Shards {
-		if last, known := s.commits[shard.Shard]; !known || last.index != shard.Applied {
-			s.commits[shard.Shard] = lastCommit{index: shard.Applied, seen: now}
+		if shard.Remote {
+			continue
 		}
+		last, known := before[shard.Shard]
+		if !known || last.index != shard.Applied {
+			last = lastCommit{index: shard.Applied, seen: now}
+		}
+		s.commits[shard.Shard] = last
 		if shard.Leader != "" {
-			idle[shard.Shard] = now.Sub(s.commits[shard.Shard].seen)
+			idle[shard.Shard] = now.Sub(last.seen)
 		}
 	}
 	return idle

@@ -20,13 +20,14 @@ type fakeCluster struct {
 	queues, elections []string // sorted
 	leader            string
 	applied           uint64
+	remote            bool
 	operations        stats.Operations
 }
 
 func (*fakeCluster) ReadShards(context.Context, cluster.ReadOptions) error { return nil }
 
 func (f *fakeCluster) Status() cluster.Status {
-	return cluster.Status{Shards: []cluster.ShardStatus{{Shard: 2, Leader: f.leader, Applied: f.applied}}}
+	return cluster.Status{Shards: []cluster.ShardStatus{{Shard: 2, Leader: f.leader, Applied: f.applied, Remote: f.remote}}}
 }
 
 func (f *fakeCluster) Stats() cluster.Stats {
@@ -156,5 +157,17 @@ func TestLossesOutlastTheirNamespace(t *testing.T) {
 	f.namespaces = f.namespaces[:1]
 	if got := sample(0).Losses; got[Key{}].Sessions != 4 || len(got) != 2 {
 		t.Errorf("after the deletion: %v", got)
+	}
+}
+
+func TestRemoteShardsAreNotSampled(t *testing.T) {
+	f := &fakeCluster{namespaces: []uint32{1}, queues: []string{"q"}, elections: []string{"e"}, leader: "n1"}
+	sample := sampling(t, f)
+	if s := sample(time.Second); len(s.Queues) != 1 || len(s.Elections) != 1 {
+		t.Fatalf("with a replica: %v", s)
+	}
+	f.remote = true
+	if s := sample(time.Second); len(s.Queues)+len(s.Elections)+len(s.Namespaces)+len(s.commits) != 0 {
+		t.Errorf("without a replica: %v", s)
 	}
 }

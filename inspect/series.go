@@ -66,8 +66,9 @@ type figure struct {
 
 // counters are the node's totals at one time.
 type counters struct {
-	at      time.Time
-	commits uint64
+	at time.Time
+	// applied has the indexes of the open replicas, by shard.
+	applied map[uint64]uint64
 	latency stats.Counts
 }
 
@@ -87,7 +88,7 @@ func (s *Series) Run(ctx context.Context) {
 		}
 		now, figures := s.count(), sampleFigures(before, latest)
 		figures[Subject{}] = nodeFigures(last, now)
-		if last.commits == 0 { // the replicas were not open yet
+		if len(last.applied) == 0 { // the replicas were not open yet
 			figures[Subject{}][0].value = math.NaN()
 		}
 		for range min(max(int(now.at.Sub(last.at).Round(Step)/Step)-1, 0), maxPoints) { // the process was paused
@@ -99,9 +100,11 @@ func (s *Series) Run(ctx context.Context) {
 }
 
 func (s *Series) count() counters {
-	c := counters{at: time.Now(), latency: s.cluster.Stats().Proposals.Latency.Counts()}
+	c := counters{at: time.Now(), applied: make(map[uint64]uint64), latency: s.cluster.Stats().Proposals.Latency.Counts()}
 	for _, shard := range s.cluster.Status().Shards {
-		c.commits += shard.Applied
+		if shard.Applied > 0 {
+			c.applied[shard.Shard] = shard.Applied
+		}
 	}
 	return c
 }
@@ -111,7 +114,13 @@ func nodeFigures(last, now counters) []figure {
 	if d, ok := now.latency.Quantile(last.latency, 0.99); ok {
 		p99 = d.Seconds()
 	}
-	return []figure{{"commits_per_second", rate(int64(last.commits), int64(now.commits), now.at.Sub(last.at))}, {"commit_p99_seconds", p99}}
+	var before, after uint64
+	for shard, applied := range now.applied {
+		if earlier, known := last.applied[shard]; known { // replicas come and go
+			before, after = before+earlier, after+applied
+		}
+	}
+	return []figure{{"commits_per_second", rate(int64(before), int64(after), now.at.Sub(last.at))}, {"commit_p99_seconds", p99}}
 }
 
 func sampleFigures(before, latest *Sample) map[Subject][]figure {

@@ -30,3 +30,11 @@ func TestSeriesHasGapsAndKeepsAnHour(t *testing.T) {
 		t.Errorf("%d points up to %v, of %d subjects", len(points), points[len(points)-1], len(s.lines))
 	}
 }
+
+func TestCommitRateIgnoresReplicasThatComeAndGo(t *testing.T) {
+	last := counters{at: time.Unix(0, 0), applied: map[uint64]uint64{1: 10, 2: 5000}}
+	now := counters{at: time.Unix(10, 0), applied: map[uint64]uint64{1: 30, 4: 9000}}
+	if got := nodeFigures(last, now)[0].value; got != 2 {
+		t.Errorf("%v commits per second, want 2", got)
+	}
+}
