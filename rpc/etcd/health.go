@@ -32,8 +32,7 @@ func (s *Server) healthPage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	answer, code := healthAnswer{Health: "true"}, http.StatusOK
-	full := len(s.alarms()) > 0 && !slices.Contains(r.URL.Query()["exclude"], "NOSPACE")
-	if full {
+	if !slices.Contains(r.URL.Query()["exclude"], "NOSPACE") && s.full(r.Context()) {
 		answer, code = healthAnswer{Health: "false", Reason: "ALARM NOSPACE"}, http.StatusServiceUnavailable
 	} else if reason := s.unhealthy(r.Context(), r.URL.Query().Get("serializable") == "true"); reason != "" {
 		answer, code = healthAnswer{Health: "false", Reason: reason}, http.StatusServiceUnavailable
@@ -46,6 +45,17 @@ func (s *Server) healthPage(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
 	_, _ = w.Write(body)
+}
+
+// full reports whether an alarm concerns the shard of the node's namespace.
+func (s *Server) full(ctx context.Context) bool {
+	if len(s.alarms(systemShard)) == 0 { // all nodes have that shard
+		return false
+	}
+	ctx, cancel := context.WithTimeout(rights.Node(ctx), healthTimeout)
+	defer cancel()
+	where, err := s.where(ctx)
+	return err != nil || len(s.alarms(where.Shard)) > 0
 }
 
 // unhealthy returns etcd's reason why reads do not work, or "" if they do.

@@ -65,7 +65,7 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	if res.GetLeader() == 0 {
 		res.Errors = append(res.Errors, status.Convert(rpctypes.ErrGRPCNoLeader).Message())
 	}
-	for _, alarm := range m.withQuotaAlarm(m.alarms(), where, u) {
+	for _, alarm := range m.withQuotaAlarm(m.alarms(where.Shard), where, u) {
 		res.Errors = append(res.Errors, alarm.String())
 	}
 	for _, node := range m.cluster.Status().NoMemory {
@@ -95,9 +95,9 @@ func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb
 	case pb.AlarmRequest_GET:
 		var u usage
 		u, err = m.usageOf(ctx, where)
-		res.Alarms = selected(req, m.withQuotaAlarm(m.alarms(), where, u))
+		res.Alarms = selected(req, m.withQuotaAlarm(m.alarms(where.Shard), where, u))
 	case pb.AlarmRequest_DEACTIVATE:
-		res.Alarms, err = m.disarm(ctx, req)
+		res.Alarms, err = m.disarm(ctx, where, req)
 	}
 	if err != nil {
 		return nil, m.explain(ctx, err)
@@ -114,30 +114,44 @@ func selected(req *pb.AlarmRequest, alarms []*pb.AlarmMember) []*pb.AlarmMember 
 }
 
 // disarm tries to end the selected alarms, and returns those that have ended.
-func (m maintenanceServer) disarm(ctx context.Context, req *pb.AlarmRequest) ([]*pb.AlarmMember, error) {
-	before := selected(req, m.alarms())
+func (m maintenanceServer) disarm(ctx context.Context, where cluster.Namespace, req *pb.AlarmRequest) ([]*pb.AlarmMember, error) {
+	before := selected(req, m.alarms(where.Shard))
 	if len(before) == 0 || m.config.Rights == nil {
 		return nil, nil
 	}
 	if err := m.config.Rights.Disarm(ctx); err != nil {
 		return nil, err
 	}
-	after := selected(req, m.alarms())
+	after := selected(req, m.alarms(where.Shard))
 	return slices.DeleteFunc(before, func(alarm *pb.AlarmMember) bool {
 		return slices.ContainsFunc(after, func(left *pb.AlarmMember) bool { return left.GetMemberID() == alarm.GetMemberID() })
 	}), nil
 }
 
-// alarms returns the alarms that this node knows of.
-func (s *Server) alarms() []*pb.AlarmMember {
+// alarms returns the alarms that this node knows of, and that concern a shard.
+func (s *Server) alarms(shard uint64) []*pb.AlarmMember {
 	now := s.cluster.Status()
 	var alarms []*pb.AlarmMember
 	for _, node := range now.Members {
-		if slices.Contains(now.NoSpace, node.GetName()) || slices.Contains(now.NoMemory, node.GetName()) {
+		full := slices.Contains(now.NoSpace, node.GetName()) || slices.Contains(now.NoMemory, node.GetName())
+		if full && (!now.Placed || s.holds(node.GetName(), shard)) {
 			alarms = append(alarms, &pb.AlarmMember{MemberID: cluster.MemberID(now.ClusterID, node.GetReplicaId()), Alarm: pb.AlarmType_NOSPACE})
 		}
 	}
 	return alarms
+}
+
+// holds reports whether a node may have a replica of a shard.
+func (s *Server) holds(node string, shard uint64) bool {
+	if s.config.Placement == nil {
+		return true
+	}
+	for _, placed := range s.config.Placement().Shards {
+		if placed.ID == shard {
+			return slices.ContainsFunc(placed.Replicas, func(r cluster.PlacedReplica) bool { return r.Node == node })
+		}
+	}
+	return true
 }
 
 // Defragment gives the disk space of deleted records back, on this node and in all shards. The

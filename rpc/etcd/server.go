@@ -43,6 +43,8 @@ type Config struct {
 	// Usage returns the size of a namespace and its quota, 0 for none. Tenants and the clients of a
 	// namespace with a quota see these instead of Size and Quota. It may be nil.
 	Usage func(ctx context.Context, where cluster.Namespace) (used, quota int64, err error)
+	// Placement tells which nodes' alarms concern a shard. If it is nil, all do.
+	Placement func() cluster.Placement
 	// Scratch makes a directory for a snapshot of a state of so many bytes, which the caller
 	// removes. It fails if there is no room. Default: one for temporary files.
 	Scratch func(bytes int64) (dir string, err error)

@@ -1,11 +1,12 @@
 // Package inventory finds out what a cluster has that a snapshot of one namespace leaves out.
-// It reads this node's replicas, so it works without a quorum.
+// Its reads are serializable, so it works without a quorum.
 package inventory
 
 import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -77,7 +78,7 @@ func Omitted(ctx context.Context, c Cluster, where cluster.Namespace, format For
 	}
 	var others []string
 	if !users.Tenant { // a tenant's snapshot must not depend on the shards of others
-		others, err = OthersInUse(ctx, c, where, cluster.ReadOptions{Serializable: true})
+		others, err = othersInUse(ctx, c, where, cluster.ReadOptions{Serializable: true}, usedOrUnavailable())
 	}
 	switch {
 	case err != nil:
@@ -113,6 +114,13 @@ func beyond(ctx context.Context, c Cluster, shard uint64, namespace uint32, form
 
 // OthersInUse returns the names of the other namespaces that have been written to.
 func OthersInUse(ctx context.Context, c Cluster, where cluster.Namespace, read cluster.ReadOptions) (names []string, err error) {
+	return othersInUse(ctx, c, where, read, used)
+}
+
+// useCheck reports whether a namespace has been written to.
+type useCheck func(ctx context.Context, c Cluster, ns *logv1.Namespace, read cluster.ReadOptions) (bool, error)
+
+func othersInUse(ctx context.Context, c Cluster, where cluster.Namespace, read cluster.ReadOptions, check useCheck) (names []string, err error) {
 	all, err := ask(ctx, c, cluster.SystemShard, read, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
 	if err != nil {
 		return nil, err
@@ -121,24 +129,47 @@ func OthersInUse(ctx context.Context, c Cluster, where cluster.Namespace, read c
 		if ns.GetId() == where.ID || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
 			continue
 		}
-		head, err := c.Query(rights.Node(ctx), ns.GetShardId(), read, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+		inUse, err := check(ctx, c, ns, read)
 		if err != nil {
 			return nil, err
 		}
-		// A rejection means that this replica does not have the namespace yet, or not any more.
-		used := head.GetRefusal() != nil || head.GetRevision() > 1
-		if !used {
-			found, err := beyond(ctx, c, ns.GetShardId(), ns.GetId(), Etcd)
-			if err != nil {
-				return nil, err
-			}
-			used = len(found) > 0
-		}
-		if used {
+		if inUse {
 			names = append(names, ns.GetName())
 		}
 	}
 	return names, nil
+}
+
+func used(ctx context.Context, c Cluster, ns *logv1.Namespace, read cluster.ReadOptions) (bool, error) {
+	head, err := c.Query(rights.Node(ctx), ns.GetShardId(), read, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+	if err != nil {
+		return false, err
+	}
+	// A rejection means that this replica does not have the namespace yet, or not any more.
+	if head.GetRefusal() != nil || head.GetRevision() > 1 {
+		return true, nil
+	}
+	found, err := beyond(ctx, c, ns.GetShardId(), ns.GetId(), Etcd)
+	return len(found) > 0, err
+}
+
+// otherTimeout is how long a snapshot waits for the shard of another namespace.
+const otherTimeout = time.Second
+
+// usedOrUnavailable returns a check that assumes the namespaces of an unavailable shard to be in use,
+// so that the snapshot of another one does not fail.
+func usedOrUnavailable() useCheck {
+	unavailable := make(map[uint64]bool)
+	return func(ctx context.Context, c Cluster, ns *logv1.Namespace, read cluster.ReadOptions) (bool, error) {
+		if unavailable[ns.GetShardId()] {
+			return true, nil
+		}
+		brief, cancel := context.WithTimeout(ctx, otherTimeout)
+		defer cancel()
+		inUse, err := used(brief, c, ns, read)
+		unavailable[ns.GetShardId()] = err != nil
+		return inUse || err != nil, ctx.Err()
+	}
 }
 
 // maxNames is the number of namespaces in a message.
