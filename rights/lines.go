@@ -1,7 +1,12 @@
 package rights
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -19,10 +24,17 @@ import (
 const settleEvery = 5 * time.Second
 
 // KeepLines gives up the places in line that were left behind by a change of rights, until ctx
-// is done.
+// is done. With placement, it does so in the shards that this node leads.
 func (g *Guard) KeepLines(ctx context.Context) {
+	settled := make(map[uint64]uint64)
 	for pause.For(ctx, settleEvery) {
-		if err := g.settle(ctx); err != nil && ctx.Err() == nil {
+		var err error
+		if status := g.cluster.Status(); status.Placed {
+			err = g.settleLed(ctx, status.Shards, settled)
+		} else {
+			err = g.settle(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
 			g.log.Warn().Err(err).Msg("cannot cancel the waits of users whose permissions were revoked; retrying")
 		}
 	}
@@ -40,25 +52,93 @@ func (g *Guard) settle(ctx context.Context) error {
 	if err := g.cluster.RaiseFloors(ctx); err != nil {
 		return err
 	}
-	namespaces, err := g.cluster.ListNamespaces(ctx)
+	pages, err := g.firstPages(ctx)
 	if err != nil {
 		return err
 	}
+	if failed := g.settleShards(ctx, t, pages); len(failed) > 0 {
+		return errors.Join(slices.Collect(maps.Values(failed))...)
+	}
+	g.settled.Store(t.GetFloor()) // lower than by a call at the same time only costs another look
+	return nil
+}
+
+// settleLed is settle for the shards that this node leads, which does not depend on other shards.
+// settled has the floor up to which each is done.
+func (g *Guard) settleLed(ctx context.Context, shards []cluster.ShardStatus, settled map[uint64]uint64) error {
+	t, due := g.table.Load(), make(map[uint64][]*queryv1.Query)
+	for _, s := range shards {
+		if s.IsLeader && s.Shard != cluster.SystemShard && t.GetEnabled() && settled[s.Shard] < t.GetFloor() {
+			due[s.Shard] = nil
+		}
+	}
+	maps.DeleteFunc(settled, func(id, _ uint64) bool {
+		return !slices.ContainsFunc(shards, func(s cluster.ShardStatus) bool { return s.Shard == id })
+	})
+	if len(due) == 0 {
+		return nil
+	}
+	behind := func(shard uint64) bool { return g.cluster.Floor(shard) < t.GetFloor() }
+	var unraised error
+	if slices.ContainsFunc(slices.Collect(maps.Keys(due)), behind) {
+		brief, cancel := context.WithTimeout(ctx, quorumWait)
+		defer cancel()
+		unraised = g.cluster.RaiseFloors(brief)
+	}
+	pages, err := g.firstPages(ctx)
+	if err != nil {
+		return err
+	}
+	for shard := range due {
+		if due[shard] = pages[shard]; behind(shard) {
+			delete(due, shard)
+			err = unraised
+		}
+	}
+	failed := g.settleShards(ctx, t, due)
+	for shard := range due {
+		if failed[shard] == nil {
+			settled[shard] = t.GetFloor()
+		}
+		err = cmp.Or(err, failed[shard])
+	}
+	return err
+}
+
+// firstPages returns the queries for the first waits of all namespaces, by shard.
+func (g *Guard) firstPages(ctx context.Context) (map[uint64][]*queryv1.Query, error) {
+	namespaces, err := g.cluster.ListNamespaces(ctx)
 	pages := make(map[uint64][]*queryv1.Query)
 	for _, ns := range namespaces {
 		if ns.GetState() == logv1.Namespace_STATE_ACTIVE {
 			pages[ns.GetShardId()] = append(pages[ns.GetShardId()], waitsOf(ns.GetId(), nil))
 		}
 	}
-	for shard, first := range pages {
-		for next := first; len(next) > 0; {
-			if next, err = g.settlePages(ctx, t, shard, next); err != nil {
-				return err
+	return pages, err
+}
+
+// settleShards settles shards concurrently, so that an unavailable one does not stop the others, and
+// returns the errors by shard.
+func (g *Guard) settleShards(ctx context.Context, t *table, pages map[uint64][]*queryv1.Query) map[uint64]error {
+	var mu sync.Mutex
+	var running sync.WaitGroup
+	failed := make(map[uint64]error)
+	for shard, next := range pages {
+		running.Go(func() {
+			var err error
+			for len(next) > 0 && err == nil {
+				next, err = g.settlePages(ctx, t, shard, next)
 			}
-		}
+			if refused, ok := errors.AsType[*cluster.RefusedError](err); err == nil || ok && refused.Refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND {
+				return // a deleted shard has no waits
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			failed[shard] = err
+		})
 	}
-	g.settled.Store(t.GetFloor()) // lower than by a call at the same time only costs another look
-	return nil
+	running.Wait()
+	return failed
 }
 
 func waitsOf(namespace uint32, from []byte) *queryv1.Query {
