@@ -21,6 +21,7 @@ func newRegistry(n *Node) *prometheus.Registry {
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		shardMetrics{c},
+		placementMetrics{c.Placement},
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "conclave_corruptions_total", Help: "Corruption checks that found diverged replicas (--corrupt-check-time).",
 		}, func() float64 { return float64(n.corrupt.Load()) }),
@@ -109,10 +110,12 @@ func (m shardMetrics) Collect(metrics chan<- prometheus.Metric) {
 		gauge := func(desc *prometheus.Desc, value float64) {
 			metrics <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, shard)
 		}
-		gauge(appliedDesc, float64(s.Applied))
-		gauge(termDesc, float64(s.Term))
-		gauge(leadsDesc, truth(s.IsLeader))
-		gauge(hasLeaderDesc, truth(s.Leader != ""))
+		gauge(hasLeaderDesc, truth(s.Leader != "")) // also of remote shards, whose nodes may all be down
+		if !s.Remote {
+			gauge(appliedDesc, float64(s.Applied))
+			gauge(termDesc, float64(s.Term))
+			gauge(leadsDesc, truth(s.IsLeader))
+		}
 	}
 }
 

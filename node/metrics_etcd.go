@@ -107,6 +107,9 @@ func (m etcdMetrics) Collect(metrics chan<- prometheus.Metric) {
 		}
 		is(etcdHasLeader, prometheus.GaugeValue, truth(s.Leader != ""))
 		is(etcdIsLeader, prometheus.GaugeValue, truth(s.IsLeader))
+		if s.Remote {
+			return // the rest describes a replica
+		}
 		is(etcdChanges, prometheus.CounterValue, float64(s.Elections))
 		is(etcdApplied, prometheus.GaugeValue, float64(s.Applied))
 		is(etcdCommitted, prometheus.GaugeValue, float64(s.Committed))

@@ -60,3 +60,9 @@ func (r *retention) due(namespace uint32, revision int64, now time.Time) int64 {
 	r.last[namespace] = now
 	return seen[old].revision
 }
+
+// forget drops what was noted about a namespace.
+func (r *retention) forget(namespace uint32) {
+	delete(r.seen, namespace)
+	delete(r.last, namespace)
+}

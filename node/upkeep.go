@@ -63,6 +63,10 @@ func (n *Node) compact(ctx context.Context, keep retention) {
 		}
 		led := n.led()
 		for _, ns := range namespaces {
+			if _, local := led[ns.GetShardId()]; !local {
+				keep.forget(ns.GetId())
+				continue
+			}
 			answer, err := n.cluster.Query(ctx, ns.GetShardId(), cluster.ReadOptions{Serializable: true},
 				&queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 			if err != nil || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
@@ -84,11 +88,13 @@ func (n *Node) compact(ctx context.Context, keep retention) {
 	}
 }
 
-// led returns the shards that this node leads.
+// led returns the shards of which this node has a replica, and whether it leads each.
 func (n *Node) led() map[uint64]bool {
 	led := map[uint64]bool{}
 	for _, s := range n.cluster.Status().Shards {
-		led[s.Shard] = s.IsLeader
+		if !s.Remote {
+			led[s.Shard] = s.IsLeader
+		}
 	}
 	return led
 }
@@ -123,6 +129,9 @@ func (n *Node) compareStates(ctx context.Context) {
 func (n *Node) checkOwnState(ctx context.Context) error {
 	status := n.cluster.Status()
 	for _, s := range status.Shards {
+		if s.Remote {
+			continue
+		}
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 		index, hashes, err := n.cluster.Hash(ctx, s.Shard)
 		cancel()

@@ -15,6 +15,19 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} knows no leader of shard {{ $labels.shard }}."
+      - alert: ConclaveShardUnderReplicated
+        # A partitioned node reaches no replicas, so all nodes must agree.
+        expr: min by (job, shard) (conclave_shard_under_replicated) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shard {{ $labels.shard }} has too few reachable replicas."
+      - alert: ConclaveShardMoveStuck
+        expr: max by (job, shard) (conclave_shard_move_seconds > bool 20 * 60) + max by (job, shard) (conclave_shard_move_blocked) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A move of a replica of shard {{ $labels.shard }} cannot begin, or does not finish."
       - alert: ConclaveFrequentElections
         expr: max by (job, shard) (max_over_time(conclave_shard_term[15m]) - min_over_time(conclave_shard_term[15m])) > 6
         labels: {severity: warning}
@@ -82,7 +95,7 @@ groups:
         annotations:
           summary: "The last backup was {{ $value | humanizeDuration }} ago."
 
-  # Every node reports the same values for these, so the rules take the maximum.
+  # Every replica reports the same values for these, so the rules take the maximum.
   - name: conclave-recipes
     rules:
       - alert: ConclaveQueueBacklog
