@@ -54,9 +54,9 @@ func (t *route) followNode(ctx context.Context, from *peers.Peer) (began bool, e
 	})
 	unneeded := t.review(ctx, stream, keys)
 	cancel()
+	stream.Close()
 	receiving.Wait()
 	t.setFed(false)
-	stream.Close()
 	if unneeded {
 		return began, nil
 	}

@@ -111,7 +111,8 @@ func (s *Stream) Receive(note func(replica.Position), to feed.Sink) error {
 	return nil
 }
 
-// Close releases the stream.
+// Close ends a concurrent Receive and releases the stream. Canceling its context is not enough while
+// net/http waits for the next request.
 func (s *Stream) Close() { _, _ = s.stream.CloseRequest(), s.stream.CloseResponse() }
 
 func publish(p *peerv1.Publication, to feed.Sink) error {
