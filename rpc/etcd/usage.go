@@ -32,7 +32,7 @@ func (s *Server) usageOf(ctx context.Context, where cluster.Namespace) (u usage,
 // withQuotaAlarm adds an alarm of this member to those of the nodes if the namespace is full.
 func (s *Server) withQuotaAlarm(alarms []*pb.AlarmMember, where cluster.Namespace, u usage) []*pb.AlarmMember {
 	self := s.cluster.Standing(where.Shard).MemberID
-	if u.quota == 0 || u.used < u.quota || slices.ContainsFunc(alarms, func(a *pb.AlarmMember) bool { return a.GetMemberID() == self }) {
+	if u.quota == 0 || u.used <= u.quota || slices.ContainsFunc(alarms, func(a *pb.AlarmMember) bool { return a.GetMemberID() == self }) {
 		return alarms
 	}
 	return append(alarms, &pb.AlarmMember{MemberID: self, Alarm: pb.AlarmType_NOSPACE})

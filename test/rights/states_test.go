@@ -176,10 +176,16 @@ func TestLeaderChanges(t *testing.T) {
 }
 
 // newThree starts a cluster of three nodes.
-func newThree(t *testing.T) (sites []*site) {
+func newThree(t *testing.T) []*site {
+	t.Helper()
+	return newSites(t, 3)
+}
+
+// newSites starts a cluster. change may change the settings of each node.
+func newSites(t *testing.T, size int, change ...func(*config.Server)) (sites []*site) {
 	t.Helper()
 	var initial []string
-	ports := make([]net.Listener, 3)
+	ports := make([]net.Listener, size)
 	for i := range ports {
 		ports[i] = listen(t, "127.0.0.1:0")
 		initial = append(initial, fmt.Sprintf("n%d=http://%s", i+1, ports[i].Addr()))
@@ -187,6 +193,9 @@ func newThree(t *testing.T) (sites []*site) {
 	for i, port := range ports {
 		s := prepareSite(t, port, func(c *config.Server) {
 			c.Name, c.InitialCluster = fmt.Sprint("n", i+1), strings.Join(initial, ",")
+			for _, f := range change {
+				f(c)
+			}
 		})
 		s.launch(port)
 		sites = append(sites, s)
