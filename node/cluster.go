@@ -33,12 +33,14 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 	clients := advertised(opts, n)
 	cfg := cluster.Config{
 		Name:             settings.Name,
+		Zone:             settings.Zone,
 		Dir:              dir,
 		WALDir:           settings.WALDir,
 		Secure:           secured,
 		AdvertisePeerURL: settings.InitialAdvertisePeerURLs,
 		ClientURLs:       clients,
 		EtcdURLs:         advertisedEtcd(n.EtcdURLs(), clients),
+		EtcdNamespace:    settings.EtcdNamespace,
 		JoinExisting:     settings.InitialClusterState == "existing",
 		ForceNewCluster:  settings.ForceNewCluster,
 		ClusterToken:     settings.InitialClusterToken,

@@ -19,6 +19,8 @@ import (
 type Server struct {
 	// Name is the node's name inside the cluster. Default "default".
 	Name string `flag:"name"`
+	// Zone is the node's failure domain, over which placement spreads replicas. Default: none.
+	Zone string `flag:"zone"`
 	// DataDir is where the node keeps everything. Default NAME.conclave.
 	DataDir string `flag:"data-dir"`
 	// WALDir is a directory for the Raft log, on a disk of its own. Default: DataDir has it.

@@ -144,6 +144,7 @@ func TestMistakesGetOneSentence(t *testing.T) {
 		{args: []string{"--min-free-space", "NaN%"}, want: "1% to 50%"},
 		{args: []string{"--min-free-space", "99999999999GiB"}, want: "--min-free-space"},
 		{environ: []string{"CONCLAVE_MIN_FREE_SPACE="}, want: "--min-free-space"},
+		{args: []string{"--zone", "eu 1"}, want: "--zone"},
 		{args: []string{"--data-shards", "0"}, want: "--data-shards"},
 		{args: []string{"--log-level", "loud"}, want: "one of debug"},
 		{args: []string{"--config-file", "no-such-file"}, want: "cannot read --config-file"},

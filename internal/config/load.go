@@ -19,6 +19,7 @@ func Flags(flags *pflag.FlagSet, d Server) {
 	})
 	flags.String("config-file", "", "path to a YAML configuration file with flag names as keys; if set, other flags and environment variables are ignored")
 	flags.String("name", d.Name, "unique name of this node in the cluster")
+	flags.String("zone", "", "failure domain of this node, such as an availability zone; placement spreads each shard's replicas over zones")
 	flags.String("data-dir", "", "path to the data directory (default: NAME.conclave, or NAME.etcd for conclave etcd)")
 	flags.String("wal-dir", "", "path to a separate directory for the Raft log, such as a dedicated disk (default: inside the data directory)")
 	flags.String("listen-client-urls", d.ListenClientURLs, "URLs to listen on for client traffic, comma-separated")

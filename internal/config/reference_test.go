@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "write docs/configuration.md instead of 
 
 // flagGroups orders the flags of docs/configuration.md. Descriptions and defaults come from Flags.
 var flagGroups = []struct{ title, flags string }{
-	{"Node and data directory", "name data-dir wal-dir config-file"},
+	{"Node and data directory", "name zone data-dir wal-dir config-file"},
 	{"Listen addresses and ports", `listen-client-urls advertise-client-urls listen-client-http-urls listen-etcd-urls
 		listen-peer-urls initial-advertise-peer-urls listen-metrics-urls listen-debug-url socket-reuse-port cors host-whitelist console`},
 	{"Cluster bootstrap", "initial-cluster initial-cluster-state initial-cluster-token data-shards force-new-cluster"},

@@ -24,6 +24,9 @@ func (s *Server) Validate() error {
 	if !nodeName.MatchString(s.Name) {
 		return fmt.Errorf("--name %q: must be 1 to 255 letters, digits, dots, dashes or underscores, starting with a letter or digit", s.Name)
 	}
+	if s.Zone != "" && !nodeName.MatchString(s.Zone) {
+		return fmt.Errorf("--zone %q: must be 1 to 255 letters, digits, dots, dashes or underscores, starting with a letter or digit", s.Zone)
+	}
 	s.fill()
 	for _, check := range []func() error{s.checkURLs, s.checkTLS, s.checkDebugURL, s.checkCluster, s.checkNumbers, s.checkWords, s.checkAuth, s.DNS.check} {
 		if err := check(); err != nil {
