@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/listener"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 // monitoring are the paths of the port for monitoring: whoever reaches it sees nothing else.
@@ -57,6 +58,17 @@ func (n *Node) probeRead(ctx context.Context, read cluster.ReadOptions) error {
 	select {
 	case <-n.ready:
 		return n.cluster.ReadShards(ctx, read)
+	default:
+		return nil // problems keeps it unready
+	}
+}
+
+// probeSystem is the read behind /readyz with placement.
+func (n *Node) probeSystem(ctx context.Context) error {
+	select {
+	case <-n.ready:
+		_, err := n.cluster.Query(ctx, cluster.SystemShard, cluster.ReadOptions{}, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+		return err
 	default:
 		return nil // problems keeps it unready
 	}

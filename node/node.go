@@ -186,7 +186,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Also:     n.etcd.mount,
 		Problems: n.problems,
 		Limits:   n.buffers.nativeLimits(),
-		Probes:   rpc.Probes{Read: n.probeRead, Corrupt: n.damaged.Load, UnreadyLearner: n.asEtcd},
+		Probes:   rpc.Probes{Read: n.probeRead, ReadSystem: n.probeSystem, Corrupt: n.damaged.Load, UnreadyLearner: n.asEtcd},
 
 		AnsweredHosts: opts.Settings.AnsweredHosts(),
 		Origins:       config.URLs(opts.Settings.CORS),

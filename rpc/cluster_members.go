@@ -28,13 +28,14 @@ func (h clusterHandler) ListMembers(ctx context.Context, req *conclavev1.ListMem
 			leader = shard.Leader
 		}
 	}
+	placement := h.placement()
 	for _, m := range members {
-		out.Members = append(out.Members, member(m, leader))
+		out.Members = append(out.Members, member(m, leader, placement))
 	}
 	return out, nil
 }
 
-func member(m cluster.Member, leader string) *conclavev1.Member {
+func member(m cluster.Member, leader string, placement cluster.Placement) *conclavev1.Member {
 	out := &conclavev1.Member{
 		Name:       m.Node.GetName(),
 		PeerUrl:    m.Node.GetPeerUrl(),
@@ -45,6 +46,13 @@ func member(m cluster.Member, leader string) *conclavev1.Member {
 		IsLeader:   m.Node.GetName() == leader,
 		Status:     "started",
 		IsLearner:  m.Node.GetLearner(),
+		Zone:       m.Node.GetZone(),
+		Draining:   m.Node.GetDraining(),
+	}
+	for _, n := range placement.Nodes {
+		if n.Name == out.GetName() {
+			out.Replicas, out.Leaders = int32(n.Replicas), int32(n.Leaders)
+		}
 	}
 	switch {
 	case m.Node.GetStage() == logv1.Node_STAGE_REMOVING:

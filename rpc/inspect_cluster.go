@@ -64,13 +64,16 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 		}
 	}
 	var voters, reached int32
+	placement := h.placement()
 	for _, m := range members {
-		view := &conclavev1.MemberView{Member: member(m, leader), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}
+		view := &conclavev1.MemberView{Member: member(m, leader, placement), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}
 		if m.Uptime > 0 {
 			view.Uptime = durationpb.New(m.Uptime.Truncate(time.Millisecond))
 		}
 		for _, shard := range m.Shards {
-			view.Lag = max(view.Lag, newest[shard.Shard]-shard.Applied)
+			if !shard.Remote {
+				view.Lag = max(view.Lag, newest[shard.Shard]-shard.Applied)
+			}
 		}
 		if out.Members = append(out.Members, view); m.Node.GetLearner() || m.Node.GetStage() == logv1.Node_STAGE_ADDING {
 			continue
@@ -81,7 +84,26 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	}
 	spare := reached - (voters/2 + 1)
 	out.HasQuorum, out.ToleratedFailures = spare >= 0 && len(leaderless(status)) == 0, max(0, spare)
+	if status.Placed {
+		for _, shard := range placement.Shards {
+			out.ToleratedFailures = min(out.ToleratedFailures, spareVoters(shard))
+		}
+	}
 	return out, nil
+}
+
+// spareVoters returns how many more voters of a shard may fail without it losing its quorum.
+func spareVoters(shard cluster.PlacedShard) int32 {
+	var voters, reached int32
+	for _, r := range shard.Replicas {
+		if r.Role != "voting" {
+			continue
+		}
+		if voters++; r.Reachable {
+			reached++
+		}
+	}
+	return max(0, reached-(voters/2+1))
 }
 
 func (h *inspectHandler) GetPermissions(ctx context.Context, _ *conclavev1.GetPermissionsRequest) (*conclavev1.GetPermissionsResponse, error) {

@@ -17,6 +17,9 @@ import (
 type Probes struct {
 	// Read reads from all of this node's replicas.
 	Read func(ctx context.Context, read cluster.ReadOptions) error
+	// ReadSystem reads linearizably from the system shard only. With placement, it replaces the
+	// linearizable Read except for /readyz?shards.
+	ReadSystem func(ctx context.Context) error
 	// Corrupt reports whether this node's state was found to differ from the others'.
 	Corrupt func() bool
 	// UnreadyLearner makes /readyz fail on a learner, as in etcd. Otherwise only
@@ -53,6 +56,9 @@ func (s *Server) mountProbes() {
 				return slices.Contains(r.URL.Query()["exclude"], p.name) ||
 					p.name == nonLearner && status.IsLearner() && !s.config.Probes.UnreadyLearner
 			})
+			if path == "/readyz" && r.URL.Query().Has("shards") {
+				chosen = append(chosen, probe{"shards", s.checkReplicas})
+			}
 			result := runProbes(r.Context(), status, chosen)
 			if path == "/readyz" {
 				s.readyz(w, r, status, result)
@@ -90,7 +96,13 @@ func (s *Server) checkQuorumRead(ctx context.Context, status cluster.Status) []s
 	done := make(chan []string, 1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { done <- s.read(ctx, cluster.ReadOptions{}) }()
+	go func() {
+		if read := s.config.Probes.ReadSystem; status.Placed && read != nil {
+			done <- readFailure(read(ctx))
+		} else {
+			done <- s.read(ctx, cluster.ReadOptions{})
+		}
+	}()
 	ticker := time.NewTicker(leaderCheckInterval)
 	defer ticker.Stop()
 	for {
@@ -107,11 +119,41 @@ func (s *Server) checkQuorumRead(ctx context.Context, status cluster.Status) []s
 	}
 }
 
+// checkReplicas requires that this node's voting data replicas have leaders and have caught up, so
+// that a rolling restart can go on. Without placement, checkQuorumRead has checked that.
+func (s *Server) checkReplicas(ctx context.Context, status cluster.Status) (problems []string) {
+	if !status.Placed {
+		return nil
+	}
+	votes := map[uint64]bool{}
+	for _, shard := range s.core.placement().Shards {
+		votes[shard.ID] = slices.ContainsFunc(shard.Replicas, func(r cluster.PlacedReplica) bool { return r.Node == status.Name && r.Role == "voting" })
+	}
+	for _, shard := range status.Shards {
+		switch {
+		case !placed(status, shard) || shard.Remote && !votes[shard.Shard]:
+		case shard.Leader == "":
+			problems = append(problems, noPlacedLeader(shard.Shard))
+		case shard.Remote:
+			problems = append(problems, fmt.Sprintf("this node's replica of shard %d has not caught up", shard.Shard))
+		}
+	}
+	if len(problems) > 0 {
+		return problems
+	}
+	return s.read(ctx, cluster.ReadOptions{})
+}
+
 func (s *Server) read(ctx context.Context, how cluster.ReadOptions) []string {
 	if read := s.config.Probes.Read; read != nil {
-		if err := read(ctx, how); err != nil {
-			return []string{"a read failed: " + err.Error()}
-		}
+		return readFailure(read(ctx, how))
+	}
+	return nil
+}
+
+func readFailure(err error) []string {
+	if err != nil {
+		return []string{"a read failed: " + err.Error()}
 	}
 	return nil
 }
@@ -139,6 +181,7 @@ type shardState struct {
 	Leader   string `json:"leader"`
 	IsLeader bool   `json:"isLeader"`
 	Applied  uint64 `json:"appliedIndex"`
+	Remote   bool   `json:"remote,omitempty"`
 }
 
 func runProbes(ctx context.Context, status cluster.Status, probes []probe) *readiness {
@@ -165,9 +208,13 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request, status cluster.S
 	}
 	result.Shards = []shardState{}
 	for _, shard := range status.Shards {
-		result.Shards = append(result.Shards, shardState{Shard: shard.Shard, Leader: shard.Leader, IsLeader: shard.IsLeader, Applied: shard.Applied})
+		result.Shards = append(result.Shards, shardState{shard.Shard, shard.Leader, shard.IsLeader, shard.Applied, shard.Remote})
 		if r.URL.Query().Has("verbose") {
-			result.details = append(result.details, fmt.Sprintf("shard %d: led by %s, applied %d", shard.Shard, cmp.Or(shard.Leader, "nobody"), shard.Applied))
+			state := fmt.Sprint("applied ", shard.Applied)
+			if shard.Remote {
+				state = "remote"
+			}
+			result.details = append(result.details, fmt.Sprintf("shard %d: led by %s, %s", shard.Shard, cmp.Or(shard.Leader, "nobody"), state))
 		}
 	}
 	if strings.Contains(r.Header.Get("Accept"), "application/json") {

@@ -397,6 +397,13 @@ var native = []row{
 	{call: "conclave.v1.ClusterService/BackupNamespace", body: `{}`, needs: "admin cluster", shows: "data"},
 	{call: "conclave.v1.ClusterService/RestoreNamespace", body: `{"bumpRevision":"1","data":"bm90aGluZyBzYXZlZA=="}`, needs: "admin cluster", fails: "invalid_argument"},
 
+	{call: "conclave.v1.PlacementService/GetPlacement", body: `{}`, needs: "user", item: `"other"`, lists: "anything in other"},
+	{call: "conclave.v1.PlacementService/SetPlacement", body: `{"replicas":3,"dryRun":true}`, needs: "admin cluster"},
+	{call: "conclave.v1.PlacementService/DrainMember", body: `{"name":"nowhere"}`, needs: "admin cluster", fails: "failed_precondition"},
+	{call: "conclave.v1.PlacementService/AddShards", body: `{"count":1}`, needs: "admin cluster", fails: "failed_precondition"},
+	{call: "conclave.v1.PlacementService/MoveShard", body: `{"shardId":2,"from":"a","to":"b"}`, needs: "admin cluster", fails: "failed_precondition"},
+	{call: "conclave.v1.PlacementService/DropShard", body: `{"shardId":2}`, needs: "admin cluster", fails: "failed_precondition"},
+
 	{call: "conclave.v1.NamespaceService/CreateNamespace", body: `{"name":"$new"}`, needs: "admin cluster"},
 	{call: "conclave.v1.NamespaceService/DeleteNamespace", body: `{"name":"$space"}`, needs: "admin cluster", before: hasNamespace},
 	{call: "conclave.v1.NamespaceService/ListNamespaces", body: `{}`, needs: "user", item: `"name":"other"`, lists: "anything in other"},

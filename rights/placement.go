@@ -1,0 +1,91 @@
+package rights
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/conclavehq/conclave/cluster"
+)
+
+// Placement returns this node's view of the replicas. Like Status, it has no caller: pass it through
+// Viewer.Placement before a client sees its shards.
+func (g *Guard) Placement() cluster.Placement { return g.cluster.Placement() }
+
+// Placement removes the namespaces in which the viewer may do nothing, and the size of each shard
+// that has a namespace whose metrics it may not see.
+func (v Viewer) Placement(all cluster.Placement) cluster.Placement {
+	all.Shards = slices.Clone(all.Shards)
+	for i := range all.Shards {
+		shard := &all.Shards[i]
+		if slices.ContainsFunc(shard.Namespaces, func(ns cluster.Namespace) bool { return !v.SeesMetrics(ns.ID) }) {
+			shard.Bytes = 0
+		}
+		shard.Namespaces = slices.DeleteFunc(slices.Clone(shard.Namespaces), func(ns cluster.Namespace) bool { return !v.user.enters(ns.ID) })
+	}
+	return all
+}
+
+// SetPlacement enables placement or changes its policy.
+func (g *Guard) SetPlacement(ctx context.Context, change cluster.PlacementChange) (effect cluster.PlacementEffect, err error) {
+	err = g.administer(ctx, describePlacement(change), func(ctx context.Context) error {
+		effect, err = g.cluster.SetPlacement(ctx, change)
+		return err
+	})
+	return effect, err
+}
+
+func describePlacement(change cluster.PlacementChange) string {
+	what := "set the placement"
+	if change.Replicas != 0 {
+		what += fmt.Sprint(", replicas ", change.Replicas)
+	}
+	if change.RepairAfter != 0 {
+		what += fmt.Sprint(", repair after ", change.RepairAfter)
+	}
+	if change.Balance != nil {
+		what += fmt.Sprint(", balance ", *change.Balance)
+	}
+	if change.DryRun {
+		what += ", dry run"
+	}
+	return what
+}
+
+// DrainMember begins to move all data replicas off a node, or lets it have replicas again.
+func (g *Guard) DrainMember(ctx context.Context, name string, undo bool) error {
+	what := "drain member " + name
+	if undo {
+		what = "stop draining member " + name
+	}
+	return g.administer(ctx, what, func(ctx context.Context) error { return g.cluster.DrainMember(ctx, name, undo) })
+}
+
+// AddShards creates shared shards.
+func (g *Guard) AddShards(ctx context.Context, count int) (ids []uint64, err error) {
+	err = g.administer(ctx, fmt.Sprintf("add %d shards", count), func(ctx context.Context) error {
+		ids, err = g.cluster.AddShards(ctx, count)
+		return err
+	})
+	return ids, err
+}
+
+// MoveShard begins to move a replica to another node.
+func (g *Guard) MoveShard(ctx context.Context, shard uint64, from, to string) error {
+	return g.administer(ctx, fmt.Sprintf("move shard %d from %s to %s", shard, from, to), func(ctx context.Context) error {
+		return g.cluster.MoveShard(ctx, shard, from, to)
+	})
+}
+
+// DropShard deletes a shard, and returns the namespaces that were deleted with it.
+func (g *Guard) DropShard(ctx context.Context, shard uint64, lost bool) (namespaces []string, err error) {
+	what := fmt.Sprint("drop shard ", shard)
+	if lost {
+		what = fmt.Sprint("drop lost shard ", shard)
+	}
+	err = g.administer(ctx, what, func(ctx context.Context) error {
+		namespaces, err = g.cluster.DropShard(ctx, shard, lost)
+		return err
+	})
+	return namespaces, err
+}
