@@ -8,12 +8,24 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/version"
 )
 
 // Restore makes the data directory of a node of a new cluster from a backup of a whole
 // cluster. It is called for each node, with the same backup, members and token.
 func Restore(ctx context.Context, settings config.Server, log zerolog.Logger, backup io.ReadSeeker) error {
 	return Offline(settings, log, func(cfg cluster.Config) error { return cluster.Restore(ctx, cfg, backup) })
+}
+
+// Rescue writes a backup from the data directories of stopped nodes: of one namespace or, without a
+// name, of the whole cluster.
+func Rescue(ctx context.Context, log zerolog.Logger, dirs []string, namespace string, out io.Writer) error {
+	settings := config.Default()
+	buffers := &buffers{budget: settings.Memory(), log: log}
+	defer buffers.close()
+	cfg := cluster.Config{Version: version.Version, Log: log}
+	buffers.configure(&cfg)
+	return cluster.Rescue(ctx, cfg, dirs, namespace, out)
 }
 
 // Offline calls prepare with the configuration of a node that does not run.

@@ -17,7 +17,7 @@ type nodes map[string]*launch.Process
 
 // startNodes is `node NAME...`: it starts a cluster of these nodes, with their data in
 // $WORK/NAME, and waits until all serve. It sets CONCLAVE_ENDPOINTS, and $NAME to each
-// client URL and $NAME_peer to that for the other nodes.
+// client URL and $NAME_peer to that for the other nodes. NAME@ZONE also sets a node's zone.
 func startNodes(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: node NAME...")
@@ -25,6 +25,10 @@ func startNodes(ts *testscript.TestScript, neg bool, args []string) {
 	urls := launch.URLs(2 * len(args)) // for clients, then for the other nodes
 	endpoints, peers := urls[:len(args)], urls[len(args):]
 	var members []string
+	zones := make([]string, len(args))
+	for i := range args {
+		args[i], zones[i], _ = strings.Cut(args[i], "@")
+	}
 	for i, name := range args {
 		members = append(members, name+"="+peers[i])
 		ts.Setenv(name, endpoints[i])
@@ -39,6 +43,9 @@ func startNodes(ts *testscript.TestScript, neg bool, args []string) {
 		cmd := exec.Command(program, "server", "--name", name, "--data-dir", ts.MkAbs(name),
 			"--listen-client-urls", endpoints[i], "--listen-peer-urls", peers[i],
 			"--initial-cluster", strings.Join(members, ","), "--log-format", "json")
+		if zones[i] != "" {
+			cmd.Args = append(cmd.Args, "--zone", zones[i])
+		}
 		cmd.Env = []string{"PATH=" + ts.Getenv("PATH"), "HOME=" + ts.Getenv("HOME"), "TMPDIR=" + ts.Getenv("TMPDIR")}
 		all[name], err = launch.Start(cmd)
 		ts.Check(err)

@@ -121,6 +121,7 @@ type shardJSON struct {
 	IsLeader     bool   `json:"is_leader"`
 	Term         uint64 `json:"term"`
 	AppliedIndex uint64 `json:"applied_index"`
+	Remote       bool   `json:"remote,omitempty"`
 }
 
 func newEndpointStatusCommand(a *cli.App) *cobra.Command {

@@ -21,15 +21,17 @@ const memberExample = `  conclave member list -w table
   conclave member remove n1
   conclave member replace n2`
 
-// Commands returns the namespace, member, endpoint and move-leader commands.
+// Commands returns the namespace, member, placement, shard, endpoint and move-leader commands.
 func Commands(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{newNamespaceCommand(a), newMemberCommand(a), newEndpointCommand(a), newMoveLeaderCommand(a)}
+	return []*cobra.Command{
+		newNamespaceCommand(a), newMemberCommand(a), newPlacementCommand(a), newShardCommand(a), newEndpointCommand(a), newMoveLeaderCommand(a),
+	}
 }
 
 func newMemberCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("member", "Manage cluster membership", memberHelp,
 		newMemberListCommand(a), newMemberAddCommand(a), newMemberPromoteCommand(a), newMemberRemoveCommand(a),
-		newMemberUpdateCommand(a), newMemberReplaceCommand(a))
+		newMemberDrainCommand(a), newMemberUpdateCommand(a), newMemberReplaceCommand(a))
 	group.Example = memberExample
 	return group
 }
@@ -44,6 +46,10 @@ type memberJSON struct {
 	ReplicaID  uint64   `json:"replica_id"`
 	Generation uint64   `json:"generation"`
 	IsLearner  bool     `json:"is_learner"`
+	Zone       string   `json:"zone"`
+	Draining   bool     `json:"draining"`
+	Replicas   int      `json:"replicas"`
+	Leaders    int      `json:"leaders"`
 }
 
 func newMemberListCommand(a *cli.App) *cobra.Command {
@@ -52,7 +58,7 @@ func newMemberListCommand(a *cli.App) *cobra.Command {
 		Short: "List the members of the cluster",
 		Long: `List the members of the cluster. IS LEADER refers to the shard of --namespace or, without
 that flag, to the system shard. A member that does not respond to its peers is shown as
-unreachable.`,
+unreachable. SHARDS counts its replicas of data shards, and LEADS those that lead.`,
 		Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
@@ -68,16 +74,20 @@ unreachable.`,
 				for _, m := range members {
 					views = append(views, memberJSON{
 						m.Name, m.Status, m.IsLeader, m.PeerURL, append([]string{}, m.ClientURLs...),
-						m.Version, m.ReplicaID, m.Generation, m.IsLearner,
+						m.Version, m.ReplicaID, m.Generation, m.IsLearner, m.Zone, m.Draining, m.Replicas, m.Leaders,
 					})
 					rows = append(rows, []string{
 						m.Name, m.Status, fmt.Sprint(m.IsLeader), m.PeerURL, strings.Join(m.ClientURLs, ","),
 						m.Version, fmt.Sprint(m.ReplicaID), fmt.Sprint(m.Generation), fmt.Sprint(m.IsLearner),
+						m.Zone, fmt.Sprint(m.Replicas), fmt.Sprint(m.Leaders), fmt.Sprint(m.Draining),
 					})
 				}
 				// As a string, because it may be too large for an exact JSON number.
 				data := map[string]any{"cluster_id": strconv.FormatUint(cluster, 10), "members": views}
-				head := []string{"NAME", "STATUS", "IS LEADER", "PEER URL", "CLIENT URLS", "VERSION", "REPLICA", "GENERATION", "IS LEARNER"}
+				head := []string{
+					"NAME", "STATUS", "IS LEADER", "PEER URL", "CLIENT URLS", "VERSION", "REPLICA", "GENERATION", "IS LEARNER",
+					"ZONE", "SHARDS", "LEADS", "DRAINING",
+				}
 				return a.Print(output.Result{Data: data, Header: head, Rows: rows})
 			})
 		},
@@ -137,11 +147,17 @@ func newMemberRemoveCommand(a *cli.App) *cobra.Command {
 		Use:   "remove NAME",
 		Short: "Permanently remove a member",
 		Long: `Permanently remove a member, whether or not it is running. Its data directory cannot be
-used again. The request is rejected if the remaining members would have no quorum.`,
+used again. The request is rejected if the remaining members would have no quorum.
+
+With placement, the command waits until the member's replicas have moved to other nodes.
+The removal continues if the command is interrupted.`,
 		Example: "  conclave member remove n4",
 		Args:    cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeMember(a, cmd, args[0], "removed", (*conclave.Client).RemoveMember)
+			if err := removeMember(cmd.Context(), a, args[0]); err != nil {
+				return err
+			}
+			return printMember(a, args[0], "removed")
 		},
 	}
 }
@@ -152,8 +168,12 @@ func changeMember(a *cli.App, cmd *cobra.Command, name, outcome string, change f
 		if err := change(c, ctx, name); err != nil {
 			return err
 		}
-		return a.PrintOne(map[string]any{"name": name, "status": outcome}, name+" "+outcome, []string{"NAME", "STATUS"}, name, outcome)
+		return printMember(a, name, outcome)
 	})
+}
+
+func printMember(a *cli.App, name, outcome string) error {
+	return a.PrintOne(map[string]any{"name": name, "status": outcome}, name+" "+outcome, []string{"NAME", "STATUS"}, name, outcome)
 }
 
 func newMemberUpdateCommand(a *cli.App) *cobra.Command {

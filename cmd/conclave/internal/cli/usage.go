@@ -156,7 +156,7 @@ func synonym(group *cobra.Command, word string) string {
 // suggested for a typo.
 func IsDestructive(command string) bool {
 	switch command {
-	case "del", "delete", "remove", "revoke", "compact", "break", "cancel", "purge", "bury", "resign", "deregister":
+	case "del", "delete", "remove", "revoke", "compact", "break", "cancel", "purge", "bury", "resign", "deregister", "drop", "drain":
 		return true
 	}
 	return false

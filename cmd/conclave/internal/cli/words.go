@@ -18,6 +18,7 @@ var fieldWords = map[string]string{
 	"group": "--group", "dedup_id": "--dedup", "max_attempts": "--max-attempts", "backoff.initial": "--backoff", "backoff.max": "--max-backoff",
 	"retain": "--retain", "headers": "--header", "result": "--result", "guards": "--guard", "max": "--count", "shard_id": "--shard",
 	"permission.rights": "RIGHTS", "permission.thing": "RESOURCE", "limit": "--limit", "revision": "--rev", "namespace": "the namespace name",
+	"replicas": "--replicas", "repair_after": "--repair-after",
 }
 
 // innerWords replaces field names and API advice within server messages. Released servers send

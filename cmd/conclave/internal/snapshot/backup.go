@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,31 +79,41 @@ func (s savedBackup) text(path string) string {
 	return fmt.Sprintf("saved the whole cluster, %d shards, to %s (%s)", len(s.header.Shards), path, output.FormatSize(s.size))
 }
 
-// saveBackup saves a namespace or the whole cluster. It verifies the stream as it writes, so that
-// no corrupt backup is kept.
+func (s savedBackup) result(path string) output.Result {
+	data, head, row := s.describe()
+	return output.Single(data, s.text(path), head, row...)
+}
+
+// writeVerified verifies the backup that write produces, so that no corrupt one is kept.
+func writeVerified(out io.Writer, write func(io.Writer) error) (saved savedBackup, err error) {
+	checked, check := io.Pipe()
+	result := make(chan error, 1)
+	go func() {
+		var err error
+		saved, err = readBackup(checked)
+		_ = checked.CloseWithError(err)
+		result <- err
+	}()
+	err = write(io.MultiWriter(out, check))
+	_ = check.CloseWithError(err) // nil is the end
+	err = cmp.Or(err, <-result)   // If the check fails first, write gets that error.
+	return saved, err
+}
+
+// saveBackup saves a namespace or the whole cluster.
 func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, path string) (output.Result, error) {
 	var saved savedBackup
-	err := writeAtomically(a, path, func(out io.Writer, _ string) error {
+	err := writeAtomically(a, path, func(out io.Writer, _ string) (err error) {
 		show := a.NewProgress()
 		defer show.End()
 		progress := func(done, remaining int64) { show.Bytes("saving", done, done+remaining) }
-		checked, check := io.Pipe()
-		result := make(chan error, 1)
-		go func() {
-			var err error
-			saved, err = readBackup(checked)
-			_ = checked.CloseWithError(err)
-			result <- err
-		}()
-		both := io.MultiWriter(out, check)
-		var err error
-		if s.all {
-			err = client.Backup(ctx, both, progress)
-		} else {
-			err = client.BackupNamespace(ctx, both, conclave.Revision(s.from), progress)
-		}
-		_ = check.CloseWithError(err) // nil is the end
-		if err = errors.Join(err, <-result); err != nil && isOlder(ctx, client) {
+		saved, err = writeVerified(out, func(out io.Writer) error {
+			if s.all {
+				return client.Backup(ctx, out, progress)
+			}
+			return client.BackupNamespace(ctx, out, conclave.Revision(s.from), progress)
+		})
+		if err != nil && isOlder(ctx, client) {
 			return errors.New("the nodes' version does not support full backups; upgrade them, or save only the keys with --format keys")
 		}
 		return err
@@ -115,8 +126,7 @@ func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *sav
 		}
 		warnOmitted(a, s, scope.omitted)
 	}
-	data, head, row := saved.describe()
-	return output.Single(data, saved.text(path), head, row...), err
+	return saved.result(path), err
 }
 
 // isOlder reports whether the cluster's version predates backups. A failed stream does not reveal

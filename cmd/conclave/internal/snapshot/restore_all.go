@@ -64,7 +64,7 @@ func restoreAll(ctx context.Context, a *cli.App, path string, n newNode) error {
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	failures := fatalLogger(a)
+	failures := fatalLogger(a, "restored")
 	log.SetOutput(node.StandardLog(failures))
 	switch err := node.Restore(ctx, settings, failures, file); {
 	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrVersion):
@@ -93,7 +93,7 @@ func restoreEtcd(ctx context.Context, a *cli.App, path string, n newNode) error 
 		return cli.AsUsage(err)
 	}
 	settings.Memory().TuneGC()
-	failures := fatalLogger(a)
+	failures := fatalLogger(a, "restored")
 	log.SetOutput(node.StandardLog(failures))
 	warnings := zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, level zerolog.Level, text string) {
 		if level == zerolog.WarnLevel {
@@ -118,12 +118,12 @@ func printRestored(a *cli.App, n newNode) error {
 
 // fatalLogger returns a logger that prints only fatal errors, such as a full disk, each as one
 // line.
-func fatalLogger(a *cli.App) zerolog.Logger {
+func fatalLogger(a *cli.App, verb string) zerolog.Logger {
 	return zerolog.New(zerolog.ConsoleWriter{
 		Out: a.Stderr(), NoColor: true, PartsOrder: []string{zerolog.MessageFieldName},
 		FormatMessage: func(text any) string {
 			why := strings.TrimSuffix(fmt.Sprint(text), "; exiting")
-			return "conclave: nothing was restored: " + why + "; fix the cause and run the command again"
+			return "conclave: nothing was " + verb + ": " + why + "; fix the cause and run the command again"
 		},
 		FieldsExclude: []string{"shard", "dir", "engine"},
 	}).Level(zerolog.FatalLevel)

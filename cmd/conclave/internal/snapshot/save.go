@@ -37,11 +37,15 @@ FILE is replaced only when the snapshot is complete. Use - for standard output.
 
 With --every or --keep, the argument is a directory. --every adds a file periodically until
 interrupted. --keep deletes all but the newest files; without --every it adds one file, for
-use with cron. Files of another cluster, namespace, format or interval are never deleted.`
+use with cron. Files of another cluster, namespace, format or interval are never deleted.
+
+--data-dir reads the data directories of stopped nodes instead of a running cluster, to
+recover from quorum loss. It needs --namespace or --all.`
 
 const snapshotSaveExample = `  conclave snapshot save --all backup.conclave
   conclave snapshot save --all - | gpg --encrypt -r ops > backup.gpg
-  conclave snapshot save --all --every 1h --keep 24 /backups`
+  conclave snapshot save --all --every 1h --keep 24 /backups
+  conclave snapshot save --data-dir /var/lib/conclave --namespace blue blue.conclave`
 
 // The values of --format.
 const (
@@ -57,6 +61,7 @@ type saving struct {
 	from   int64
 	every  time.Duration
 	keep   int
+	dirs   []string
 	// warned is the last warning about what a snapshot leaves out.
 	warned string
 }
@@ -72,6 +77,9 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.check(cmd); err != nil {
 				return err
+			}
+			if len(s.dirs) > 0 {
+				return saveOffline(cmd, a, &s, args[0])
 			}
 			client, err := connect(cmd.Context(), a, "snapshot save")
 			if err != nil {
@@ -93,6 +101,7 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 	set.StringVar(&s.format, "format", formatAll, "file format: conclave (all state), keys (keys and leases) or etcd (for etcdutl)")
 	set.DurationVar(&s.every, "every", 0, "save a new file in the directory at this interval")
 	set.IntVar(&s.keep, "keep", 0, "save a new file in the directory and keep this many (default with --every: all)")
+	set.StringArrayVar(&s.dirs, "data-dir", nil, "read this data directory of a stopped node; may be repeated")
 	cli.CompleteFlag(cmd, "format", formatAll, formatKeys, formatEtcd)
 	return cmd
 }
