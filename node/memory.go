@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"fmt"
 	"sync"
 
@@ -21,11 +20,15 @@ type buffers struct {
 	log    zerolog.Logger
 
 	mu sync.Mutex // protects what follows
-	// storage and the last of caches are for dataShards shards. That number is only known with the
-	// first replica: it comes from the data directory, a backup or the cluster that the node joins.
+	// storage is for the most data shards that the node has had. That number is only known with the first
+	// replica, and grows with placement.
 	dataShards int
 	storage    memory.Storage
-	caches     []*store.Cache
+	replicas   *memory.Replicas
+	// cache cannot grow, so it has the size for memory.MaxReplicas. What exceeds storage.Tables is reserved
+	// until unreserve is called.
+	cache     *store.Cache
+	unreserve func()
 }
 
 // configure sets the parts of the cluster's configuration that depend on the budget.
@@ -51,8 +54,8 @@ func (b *buffers) etcdLimits() etcd.Limits {
 // data, ends the process at once (promise S3): even a graceful stop would build on data
 // that may be missing.
 func (b *buffers) newMachine(c cluster.MachineConfig) cluster.Machine {
-	sizes, cache := b.forShard(c)
-	return statemachine.New(statemachine.Config{
+	sizes, cache, release := b.forShard(c)
+	machine := statemachine.New(statemachine.Config{
 		Shard:     c.Shard,
 		Replica:   c.Replica,
 		Dir:       c.Dir,
@@ -73,31 +76,59 @@ func (b *buffers) newMachine(c cluster.MachineConfig) cluster.Machine {
 			},
 		},
 	})
+	return budgeted{machine, sync.OnceFunc(release)}
 }
 
-// forShard returns the buffer sizes and the block cache of a replica.
-func (b *buffers) forShard(c cluster.MachineConfig) (memory.Shard, *store.Cache) {
+// budgeted is a machine that returns its buffers to the budget when it closes.
+type budgeted struct {
+	*statemachine.Machine
+	release func()
+}
+
+// Close implements cluster.Machine.
+func (m budgeted) Close() error {
+	defer m.release()
+	return m.Machine.Close()
+}
+
+// forShard returns the buffer sizes and the block cache of a replica, and a function to call once after
+// it has closed.
+func (b *buffers) forShard(c cluster.MachineConfig) (_ memory.Shard, _ *store.Cache, release func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if shards := cmp.Or(c.DataShards, b.dataShards, 1); shards != b.dataShards {
+	if b.cache == nil {
+		b.cache, b.unreserve = store.NewCache(b.budget.Storage(memory.MaxReplicas).Tables), func() {}
+		b.replicas, b.dataShards = memory.NewReplicas(b.budget), 0
+	}
+	if shards := min(max(c.DataShards, 1), memory.MaxReplicas); shards > b.dataShards {
 		b.dataShards, b.storage = shards, b.budget.Storage(shards)
-		b.caches = append(b.caches, store.NewCache(b.storage.Tables))
+		b.unreserve()
+		b.unreserve = b.cache.Reserve(int(b.cache.MaxSize() - b.storage.Tables))
 	}
-	cache := b.caches[len(b.caches)-1]
-	if c.Shard == cluster.SystemShard {
-		return b.storage.System, cache
+	switch {
+	case c.Shard == cluster.SystemShard:
+		return b.storage.System, b.cache, func() {}
+	case c.DataShards == 0: // a temporary machine
+		return b.storage.Data, b.cache, func() {}
 	}
-	return b.storage.Data, cache
+	replicas := b.replicas
+	sizes := replicas.Take(c.DataShards)
+	return sizes, b.cache, func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		replicas.Return(sizes)
+	}
 }
 
-// close releases the caches, after all replicas are closed.
+// close releases the cache, after all replicas are closed.
 func (b *buffers) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, cache := range b.caches {
-		cache.Unref()
+	if b.cache != nil {
+		b.unreserve()
+		b.cache.Unref()
+		b.cache = nil
 	}
-	b.caches = nil
 }
 
 // parts returns the size of each part of the budget by name, once the replicas exist.
