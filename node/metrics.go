@@ -44,7 +44,7 @@ func (n *Node) metricsHandler(registry *prometheus.Registry) http.Handler {
 			sees = n.rights.SeesMetrics(r.Context())
 		}
 		recipes := prometheus.NewRegistry()
-		recipes.MustRegister(recipeMetrics{n.sampler.Latest().Restrict(sees)})
+		recipes.MustRegister(recipeMetrics{n.sampler.Latest().Restrict(sees)}, tenantMetrics{n.cluster.TenantStats(), sees})
 		promhttp.HandlerFor(prometheus.Gatherers{registry, recipes}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
 }

@@ -180,7 +180,7 @@ func (e *Error) retryable() bool {
 // retryOtherNode reports whether another node may succeed. What the leader
 // refuses, it refuses through every node.
 func (e *Error) retryOtherNode() bool {
-	return e.tooManyConns || e.Reason != reasonOverloaded && e.Reason != reasonNoSpace
+	return e.tooManyConns || !isReason(e, reasonOverloaded, reasonNoSpace, reasonQuotaExceeded)
 }
 
 // hadNoEffect reports whether the request certainly had no effect.

@@ -27,6 +27,7 @@ const (
 	reasonShuttingDown   Reason = "SHUTTING_DOWN"
 	reasonOutcomeUnknown Reason = "OUTCOME_UNKNOWN"
 	reasonNoSpace        Reason = "NO_SPACE"
+	reasonQuotaExceeded  Reason = "QUOTA_EXCEEDED"
 	reasonResync         Reason = "RESYNC"
 	reasonInternal       Reason = "INTERNAL"
 
@@ -184,6 +185,11 @@ var (
 // an operator; RetryAfter is how long to wait before trying again.
 var ErrNoSpace = newSentinel("a node is low on disk space", reasonNoSpace)
 
+// ErrQuotaExceeded is returned for a request that would grow a namespace that is over its size
+// quota. The request had no effect, and is not retried. Renewals, releases, deletes and compaction
+// still work. A namespace over its write quota returns ErrOverloaded instead.
+var ErrQuotaExceeded = newSentinel("the namespace is over its size quota", reasonQuotaExceeded)
+
 // Cluster and connection errors. Calls that can be repeated safely retry all but
 // ErrClosed until their context is done.
 var (
@@ -194,7 +200,8 @@ var (
 	ErrNotUpgraded = newSentinel("a node does not support the request", "NOT_UPGRADED", reasonUnimplemented)
 	// ErrNoQuorum means that a majority of the nodes is unavailable.
 	ErrNoQuorum = newSentinel("no quorum", reasonNoQuorum)
-	// ErrOverloaded means that too many requests are waiting.
+	// ErrOverloaded means that too many requests are waiting, or that the namespace is over its
+	// write quota.
 	ErrOverloaded = newSentinel("overloaded", reasonOverloaded)
 	// ErrOutcomeUnknown means that the mutation may or may not have taken effect.
 	ErrOutcomeUnknown = newSentinel("the outcome is unknown", reasonOutcomeUnknown, "STALE_REQUEST")

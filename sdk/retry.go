@@ -115,7 +115,7 @@ func (a *attempts) silence() time.Duration {
 // caller.
 func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	e := fromWire(err).from(at)
-	full := e.Reason == reasonNoSpace
+	full := isReason(e, reasonNoSpace, reasonQuotaExceeded)
 	if !e.retryable() && !(full && a.inDoubt()) { // an earlier attempt may have taken effect
 		a.client.answered()
 		if a.unknown && !a.waits && isReason(e, reasonUnauthenticated, reasonPermissionDenied) {

@@ -17,7 +17,7 @@ func memoryLimit(setting string) (int64, error) {
 	if setting == "auto" || setting == "" {
 		return 0, nil
 	}
-	bytes, ok := parseSize(setting)
+	bytes, ok := ParseSize(setting)
 	switch {
 	case !ok:
 		return 0, fmt.Errorf("--memory-limit %q: must be a size such as 512MiB or 2GiB, or auto", setting)

@@ -47,14 +47,14 @@ func leastRoom(setting string) (func(total int64) int64, error) {
 		}
 		return func(total int64) int64 { return total / 100 * percent }, nil
 	}
-	if bytes, ok := parseSize(setting); ok {
+	if bytes, ok := ParseSize(setting); ok {
 		return func(int64) int64 { return bytes }, nil
 	}
 	return nil, fmt.Errorf("--min-free-space %q: must be a size such as 512MiB, a percentage such as 10%%, auto, or 0 to disable the check", setting)
 }
 
-// parseSize parses a positive number of bytes with an optional unit.
-func parseSize(setting string) (bytes int64, ok bool) {
+// ParseSize parses a positive number of bytes with an optional unit.
+func ParseSize(setting string) (bytes int64, ok bool) {
 	for _, unit := range units {
 		if number, found := strings.CutSuffix(setting, unit.name); found {
 			n, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)

@@ -82,6 +82,7 @@ func From(err error) *Error {
 	var known *Error
 	var refused *cluster.RefusedError
 	var compacted *feed.CompactedError
+	var over *cluster.QuotaError
 	var wire *connect.Error
 	switch {
 	case errors.As(err, &known):
@@ -104,6 +105,8 @@ func From(err error) *Error {
 	case errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrUnavailable):
 		return New(conclavev1.ErrorReason_ERROR_REASON_NO_QUORUM,
 			"the request had no effect, because there is no quorum; try again, or use another node")
+	case errors.As(err, &over):
+		return explainQuota(over)
 	case errors.Is(err, cluster.ErrOverloaded):
 		f := New(conclavev1.ErrorReason_ERROR_REASON_OVERLOADED,
 			"the request had no effect, because too many requests are waiting; try again in %v", overloadPause)
@@ -135,6 +138,17 @@ func From(err error) *Error {
 	f := New(conclavev1.ErrorReason_ERROR_REASON_INTERNAL,
 		"internal server error; see the server's log")
 	f.Cause = err
+	return f
+}
+
+// explainQuota translates the rejection by a namespace's quota.
+func explainQuota(over *cluster.QuotaError) *Error {
+	reason, pause := conclavev1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED, noSpacePause
+	if over.RetryAfter > 0 {
+		reason, pause = conclavev1.ErrorReason_ERROR_REASON_OVERLOADED, over.RetryAfter
+	}
+	f := New(reason, "the request had no effect, because %s", over.Message)
+	f.Info.RetryAfter = durationpb.New(pause)
 	return f
 }
 

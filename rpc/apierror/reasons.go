@@ -58,6 +58,7 @@ var codes = map[conclavev1.ErrorReason]connect.Code{
 	conclavev1.ErrorReason_ERROR_REASON_RESYNC:                 connect.CodeAborted,
 	conclavev1.ErrorReason_ERROR_REASON_INTERNAL:               connect.CodeInternal,
 	conclavev1.ErrorReason_ERROR_REASON_NO_SPACE:               connect.CodeResourceExhausted,
+	conclavev1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED:         connect.CodeResourceExhausted,
 	conclavev1.ErrorReason_ERROR_REASON_NOT_UPGRADED:           connect.CodeFailedPrecondition,
 	conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED:      connect.CodePermissionDenied,
 	conclavev1.ErrorReason_ERROR_REASON_UNAUTHENTICATED:        connect.CodeUnauthenticated,

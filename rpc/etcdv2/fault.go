@@ -117,11 +117,17 @@ func (s *Server) explain(ctx context.Context, err error) *fault {
 	case errors.Is(err, cluster.ErrStopped), errors.Is(err, feed.ErrClosed), s.draining.Err() != nil && ctx.Err() != nil:
 		return fail(codeRaftInternal, "etcdserver: server stopped", 0)
 	case errors.Is(err, cluster.ErrOverloaded):
-		return fail(codeRaftInternal, "etcdserver: too many requests", 0)
+		cause := "etcdserver: too many requests"
+		if over, ok := errors.AsType[*cluster.QuotaError](err); ok {
+			cause += ": " + over.Error()
+		}
+		return fail(codeRaftInternal, cause, 0)
 	case errors.Is(err, cluster.ErrNoSpace):
 		cause := "etcdserver: mvcc: database space exceeded"
 		if full, ok := errors.AsType[*cluster.MemoryError](err); ok {
 			cause += ": " + full.Error()
+		} else if over, ok := errors.AsType[*cluster.QuotaError](err); ok {
+			cause += ": " + over.Error()
 		}
 		return fail(codeRaftInternal, cause, 0)
 	case errors.Is(err, cluster.ErrTooLarge):

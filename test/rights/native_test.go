@@ -405,6 +405,7 @@ var native = []row{
 	{call: "conclave.v1.PlacementService/DropShard", body: `{"shardId":2}`, needs: "admin cluster", fails: "failed_precondition"},
 
 	{call: "conclave.v1.NamespaceService/CreateNamespace", body: `{"name":"$new"}`, needs: "admin cluster"},
+	{call: "conclave.v1.TenantService/SetQuota", body: `{"name":"$space","maxWrites":"100"}`, needs: "admin cluster", before: hasNamespace},
 	{call: "conclave.v1.NamespaceService/DeleteNamespace", body: `{"name":"$space"}`, needs: "admin cluster", before: hasNamespace},
 	{call: "conclave.v1.NamespaceService/ListNamespaces", body: `{}`, needs: "user", item: `"name":"other"`, lists: "anything in other"},
 

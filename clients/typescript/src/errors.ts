@@ -107,7 +107,7 @@ export function isTransient(error: unknown): boolean {
     error instanceof UnavailableError ||
     error instanceof OutcomeUnknownError ||
     error instanceof LostError ||
-    hasReason(error, "LEASE_NOT_FOUND", "WAIT_CANCELED", "NO_SPACE", "TOO_MANY")
+    hasReason(error, "LEASE_NOT_FOUND", "WAIT_CANCELED", "NO_SPACE", "QUOTA_EXCEEDED", "TOO_MANY")
   );
 }
 

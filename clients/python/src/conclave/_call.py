@@ -11,7 +11,7 @@ from ._clock import now
 from ._core import Core
 from ._method import Method, Req, Res, Unary
 from ._nodes import Node
-from ._retry import ATTEMPT_TIMEOUT, Retry, had_no_effect, is_transient
+from ._retry import ATTEMPT_TIMEOUT, NO_SPACE, Retry, had_no_effect, is_transient
 from ._signal import Signal, raise_if_fired
 from ._threads import log
 from ._transport import NoResponse
@@ -59,7 +59,7 @@ class Call(Generic[Req, Res]):
                 return self._attempt(node, retry, (*signals, left) if self._wait else signals)
             except Error as error:
                 failure = error
-            if not is_transient(failure) and not (failure.reason == "NO_SPACE" and self.in_doubt):
+            if not is_transient(failure) and not (self.in_doubt and failure.reason in NO_SPACE):
                 raise self._rejected(failure)
             raise_if_fired(signals)
             retry.unknown = self.in_doubt

@@ -29,7 +29,8 @@ export class Attempts {
   /** Records a failed attempt, and returns the pause before the next one. It throws if there is none. */
   failed(failure: Failure, nodes: number): number {
     const { error } = failure;
-    if (!failure.retryable && !(this.unknown && error.reason === "NO_SPACE")) {
+    const full = error.reason === "NO_SPACE" || error.reason === "QUOTA_EXCEEDED";
+    if (!failure.retryable && !(this.unknown && full)) {
       // These are returned without looking up the outcome of an earlier attempt.
       throw this.unknown && hasReason(error, "UNAUTHENTICATED", "PERMISSION_DENIED") ? outcomeUnknown(error) : error;
     }

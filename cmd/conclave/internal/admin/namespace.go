@@ -14,7 +14,7 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const namespaceHelp = `Create, list and delete namespaces.
+const namespaceHelp = `Create, list, limit and delete namespaces.
 
 Each namespace has its own keys, locks, queues and revisions. Other commands select one
 with --namespace. The namespace "default" always exists.`
@@ -24,8 +24,8 @@ const namespaceExample = `  conclave namespace create billing
   conclave namespace delete billing`
 
 func newNamespaceCommand(a *cli.App) *cobra.Command {
-	group := cli.NewGroup("namespace", "Create, list and delete namespaces", namespaceHelp,
-		newNamespaceCreateCommand(a), newNamespaceListCommand(a), newNamespaceDeleteCommand(a))
+	group := cli.NewGroup("namespace", "Create, list, limit and delete namespaces", namespaceHelp,
+		newNamespaceCreateCommand(a), newNamespaceSetCommand(a), newNamespaceListCommand(a), newNamespaceDeleteCommand(a))
 	group.Example = namespaceExample
 	return group
 }
@@ -36,45 +36,81 @@ type namespaceJSON struct {
 	Shard   uint64    `json:"shard_id"`
 	State   string    `json:"state"`
 	Created time.Time `json:"created"`
+
+	UsedBytes *int64 `json:"used_bytes,omitempty"`
+	MaxBytes  int64  `json:"max_bytes,omitempty"`
+	MaxWrites int64  `json:"max_writes,omitempty"`
+	OwnShard  bool   `json:"own_shard,omitempty"`
 }
 
-var namespaceHead = []string{"NAME", "ID", "SHARD", "STATE", "CREATED"}
+func namespaceView(n conclave.NamespaceInfo) namespaceJSON {
+	view := namespaceJSON{
+		Name: n.Name, ID: n.ID, Shard: n.Shard, State: n.State, Created: n.Created,
+		MaxBytes: n.MaxBytes, MaxWrites: n.MaxWrites, OwnShard: n.OwnShard,
+	}
+	if n.HasUsage {
+		view.UsedBytes = &n.UsedBytes
+	}
+	return view
+}
+
+var namespaceHead = []string{"NAME", "ID", "SHARD", "STATE", "CREATED", "USED", "MAX SIZE", "MAX WRITES"}
 
 func namespaceRow(n conclave.NamespaceInfo) []string {
-	return []string{n.Name, fmt.Sprint(n.ID), fmt.Sprint(n.Shard), n.State, output.FormatTime(n.Created)}
+	used, maxSize, maxWrites := "-", "-", "-"
+	if n.HasUsage {
+		used = output.FormatSize(n.UsedBytes)
+	}
+	if n.MaxBytes > 0 {
+		maxSize = output.FormatSize(n.MaxBytes)
+	}
+	if n.MaxWrites > 0 {
+		maxWrites = fmt.Sprint(n.MaxWrites, "/s")
+	}
+	return []string{n.Name, fmt.Sprint(n.ID), fmt.Sprint(n.Shard), n.State, output.FormatTime(n.Created), used, maxSize, maxWrites}
 }
 
 func newNamespaceCreateCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	var limits limitFlags
+	var ownShard bool
+	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a namespace",
 		Args:  cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			quota, err := limits.parse()
+			if err != nil {
+				return err
+			}
+			opts := conclave.NamespaceOptions{MaxBytes: orZero(quota.MaxBytes), MaxWrites: orZero(quota.MaxWrites), OwnShard: ownShard}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				n, err := c.CreateNamespace(ctx, args[0])
+				n, err := c.CreateNamespaceWith(ctx, args[0], opts)
 				if err != nil {
 					return err
 				}
-				return a.PrintOne(namespaceJSON(n), fmt.Sprintf("namespace %s created", n.Name), namespaceHead, namespaceRow(n)...)
+				return a.PrintOne(namespaceView(n), fmt.Sprintf("namespace %s created", n.Name), namespaceHead, namespaceRow(n)...)
 			})
 		},
 	}
+	limits.addTo(cmd)
+	cmd.Flags().BoolVar(&ownShard, "own-shard", false, "create a shard for this namespace alone; requires placement")
+	return cmd
 }
 
 func newNamespaceListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List all namespaces",
+		Short: "List all namespaces, with their sizes and limits",
 		Args:  cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				all, err := c.Namespaces(ctx)
+				all, err := c.NamespacesWithUsage(ctx)
 				if err != nil {
 					return err
 				}
 				views, rows := []namespaceJSON{}, [][]string{}
 				for _, n := range all {
-					views = append(views, namespaceJSON(n))
+					views = append(views, namespaceView(n))
 					rows = append(rows, namespaceRow(n))
 				}
 				return a.Print(output.Result{Data: views, Header: namespaceHead, Rows: rows})

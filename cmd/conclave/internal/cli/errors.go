@@ -89,7 +89,7 @@ func (a *App) explainService(e *conclave.Error) (string, int) {
 		return withOp(e, "the cluster has no quorum, so the request had no effect; find the missing nodes with conclave endpoint status"), ExitUnavailable
 	case errors.Is(e, conclave.ErrOverloaded):
 		return withOp(e, e.Message), ExitUnavailable
-	case errors.Is(e, conclave.ErrNoSpace):
+	case errors.Is(e, conclave.ErrNoSpace), errors.Is(e, conclave.ErrQuotaExceeded):
 		return withOp(e, e.Message), ExitUnavailable
 	case errors.Is(e, conclave.ErrWaitTimeout) && e.Holder == nil:
 		return withOp(e, "timed out; set a longer --wait"), ExitFailed

@@ -1,0 +1,33 @@
+package rights
+
+import (
+	"context"
+	"slices"
+
+	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// CreateNamespaceWith creates a namespace with limits, or in a shard of its own.
+func (g *Guard) CreateNamespaceWith(ctx context.Context, name string, opts cluster.NamespaceOptions) (created *logv1.Namespace, err error) {
+	err = g.administer(ctx, "create namespace "+name, func(ctx context.Context) error {
+		created, err = g.cluster.CreateNamespaceWith(ctx, name, opts)
+		return err
+	})
+	return created, err
+}
+
+// SetQuota changes the limits of a namespace. The namespace's own administrator may not.
+func (g *Guard) SetQuota(ctx context.Context, name string, maxBytes, maxWrites *int64) (changed *logv1.Namespace, err error) {
+	err = g.administer(ctx, "set the quota of namespace "+name, func(ctx context.Context) error {
+		changed, err = g.cluster.SetQuota(ctx, name, maxBytes, maxWrites)
+		return err
+	})
+	return changed, err
+}
+
+// NamespaceSizes is cluster.NamespaceSizes for the namespaces whose metrics the caller may see.
+func (g *Guard) NamespaceSizes(ctx context.Context, namespaces []*logv1.Namespace) map[uint32]int64 {
+	sees := g.SeesMetrics(ctx)
+	return g.cluster.NamespaceSizes(ctx, slices.DeleteFunc(slices.Clone(namespaces), func(ns *logv1.Namespace) bool { return !sees(ns.GetId()) }))
+}

@@ -1,0 +1,67 @@
+package rights
+
+import (
+	"crypto/rand"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A tenant's administrator sees its own size and no other, and cannot lift its limits.
+func TestTenantSeesItsUsage(t *testing.T) {
+	s := newGuarded(t)
+	s.must("NamespaceService/CreateNamespace", `{"name":"blue","maxBytes":"1000000"}`)
+	s.must("NamespaceService/CreateNamespace", `{"name":"red","maxWrites":"5"}`)
+	blue := s.user("blue", `{"namespace":"blue","rights":["admin"]}`, `{"namespace":"red","thing":"key","prefix":"a","rights":["read"]}`)
+
+	s.expect(blue, "TenantService/SetQuota", `{"name":"blue","maxBytes":"0"}`, "permission_denied")
+	s.expect(s.root, "TenantService/SetQuota", `{"name":"blue","maxBytes":"-1"}`, "invalid_argument")
+	s.expect(blue, "NamespaceService/ListNamespaces", `{"name":"blue","usage":true}`, "usedBytes")
+	if red := s.expect(blue, "NamespaceService/ListNamespaces", `{"name":"red","usage":true}`, `"red"`); strings.Contains(red.body, "usedBytes") {
+		t.Errorf("a user with access to some keys sees the size: %s", red.body)
+	}
+
+	scrape := func(token string) string {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.url+"/metrics", nil)
+		noError(t, err)
+		req.Header.Set("Authorization", "Bearer "+token)
+		res, err := s.http.Do(req)
+		noError(t, err)
+		return read(t, res)
+	}
+	for began := time.Now(); !strings.Contains(scrape(s.root), `conclave_namespace_used_bytes{ns="red"}`); {
+		if time.Since(began) > patience {
+			t.Fatal("the metrics lack the size of a namespace with a quota")
+		}
+	}
+	if own := scrape(blue); !strings.Contains(own, `conclave_namespace_max_bytes{ns="blue"} 1e+06`) || strings.Contains(own, `ns="red"`) {
+		t.Errorf("the tenant's metrics:\n%s", own)
+	}
+}
+
+// The native API and etcd's report each quota.
+func TestQuotaErrors(t *testing.T) {
+	s := newGuarded(t)
+	rejected := func(wantEtcd string, wantNative ...string) {
+		t.Helper()
+		var native, etcd answer
+		for began := time.Now(); native.code != "resource_exhausted" || !strings.Contains(etcd.body, wantEtcd); {
+			if time.Since(began) > patience {
+				t.Fatalf("native: %+v; etcd: %+v", native, etcd)
+			}
+			native = s.asRoot("KVService/Put", `{"key":"k","value":{"text":"`+rand.Text()+`"}}`)
+			etcd = s.grpc(s.root, "etcdserverpb.KV/Put", `{"key":"aw=="}`)
+		}
+		for _, want := range wantNative {
+			if !strings.Contains(native.body, want) {
+				t.Errorf("%s lacks %q", native.body, want)
+			}
+		}
+		s.must("KVService/Delete", `{"span":{"key":"k"}}`)
+	}
+	s.must("TenantService/SetQuota", `{"name":"default","maxWrites":"1"}`)
+	rejected("too many requests", "OVERLOADED", "retryAfter", "default", "write quota of 1 per second")
+	s.must("TenantService/SetQuota", `{"name":"default","maxWrites":"0","maxBytes":"1"}`)
+	rejected("database space exceeded", "QUOTA_EXCEEDED", "default", "size quota of 1;")
+}
