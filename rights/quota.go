@@ -31,3 +31,13 @@ func (g *Guard) NamespaceSizes(ctx context.Context, namespaces []*logv1.Namespac
 	sees := g.SeesMetrics(ctx)
 	return g.cluster.NamespaceSizes(ctx, slices.DeleteFunc(slices.Clone(namespaces), func(ns *logv1.Namespace) bool { return !sees(ns.GetId()) }))
 }
+
+// KnownMapping returns the ID of the caller's etcd namespace in this node's copy of the permissions, 0
+// if it has none. It never waits, and may be outdated, so it must not choose the data of a call.
+func (g *Guard) KnownMapping(ctx context.Context) uint32 {
+	if g == nil {
+		return 0
+	}
+	id, _ := g.table.Load().mappingOf(ctx)
+	return id
+}

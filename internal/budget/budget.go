@@ -11,6 +11,7 @@ type Budget struct {
 	most, mostBytes int64
 
 	open, bytes atomic.Int64
+	shares      shares
 }
 
 // New makes a budget for at most most requests with mostBytes bytes together.

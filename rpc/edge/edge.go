@@ -54,22 +54,27 @@ func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			err = e.leave(procedure, apierror.Recovered(recover(), err))
 			e.Answered(procedure, began, codeName(err))
 		}()
-		size := 0
-		switch message := req.Any().(type) {
-		case proto.Message:
-			size = proto.Size(message)
-		case interface{ Message() proto.Message }: // a wire.Received
-			size = proto.Size(message.Message())
+		message, _ := req.Any().(proto.Message)
+		if received, ok := req.Any().(interface{ Message() proto.Message }); ok { // a wire.Received
+			message = received.Message()
 		}
-		calls := cmp.Or(e.separate[procedure], e.unary)
-		if !calls.Reserve(1, size) {
+		claim, ok := cmp.Or(e.separate[procedure], e.unary).ReserveFor(proto.Size(message), func() string { return namespaceOf(message) })
+		if !ok {
 			return nil, cluster.ErrOverloaded
 		}
-		defer calls.Release(1, size)
+		defer claim.Release()
 		ctx, done := inTime(ctx)
 		defer done()
 		return next(ctx, req)
 	}
+}
+
+// namespaceOf returns the namespace whose share of the budget a request uses.
+func namespaceOf(request proto.Message) string {
+	if in, ok := request.(interface{ GetNamespace() string }); ok {
+		return budget.Namespace(in.GetNamespace())
+	}
+	return budget.Namespace("")
 }
 
 // WrapStreamingHandler wraps streams.

@@ -2,7 +2,9 @@ package etcd
 
 import (
 	"cmp"
+	"context"
 	"math"
+	"strconv"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -48,29 +50,35 @@ var waiting = map[string]bool{
 }
 
 // call counts a call until done is called.
-func (p *inProgress) call(method string, req any) (done func(), err error) {
+func (p *inProgress) call(method string, req any, namespace func() string) (done func(), err error) {
 	size := 0
 	if message, ok := req.(proto.Message); ok {
 		size = proto.Size(message)
 	}
 	if waiting[method] {
-		return take(p.waits, size)
+		return take(p.waits, size, namespace)
 	}
-	return take(p.calls, size)
+	return take(p.calls, size, namespace)
 }
 
 // stream counts a stream until done is called. Keep-alives count separately, so that watches cannot
 // cost a client its leases.
-func (p *inProgress) stream(method string) (done func(), err error) {
+func (p *inProgress) stream(method string, namespace func() string) (done func(), err error) {
 	if method == pb.Lease_LeaseKeepAlive_FullMethodName {
-		return take(p.keepAlives, 0)
+		return take(p.keepAlives, 0, namespace)
 	}
-	return take(p.streams, 0)
+	return take(p.streams, 0, namespace)
 }
 
-func take(from *budget.Budget, size int) (done func(), err error) {
-	if !from.Reserve(1, size) {
+func take(from *budget.Budget, size int, namespace func() string) (done func(), err error) {
+	claim, ok := from.ReserveFor(size, namespace)
+	if !ok {
 		return nil, rpctypes.ErrGRPCRequestTooManyRequests
 	}
-	return func() { from.Release(1, size) }, nil
+	return claim.Release, nil
+}
+
+// shareOf returns a function that names the caller's namespace for the budgets.
+func (s *Server) shareOf(ctx context.Context) func() string {
+	return func() string { return strconv.FormatUint(uint64(s.config.Rights.KnownMapping(ctx)), 10) }
 }

@@ -29,22 +29,22 @@ func TestLimits(t *testing.T) {
 	const put, lock, campaign = "/etcdserverpb.KV/Put", "/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"
 	small, large := &pb.PutRequest{}, &pb.PutRequest{Value: make([]byte, 1000)}
 
-	alone := wantTaken(p.call(put, large)) // one has to fit, whatever its size
+	alone := wantTaken(p.call(put, large, unmapped)) // one has to fit, whatever its size
 	alone()
-	first := wantTaken(p.call(put, small))
-	wantRefused(p.call(put, large))
-	second, third := wantTaken(p.call(put, small)), wantTaken(p.call(put, small))
-	wantRefused(p.call(put, small))
+	first := wantTaken(p.call(put, small, unmapped))
+	wantRefused(p.call(put, large, unmapped))
+	second, third := wantTaken(p.call(put, small, unmapped)), wantTaken(p.call(put, small, unmapped))
+	wantRefused(p.call(put, small, unmapped))
 
-	waits := []func(){wantTaken(p.call(lock, small)), wantTaken(p.call(campaign, small))}
-	wantRefused(p.call(lock, small))
+	waits := []func(){wantTaken(p.call(lock, small, unmapped)), wantTaken(p.call(campaign, small, unmapped))}
+	wantRefused(p.call(lock, small, unmapped))
 	waits[0]()
-	wantRefused(p.call(campaign, large)) // who waits holds its request
-	waits[0] = wantTaken(p.call(lock, small))
-	stream := wantTaken(p.stream(pb.Watch_Watch_FullMethodName))
-	wantRefused(p.stream(pb.Watch_Watch_FullMethodName))
-	keepAlive := wantTaken(p.stream(pb.Lease_LeaseKeepAlive_FullMethodName))
-	wantRefused(p.stream(pb.Lease_LeaseKeepAlive_FullMethodName))
+	wantRefused(p.call(campaign, large, unmapped)) // who waits holds its request
+	waits[0] = wantTaken(p.call(lock, small, unmapped))
+	stream := wantTaken(p.stream(pb.Watch_Watch_FullMethodName, unmapped))
+	wantRefused(p.stream(pb.Watch_Watch_FullMethodName, unmapped))
+	keepAlive := wantTaken(p.stream(pb.Lease_LeaseKeepAlive_FullMethodName, unmapped))
+	wantRefused(p.stream(pb.Lease_LeaseKeepAlive_FullMethodName, unmapped))
 
 	for _, done := range append(waits, first, second, third, stream, keepAlive) {
 		done()
@@ -62,7 +62,7 @@ func TestFewCallsMayBeMuch(t *testing.T) {
 	p := newInProgress(Limits{})
 	large := &pb.PutRequest{Value: make([]byte, 1<<20)}
 	for i := range 256 {
-		if _, err := p.call("/etcdserverpb.KV/Put", large); err != nil {
+		if _, err := p.call("/etcdserverpb.KV/Put", large, unmapped); err != nil {
 			if i < 250 {
 				t.Errorf("call %d: %v", i, err)
 			}
@@ -70,4 +70,21 @@ func TestFewCallsMayBeMuch(t *testing.T) {
 		}
 	}
 	t.Error("256 MiB of requests and more are taken")
+}
+
+func unmapped() string { return "0" }
+
+func TestLimitsAreFairBetweenTenants(t *testing.T) {
+	p := newInProgress(Limits{Streams: 16})
+	for range 16 {
+		if _, err := p.stream(pb.Watch_Watch_FullMethodName, unmapped); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := p.stream(pb.Watch_Watch_FullMethodName, unmapped); err == nil {
+		t.Error("the busy tenant exceeds the limit")
+	}
+	if _, err := p.stream(pb.Watch_Watch_FullMethodName, func() string { return "2" }); err != nil {
+		t.Errorf("the quiet tenant is rejected: %v", err)
+	}
 }

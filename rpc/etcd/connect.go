@@ -124,7 +124,7 @@ var _ connect.Interceptor = connectEdge{}
 func (e connectEdge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (_ connect.AnyResponse, err error) {
 		defer e.server.metrics.begin(req.Spec().Procedure).end(&err)
-		done, err := e.server.open.call(req.Spec().Procedure, req.Any())
+		done, err := e.server.open.call(req.Spec().Procedure, req.Any(), e.server.shareOf(ctx))
 		if err != nil {
 			return nil, connectError(err)
 		}
@@ -142,7 +142,7 @@ func (e connectEdge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 func (e connectEdge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) (err error) {
 		defer e.server.metrics.begin(conn.Spec().Procedure).end(&err)
-		done, err := e.server.open.stream(conn.Spec().Procedure)
+		done, err := e.server.open.stream(conn.Spec().Procedure, e.server.shareOf(ctx))
 		if err != nil {
 			return connectError(err)
 		}

@@ -71,12 +71,12 @@ func (s *Server) newNative() *grpc.Server {
 // unary wraps every unary call.
 func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (_ any, err error) {
 	defer s.metrics.begin(info.FullMethod).end(&err)
-	done, err := s.open.call(info.FullMethod, req)
+	ctx = s.identified(ctx)
+	done, err := s.open.call(info.FullMethod, req, s.shareOf(ctx))
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	ctx = s.identified(ctx)
 	if err := s.admit(ctx); err != nil {
 		return nil, err
 	}
@@ -89,12 +89,12 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 // stream wraps every stream.
 func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
 	defer s.metrics.begin(info.FullMethod).end(&err)
-	done, err := s.open.stream(info.FullMethod)
+	known := identifiedStream{stream, s.identified(stream.Context())}
+	done, err := s.open.stream(info.FullMethod, s.shareOf(known.Context()))
 	if err != nil {
 		return err
 	}
 	defer done()
-	known := identifiedStream{stream, s.identified(stream.Context())}
 	if err := s.admit(known.Context()); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -93,7 +94,7 @@ var past = func() context.Context {
 func (p *pipe) plan(call *openCall, request []byte) (err error) {
 	defer func() { err = apierror.Recovered(recover(), err) }()
 	if call.procedure.Waits {
-		if p.standing.Load() > maxWaits || !p.Waits.Fits(call.size) {
+		if p.standing.Load() > maxWaits {
 			return cluster.ErrOverloaded
 		}
 		request = bytes.Clone(request) // it may be there for long, and the message is not to be
@@ -106,6 +107,9 @@ func (p *pipe) plan(call *openCall, request []byte) (err error) {
 	if err != nil {
 		return err
 	}
+	if call.procedure.Waits && !p.Waits.FitsFor(call.size, call.share) {
+		return cluster.ErrOverloaded
+	}
 	if where, err := p.Cluster.Namespace(past, call.namespace()); err == nil {
 		call.where = where
 	}
@@ -117,6 +121,15 @@ func (c *openCall) namespace() string {
 		return c.change.Namespace()
 	}
 	return c.question.Namespace()
+}
+
+// share returns the namespace whose share of the waits a call uses. Polls are not decoded yet, and use
+// that of the default namespace.
+func (c *openCall) share() string {
+	if c.change == nil && c.question == nil {
+		return budget.Namespace("")
+	}
+	return budget.Namespace(c.namespace())
 }
 
 // later resolves the namespace of a call, in a goroutine of its own.

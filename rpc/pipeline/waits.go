@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/edge"
@@ -19,10 +20,10 @@ import (
 func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1.Result) {
 	p.load.remove(1, call.size)
 	p.standing.Add(1)
-	p.Waits.Force(1, call.size)
+	claim := p.Waits.ForceFor(call.size, call.share)
 	p.work.Go(func() {
 		defer p.standing.Add(-1)
-		defer p.Waits.Release(1, call.size)
+		defer claim.Release()
 		ctx, done := p.waiting(began, call)
 		defer done()
 		end, err := p.Await(ctx, call.where, call.change.Proposal(call.where), ticket, result.GetIndex())
@@ -40,9 +41,14 @@ func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1
 
 // alone carries out a call that is not grouped, in a goroutine of its own.
 func (p *pipe) alone(began time.Time, call openCall, request []byte) {
+	var claim budget.Claim
 	if call.procedure.Waits {
 		p.load.remove(1, call.size)
-		if p.standing.Add(1) > maxWaits || !p.Waits.Reserve(1, call.size) {
+		fits := p.standing.Add(1) <= maxWaits
+		if fits {
+			claim, fits = p.Waits.ReserveFor(call.size, call.share)
+		}
+		if !fits {
 			p.standing.Add(-1)
 			p.answer(began, call, nil, cluster.ErrOverloaded)
 			return
@@ -52,7 +58,7 @@ func (p *pipe) alone(began time.Time, call openCall, request []byte) {
 	p.work.Go(func() {
 		if call.procedure.Waits {
 			defer p.standing.Add(-1)
-			defer p.Waits.Release(1, call.size)
+			defer claim.Release()
 		}
 		ctx, done := p.waiting(began, call)
 		defer done()
