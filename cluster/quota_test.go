@@ -1,10 +1,13 @@
 package cluster_test
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -17,8 +20,8 @@ type tenant struct {
 	cluster.Namespace
 }
 
-func newTenant(t *testing.T, opts cluster.NamespaceOptions) tenant {
-	r := startRig(t, 3, func(c *cluster.Config) { c.DataShards = 1 })
+func newTenant(t *testing.T, opts cluster.NamespaceOptions, change ...func(*cluster.Config)) tenant {
+	r := startRig(t, 3, append(change, func(c *cluster.Config) { c.DataShards = 1 })...)
 	follower := r.others(r.leader(r.nodes[0], shard))[0]
 	var created *logv1.Namespace
 	eventually(t, func() (err error) { // until all nodes have reported their format
@@ -128,5 +131,39 @@ func TestWriteQuota(t *testing.T) {
 	}
 	for range 5 {
 		blue.must(putCommand("unlimited", ""))
+	}
+}
+
+// Both tenants write through the same follower, so their commands share its messages to the leader.
+func TestQuietTenantBesideFlood(t *testing.T) {
+	blue := newTenant(t, cluster.NamespaceOptions{}, func(c *cluster.Config) { c.MaxQueuedOps = 100 })
+	var rejected atomic.Int64
+	var flood sync.WaitGroup
+	defer flood.Wait()
+	ctx, stop := context.WithCancel(within(t))
+	defer stop()
+	for range 40 {
+		flood.Go(func() {
+			var commands []*logv1.Command
+			for range 10 {
+				commands = append(commands, putCommand("flood", ""))
+			}
+			for ctx.Err() == nil {
+				blue.ProposeAll(ctx, shard, commands, func(decided []cluster.Outcome) {
+					if errors.Is(decided[0].Err, cluster.ErrOverloaded) {
+						rejected.Add(1)
+					}
+				})
+			}
+		})
+	}
+	for beside := 0; beside < 20; { // puts during which the flood was rejected
+		before := rejected.Load()
+		if blue.must(putCommand("quiet", "")); rejected.Load() > before {
+			beside++
+		}
+		if ctx.Err() != nil {
+			t.Fatal("the flood does not fill the queue")
+		}
 	}
 }

@@ -105,3 +105,38 @@ func TestStallWithARenewalInFlight(t *testing.T) {
 		}
 	})
 }
+
+// Promise T6: a new entry of another namespace that passes a waiting renewal does not pass its deadline.
+func TestPassingEntryDoesNotExpireARenewedLease(t *testing.T) {
+	const start, deadline, busy, quiet = 8000, 9000, 1, 2
+	synctest.Test(t, func(t *testing.T) {
+		renewal := numberedCommand(busy, 2)
+		s := &shard{fakeLog: fakeLog{t: t, proposed: make(chan entry.Entry, 10)}}
+		s.Leader = New(s, s, Config{
+			MaxOps: 10, MaxBytes: 4 << 20, NextLeaseDue: s.NextDue,
+			RenewalDeadline: func(command []byte) (int64, bool) { return deadline, string(command) == string(renewal) },
+		})
+		s.logged.Store(start)
+		s.due.Store(deadline)
+		s.clock.start(start)
+		s.mu.accepting, s.mu.serving = true, true
+
+		s.must(busy)
+		last := <-s.proposed
+		if _, err := s.Submit(nil, [][]byte{numberedCommand(busy, MaxBatchBytes), renewal}, nil); err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(2500 * time.Millisecond)
+		s.must(quiet)
+		for _, want := range []uint32{busy, quiet, busy} {
+			s.apply(last)
+			last = <-s.proposed
+			if clock := last.Header.GetClockMs(); clock >= deadline || numbersOf(last)[0] != want {
+				t.Errorf("the entry with %v has clock %d, want namespace %d before %d", numbersOf(last), clock, want, deadline)
+			}
+			s.logged.Store(last.Header.GetClockMs())
+			<-time.After(2 * time.Millisecond)
+		}
+		s.apply(last)
+	})
+}
