@@ -68,6 +68,9 @@ func (b *Budget) FitsFor(bytes int, namespace func() string) bool {
 	return ok
 }
 
+// MayFit reports whether ReserveFor would accept a request of an idle namespace.
+func (b *Budget) MayFit(bytes int) bool { return b.Fits(bytes) || b.withinShare(usage{}, int64(bytes)) }
+
 func (b *Budget) claim(bytes int, namespace func() string, force bool) (Claim, bool) {
 	if b == nil {
 		return Claim{}, true
@@ -80,7 +83,7 @@ func (b *Budget) claim(bytes int, namespace func() string, force bool) (Claim, b
 	c.counted, c.namespace = true, strings.Clone(namespace()) // the name may share the memory of its request
 	b.shares.mu.Lock()
 	defer b.shares.mu.Unlock()
-	if !force && !b.Fits(bytes) && !b.withinShareLocked(c.namespace, int64(bytes)) {
+	if !force && !b.Fits(bytes) && !b.withinShare(b.shares.of[c.namespace], int64(bytes)) {
 		return Claim{}, false
 	}
 	b.Force(1, bytes)
@@ -88,11 +91,10 @@ func (b *Budget) claim(bytes int, namespace func() string, force bool) (Claim, b
 	return c, true
 }
 
-// withinShareLocked reports whether a namespace may use the reserve for a request. It gets at most half
+// withinShare reports whether a namespace may use the reserve for a request. It gets at most half
 // of what is left, so that there is room for the next namespace.
-func (b *Budget) withinShareLocked(namespace string, bytes int64) bool {
+func (b *Budget) withinShare(own usage, bytes int64) bool {
 	left := func(most, used int64) int64 { return (most - max(used, most) + most/4) / 2 }
-	own := b.shares.of[namespace]
 	return own.open < left(b.most, b.open.Load()) && own.bytes+bytes <= left(b.mostBytes, b.bytes.Load())
 }
 

@@ -94,7 +94,7 @@ var past = func() context.Context {
 func (p *pipe) plan(call *openCall, request []byte) (err error) {
 	defer func() { err = apierror.Recovered(recover(), err) }()
 	if call.procedure.Waits {
-		if p.standing.Load() > maxWaits {
+		if p.standing.Load() > maxWaits || !p.Waits.MayFit(call.size) {
 			return cluster.ErrOverloaded
 		}
 		request = bytes.Clone(request) // it may be there for long, and the message is not to be
