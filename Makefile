@@ -7,7 +7,7 @@ SHELL       := bash
 .NOTPARALLEL:
 .PHONY: help build packages image run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
-.PHONY: test-hostile test-harness test-packages compat faults-ci faults race race-build
+.PHONY: test-hostile test-scale test-harness test-packages compat faults-ci faults race race-build
 .PHONY: test-clients test-clients-full
 .PHONY: lint lint-windows check-generated check-breaking console test-console
 
@@ -87,7 +87,7 @@ LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestG
 TESTED  = $(eval TESTED := $(LIST))$(TESTED)
 PRODUCT = $(filter-out ./test/%,$(TESTED))
 HARNESS = $(filter ./test/faults% ./test/fuzz ./test/soak,$(TESTED))
-SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/process ./test/hostile ./test/console ./test/conformance,$(TESTED))
+SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/process ./test/scale ./test/hostile ./test/console ./test/conformance,$(TESTED))
 
 # Packages that link a server and have few fast tests are not worth building for `make test`.
 FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./internal/etcdsource ./internal/migrate,$(PRODUCT))
@@ -120,13 +120,16 @@ test-timed: build
 test-production: build ## Run the tests of the SDK, the CLI and the examples in the production profile
 	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 -skip='^($(TIMED))$$' ./sdk ./cmd/conclave ./examples/...
 
-test-e2e: test-system test-process test-hostile ## Test real processes, permissions and old releases; needs the git history
+test-e2e: test-system test-process test-scale test-hostile ## Test real processes, permissions and old releases; needs the git history
 
 test-system: build
 	$(TEST) -p=2 $(SYSTEM)
 
 test-process: build
 	$(TEST) ./test/process
+
+test-scale: build
+	$(TEST) ./test/scale
 
 test-hostile: build
 	$(TEST) ./test/hostile

@@ -1,6 +1,7 @@
 package profile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ type Config struct {
 	Flags []string
 	// NodeFlags, if set, returns the first [Node.Flags] of the node with an index.
 	NodeFlags func(node int) []string
+	// Size is the number of founding nodes instead of [Nodes].
+	Size int
 }
 
 // Cluster is the profile on loopback. Its methods are safe for concurrent use.
@@ -33,6 +36,9 @@ type Cluster struct {
 	Root *conclave.Client
 
 	dir string
+	cfg Config
+	// members has NAME=PEER-URL of each node.
+	members []string
 
 	mu    sync.Mutex
 	users map[string]bool // those that User has created
@@ -46,7 +52,7 @@ func Start(cfg Config) (_ *Cluster, err error) {
 			return nil, err
 		}
 	}
-	c := &Cluster{users: make(map[string]bool)}
+	c := &Cluster{cfg: cfg, users: make(map[string]bool)}
 	if c.dir, err = os.MkdirTemp("", "conclave-profile-"); err != nil {
 		return nil, err
 	}
@@ -84,29 +90,13 @@ func (c *Cluster) start(cfg Config) (err error) {
 	if c.Profile, err = New(filepath.Join(c.dir, "certs")); err != nil {
 		return err
 	}
-	var members []string
-	for i := range Nodes {
-		members = append(members, fmt.Sprintf("n%d=%s", i+1, freeURL()))
+	for i := range cmp.Or(cfg.Size, Nodes) {
+		c.members = append(c.members, fmt.Sprintf("n%d=%s", i+1, freeURL()))
 	}
-	for i, member := range members {
-		name, peerURL, _ := strings.Cut(member, "=")
-		flags, err := c.ServerFlags(name, "127.0.0.1", "localhost")
-		if err != nil {
+	for range c.members {
+		if err := c.startNext(); err != nil {
 			return err
 		}
-		n := &Node{Name: name, Dir: filepath.Join(c.dir, name), Binary: cfg.Binary, urls: map[Port]string{ClientPort: freeURL(), EtcdPort: freeURL()}}
-		n.args = slices.Concat([]string{
-			"server", "--name", name, "--data-dir", n.Dir, "--log-format", "json",
-			"--listen-client-urls", n.URL(ClientPort), "--listen-etcd-urls", n.URL(EtcdPort),
-			"--listen-peer-urls", peerURL, "--initial-cluster", strings.Join(members, ","),
-		}, flags, cfg.Flags)
-		if cfg.NodeFlags != nil {
-			n.Flags = cfg.NodeFlags(i)
-		}
-		if err := n.Start(); err != nil {
-			return err
-		}
-		c.Nodes = append(c.Nodes, n)
 	}
 	for _, n := range c.Nodes {
 		if err := n.WaitReady(); err != nil {
@@ -120,6 +110,43 @@ func (c *Cluster) start(cfg Config) (err error) {
 	}
 	c.Root, err = c.Dial(ctx, ClientPort, Root())
 	return err
+}
+
+// startNext starts the first of the members that has no node yet.
+func (c *Cluster) startNext(extra ...string) error {
+	i := len(c.Nodes)
+	name, peerURL, _ := strings.Cut(c.members[i], "=")
+	flags, err := c.ServerFlags(name, "127.0.0.1", "localhost")
+	if err != nil {
+		return err
+	}
+	n := &Node{Name: name, Dir: filepath.Join(c.dir, name), Binary: c.cfg.Binary, urls: map[Port]string{ClientPort: freeURL(), EtcdPort: freeURL()}}
+	n.args = slices.Concat([]string{
+		"server", "--name", name, "--data-dir", n.Dir, "--log-format", "json",
+		"--listen-client-urls", n.URL(ClientPort), "--listen-etcd-urls", n.URL(EtcdPort),
+		"--listen-peer-urls", peerURL, "--initial-cluster", strings.Join(c.members, ","),
+	}, flags, c.cfg.Flags, extra)
+	if c.cfg.NodeFlags != nil {
+		n.Flags = c.cfg.NodeFlags(i)
+	}
+	if err := n.Start(); err != nil {
+		return err
+	}
+	c.Nodes = append(c.Nodes, n)
+	return nil
+}
+
+// Join starts a further node with a binary and flags, after add has made it a member, and waits until
+// it is ready. No other method may run meanwhile.
+func (c *Cluster) Join(binary string, add func(name, peerURL string), flags ...string) (*Node, error) {
+	name, peerURL := fmt.Sprintf("n%d", len(c.members)+1), freeURL()
+	add(name, peerURL)
+	c.members, c.cfg.Binary = append(c.members, name+"="+peerURL), binary
+	if err := c.startNext(append(flags, "--initial-cluster-state", "existing")...); err != nil {
+		return nil, err
+	}
+	n := c.Nodes[len(c.Nodes)-1]
+	return n, n.WaitReady()
 }
 
 func freeURL() string { return "https://" + launch.Addresses(1)[0] }

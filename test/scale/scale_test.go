@@ -1,0 +1,184 @@
+package scale
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/profile"
+)
+
+// Promise D4.
+func TestGrowAndShrink(t *testing.T) {
+	r := newRig(t, profile.Config{Flags: []string{"--data-shards", "6"}})
+	end := r.load(r.namespaces(6))
+	r.run("placement", "set", "--replicas", "3")
+	for range 6 {
+		r.join()
+	}
+	r.await(spread)
+	r.run("endpoint", "hash")
+	r.run("member", "drain", "n9")
+	for _, n := range slices.Backward(r.Nodes[3:]) {
+		r.run("member", "remove", n.Name)
+		if _, err := n.Wait(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if p := r.await(spread); len(p.GetNodes()) != 3 {
+		t.Errorf("the nodes: %v", p.GetNodes())
+	}
+	end()
+	r.run("endpoint", "hash")
+}
+
+func TestZoneFails(t *testing.T) {
+	r := newRig(t, profile.Config{Size: 6, Flags: []string{"--data-shards", "6"}})
+	names := r.namespaces(6)
+	r.run("placement", "set", "--replicas", "3")
+	r.await(spread)
+	var clients []*conclave.Client
+	for _, name := range names {
+		clients = append(clients, r.client(name, profile.WriteKeys))
+	}
+	// Frozen processes close no connection, like a zone that has lost its power.
+	for _, n := range []*profile.Node{r.Nodes[1], r.Nodes[4]} {
+		if err := n.Signal(syscall.SIGSTOP); err != nil {
+			t.Fatal(err)
+		}
+	}
+	began := time.Now()
+	var writing sync.WaitGroup
+	for _, c := range clients {
+		writing.Go(func() {
+			if _, err := c.Put(t.Context(), "k", "v"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	writing.Wait()
+	took := time.Since(began)
+	if t.Logf("all shards have accepted a write after %v", took); took > 5*time.Second {
+		t.Error("that is more than 5 s")
+	}
+}
+
+// Promise U1.
+func TestUpgradeAndSpread(t *testing.T) {
+	releases := launch.Releases()
+	r := newRig(t, profile.Config{Binary: launch.Release(t, releases[len(releases)-1])})
+	end := r.load(r.namespaces(2))
+	for i, n := range r.Nodes {
+		if out, err := r.try("placement", "set", "--replicas", "3"); err == nil {
+			t.Fatalf("placement was enabled with %d old nodes: %s", len(r.Nodes)-i, out)
+		}
+		n.Binary, n.Flags = launch.Conclave.Path(t), zoneFlags(i)
+		if err := n.Restart(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, func() error {
+		_, err := r.try("placement", "set", "--replicas", "3")
+		return err
+	})
+	for range 3 {
+		r.join()
+	}
+	r.await(spread)
+	end()
+	r.run("endpoint", "hash")
+}
+
+func TestLeadersSpreadAfterARollingRestart(t *testing.T) {
+	r := newRig(t, profile.Config{Flags: []string{"--data-shards", "16"}})
+	for _, n := range r.Nodes {
+		if err := n.Restart(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	began := time.Now()
+	r.await(leadersSpread)
+	if took := time.Since(began); took > time.Minute {
+		t.Errorf("the leaders were spread after %v", took)
+	}
+}
+
+// leadersSpread checks that each data shard has a leader, and that the nodes' numbers of them differ by at
+// most one, or two with a node that leads fewer because it also leads the system shard.
+func leadersSpread(p *conclavev1.GetPlacementResponse) error {
+	var counts []int32
+	all := 0
+	for _, n := range p.GetNodes() {
+		counts, all = append(counts, n.GetLeaders()), all+int(n.GetLeaders())
+	}
+	slices.Sort(counts)
+	if most := counts[len(counts)-1]; all != len(p.GetShards()) || most-counts[1] > 1 || most-counts[0] > 2 {
+		return fmt.Errorf("the nodes lead %v data shards", counts)
+	}
+	return nil
+}
+
+// TestLostShardRunbook runs the commands of the manual as they are printed.
+func TestLostShardRunbook(t *testing.T) {
+	r := newRig(t, profile.Config{Size: 7}) // the system shard keeps its quorum without three nodes
+	r.run("placement", "set", "--replicas", "3")
+	r.await(settled)
+	r.run("namespace", "create", "blue", "--own-shard")
+	shards := r.await(settled).GetShards()
+	lost := shards[len(shards)-1]
+	before, err := r.client("blue", profile.WriteKeys).Put(t.Context(), "k", "v")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.run("endpoint", "hash") // all replicas have the write
+	survivor := r.node(lost.GetReplicas()[0].GetNode())
+	for _, replica := range lost.GetReplicas()[1:] {
+		r.node(replica.GetNode()).Kill()
+	}
+	r.ask(survivor)
+	r.await(func(p *conclavev1.GetPlacementResponse) error {
+		if s := p.GetShards()[len(shards)-1]; s.GetLeader() != "" || !s.GetUnderReplicated() {
+			return fmt.Errorf("not lost yet: %v", s)
+		}
+		return nil
+	})
+
+	page, err := os.ReadFile("../../docs/scaling.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "## A shard has lost its quorum")
+	_, block, _ := strings.Cut(section, "```sh\n")
+	block, _, _ = strings.Cut(block, "```")
+	local := strings.NewReplacer("/var/lib/conclave", survivor.Dir, "blue.backup", filepath.Join(t.TempDir(), "blue.backup"), "drop 6", fmt.Sprint("drop ", lost.GetShardId()))
+	for line := range strings.Lines(block) {
+		line, _, _ = strings.Cut(line, "#")
+		switch args := strings.Fields(local.Replace(line)); args[1] {
+		case "stop":
+			err = survivor.Stop()
+		case "start":
+			err = survivor.Restart()
+		default:
+			_, err = r.try(args[1:]...)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := r.client("blue", profile.ReadKeys, profile.WriteKeys)
+	if kv, err := c.Get(t.Context(), "k"); err != nil || string(kv.Value) != "v" {
+		t.Errorf("after the restore: %v, %v", kv, err)
+	}
+	if after, err := c.Put(t.Context(), "k", "w"); err != nil || after <= before+1 {
+		t.Errorf("revision %d follows %d: %v", after, before, err)
+	}
+}
