@@ -74,6 +74,18 @@ func TestOutageAlerts(t *testing.T) {
 	p.fires("ConclavePeerConflict")
 }
 
+// A node of three fails, and no other can take its replicas.
+func TestPlacementAlerts(t *testing.T) {
+	t.Parallel()
+	c := profile.ForTest(t, profile.Config{})
+	result(c.Root.SetPlacement(t.Context(), conclave.PlacementChange{Replicas: 3, RepairAfter: 5 * time.Second}))(t)
+	p := startPrometheus(t, c)
+	p.wantNoAlerts()
+	c.Nodes[2].Kill()
+	p.fires("ConclaveShardUnderReplicated", `shard="2"`)
+	p.fires("ConclaveShardMoveStuck", `shard="2"`)
+}
+
 // Certificates near their end, a replica is damaged, and memory, connections and disk space run out.
 func TestNodeAlerts(t *testing.T) {
 	t.Parallel()
