@@ -121,7 +121,6 @@ var commandRows = []string{
 	"create-namespace name=new shard-ids=2",
 	"delete-namespace name=n100",
 	"set-quota name=n100 max-bytes=1000",
-	"set-etcd-namespace user=u100 namespace=2",
 	strings.TrimSuffix(withPolicy, "; "),
 	withPolicy + "drain-node name=n3",
 	withPolicy + "add-shard shard=4 nodes=n1 namespace=new",
@@ -160,6 +159,7 @@ var commandRows = []string{
 	"break-membership name=x lease=110",
 	// These come last, because a rollback does not undo them.
 	"enable-auth token-key=k",
+	"enable-auth token-key=k stamped=1000000; set-etcd-namespace user=u100 namespace=2 stamped=1000000",
 	"enable-auth token-key=k stamped=1000000; disable-auth stamped=1000000",
 	"raise-floor revision=1",
 }
@@ -192,6 +192,7 @@ var growing = map[string]string{
 	"create_namespace": "the namespaces, which it counts",
 	"change_shard":     "the namespaces, to activate or drop a shard",
 	"delete_role":      "the users",
+	"disable_auth":     "the users, of which none may have an etcd namespace",
 	"refound":          "it runs before the cluster serves clients",
 	"timerSettle":      "1,000 members and 4,096 partitions",
 }
