@@ -3,6 +3,8 @@ package logfile
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -76,9 +78,7 @@ func TestKilledLogIsWhole(t *testing.T) {
 			}
 		}
 		killed := filepath.Join(t.TempDir(), logDir+"0")
-		if err := os.CopyFS(killed, os.DirFS(dir)); err != nil {
-			t.Fatal(err)
-		}
+		copyAtRest(t, killed, dir)
 		copied := open(t, killed)
 		checkAll(t, copied, written)
 		if err := copied.Close(); err != nil {
@@ -97,6 +97,36 @@ func TestKilledLogIsWhole(t *testing.T) {
 	}
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// copyAtRest copies a directory as it is at one moment, like a kill. A copy during which a flush or a
+// compaction changed the files is repeated.
+func copyAtRest(t *testing.T, to, from string) {
+	t.Helper()
+	sizes := func() map[string]int64 {
+		entries, err := os.ReadDir(from)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := make(map[string]int64)
+		for _, e := range entries {
+			if info, err := e.Info(); err == nil {
+				found[e.Name()] = info.Size()
+			}
+		}
+		return found
+	}
+	for {
+		before := sizes()
+		err := errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from)))
+		if !maps.Equal(before, sizes()) {
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return
 	}
 }
 

@@ -24,7 +24,8 @@ func TestEveryCommandIsJudged(t *testing.T) {
 		kick_selected_jobs cancel_jobs purge_queue delete_queue
 		deregister_instance claim_epoch register_node replace_node delete_namespace drop_namespace compute_hash
 		add_user add_role grant_permission delete_user change_password revoke_tokens grant_role revoke_role delete_role revoke_permission
-		enable_auth disable_auth raise_floor add_node remove_node promote_node update_node finish_node refound`)
+		enable_auth disable_auth raise_floor add_node remove_node promote_node update_node finish_node refound
+		set_quota set_etcd_namespace set_placement drain_node add_shard change_shard`)
 	fields := new(logv1.Command).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 	for i := range fields.Len() {
 		field := fields.Get(i)
