@@ -84,12 +84,12 @@ func (h authHandler) DisableAuth(ctx context.Context, _ *conclavev1.DisableAuthR
 
 func (h authHandler) AddUser(ctx context.Context, req *conclavev1.AddUserRequest) (*conclavev1.AddUserResponse, error) {
 	var c check
+	c.etcdNamespace(req.GetEtcdNamespace())
 	c.name("name", req.GetName())
 	c.password("password", req.GetPassword())
 	for _, role := range req.GetRoles() {
 		c.name("roles", role)
 	}
-	c.etcdNamespace(req.GetEtcdNamespace())
 	if err := c.done(); err != nil {
 		return nil, err
 	}

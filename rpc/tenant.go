@@ -13,8 +13,8 @@ import (
 // SetEtcdNamespace belongs to TenantService.
 func (h authHandler) SetEtcdNamespace(ctx context.Context, req *conclavev1.SetEtcdNamespaceRequest) (*conclavev1.SetEtcdNamespaceResponse, error) {
 	var c check
-	c.name("user", req.GetUser())
 	c.etcdNamespace(req.GetEtcdNamespace())
+	c.name("user", req.GetUser())
 	if err := c.done(); err != nil {
 		return nil, err
 	}
