@@ -86,7 +86,8 @@ func writeAndRead(ctx context.Context, t *testing.T, n *node) (longest time.Dura
 	name := n.config.Name
 	for i := uint64(1); pause.For(ctx, 5*time.Millisecond); i++ {
 		began, value := time.Now(), fmt.Sprint(i)
-		if result, err := n.Propose(t.Context(), shard, withID(putCommand(name, value), name, i)); err != nil || result.GetRefusal() != nil {
+		// Without a request ID, as from etcd's clients, an unknown outcome cannot be retried.
+		if result, err := n.Propose(t.Context(), shard, putCommand(name, value)); err != nil || result.GetRefusal() != nil {
 			t.Errorf("put through %s: %v %v", name, err, result.GetRefusal())
 			break
 		}

@@ -17,7 +17,7 @@ import (
 const (
 	// stepTimeout limits one step. A request can get lost with a leader.
 	stepTimeout = 3 * time.Second
-	// catchUpTimeout is how long a joining replica may take to apply what the leader has applied.
+	// catchUpTimeout is how long another replica may take to apply what the leader has applied.
 	catchUpTimeout = 500 * time.Millisecond
 )
 
@@ -109,13 +109,21 @@ func (r *Reconciler) join(ctx context.Context, s *replica.Replica, members repli
 		}
 		return s.AddLearner(ctx, members, catalog.NodeOf(joiner))
 	}
+	if err := r.caughtUp(ctx, s, joiner); err != nil {
+		return err
+	}
+	return s.AddVoter(ctx, members, catalog.NodeOf(joiner))
+}
+
+// caughtUp waits until another node's replica has applied what this one has applied now.
+func (r *Reconciler) caughtUp(ctx context.Context, s *replica.Replica, other *logv1.Replica) error {
 	for last, deadline := s.State().Applied(), time.Now().Add(catchUpTimeout); ; {
-		applied, err := r.applied(ctx, s, joiner)
-		if err == nil && applied >= last {
-			return s.AddVoter(ctx, members, catalog.NodeOf(joiner))
+		applied, err := r.applied(ctx, s, other)
+		if err != nil || applied >= last {
+			return err
 		}
-		if err != nil || time.Now().After(deadline) || !pause.For(ctx, stepPause) {
-			return cmp.Or(err, errPending)
+		if time.Now().After(deadline) || !pause.For(ctx, stepPause) {
+			return errPending
 		}
 	}
 }
@@ -142,6 +150,13 @@ func (r *Reconciler) leave(ctx context.Context, s *replica.Replica, members repl
 	}
 	if err := r.Members.MayRemove(ctx, s, leaver.GetNode(), leaver.GetId(), false); err != nil {
 		return err
+	}
+	// A former leader learns the outcomes of its last proposals from the log, which it stops
+	// receiving now. One that is down or far behind has no callers that this could help.
+	if members.Votes(leaver.GetId()) {
+		if err := r.caughtUp(ctx, s, leaver); err != nil {
+			s.Log().Debug().Err(err).Str("node", leaver.GetNode()).Msg("removing a replica that has not caught up")
+		}
 	}
 	return s.Remove(ctx, members, leaver.GetId())
 }
