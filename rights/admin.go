@@ -32,6 +32,9 @@ func (g *Guard) Current() bool { return g.cluster.Current() }
 // LeaderURLs returns the client URLs of a shard's leader, if that is another node.
 func (g *Guard) LeaderURLs(shard uint64) []string { return g.cluster.LeaderURLs(shard) }
 
+// HasReplica reports whether this node answers reads of a shard from a replica of its own.
+func (g *Guard) HasReplica(shard uint64) bool { return g.cluster.HasReplica(shard) }
+
 // EtcdURLs returns the URLs of a node for etcd's clients.
 func (g *Guard) EtcdURLs(node *logv1.Node) []string { return g.cluster.EtcdURLs(node) }
 

@@ -267,6 +267,9 @@ func (p *pipe) ask(ctx context.Context, began time.Time, g *group) {
 			settle(i, nil, err)
 		}
 	}
+	if p.ReadHint != nil {
+		answers.leader = p.ReadHint(g.key.shard)
+	}
 	p.put(answers)
 	if again != nil {
 		p.ask(ctx, began, again)

@@ -23,6 +23,8 @@ type Config struct {
 	// Await waits until the place in line that a command got is granted. The log entry at
 	// index created it.
 	Await func(ctx context.Context, where cluster.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error)
+	// ReadHint returns the leader's client URLs if this node has no replica of a shard. It may be nil.
+	ReadHint func(shard uint64) []string
 	// Procedures are the calls that can be made.
 	Procedures []*Procedure
 	// Edge counts the calls and explains their errors.

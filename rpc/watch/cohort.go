@@ -68,6 +68,9 @@ func (c *cohort) read(ctx context.Context, namespace uint32, watcher *feed.Watch
 	c.start.id = namespace
 	c.pipe.mu.Unlock()
 	if !c.greeted {
+		if c.pipe.Hint != nil {
+			c.pipe.out.hint(c.pipe.Hint(ctx, c.request.GetNamespace()))
+		}
 		// This tells the callers from which revision on they see every change.
 		if err := c.tell(ctx, feed.WatchBatch{Revision: watcher.Progress()}); err != nil {
 			return err

@@ -21,6 +21,7 @@ type newsbox struct {
 	queue  []posted
 	bytes  int
 	closed bool
+	leader []string // for the next message
 }
 
 // posted is news, and the channel to notify once it is being sent.
@@ -47,6 +48,16 @@ func (b *newsbox) add(news *conclavev1.WatchNews) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.putLocked(news, nil)
+}
+
+// hint adds the leader's URLs, if there are any, to the next message.
+func (b *newsbox) hint(leader []string) {
+	if len(leader) == 0 {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.leader = leader
 }
 
 func (b *newsbox) putLocked(news *conclavev1.WatchNews, taken chan<- struct{}) bool {
@@ -77,6 +88,7 @@ func (b *newsbox) take(message *conclavev1.WatchManyResponse) bool {
 	for len(b.queue) == 0 && !b.closed {
 		b.change.Wait()
 	}
+	message.LeaderUrls, b.leader = b.leader, nil
 	n, size := 0, 0
 	for n < len(b.queue) && (n == 0 || size+b.queue[n].size <= maxMessageBytes) {
 		size += b.queue[n].size

@@ -10,13 +10,15 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// Config configures a Server. All fields are required.
+// Config configures a Server. All fields but Hint are required.
 type Config struct {
 	// Check validates a request.
 	Check func(*conclavev1.WatchRequest) error
 	// Follow begins a watch at a revision and runs read on it, with a context that is
 	// done when the watch must end.
 	Follow func(ctx context.Context, req *conclavev1.WatchRequest, start int64, read Reader) error
+	// Hint returns the leader's client URLs if this node has no replica of a namespace.
+	Hint func(ctx context.Context, namespace string) []string
 	// Edge counts the watches and explains their errors.
 	Edge *edge.Edge
 }
