@@ -28,6 +28,7 @@ type Client struct {
 	user        *credentials // nil without WithUser
 	connections *connection.Pool
 	endpoints   *endpoints
+	hints       hints
 	scheme      string // of endpoints without one
 
 	// Waits have their own request IDs: they stay open for long, and would hold
@@ -59,7 +60,8 @@ type Client struct {
 // option is invalid (ErrInvalid). ctx bounds Dial, not the client.
 //
 // List all endpoints: the client uses one for as long as it answers, and then
-// switches to the next.
+// switches to the next. In a cluster with placement, it also calls the leader of its
+// namespace directly; see WithFixedEndpoints.
 func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -86,6 +88,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		requestTimeout: cfg.requestTimeout,
 		scheme:         cfg.scheme(),
 		user:           cfg.user,
+		hints:          hints{off: cfg.fixed},
 		connections: connection.NewPool(connection.Config{
 			HTTPClient:  cfg.httpClient,
 			TLS:         cfg.tls,

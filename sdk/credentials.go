@@ -118,7 +118,7 @@ func (c *Client) greet(ctx context.Context, at *node, timeout time.Duration) err
 // none. The login continues after ctx or timeout ends the wait, for the caller's next attempt.
 func (c *Client) logIn(ctx context.Context, at *node, timeout time.Duration, since int64) error {
 	if c.endpoints.find(at.url) == nil {
-		at = c.endpoints.pick() // the password goes only to the client's own endpoints
+		at = c.endpoints.configured() // the password goes only to the client's own endpoints
 	}
 	u := c.user
 	u.mu.Lock()

@@ -19,6 +19,9 @@ import (
 type endpoints struct {
 	nodes   []*node
 	current atomic.Int64
+	// direct is a hinted node that gets the calls instead of the current one until it fails; nil if
+	// there is none.
+	direct atomic.Pointer[node]
 	// followed is when follow last changed current, in Unix nanoseconds.
 	followed atomic.Int64
 }
@@ -40,8 +43,19 @@ func newEndpoints(urls []string, dial func(url string) *node) *endpoints {
 
 // pick returns the node to try now.
 func (e *endpoints) pick() *node {
+	if direct := e.direct.Load(); direct != nil {
+		return direct
+	}
+	return e.configured()
+}
+
+// configured is pick among the configured endpoints.
+func (e *endpoints) configured() *node {
 	return e.nodes[e.current.Load()]
 }
+
+// alone reports whether there is no node to fail over to.
+func (e *endpoints) alone() bool { return len(e.nodes) == 1 && e.direct.Load() == nil }
 
 // attach picks the node for a stream or a wait. It returns a copy of ctx that is
 // also canceled when the client fails over from that node; the caller must call
@@ -62,6 +76,13 @@ func (e *endpoints) attach(ctx context.Context) (at *node, attached context.Cont
 // does not lead ends its own streams when it has had no leader for long, and
 // pings find out when it is gone.
 func (e *endpoints) failOver(failed *node) {
+	if failed.hinted {
+		failed.avoid()
+		if e.direct.CompareAndSwap(failed, nil) {
+			failed.evictAll()
+		}
+		return
+	}
 	i := int64(slices.Index(e.nodes, failed))
 	if i < 0 {
 		return
@@ -85,21 +106,23 @@ func (e *endpoints) doubt(at *node) {
 	}
 }
 
-// follow makes the leader current if the current node names it. What is attached
+// follow makes the leader current if the node in use names it. What is attached
 // to a node stays: a node that does not lead serves waits and watches just as
-// well.
-func (e *endpoints) follow(at *node, leader []string) {
-	i := int64(slices.Index(e.nodes, at))
+// well. It returns true if it would have followed, but the leader is not configured.
+func (e *endpoints) follow(at *node, leader []string) (unknown bool) {
+	i := e.current.Load()
 	now, last := time.Now().UnixNano(), e.followed.Load()
-	if i != e.current.Load() || now-last < int64(followPause) || !e.followed.CompareAndSwap(last, now) {
-		return
+	if at != e.pick() || now-last < int64(followPause) || !e.followed.CompareAndSwap(last, now) {
+		return false
 	}
 	for _, url := range leader {
 		if j := int64(slices.Index(e.nodes, e.find(url))); j >= 0 {
 			e.current.CompareAndSwap(i, j)
-			return
+			e.direct.Store(nil)
+			return false
 		}
 	}
+	return true
 }
 
 // find returns the node with that URL, or nil.

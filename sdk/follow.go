@@ -59,7 +59,7 @@ func follow[Req, Res any, S incoming[Res]](
 		}
 		if opened {
 			clear(unable)
-		} else if fromWire(err).unknownCall {
+		} else if fromWire(err).unknownCall && !at.hinted {
 			if unable[at] = true; len(unable) == len(c.endpoints.nodes) {
 				return err
 			}

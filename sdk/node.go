@@ -25,6 +25,10 @@ type node struct {
 	url string
 	// address is the URL for HTTP requests.
 	address string
+	// hinted is set if the node is not among the configured endpoints, but was named as a leader.
+	hinted bool
+	// avoidUntil is when a hinted node may be tried again after a failure, in Unix nanoseconds.
+	avoidUntil atomic.Int64
 
 	quick *connection.Services
 	long  *services
@@ -50,8 +54,14 @@ func (s *services) watchKeys(ctx context.Context, req *conclavev1.WatchRequest) 
 // node returns the node at a URL without connecting to it.
 func (c *Client) node(url string) *node {
 	address := connection.Address(url)
-	n := &node{url: url, address: address, long: &services{c.connections.Long(address), connection.NewWatches(c.connections, address, newsFrom)}}
-	n.quick = c.connections.Quick(address, func(leader []string) { c.endpoints.follow(n, leader) })
+	n := &node{url: url, address: address}
+	led := func(leader []string) {
+		if c.endpoints.follow(n, leader) {
+			c.considerHint(n, leader)
+		}
+	}
+	n.long = &services{c.connections.Long(address), connection.NewWatches(c.connections, address, newsFrom, led)}
+	n.quick = c.connections.Quick(address, led)
 	return n
 }
 

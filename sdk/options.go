@@ -16,7 +16,7 @@ const (
 	requestTimeoutDefault = 5 * time.Second
 )
 
-// Option configures a Client. Options: WithDialTimeout, WithHTTPClient,
+// Option configures a Client. Options: WithDialTimeout, WithFixedEndpoints, WithHTTPClient,
 // WaitForAnswer, WithLogger, WithNamespace, WithRequestTimeout, WithTLS, WithTLSFiles,
 // WithUser and WithoutPipeline.
 type Option interface {
@@ -37,6 +37,7 @@ type config struct {
 	https          bool
 	httpClient     *http.Client
 	unary          bool
+	fixed          bool
 }
 
 func newConfig(opts []Option) config {
@@ -129,6 +130,13 @@ func WithTLSFiles(caFile, certFile, keyFile string) Option {
 // streams.
 func WithHTTPClient(client *http.Client) Option {
 	return optionFunc(func(cfg *config) { cfg.httpClient = client })
+}
+
+// WithFixedEndpoints makes the client connect only to the endpoints that Dial was given. By default,
+// a client of a cluster with placement calls the leader of its namespace directly, once that has
+// responded at its advertised URL with the same cluster ID and no weaker TLS.
+func WithFixedEndpoints() Option {
+	return optionFunc(func(cfg *config) { cfg.fixed = true })
 }
 
 // WithoutPipeline makes every call a separate request. By default a client does

@@ -94,7 +94,7 @@ func (a *attempts) ended(ctx context.Context) error {
 func (a *attempts) share(ctx context.Context) time.Duration {
 	whole := a.client.requestTimeout
 	deadline, ok := ctx.Deadline()
-	if !ok || a.effect == repeats || len(a.client.endpoints.nodes) == 1 {
+	if !ok || a.effect == repeats || a.client.endpoints.alone() {
 		return whole
 	}
 	return min(whole, max(time.Until(deadline)/2, leastAttempt))
@@ -124,7 +124,7 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 		}
 		return e
 	}
-	if a.optional && e.unknownCall && a.backoff.failures >= len(a.client.endpoints.nodes)-1 {
+	if a.optional && e.unknownCall && !at.hinted && a.backoff.failures >= len(a.client.endpoints.nodes)-1 {
 		return e
 	}
 	a.unknown = a.unknown || (a.effect != reads && !e.hadNoEffect())
@@ -151,6 +151,9 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	}
 
 	free := len(a.client.endpoints.nodes) - 1
+	if at.hinted {
+		free++
+	}
 	if e.retryOtherNode() {
 		a.client.endpoints.failOver(at)
 	} else {

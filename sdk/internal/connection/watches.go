@@ -17,6 +17,7 @@ import (
 // them again.
 type Watches[News any] struct {
 	decode func(*conclavev1.WatchResponse) *News
+	led    func(urls []string)
 	client conclavev1connect.PipelineServiceClient
 	owner  *Pool
 	wake   chan struct{} // holds a token when there may be something to send
@@ -37,9 +38,9 @@ const maxWatchCalls = 256
 type watchManyStream = connect.BidiStreamForClientSimple[conclavev1.WatchManyRequest, conclavev1.WatchManyResponse]
 
 // NewWatches returns the watches of a node. decode converts a message once for
-// all watches that share it.
-func NewWatches[News any](p *Pool, url string, decode func(*conclavev1.WatchResponse) *News) *Watches[News] {
-	return &Watches[News]{decode: decode, client: newPipelineClient(p.long, url), owner: p, closed: p.cfg.Alone, wake: make(chan struct{}, 1), watches: make(map[uint64]*sharedWatch[News])}
+// all watches that share it. led is as in Pool.Quick.
+func NewWatches[News any](p *Pool, url string, decode func(*conclavev1.WatchResponse) *News, led func(urls []string)) *Watches[News] {
+	return &Watches[News]{decode: decode, led: led, client: newPipelineClient(p.long, url), owner: p, closed: p.cfg.Alone, wake: make(chan struct{}, 1), watches: make(map[uint64]*sharedWatch[News])}
 }
 
 // open starts a watch. It returns nil if the watch needs its own stream.

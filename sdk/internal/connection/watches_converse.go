@@ -92,6 +92,9 @@ func (p *Watches[News]) receive(stream *watchManyStream, anonymous bool, greeted
 		if err != nil {
 			return err
 		}
+		if urls := response.GetLeaderUrls(); len(urls) > 0 {
+			p.led(urls)
+		}
 		for _, item := range response.GetNews() {
 			if item.GetError() != nil {
 				if err := refusal(item.GetError()); unauthenticated(err) {
