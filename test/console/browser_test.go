@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -109,8 +110,15 @@ func TestOpenNode(t *testing.T) {
 // startProduction starts three nodes in the production profile, with a user ada who has a narrow role.
 func startProduction(t *testing.T, flags ...string) (site, []string) {
 	t.Helper()
+	return startProfile(t, profile.Config{Flags: flags})
+}
+
+// startProfile is startProduction for any cluster.
+func startProfile(t *testing.T, cfg profile.Config) (site, []string) {
+	t.Helper()
 	s := site{AuditLog: filepath.Join(t.TempDir(), "audit.json"), Password: profile.Root().Password}
-	c := profile.ForTest(t, profile.Config{Flags: append(flags, "--audit-log", s.AuditLog, "--bcrypt-cost", "4")})
+	cfg.Flags = append(cfg.Flags, "--audit-log", s.AuditLog, "--bcrypt-cost", "4")
+	c := profile.ForTest(t, cfg)
 	s.CA, s.Cert, s.Key = c.ClientFiles()
 	for _, n := range c.Nodes {
 		s.Nodes = append(s.Nodes, node{n.Name, n.URL(profile.ClientPort), n.PID()})
@@ -136,6 +144,15 @@ func TestProductionProfile(t *testing.T) {
 	s, env := startProduction(t, "--auth-token-ttl", "3600")
 	start(t, exec.Command(demo.Path(t), "-endpoints", s.Nodes[0].URL+","+s.Nodes[1].URL+","+s.Nodes[2].URL), env...)
 	browse(t, "production.test.js", s, env)
+}
+
+func TestPlacement(t *testing.T) {
+	requireBrowser(t)
+	s, env := startProfile(t, profile.Config{
+		Size: 4, Flags: []string{"--data-shards", "4", "--auth-token-ttl", "3600"},
+		NodeFlags: func(node int) []string { return []string{"--zone", fmt.Sprint("z", node%3)} },
+	})
+	browse(t, "placement.test.js", s, env)
 }
 
 func TestLoginExpires(t *testing.T) {

@@ -85,7 +85,7 @@ function shardColumns(members: MemberView[]): Column<ShardStatus>[] {
     ...members.map(({ member, shards }) => ({
       title: `Applied on ${member?.name}`,
       class: "number soft text wide",
-      cell: (s: ShardStatus) => optional(shards.filter(({ shardId }) => shardId === s.shardId).map(({ appliedIndex }) => number(appliedIndex))[0]),
+      cell: (s: ShardStatus) => optional(shards.filter(({ shardId, remote }) => shardId === s.shardId && !remote).map(({ appliedIndex }) => number(appliedIndex))[0]),
     })),
   ];
 }

@@ -10,16 +10,20 @@ import { ListScreen } from "./list";
 import { LockScreen } from "./lock";
 import { MembersScreen } from "./members";
 import { OverviewScreen } from "./overview";
+import { PlacementScreen } from "./placement";
 import { QueueScreen } from "./queue";
 import { ScheduleScreen } from "./schedule";
 import { ServiceScreen } from "./service";
 import { SessionScreen } from "./session";
+import { TenantsScreen } from "./tenants";
 import { UsersScreen } from "./users";
 
 const ofSection = new Map([
   ["", OverviewScreen],
   ["keys", KeysScreen],
   ["members", MembersScreen],
+  ["placement", PlacementScreen],
+  ["tenants", TenantsScreen],
   ["users", UsersScreen],
 ]);
 

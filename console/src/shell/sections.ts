@@ -24,6 +24,8 @@ export const sections: Section[] = [
   { id: "sessions", title: "Sessions", icon: "pulse", kind: ResourceKind.SESSION },
   { id: "keys", title: "Keys", icon: "key", kind: ResourceKind.KEY },
   { id: "members", title: "Members", icon: "node", group: "Cluster" },
+  { id: "placement", title: "Placement", icon: "service" },
+  { id: "tenants", title: "Tenants", icon: "folder" },
   { id: "users", title: "Users", icon: "user" },
 ];
 
