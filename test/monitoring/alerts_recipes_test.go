@@ -42,6 +42,7 @@ func TestRecipeAlerts(t *testing.T) {
 	job := result(holder.Worker("emails").Claim(ctx, 1))(t)[0]
 	result(c.Root.Schedule("later").Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: "emails"}))(t)
 	result(c.Root.GrantLease(ctx, conclave.WithTTL(time.Minute)))(t)
+	result(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 30))}))(t)
 	p := startPrometheus(t, c)
 	p.await(`conclave_queue_workers{name="emails"} == 1 and on () conclave_service_instances{name="web"} == 1`)
 	p.wantNoAlerts()
