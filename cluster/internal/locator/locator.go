@@ -65,7 +65,7 @@ type report struct {
 	at     time.Time
 }
 
-// claim is the last node that reported leading a shard.
+// claim is the last node that was reported to lead a shard.
 type claim struct {
 	node  string // empty if none is known
 	term  uint64
@@ -102,6 +102,17 @@ func (l *Locator) Peer(name string) *peers.Peer {
 
 // hear records the status of a node.
 func (l *Locator) hear(node string, asked time.Time, status *peerv1.StatusResponse) {
+	followed := make(map[uint64]string) // before the lock, because the catalog has its own
+	for _, s := range status.GetShards() {
+		if !s.GetIsLeader() && s.GetLeaderReplicaId() != 0 {
+			followed[s.GetShardId()] = l.opts.Catalog.NameOf(s.GetLeaderReplicaId())
+		}
+	}
+	l.record(node, asked, status, followed)
+}
+
+// record stores a status. followed has the leaders that the node follows, by shard.
+func (l *Locator) record(node string, asked time.Time, status *peerv1.StatusResponse, followed map[uint64]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last := l.reports[node]
@@ -119,12 +130,17 @@ func (l *Locator) hear(node string, asked time.Time, status *peerv1.StatusRespon
 		}
 	}
 	for _, s := range status.GetShards() {
-		if !s.GetIsLeader() {
+		leader := followed[s.GetShardId()]
+		if s.GetIsLeader() {
+			leader = node
+		}
+		if leader == "" {
 			continue
 		}
-		if c := l.claimLocked(s.GetShardId()); s.GetTerm() >= c.term {
+		// A follower's word counts only for a new term, so it cannot revive a leader that has gone silent.
+		if c := l.claimLocked(s.GetShardId()); s.GetTerm() > c.term || s.GetTerm() == c.term && s.GetIsLeader() {
 			c.term = s.GetTerm()
-			c.set(node)
+			c.set(leader)
 		}
 	}
 }
