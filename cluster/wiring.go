@@ -72,7 +72,7 @@ func (c *Cluster) assemble() {
 	})
 	c.registrar = registration.New(registration.Options{
 		Dir: cfg.dir(), ClientURLs: cfg.ClientURLs, Version: cfg.Version, Zone: cfg.Zone,
-		Replicas: c.replicas, Catalog: c.catalog, Client: c.client, Peers: c.peers, Router: c.router,
+		Replicas: c.replicas, Catalog: c.catalog, Client: c.client, Peers: c.peers, Locator: c.locator, Router: c.router,
 		Fatal: c.fatal, Log: cfg.Log,
 	})
 	c.tables = system.New(stopping, c.registrar.Ready(), c.replicas, c.catalog, c.router, c.reader)

@@ -96,6 +96,21 @@ func (l *Locator) WaitLeader(ctx context.Context, shard uint64) (Leader, error) 
 	}
 }
 
+// FindLeaders waits until this node knows the leader of each data shard that it may have to reach
+// through other nodes, but only for as long as they may take to respond.
+func (l *Locator) FindLeaders(ctx context.Context) {
+	if !l.Distributed() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, peers.StatusTimeout)
+	defer cancel()
+	for _, shard := range l.opts.Catalog.Shards()[1:] {
+		if _, err := l.WaitLeader(ctx, shard); err != nil {
+			l.opts.Log.Debug().Err(err).Uint64("shard", shard).Msg("no leader is known yet")
+		}
+	}
+}
+
 // Check returns an error if a shard does not exist. It reads the shard table linearizably before it
 // rejects a shard that may be new.
 func (l *Locator) Check(ctx context.Context, shard uint64) (err error) {

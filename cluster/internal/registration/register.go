@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
@@ -60,14 +61,32 @@ func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
 		}
 	}
 	for _, s := range r.replicas.All() {
-		if r.catalog.Placed() && s.Shard() != api.SystemShard {
-			break // one shard without a quorum must not keep a node from serving the others
-		}
-		if _, _, err := s.WaitLeader(ctx); err != nil {
-			return // stopping
+		if !r.awaitLeader(ctx, s) {
+			return
 		}
 	}
-	close(r.ready)
+	if r.opts.Locator.FindLeaders(ctx); ctx.Err() == nil {
+		close(r.ready)
+	}
+}
+
+// awaitLeader waits until a replica knows its leader, and returns false if ctx is done first. With
+// placement it does not wait for a data shard, because one without a quorum must not keep a node from
+// serving the others. A node that was down may learn of placement only during the wait.
+func (r *Registrar) awaitLeader(ctx context.Context, s *replica.Replica) bool {
+	for {
+		changed := r.catalog.Changed()
+		info, moved := s.Leadership()
+		if info.Leader != 0 || s.Shard() != api.SystemShard && r.catalog.Placed() {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-moved:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // registration returns the command that registers this node. It includes the

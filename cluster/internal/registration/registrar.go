@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
@@ -31,6 +32,7 @@ type Options struct {
 	Catalog  *catalog.Catalog
 	Client   *peers.Client
 	Peers    *peers.Pool
+	Locator  *locator.Locator
 	Router   *router.Router
 
 	// Fatal is called when this node must stop. It may be called more than once.

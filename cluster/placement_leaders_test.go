@@ -1,0 +1,34 @@
+package cluster_test
+
+import (
+	"testing"
+
+	"github.com/conclavehq/conclave/cluster"
+)
+
+// etcd clients that require a leader are rejected by a node that knows none.
+func TestReadyNodeKnowsRemoteLeaders(t *testing.T) {
+	r := newPlacedRig(t, 4)
+	_, without := r.split(shard)
+	outside := without[0]
+	outside.stop()
+	outside.start()
+	outside.ready()
+	if standing := outside.Standing(shard); standing.LeaderID == 0 || standing.Term == 0 {
+		t.Errorf("standing: %+v", standing)
+	}
+}
+
+// The node starts its data replica without knowing of placement, and that replica gets no leader.
+func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
+	r := newRig(t, 4)
+	a, down := r.nodes[0], r.nodes[3]
+	a.put("k", "v")
+	down.stop()
+	r.place(cluster.PlacementChange{Replicas: 3, Balance: new(false)})
+	r.placed(r.nodes[:3]...)
+	down.start()
+	down.ready()
+	down.wantValue("k", "v", cluster.ReadOptions{})
+	r.placed()
+}
