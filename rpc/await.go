@@ -28,7 +28,7 @@ func (s *core) await(ctx context.Context, where cluster.Namespace, cmd *logv1.Co
 	// answer does not show yet comes through it.
 	sub, err := s.cluster.Subscribe(ctx, where.Shard, feed.Ticket(where.ID, ticket))
 	if err != nil {
-		return nil, err
+		return nil, stillInLine(ctx, err)
 	}
 	defer sub.Close()
 
@@ -99,7 +99,9 @@ func stillInLine(ctx context.Context, err error) error {
 	if cause := apierror.SentAway(ctx); cause != nil {
 		return cause
 	}
-	if ctx.Err() == nil {
+	// These errors would tell the caller that its request had no effect.
+	unreachable := errors.Is(err, cluster.ErrNoLeader) || errors.Is(err, cluster.ErrUnavailable)
+	if ctx.Err() == nil && !unreachable {
 		return err
 	}
 	return apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,

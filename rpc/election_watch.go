@@ -43,7 +43,7 @@ func (h electionHandler) observe(ctx context.Context, req *conclavev1.ObserveEle
 	defer done()
 	sub, err := h.cluster.Subscribe(ctx, where.Shard, feed.Election(where.ID, req.GetName()))
 	if err != nil {
-		return err
+		return apierror.Unanswered(ctx, err)
 	}
 	defer sub.Close()
 	told, err := h.tellLeader(ctx, where, req.GetName(), linearizable, send)

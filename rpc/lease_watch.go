@@ -22,7 +22,7 @@ func (s *core) watchLease(ctx context.Context, req *conclavev1.WatchLeaseRequest
 	defer done()
 	sub, err := s.cluster.Subscribe(ctx, where.Shard, feed.Lease(where.ID, req.GetLeaseId()))
 	if err != nil {
-		return err
+		return apierror.Unanswered(ctx, err)
 	}
 	defer sub.Close()
 	if _, err := s.leaseRevision(ctx, where, req.GetLeaseId(), linearizable); err != nil {

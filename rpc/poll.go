@@ -48,7 +48,7 @@ func (p poll) ask(ctx context.Context, s *core) (*queryv1.Answer, error) {
 	defer released()
 	sub, err := s.cluster.Subscribe(ctx, where.Shard, p.filter(where.ID))
 	if err != nil {
-		return nil, err
+		return nil, apierror.Unanswered(ctx, err)
 	}
 	defer sub.Close()
 	answer, err := s.ask(ctx, where, linearizable, p.query())

@@ -58,7 +58,7 @@ func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.Wat
 	defer done()
 	sub, err := h.cluster.Subscribe(ctx, where.Shard, instanceFilter(where.ID, req.GetService()))
 	if err != nil {
-		return err
+		return apierror.Unanswered(ctx, err)
 	}
 	defer sub.Close()
 
