@@ -21,12 +21,17 @@ func TestReadyNodeKnowsRemoteLeaders(t *testing.T) {
 
 // The node starts its data replica without knowing of placement, and that replica gets no leader.
 func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
-	r := newRig(t, 4)
+	r := newRig(t, 4, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 20, 5 })
 	a, down := r.nodes[0], r.nodes[3]
 	a.put("k", "v")
-	down.stop()
+	down.kill()
 	r.place(cluster.PlacementChange{Replicas: 3, Balance: new(false)})
 	r.placed(r.nodes[:3]...)
+	for i := range 100 { // so that it needs a snapshot, and registers before it has caught up
+		if _, err := a.CreateNamespace(within(t), numbered("ns", i)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	down.start()
 	down.ready()
 	down.wantValue("k", "v", cluster.ReadOptions{})
