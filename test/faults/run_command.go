@@ -78,6 +78,7 @@ func runCommand() *cobra.Command {
 	cmd.Flags().Float64Var(&s.Rate, "rate", 1, "multiplies what the clients do")
 	cmd.Flags().DurationVar(&s.Every, "every", 0, "time between injections (default: the fault's own)")
 	cmd.Flags().DurationVar(&s.Delay, "delay", 0, "one-way delay between nodes during the whole run")
+	cmd.Flags().IntVar(&s.Moves, "moves", 0, "move replicas during the faults, and fail below this many moves; needs 4 or more nodes")
 	cmd.Flags().DurationVar(&s.Hold, "hold", 0, "how long an injection lasts (default: the fault's own)")
 	return cmd
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // ofSpec are the flags of what a spec says, too.
-var ofSpec = []string{"fault", "each", "profile", "seed", "nodes", "duration", "injections", "workloads", "rate", "every", "hold", "delay"}
+var ofSpec = []string{"fault", "each", "profile", "seed", "nodes", "duration", "injections", "workloads", "rate", "every", "hold", "delay", "moves"}
 
 // unclear says what of the flags cannot be meant: what a file of --spec says as well, or
 // what has no value, as of an empty variable of a shell.

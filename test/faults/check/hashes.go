@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"maps"
 	"net/url"
 	"slices"
@@ -9,20 +10,23 @@ import (
 )
 
 // checkHashes proves that the replicas whose hashes were taken at the same index
-// were equal. Each shard has to have one index at which all nodes were compared, and
+// were equal. Each shard has to have one index at which all replicas were compared:
+// one per node, unless the history records another number for the shard. And
 // a run whose nodes all answered again in the end has to have compared them: else it
 // is undecided. How many nodes there are is known from those whose hashes were taken
 // and from those that clients asked. It says nothing of indexes at which nobody
 // looked.
 func checkHashes(b *book, t *tally) {
 	h := &hashes{book: b, tally: t, first: make(map[place]int), at: make(map[place]map[string]bool),
-		shards: make(map[string]int), nodes: make(map[string]bool)}
+		shards: make(map[string]int), nodes: make(map[string]bool), placed: make(map[string]int)}
 	healthy := -1
 	asked := make(map[string]bool)
 	for i := range b.records {
 		switch r := &b.records[i]; r.Kind {
 		case history.ReplicaHash:
 			h.compare(i, r)
+		case history.ShardPlaced:
+			h.shards[r.Key], h.placed[r.Key] = i, int(r.Token)
 		case history.Healthy:
 			healthy = i
 		default:
@@ -51,6 +55,7 @@ type hashes struct {
 	at     map[place]map[string]bool // the nodes whose hashes were taken there
 	shards map[string]int            // the last record of each
 	nodes  map[string]bool
+	placed map[string]int // the number of replicas of each shard that is not on all nodes
 }
 
 func (h *hashes) compare(i int, r *history.Record) {
@@ -69,15 +74,15 @@ func (h *hashes) compare(i int, r *history.Record) {
 	}
 }
 
-// complete demands that so many nodes were compared in each shard.
+// complete demands that all replicas of each shard were compared.
 func (h *hashes) complete(nodes int) {
 	most := make(map[string]int)
 	for p, compared := range h.at {
 		most[p.shard] = max(most[p.shard], len(compared))
 	}
 	for _, shard := range slices.Sorted(maps.Keys(h.shards)) {
-		if most[shard] < nodes {
-			h.undecided([]int{h.shards[shard]}, "no more than %d of %d replicas of shard %s were compared", most[shard], nodes, shard)
+		if want := cmp.Or(h.placed[shard], nodes); most[shard] < want {
+			h.undecided([]int{h.shards[shard]}, "no more than %d of %d replicas of shard %s were compared", most[shard], want, shard)
 		}
 	}
 }

@@ -128,6 +128,12 @@ func TestHashesOfAll(t *testing.T) {
 	clients := []history.Record{asked("http://10.0.0.1:7400"), asked("http://10.0.0.1:2379"), asked("http://10.0.0.2:7400")}
 	wants(t, append(slices.Clone(two), clients...), "hashes", "")
 	wants(t, append(slices.Clone(two), append(clients, asked("http://10.0.0.3:7400"))...), "hashes", "2 of 3 replicas")
+	placed := func(shard string, replicas int64) history.Record {
+		return history.Record{Kind: history.ShardPlaced, Key: shard, Token: replicas}
+	}
+	wants(t, append(slices.Clone(two), placed("2", 2), hash("n3", 8)), "hashes", "")
+	wants(t, append(slices.Clone(two), placed("2", 3)), "hashes", "2 of 3 replicas")
+	wants(t, append(slices.Clone(two), placed("4", 3)), "hashes", "0 of 3 replicas of shard 4")
 }
 
 // A read of a counter that nobody knows the end of says nothing.

@@ -259,6 +259,7 @@
 //
 //	FaultBegun, FaultEnded   Key (fault), Value (target), Node
 //	ReplicaHash    Node, Key (shard), Revision (index), Value (hash)
+//	ShardPlaced    Key (shard), Token (its number of replicas); other shards are on all nodes
 //	LeaderGone     Node: the moment a leader was stopped, for the outage
 //	ClockMoved     a node's wall clock is about to jump
 //	AutoCompaction TTL: nodes compact history that is older

@@ -118,6 +118,7 @@ const (
 	ScheduleFired
 	AutoCompaction
 	ClockMoved
+	ShardPlaced
 )
 
 // Outcome is what a client knows of its call in the end.

@@ -49,6 +49,9 @@ func (r *Result) idle(acknowledged map[history.Workload]int64) (idle []string) {
 			idle = append(idle, fmt.Sprintf("nothing of the workload %s was acknowledged", w))
 		}
 	}
+	if r.Moves < r.Spec.Moves {
+		idle = append(idle, fmt.Sprintf("only %d of %d moves completed", r.Moves, r.Spec.Moves))
+	}
 	faults, err := r.Spec.Faults()
 	if err != nil {
 		return append(idle, err.Error())

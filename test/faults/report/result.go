@@ -37,6 +37,8 @@ type Result struct {
 	Idle []string `yaml:"idle,omitempty"`
 	// Injections are those that did harm.
 	Injections int `yaml:"injections"`
+	// Moves is the number of replica moves that completed during the faults.
+	Moves int `yaml:"moves,omitempty"`
 	// ByFault counts them by fault.
 	ByFault map[string]int `yaml:"by_fault,omitempty"`
 	// Vain counts, by fault, the turns in which there was nobody to do harm to.

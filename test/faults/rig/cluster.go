@@ -30,6 +30,9 @@ const (
 // Cluster is some nodes that know each other. Its methods may be used by many
 // goroutines.
 type Cluster struct {
+	// replicas is the number of replicas of each data shard; 0 without placement.
+	replicas int
+
 	network *link.Network
 	nodes   []*Node
 	ask     *asker

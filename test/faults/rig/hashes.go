@@ -19,7 +19,7 @@ type Hashes struct {
 }
 
 // Hashes makes all replicas of all shards hash their states, each shard at one index.
-// Every node has to take part: replicas that are not there yet are waited for, for at
+// Every replica has to take part: replicas that are not there yet are waited for, for at
 // most a minute, and a node without a process fails it at once. Whether the hashes are
 // equal is for the caller to judge.
 func (c *Cluster) Hashes(ctx context.Context) (all []Hashes, err error) {
@@ -31,7 +31,11 @@ func (c *Cluster) Hashes(ctx context.Context) (all []Hashes, err error) {
 			return err
 		}
 		for _, shard := range out.GetShards() {
-			h, err := complete(shard, c.nodes)
+			hosts, err := c.hosts(ctx, shard.GetShardId())
+			if err != nil {
+				return err
+			}
+			h, err := complete(shard, hosts)
 			if err != nil {
 				return err
 			}

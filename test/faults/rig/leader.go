@@ -40,7 +40,7 @@ type heard struct {
 }
 
 // leads asks all nodes once. It does not wait for the slow ones when a majority
-// agrees with the node that says that it leads.
+// of the replicas agrees with the node that says that it leads.
 func (c *Cluster) leads(ctx context.Context, shard uint64) *Node {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -62,7 +62,7 @@ func (c *Cluster) leads(ctx context.Context, shard uint64) *Node {
 		if !claimed[h.vote] {
 			continue
 		}
-		if votes[h.vote] > len(c.nodes)/2 {
+		if votes[h.vote] > c.Replicas(shard)/2 {
 			return c.Node(h.leader)
 		}
 		if h.own && h.term >= best.term {
@@ -72,14 +72,14 @@ func (c *Cluster) leads(ctx context.Context, shard uint64) *Node {
 	return c.Node(best.leader)
 }
 
-// vote asks one node. Its zero value is no answer.
+// vote asks one node. Its zero value is no answer, which is also that of a node without a replica.
 func (c *Cluster) vote(ctx context.Context, n *Node, shard uint64) heard {
 	status, err := c.ask.status(ctx, n)
 	if err != nil {
 		return heard{}
 	}
 	for _, s := range status.GetShards() {
-		if s.GetShardId() == shard {
+		if s.GetShardId() == shard && (!s.GetRemote() || s.GetIsLeader()) {
 			return heard{vote{s.GetLeader(), s.GetTerm()}, s.GetIsLeader()}
 		}
 	}

@@ -35,7 +35,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 }
 
 // Healthy waits until every node is well: it has a process and no problem, it knows a
-// leader of each shard, it has applied what any replica had when this was called, and
+// leader of each shard, its replicas have applied what any had when this was called, and
 // it answers a linearizable read. It waits for at most a minute, and does not wait for
 // a node without a process, which nobody starts meanwhile.
 func (c *Cluster) Healthy(ctx context.Context) error {
@@ -49,7 +49,7 @@ func (c *Cluster) Healthy(ctx context.Context) error {
 			goals = newest(states)
 		}
 		for i, s := range states {
-			if err := well(s, goals); err != nil {
+			if err := c.well(s, goals); err != nil {
 				return fmt.Errorf("%s: %w", c.nodes[i].name, err)
 			}
 		}
@@ -100,19 +100,20 @@ func newest(states []*conclavev1.GetStatusResponse) map[uint64]uint64 {
 	return all
 }
 
-func well(s *conclavev1.GetStatusResponse, goals map[uint64]uint64) error {
+func (c *Cluster) well(s *conclavev1.GetStatusResponse, goals map[uint64]uint64) error {
 	if problems := s.GetProblems(); len(problems) > 0 {
 		return fmt.Errorf("it has a problem: %s", strings.Join(problems, "; "))
 	}
-	applied := make(map[uint64]uint64)
+	applied, remote := make(map[uint64]uint64), make(map[uint64]bool)
 	for _, shard := range s.GetShards() {
 		if shard.GetLeader() == "" {
 			return fmt.Errorf("it knows no leader of shard %d", shard.GetShardId())
 		}
 		applied[shard.GetShardId()] = shard.GetAppliedIndex()
+		remote[shard.GetShardId()] = shard.GetRemote() && c.Replicas(shard.GetShardId()) < len(c.nodes)
 	}
 	for shard, goal := range goals {
-		if applied[shard] < goal {
+		if !remote[shard] && applied[shard] < goal {
 			return fmt.Errorf("its replica of shard %d is at %d, another one was at %d", shard, applied[shard], goal)
 		}
 	}

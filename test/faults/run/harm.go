@@ -12,6 +12,8 @@ import (
 
 // harm does the injections, until the time of the run is over.
 func (r *run) harm(ctx context.Context) error {
+	stopMoves := r.startMoves(ctx)
+	defer stopMoves()
 	until := time.Now().Add(r.spec.Duration)
 	if len(r.opt.Schedule) == 0 {
 		return sleep(ctx, r.spec.Duration)

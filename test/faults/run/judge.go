@@ -22,7 +22,7 @@ import (
 func (r *run) judge(failed error) (*report.Result, error) {
 	result := &report.Result{
 		Spec: r.spec, Commit: r.opt.Commit, Binary: digest(r.opt.Binary), Go: runtime.Version(), Kernel: kernel(),
-		Began: r.began.UTC().Truncate(time.Second), ByFault: r.done, Vain: r.vain,
+		Began: r.began.UTC().Truncate(time.Second), ByFault: r.done, Vain: r.vain, Moves: r.moves,
 	}
 	for _, n := range r.done {
 		result.Injections += n

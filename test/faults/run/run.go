@@ -125,6 +125,8 @@ type run struct {
 	done    map[string]int // injections by fault
 	vain    map[string]int // turns without harm by fault
 	turns   []turn
+	placed  []uint64 // the data shards, if they move
+	moves   int      // completed
 }
 
 // errInterrupted says that the context of the run ended before the run did.
@@ -172,6 +174,9 @@ func (r *run) start(ctx context.Context) (err error) {
 	}
 	if cfg.Profile != nil {
 		r.history.Add(history.Record{Kind: history.AutoCompaction, TTL: profile.Retention})
+	}
+	if err := r.place(ctx); err != nil {
+		return err
 	}
 	only, err := r.spec.Only()
 	if err != nil {

@@ -17,6 +17,11 @@ func (r *run) settle(ctx context.Context) error {
 	if err := r.checkProgress(ctx); err != nil {
 		return err
 	}
+	if r.placed != nil {
+		if err := r.cluster.Settled(ctx); err != nil {
+			return fmt.Errorf("after the moves: %w", err)
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, rest)
 	defer cancel()
 	if err := stop(ctx, r.load); err != nil {

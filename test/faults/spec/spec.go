@@ -39,11 +39,17 @@ type Spec struct {
 	Hold  time.Duration `yaml:"hold,omitempty"`
 	// Delay is the one-way delay between nodes, in addition to that of any fault.
 	Delay time.Duration `yaml:"delay,omitempty"`
+	// Moves enables placement, and moves replicas for as long as there are faults. A run that
+	// completes fewer moves is inconclusive. It needs more nodes than [Replicas].
+	Moves int `yaml:"moves,omitempty"`
 	// Flags are added to those of every node.
 	Flags []string `yaml:"flags,omitempty,flow"`
 	// Why is a sentence for the reader, such as what a regression seed once found.
 	Why string `yaml:"why,omitempty"`
 }
+
+// Replicas is the number of replicas of each data shard in a run with moves.
+const Replicas = 3
 
 // maxDelay keeps a round trip well below the election timeout.
 const maxDelay = 100 * time.Millisecond
@@ -89,6 +95,12 @@ func (s Spec) Check() error {
 	if s.Delay < 0 || s.Delay > maxDelay {
 		return fmt.Errorf("the delay must be between 0 and %v, not %v", maxDelay, s.Delay)
 	}
+	if s.Moves < 0 {
+		return fmt.Errorf("the number of moves cannot be negative: %d", s.Moves)
+	}
+	if s.Moves > 0 && s.Nodes <= Replicas {
+		return fmt.Errorf("moves need at least %d nodes, not %d", Replicas+1, s.Nodes)
+	}
 	if s.Profile != Production && s.Profile != Open {
 		return fmt.Errorf("there is no profile %q; use %s or %s", s.Profile, Production, Open)
 	}
@@ -120,6 +132,9 @@ func (s Spec) Command() string {
 	}
 	if s.Delay != 0 {
 		text += fmt.Sprintf(" --delay %v", s.Delay)
+	}
+	if s.Moves != 0 {
+		text += fmt.Sprintf(" --moves %d", s.Moves)
 	}
 	return text
 }

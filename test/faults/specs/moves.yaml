@@ -1,0 +1,7 @@
+fault: F01,F03,F05,F06,F07
+nodes: 5
+seed: 1
+duration: 100s
+moves: 50
+flags: [--data-shards, "4"]
+why: replicas move during kills, pauses, restarts and partitions
