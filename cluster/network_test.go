@@ -63,6 +63,13 @@ func (w *network) isolate(name string) {
 	}
 }
 
+// reconnect ends the isolation of one node.
+func (w *network) reconnect(name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.cut, name)
+}
+
 // heal reconnects all nodes.
 func (w *network) heal() {
 	w.mu.Lock()

@@ -118,6 +118,9 @@ func tell(r *report.Result, dir string) {
 	fmt.Printf("%-12s %s in %v: %d injections, %d operations checked; recovery p99 %v, outage p50 %v p99 %v (%d)  %s\n",
 		r.Verdict, r.Spec.Fault, r.Took.Round(time.Second), r.Injections, r.Operations(),
 		r.Recovery.P99, r.Outage.P50, r.Outage.P99, r.Outage.Count, dir)
+	if r.Spec.Moves > 0 {
+		fmt.Printf("    %d moves completed\n", r.Moves)
+	}
 	for _, failure := range r.Failures {
 		fmt.Println("    " + failure)
 	}

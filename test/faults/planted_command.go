@@ -147,6 +147,9 @@ func (s *search) run(ctx context.Context, harness, binary string, plant planted.
 	cmd := exec.CommandContext(ctx, harness, "run", "--binary", binary, "--fault", plant.Fault, "--previous", binary, "--quiet",
 		"--seed", fmt.Sprint(seed), "--duration", s.duration.String(), "--rate", fmt.Sprint(s.rate),
 		"--delay", plant.Delay.String(), "--dir", out)
+	if plant.Moves {
+		cmd.Args = append(cmd.Args, "--nodes", "5", "--moves", "1")
+	}
 	text, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {
 		return nil, ctx.Err()

@@ -66,7 +66,7 @@ func TestNumbersStay(t *testing.T) {
 		{"Schedules", int(Schedules), 16}, {"NumberSeen", int(NumberSeen), 54}, {"ScheduledDone", int(ScheduledDone), 60},
 		{"Meetings", int(Meetings), 17}, {"RoundLeft", int(RoundLeft), 62},
 		{"Partitions", int(Partitions), 18}, {"GroupRested", int(GroupRested), 66},
-		{"Shutdowns", int(Shutdowns), 20}, {"ClockMoved", int(ClockMoved), 72},
+		{"Shutdowns", int(Shutdowns), 20}, {"ClockMoved", int(ClockMoved), 72}, {"ShardPlaced", int(ShardPlaced), 73},
 		{"Unknown", int(Unknown), 2}, {"Etcd", int(Etcd), 1},
 		{"Delete", int(Delete), 3}, {"IfVersion", int(IfVersion), 6},
 	} {

@@ -23,6 +23,8 @@ type Plant struct {
 	Fault, Workloads, Checker string
 	// Delay is the one-way delay between nodes that the bug needs to show.
 	Delay time.Duration
+	// Moves says that it needs a run with placement and moves.
+	Moves bool
 	// Package and Test name a test that fails because of the bug.
 	Package, Test string
 	// Control says that it is not one of the bugs that count, but shows that a fault
@@ -316,6 +318,26 @@ var All = []Plant{
 		Name: "mutant_81", Bug: "a read is answered by a ReadIndex that began before it",
 		Fault: "F11", Delay: 10 * time.Millisecond, Workloads: "Registers, Lists", Checker: "revision order in real time; porcupine",
 		Package: "./cluster/internal/replica", Test: "TestReadIndexesOverlap",
+	},
+	{
+		Name: "mutant_82", Bug: "remote data does not carry the permission floor",
+		Fault: "F01", Moves: true, Workloads: "all", Checker: "none: no workload revokes permissions",
+		Package: "./cluster", Test: "TestFloorTravelsWithRemoteData",
+	},
+	{
+		Name: "mutant_83", Bug: "a remote source may be behind what was passed on",
+		Fault: "F07", Moves: true, Workloads: "Registers, Watches", Checker: "serializable reads since a revision; watch: ordered",
+		Package: "./cluster", Test: "TestRemoteReadsNeverGoBack",
+	},
+	{
+		Name: "mutant_84", Bug: "a replica is deleted on a local read of the table",
+		Fault: "F01", Moves: true, Workloads: "the harness", Checker: "a node exits with lost data",
+		Package: "./cluster", Test: "TestOldTableDeletesNoReplica",
+	},
+	{
+		Name: "mutant_85", Bug: "a replica ID is reused",
+		Fault: "F01", Moves: true, Workloads: "the harness", Checker: "moves do not settle; a node exits",
+		Package: "./recipes", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
