@@ -11,6 +11,15 @@ import (
 	"github.com/conclavehq/conclave/test/faults/spec"
 )
 
+func TestTooFewMovesAreInconclusive(t *testing.T) {
+	for moves, want := range map[int]Verdict{9: Inconclusive, 10: Passed} {
+		r := &Result{Spec: spec.Spec{Fault: spec.None, Workloads: []string{"registers"}, Moves: 10}, Moves: moves}
+		if r.Judge(check.Report{}, map[history.Workload]int64{history.Registers: 1}, nil); r.Verdict != want {
+			t.Errorf("with %d of 10 moves, the run is %s: %v", moves, r.Verdict, r.Idle)
+		}
+	}
+}
+
 // A run in which nothing happened does not pass.
 func TestVerdictOfAnIdleRun(t *testing.T) {
 	both := map[history.Workload]int64{history.Registers: 9, history.Queues: 1}
