@@ -12,8 +12,12 @@ import (
 // LogEnd identifies the last entry of a Raft log.
 type LogEnd struct{ Term, Index uint64 }
 
-// LogEnd returns the end of this replica's log.
+// LogEnd returns the end of this replica's log. It fails for a replica that is still starting, which
+// Host.All already lists.
 func (r *Replica) LogEnd() (LogEnd, error) {
+	if !r.machine.isOpen() {
+		return LogEnd{}, fmt.Errorf("the log of shard %d is not open", r.shard)
+	}
 	return withHost(r.host.raft, func(*dragonboat.NodeHost) (LogEnd, error) { // which keeps the log open
 		_, last := r.machine.raftLog.GetRange()
 		term, err := r.machine.raftLog.Term(last)

@@ -43,6 +43,16 @@ func newHosted(m Machine, r *Replica, growth int64) *hosted {
 	return &hosted{Machine: m, replica: r, opened: make(chan struct{}), growth: growth, grown: make(chan struct{}, 1)}
 }
 
+// isOpen reports whether Open has succeeded, so that raftLog may be used.
+func (h *hosted) isOpen() bool {
+	select {
+	case <-h.opened:
+		return h.openErr == nil
+	default:
+		return false
+	}
+}
+
 // awaitGrowth waits until the log entry at an index is applied, or the log has grown much.
 func (h *hosted) awaitGrowth(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithCancel(ctx)
