@@ -88,7 +88,7 @@ func (t *contest) victim(in situation) (*relay, *conclave.Session, error) {
 		return nil, nil, err
 	}
 	t.atEnd(link.close)
-	opts := []conclave.Option{conclave.WithRequestTimeout(handshakeTimeout)}
+	opts := []conclave.Option{conclave.WithRequestTimeout(handshakeTimeout), conclave.WithFixedEndpoints()}
 	if in == withoutLossStream {
 		opts = append(opts, conclave.WithHTTPClient(&http.Client{Transport: noLossStream{pool.newTransport()}}))
 	}

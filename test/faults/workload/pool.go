@@ -156,6 +156,9 @@ func (p *pool) ownSDK(where lane, endpoints []string, more ...conclave.Option) (
 		opts = append(opts, p.cfg.Profile.DialOptions(p.users[where.user])...)
 		opts = append(opts, conclave.WithTLS(cheap(p.cfg.Profile.TLS())), conclave.WithDialTimeout(handshakeTimeout))
 	}
+	if where.node != everyNode || where.etcdPort { // a hint would lead to another node or port
+		opts = append(opts, conclave.WithFixedEndpoints())
+	}
 	if p.cfg.Dial != nil {
 		opts = append(opts, conclave.WithHTTPClient(&http.Client{Transport: p.transport}))
 	}
