@@ -7,7 +7,7 @@ SHELL       := bash
 .NOTPARALLEL:
 .PHONY: help build packages image run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
-.PHONY: test-hostile test-scale test-harness test-packages compat faults-ci faults race race-build
+.PHONY: test-remote test-hostile test-scale test-harness test-packages compat faults-ci faults race race-build
 .PHONY: test-clients test-clients-full
 .PHONY: lint lint-windows check-generated check-breaking console test-console
 
@@ -127,6 +127,10 @@ test-system: build
 
 test-process: build
 	$(TEST) ./test/process
+
+# TestWatchProgressRequest needs a node that has published a write when it acknowledges it, as only a leader does.
+test-remote: build ## Run the fast tests of the APIs through a node that does not use its replicas directly
+	CONCLAVE_TEST_REMOTE=1 $(TEST) -short -p=2 -skip='^TestWatchProgressRequest$$' ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk
 
 test-scale: build
 	$(TEST) ./test/scale

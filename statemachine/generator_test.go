@@ -467,6 +467,33 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 		}
 		c.Body = &logv1.Command_Refound{Refound: refound}
 	},
+	"set_quota": func(g *generator, c *logv1.Command) {
+		c.NamespaceId = 0
+		c.Body = &logv1.Command_SetQuota{SetQuota: &logv1.SetQuota{Name: g.space(), MaxBytes: new(int64(g.small(3)))}}
+	},
+	"set_etcd_namespace": func(g *generator, c *logv1.Command) {
+		c.NamespaceId = 0
+		c.Body = &logv1.Command_SetEtcdNamespace{SetEtcdNamespace: &logv1.SetEtcdNamespace{User: g.name("u", 3), NamespaceId: uint32(g.small(3))}}
+	},
+	"set_placement": func(g *generator, c *logv1.Command) {
+		c.NamespaceId = 0
+		c.Body = &logv1.Command_SetPlacement{SetPlacement: &logv1.SetPlacement{
+			Placement: &logv1.Placement{Replicas: uint32(g.small(4))}, ShardIds: []uint64{2, 4}}}
+	},
+	"drain_node": func(g *generator, c *logv1.Command) {
+		c.NamespaceId = 0
+		c.Body = &logv1.Command_DrainNode{DrainNode: &logv1.DrainNode{Name: g.node(), Undo: g.chance()}}
+	},
+	"add_shard": func(g *generator, c *logv1.Command) {
+		c.NamespaceId = 0
+		c.Body = &logv1.Command_AddShard{AddShard: &logv1.AddShard{ShardId: uint64(2 * g.small(9)), Nodes: []string{g.node()}, Namespace: g.space()}}
+	},
+	"change_shard": func(g *generator, c *logv1.Command) {
+		c.NamespaceId = 0
+		c.Body = &logv1.Command_ChangeShard{ChangeShard: &logv1.ChangeShard{
+			ShardId: uint64(2 + 2*g.small(3)), Version: uint64(1 + g.small(2)), Change: logv1.ChangeShard_Change(g.small(7)),
+			ReplicaId: uint64(g.small(9)), Node: g.node()}}
+	},
 	"raise_floor": func(g *generator, c *logv1.Command) {
 		c.NamespaceId = 0
 		c.Body = &logv1.Command_RaiseFloor{RaiseFloor: &logv1.RaiseFloor{Revision: uint64(g.small(9)), Off: g.chance()}}
