@@ -35,7 +35,7 @@ var clusterOrder = []struct {
 	{"membership", "api replica catalog peers locator router leadership"},
 	{"reconciler", "datadir replica catalog peers router leadership membership"},
 	{"governor", "api replica catalog peers locator router leadership planner"},
-	{"registration", "api datadir replica catalog peers router"},
+	{"registration", "api datadir replica catalog peers locator router"},
 	{"system", "api replica catalog reader router"},
 	{"recovery", "api datadir replica catalog peers"},
 	{"backups", "api replica catalog locator reader diskspace router system recovery"},
