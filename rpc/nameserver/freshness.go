@@ -71,8 +71,8 @@ func (f *freshness) run(ctx context.Context) {
 	}
 }
 
-func (f *freshness) confirm(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+func (f *freshness) confirm(running context.Context) error {
+	ctx, cancel := context.WithTimeout(running, confirmTimeout)
 	defer cancel()
 	select {
 	case <-f.cluster.Ready(): // its table of namespaces is loaded, which a read does not ensure
@@ -80,7 +80,8 @@ func (f *freshness) confirm(ctx context.Context) error {
 		return errNotLoaded
 	}
 	if f.shards.Load() == nil {
-		f.confirmShards(ctx) // with placement, ReadShards would skip replicas without a leader
+		// With placement, ReadShards would skip replicas without a leader. These reads outlast the call.
+		f.confirmShards(running)
 	}
 	began := time.Now()
 	if err := f.catchUp(ctx); err != nil {
