@@ -1,11 +1,13 @@
 package cluster_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"sync"
@@ -290,13 +292,13 @@ func TestOwnShardsLeaveNothingBehind(t *testing.T) {
 	}
 	cycle(0)
 	r.placed()
-	goroutines, count := runtime.NumGoroutine(), countFromEnv("CONCLAVE_TEST_SHARDS", 6)
+	goroutines, count := shardGoroutines(), countFromEnv("CONCLAVE_TEST_SHARDS", 6)
 	for i := range count {
 		cycle(i + 1)
 	}
 	r.placed()
 	eventually(t, func() error {
-		if now := runtime.NumGoroutine(); now > goroutines+20 { // a shard has 36, and connections come and go
+		if now := shardGoroutines(); now > goroutines || now == 0 {
 			return fmt.Errorf("%d goroutines, %d before", now, goroutines)
 		}
 		return nil
@@ -304,6 +306,19 @@ func TestOwnShardsLeaveNothingBehind(t *testing.T) {
 	if shards := r.nodes[0].Placement().Shards; len(shards) != 2 {
 		t.Errorf("the table has %d shards", len(shards))
 	}
+}
+
+// shardGoroutines counts the goroutines of replicas, their stores and routes. Those of connections
+// between nodes do not count, because they begin when two nodes first need them.
+func shardGoroutines() (count int) {
+	stacks := make([]byte, 8<<20)
+	ofShard := regexp.MustCompile(`cluster/(leader|internal/(replica|reader|remote))\.|pebble/v2\.\(\*cleanupManager\)`)
+	for stack := range bytes.SplitSeq(stacks[:runtime.Stack(stacks, true)], []byte("\n\n")) {
+		if ofShard.Match(stack) {
+			count++
+		}
+	}
+	return count
 }
 
 func TestAddAndDropShards(t *testing.T) {

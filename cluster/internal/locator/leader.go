@@ -80,6 +80,8 @@ func (l *Locator) WaitLeader(ctx context.Context, shard uint64) (Leader, error) 
 		switch {
 		case l.opts.Stopping.Err() != nil:
 			return leader, api.ErrStopped
+		case l.opts.Catalog.Table().Deleted(shard): // its last leader may still run
+			return leader, l.Check(ctx, shard)
 		case ctx.Err() != nil && (wait == 0 || leader.Known):
 			return leader, api.ErrUnavailable
 		case ctx.Err() != nil:
