@@ -13,12 +13,12 @@ import (
 func (g *Guard) Placement() cluster.Placement { return g.cluster.Placement() }
 
 // Placement removes the namespaces in which the viewer may do nothing, and the size of each shard
-// that has a namespace whose metrics it may not see.
+// that has a namespace whose size it may not see.
 func (v Viewer) Placement(all cluster.Placement) cluster.Placement {
 	all.Shards = slices.Clone(all.Shards)
 	for i := range all.Shards {
 		shard := &all.Shards[i]
-		if slices.ContainsFunc(shard.Namespaces, func(ns cluster.Namespace) bool { return !v.SeesMetrics(ns.ID) }) {
+		if slices.ContainsFunc(shard.Namespaces, func(ns cluster.Namespace) bool { return !v.user.seesSize(ns.ID) }) {
 			shard.Bytes = 0
 		}
 		shard.Namespaces = slices.DeleteFunc(slices.Clone(shard.Namespaces), func(ns cluster.Namespace) bool { return !v.user.enters(ns.ID) })

@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // CreateNamespaceWith creates a namespace with limits, or in a shard of its own.
@@ -26,10 +27,20 @@ func (g *Guard) SetQuota(ctx context.Context, name string, maxBytes, maxWrites *
 	return changed, err
 }
 
-// NamespaceSizes is cluster.NamespaceSizes for the namespaces whose metrics the caller may see.
+// NamespaceSizes is cluster.NamespaceSizes for the namespaces whose size the caller may see.
 func (g *Guard) NamespaceSizes(ctx context.Context, namespaces []*logv1.Namespace) map[uint32]int64 {
-	sees := g.SeesMetrics(ctx)
-	return g.cluster.NamespaceSizes(ctx, slices.DeleteFunc(slices.Clone(namespaces), func(ns *logv1.Namespace) bool { return !sees(ns.GetId()) }))
+	t := g.table.Load()
+	u, refusal := t.allow(ctx, 0, func(func(entry.Need)) {})
+	if refusal != nil || t.behind(g.cluster.Floor(cluster.SystemShard)) {
+		return nil
+	}
+	return g.cluster.NamespaceSizes(ctx, slices.DeleteFunc(slices.Clone(namespaces), func(ns *logv1.Namespace) bool { return !u.seesSize(ns.GetId()) }))
+}
+
+// seesSize reports whether a user may see the size of a namespace: as one who sets its quota, or who
+// may see its metrics.
+func (u *user) seesSize(namespace uint32) bool {
+	return u.may(0, clusterAdmin) || u.readsAll(namespace, measured)
 }
 
 // KnownMapping returns the ID of the caller's etcd namespace in this node's copy of the permissions, 0

@@ -31,12 +31,14 @@ func TestManualListsAllMetrics(t *testing.T) {
 	result(session.Register(ctx, conclave.Instance{Service: "s", ID: "1", Address: "127.0.0.1:1"}))(t)
 	result(first.Schedule("s").Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: "q"}))(t)
 	result(first.Schedule("s").Run(ctx))(t)
+	result(first.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 30)), MaxWrites: new(int64(10_000))}))(t)
 	// Some metrics exist only after a call or with a stream of each API.
 	if _, err := etcdClient(t, c, n, profile.EtcdPort).Put(t.Context(), "k", "v"); err != nil {
 		t.Fatal(err)
 	}
 	await(t, c, n, 1, "conclave_queue_jobs")
 	await(t, c, n, 1, "etcd_debugging_mvcc_keys_total")
+	await(t, c, n, 1, "conclave_namespace_used_bytes")
 	samples := awaitNativeCalls(t, c, n)
 	req := result(http.NewRequest(http.MethodGet, n.URL(profile.ClientPort)+"/metrics", nil))(t)
 	req.SetBasicAuth(profile.Root().Name, profile.Root().Password)
