@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -38,11 +40,13 @@ func TestManualListsAllMetrics(t *testing.T) {
 	}
 	await(t, c, n, 1, "conclave_queue_jobs")
 	await(t, c, n, 1, "etcd_debugging_mvcc_keys_total")
-	await(t, c, n, 1, "conclave_namespace_used_bytes")
 	samples := awaitNativeCalls(t, c, n)
 	req := result(http.NewRequest(http.MethodGet, n.URL(profile.ClientPort)+"/metrics", nil))(t)
 	req.SetBasicAuth(profile.Root().Name, profile.Root().Password)
-	maps.Copy(samples, scrapeWith(t, c, req))
+	for began := time.Now(); samples.value("conclave_namespace_used_bytes") == 0 && time.Since(began) < launch.Patience; {
+		maps.Copy(samples, scrapeWith(t, c, req))
+		pause.For(ctx, 50*time.Millisecond) // the size is measured in the background
+	}
 	var exported []string
 	for series := range samples {
 		name, _, _ := strings.Cut(series, "{")
