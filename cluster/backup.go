@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Backup writes everything that the cluster has: the state of each shard as this node's replica
-// has it, after everything that was acknowledged before the call. Each state is from one moment;
-// the system shard, which has namespaces and users, is from the first.
+// Backup writes the state of every shard, including everything that was acknowledged before the
+// call. Each state is from one moment; that of the system shard, which has namespaces and users, is
+// the earliest. It fails if a shard has no quorum.
 func (c *Cluster) Backup(ctx context.Context, out io.Writer) error {
 	return noteSuccess(&c.backedUp.Cluster, c.backups.Backup(ctx, out))
 }

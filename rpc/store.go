@@ -32,14 +32,14 @@ type Store interface {
 	LeaderURLs(shard uint64) []string
 	// Standing returns this node's view of a shard.
 	Standing(shard uint64) cluster.Standing
-	// Query queries this node's replica.
+	// Query queries a shard, on this node or another.
 	Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 	// QueryAll runs queries in order. An error is that of all queries without an answer.
 	QueryAll(ctx context.Context, shard uint64, read cluster.ReadOptions, queries []*queryv1.Query,
 		answered func(i int, answer *queryv1.Answer)) error
-	// Subscribe subscribes to the events of this node's replica.
+	// Subscribe subscribes to the events of a shard.
 	Subscribe(ctx context.Context, shard uint64, filter feed.Filter) (*feed.Subscription, error)
-	// Watch begins a watch of keys on this node's replica.
+	// Watch begins a watch of keys in a shard.
 	Watch(ctx context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error)
 }
 

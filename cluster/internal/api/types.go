@@ -25,7 +25,7 @@ type Namespace struct {
 
 // ReadOptions sets how current the result of a query must be.
 type ReadOptions struct {
-	// Serializable answers from this node's state without waiting. Otherwise the result
+	// Serializable answers from a replica's state without a quorum. Otherwise the result
 	// is linearizable: it reflects everything acknowledged before the call.
 	Serializable bool
 	// MinIndex is the log index, e.g. of a Result, that the result must include.

@@ -1,0 +1,31 @@
+package recipes
+
+import logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+
+// SetEtcdNamespace maps a user to a namespace. It raises the floor, because the user's calls must
+// not reach the previous one any more.
+func SetEtcdNamespace(tx Tx, cmd *logv1.SetEtcdNamespace) (*logv1.RightsChange, *logv1.Refusal) {
+	user, refusal := loadUser(tx, cmd.GetUser())
+	if refusal == nil {
+		refusal = checkMapping(tx, cmd.GetNamespaceId())
+	}
+	if refusal != nil {
+		return nil, refusal
+	}
+	rights := loadRights(tx)
+	if user.GetEtcdNamespaceId() == cmd.GetNamespaceId() {
+		return &logv1.RightsChange{Revision: rights.GetRevision()}, nil
+	}
+	user.EtcdNamespaceId = cmd.GetNamespaceId()
+	save(tx, userKey(tx, cmd.GetUser()), user)
+	return changeRights(tx, rights, true, aboutUser(cmd.GetUser())), nil
+}
+
+// checkMapping rejects a mapping while authentication is disabled. Calls then have no user, so all
+// tenants would share one namespace. DisableAuth keeps the same invariant.
+func checkMapping(r Reader, namespace uint32) *logv1.Refusal {
+	if namespace == 0 || loadRights(r).GetEnabled() {
+		return nil
+	}
+	return refuse(logv1.Reason_REASON_AUTH_DISABLED, "a user can have an etcd namespace only while authentication is enabled")
+}
