@@ -106,7 +106,8 @@ type Config struct {
 	SnapshotEntries    uint64
 	CompactionOverhead uint64
 	// SnapshotBytes is the size of log entries after which the same happens, however few they
-	// are: a node that starts reads all that it has. Zero means 256 MiB.
+	// are: a node that starts reads all that it has. Zero means 256 MiB. With more than two data
+	// replicas, the logs of all shards together are limited to four times that.
 	SnapshotBytes int64
 
 	// SnapshotBytesPerSecond limits the total rate of the snapshots that this node

@@ -35,3 +35,9 @@ func Campaign(c *Cluster, shard uint64) {
 	known, _ := r.Leadership()
 	r.Succeed(known.Leader, known.Term)
 }
+
+// FirstLogIndex returns the index of the first entry in a shard's Raft log.
+func FirstLogIndex(c *Cluster, shard uint64) uint64 {
+	r, _ := c.replicas.Replica(shard)
+	return r.FirstLogIndex()
+}

@@ -43,7 +43,7 @@ func (c *Cluster) assemble() {
 		Dir: cfg.dir(), Identity: c.id, PeerURL: cfg.AdvertisePeerURL, NewMachine: cfg.NewMachine,
 		Tick: cfg.Tick, HeartbeatTicks: cfg.HeartbeatTicks, ElectionTicks: cfg.ElectionTicks,
 		SnapshotEntries: cfg.SnapshotEntries, CompactionOverhead: cfg.CompactionOverhead, SnapshotBytes: cfg.SnapshotBytes,
-		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory,
+		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),
 		Mux: c.port.Mux(), Now: cfg.Clock.Now, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
 	})
 	c.catalog = cfg.newCatalog(c.id, c.replicas)
@@ -126,6 +126,12 @@ func (c *Config) newCatalog(id datadir.Identity, replicas *replica.Host) *catalo
 }
 
 func (c *Config) electionTimeout() time.Duration { return time.Duration(c.ElectionTicks) * c.Tick }
+
+// logBudget returns what the default number of data shards retains: each has the entries since its
+// second last compaction.
+func (c *Config) logBudget() replica.LogBudget {
+	return replica.LogBudget{Bytes: defaultDataShards * 2 * c.SnapshotBytes, ExemptReplicas: 1 + defaultDataShards}
+}
 
 func (c *Config) dir() datadir.Dir { return datadir.Dir(c.Dir) }
 

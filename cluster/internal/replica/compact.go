@@ -35,7 +35,7 @@ func (r *Replica) keepLog(ctx context.Context) {
 	behind := r.log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})
 	durable := uint64(0)
 	for {
-		first, _ := r.machine.raftLog.GetRange()
+		first := r.FirstLogIndex()
 		durable = max(durable, first-1) // the log was compacted or replaced by others, too
 		if err := r.machine.awaitGrowth(ctx, durable+r.host.opts.SnapshotEntries); err != nil {
 			return // stopping
@@ -52,8 +52,7 @@ func (r *Replica) keepLog(ctx context.Context) {
 
 // cutOption returns how much of a log that begins at first is removed.
 func (r *Replica) cutOption(first uint64, behind *zerolog.Logger) dragonboat.SnapshotOption {
-	applied := logSize{index: r.machine.Applied(), bytes: r.machine.logged.Load()}
-	to, dropped := r.keeper.cutTo(first, applied, r.machine.SnapshotBytes(), time.Now())
+	to, dropped := r.keeper.cutTo(first, r.appliedSize(), r.machine.SnapshotBytes(), time.Now())
 	if dropped {
 		behind.Warn().Msg("the Raft log is too large to retain for a lagging node; that node needs another snapshot")
 	}
@@ -63,6 +62,17 @@ func (r *Replica) cutOption(first uint64, behind *zerolog.Logger) dragonboat.Sna
 	// An index, because the entries after it may be needed by the time of the compaction: that
 	// waits while a snapshot is sent.
 	return dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: to}
+}
+
+// FirstLogIndex returns the index of the first entry in the replica's Raft log, which must be open.
+func (r *Replica) FirstLogIndex() uint64 {
+	first, _ := r.machine.raftLog.GetRange()
+	return first
+}
+
+// appliedSize returns the size of the log at the last applied entry.
+func (r *Replica) appliedSize() logSize {
+	return logSize{index: r.machine.Applied(), bytes: r.machine.logged.Load()}
 }
 
 // cutLog has Dragonboat write the state to disk and remove log entries that it has. It

@@ -29,6 +29,7 @@ type Options struct {
 	HeartbeatTicks, ElectionTicks       uint64
 	SnapshotEntries, CompactionOverhead uint64
 	SnapshotBytes                       int64
+	LogBudget                           LogBudget
 	MaxQueuedOps, MaxQueuedBytes        int
 	Memory                              Memory
 
@@ -138,6 +139,7 @@ func (h *Host) Run(ctx context.Context) {
 		r.work(ctx)
 	}
 	h.changing.Unlock()
+	h.keepLogBudget(ctx)
 	<-ctx.Done()
 	h.changing.Lock()
 	defer h.changing.Unlock()

@@ -66,10 +66,7 @@ func (k *logKeeper) hear(node string, applied uint64, now time.Time) {
 func (k *logKeeper) cutTo(first uint64, applied logSize, limit int64, now time.Time) (to uint64, dropped bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.sizes = append(k.sizes, applied)
-	for len(k.sizes) > 1 && k.sizes[1].index < first {
-		k.sizes = k.sizes[1:]
-	}
+	k.recordLocked(first, applied)
 	to = applied.index - min(applied.index, k.overhead)
 	needed, unneeded := to, to
 	for _, s := range k.sizes {
@@ -93,6 +90,56 @@ func (k *logKeeper) cutTo(first uint64, applied logSize, limit int64, now time.T
 		return to, true
 	}
 	return max(needed, unneeded), false
+}
+
+// prepend records sizes from before all others.
+func (k *logKeeper) prepend(sizes []logSize) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.sizes = append(sizes, k.sizes...)
+}
+
+// measure returns the size of a log that begins at first. It records that size if the log has grown
+// by more than step bytes, or was replaced by a snapshot.
+func (k *logKeeper) measure(first uint64, applied logSize, step int64) int64 {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if n := len(k.sizes); n == 0 || applied.bytes-k.sizes[n-1].bytes > step || k.sizes[n-1].index+1 < first {
+		k.recordLocked(first, applied)
+	}
+	return applied.bytes - k.sizeLocked(first) // shorten may leave the last entry of a record
+}
+
+// shorten returns the last entry to remove so that at most keep bytes remain, and how many bytes that
+// frees. Entries that another replica needs remain too, unless they exceed the limit of cutTo. It
+// must follow measure.
+func (k *logKeeper) shorten(first uint64, applied logSize, keep, limit int64, now time.Time) (to uint64, frees int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	to = applied.index
+	for _, s := range k.sizes {
+		if applied.bytes-s.bytes <= keep {
+			to = min(to, s.index)
+		}
+	}
+	for _, f := range k.replicas {
+		if !now.After(f.until) && applied.bytes-k.sizeLocked(max(f.applied, first)) <= max(limit, alwaysKept) {
+			to = min(to, f.applied)
+		}
+	}
+	if to < first {
+		return 0, 0
+	}
+	// Dragonboat only removes entries before the last applied one.
+	return min(to, applied.index-1), k.sizeLocked(to) - k.sizeLocked(first)
+}
+
+// recordLocked records the size of a log that begins at first.
+func (k *logKeeper) recordLocked(first uint64, applied logSize) {
+	k.sizes = append(k.sizes, applied)
+	for len(k.sizes) > 1 && k.sizes[1].index < first {
+		k.sizes = k.sizes[1:]
+	}
 }
 
 // sizeLocked returns the size of the log up to an index, rounded down to the last record.

@@ -46,3 +46,33 @@ func TestCutsOfTheLog(t *testing.T) {
 		}
 	}
 }
+
+// The node's budget shortens a log to a size, but not beyond what a reachable replica can still use.
+func TestShortenedLog(t *testing.T) {
+	const first, keep = 101, 20 << 20
+	now, applied := time.Now(), logSize{index: 200, bytes: 100 << 20} // 1 MiB per entry
+	for name, c := range map[string]struct {
+		replica uint64
+		heard   time.Duration
+		state   int64
+		want    uint64
+	}{
+		"up to date":                 {replica: 200, want: 180},
+		"behind":                     {replica: 150, want: 150},
+		"dead":                       {replica: 150, heard: -2 * heardLasts, want: 180},
+		"a snapshot costs less":      {replica: 120, want: 180},
+		"a snapshot costs more":      {replica: 120, state: 1 << 30, want: 120},
+		"rebuilding from a snapshot": {replica: 10, state: 1 << 30},
+	} {
+		var k logKeeper
+		for i := range int64(101) {
+			if size := k.measure(first, logSize{index: uint64(100 + i), bytes: i << 20}, 2<<20-1); size != i<<20 {
+				t.Fatalf("%d entries have %d bytes", i, size)
+			}
+		}
+		k.hear("n", c.replica, now.Add(c.heard))
+		if to, frees := k.shorten(first, applied, keep, c.state, now); to != c.want || frees != int64(max(c.want, 100)-100)<<20 {
+			t.Errorf("%s: cut to %d, which frees %d MiB; want %d", name, to, frees>>20, c.want)
+		}
+	}
+}

@@ -33,7 +33,9 @@ type Replica struct {
 	asLeader *leader.Leader
 	// keeper decides how much of the log is retained.
 	keeper logKeeper
-	log    zerolog.Logger
+	// measureInherited tells keeper the size of the log from before the start.
+	measureInherited sync.Once
+	log              zerolog.Logger
 	// started is set once Raft runs the replica.
 	started atomic.Bool
 	// serving is the result of Serving, and deleted is set once Host.Delete has begun.
