@@ -113,6 +113,10 @@ func (b *buffers) forShard(c cluster.MachineConfig) (_ memory.Shard, _ *store.Ca
 	}
 	replicas := b.replicas
 	sizes := replicas.Take(c.DataShards)
+	if sizes.MemTable < memory.MinMemTable {
+		c.Log.Warn().Int64("memtable_bytes", sizes.MemTable).Int("data_replicas", c.DataShards).
+			Msg("little memory is left for this replica, so its writes are slow; raise the memory limit, or restart the node to divide it evenly")
+	}
 	return sizes, b.cache, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()

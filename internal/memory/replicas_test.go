@@ -17,8 +17,8 @@ func TestReplicasAtTheStartGetEqualParts(t *testing.T) {
 }
 
 func TestLaterReplicasStayWithinTheBudget(t *testing.T) {
-	for limit := int64(1024 * mib); limit < 1<<36; limit *= 2 {
-		for _, first := range []int{1, 2, 16} {
+	for limit := int64(MinLimit); limit < 1<<36; limit += limit / 3 {
+		for _, first := range []int{1, 2, 16, MaxReplicas} {
 			b := Divide(Limit{Bytes: limit})
 			r, all := NewReplicas(b), b.Storage(first)
 			var taken []Shard
@@ -36,6 +36,19 @@ func TestLaterReplicasStayWithinTheBudget(t *testing.T) {
 			if got := r.Take(first); got != all.Data {
 				t.Errorf("%d MiB: %+v after all were returned, want %+v", limit/mib, got, all.Data)
 			}
+		}
+	}
+}
+
+// Memtables become smaller than MinMemTable only when the budget has no other space.
+func TestFirstLateReplicasGetFullMemTables(t *testing.T) {
+	for limit, want := range map[int64]int{256: 11, 512: 29, 1024: MaxReplicas} {
+		r, got := NewReplicas(Divide(Limit{Bytes: limit * mib})), 0
+		for got < MaxReplicas && r.Take(max(got+1, 2)).MemTable >= MinMemTable {
+			got++
+		}
+		if got != want {
+			t.Errorf("%d MiB: %d replicas have full memtables, want %d", limit, got, want)
 		}
 	}
 }
