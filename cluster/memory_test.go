@@ -79,3 +79,39 @@ func TestMemoryLimit(t *testing.T) {
 	wantFull()
 	must(grant(10))
 }
+
+// With placement, a node at its memory limit only affects the shards that it has a replica of.
+func TestMemoryLimitWithPlacement(t *testing.T) {
+	r := newPlacedRig(t, 4, func(c *cluster.Config) { c.DataShards = 1 })
+	with, without := r.split(shard)
+	fill := func(n *node) {
+		n.stop()
+		n.config.StateMemory = 1
+		r.startAll(n)
+		eventually(t, func() error {
+			for _, other := range r.nodes {
+				if got := other.Status().NoMemory; !slices.Contains(got, n.config.Name) {
+					return fmt.Errorf("%s reports %v", other.config.Name, got)
+				}
+			}
+			return nil
+		})
+	}
+	grant := func(n *node, id int64) error {
+		cmd := &logv1.Command{NamespaceId: namespace, Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: id, TtlMs: 600_000}}}
+		return second(n.Propose(within(t), shard, cmd))
+	}
+	fill(without[0])
+	for i, n := range r.nodes {
+		if err := grant(n, int64(1+i)); err != nil {
+			t.Errorf("through %s, while a node without a replica is full: %v", n.config.Name, err)
+		}
+	}
+	fill(with[0])
+	for _, n := range r.nodes {
+		err := grant(n, 9)
+		if full, ok := errors.AsType[*cluster.MemoryError](err); !ok || full.Node != with[0].config.Name {
+			t.Errorf("through %s, while a node with a replica is full: %v", n.config.Name, err)
+		}
+	}
+}

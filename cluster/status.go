@@ -23,8 +23,8 @@ type Status struct {
 	// NoSpace lists the nodes whose disks are nearly full, as far as this node knows.
 	// While there are any, the cluster rejects writes that make its state larger.
 	NoSpace []string
-	// NoMemory lists the nodes whose in-memory state is at its limit. While there are any, the
-	// cluster rejects writes that add to that state.
+	// NoMemory lists the nodes whose in-memory state is at its limit. The shards with a replica
+	// on one of them reject writes that add to that state.
 	NoMemory []string
 	// Successor is the ID of a cluster that was made of this one, as if its quorum was lost;
 	// 0 if none is known.

@@ -54,7 +54,9 @@ func (c *Cluster) assemble() {
 		Detour: os.Getenv(detourVariable) != "", EtcdNamespace: cfg.EtcdNamespace, Stopping: stopping, Log: cfg.Log,
 	})
 	c.reader = reader.New(stopping, c.life.running, c.replicas, c.catalog, c.locator, cfg.Log)
-	c.memory = statelimit.New(statelimit.Options{Name: cfg.Name, Limit: cfg.StateMemory, Used: c.replicas.StateMemory, Log: cfg.Log})
+	c.memory = statelimit.New(statelimit.Options{
+		Name: cfg.Name, Limit: cfg.StateMemory, Used: c.replicas.StateMemory, Hosts: c.catalog.Hosts, Log: cfg.Log,
+	})
 	disk := cfg.diskspace(stopping)
 	disk.OnStatus = c.memory.Hear
 	c.disk = diskspace.New(disk, c.replicas, c.catalog, c.peers)

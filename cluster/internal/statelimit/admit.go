@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// Gate admits the commands for which all nodes have memory and disk space, and their namespace has quota.
+// Gate admits the commands for which the shard's nodes have memory and disk space, and their namespace has quota.
 type Gate struct {
 	Memory *Monitor
 	Quota  *quota.Monitor
@@ -20,9 +20,9 @@ type Gate struct {
 }
 
 // Submit has a replica propose encoded commands, as diskspace.Monitor.Submit does, except those
-// for which a node lacks memory. They fail with an *api.MemoryError.
+// for which a node with a replica of the shard lacks memory. They fail with an *api.MemoryError.
 func (g Gate) Submit(to *replica.Replica, places []leader.Place, commands [][]byte) ([]leader.Place, error) {
-	worst := g.Memory.worst.Load()
+	worst := g.Memory.worst(to.Shard())
 	if worst == nil {
 		return g.Quota.Submit(g.Disk, to, places, commands)
 	}

@@ -1,11 +1,12 @@
 // Package statelimit tracks the state that each node must keep in memory, and rejects commands that
-// would grow it while any node is at its limit. Apply ignores the limit: every logged command is
-// applied.
+// would grow it in the shards with a replica on a node at its limit. Apply ignores the limit: every
+// logged command is applied.
 //
 // It may import api, replica and diskspace. Monitor.Run owns its goroutine.
 package statelimit
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -43,14 +44,16 @@ type Options struct {
 	Limit int64
 	// Used returns how many it keeps.
 	Used func() int64
-	Log  zerolog.Logger
+	// Hosts reports whether a node has a replica of a shard.
+	Hosts func(node string, shard uint64) bool
+	Log   zerolog.Logger
 }
 
 // Monitor knows the memory pressure of all nodes. It is safe for concurrent use.
 type Monitor struct {
 	opts Options
-	// worst is the report with the highest pressure; nil if there is none.
-	worst atomic.Pointer[report]
+	// ranked has the reports by descending pressure; nil if there are none.
+	ranked atomic.Pointer[[]report]
 
 	mu sync.Mutex
 	// reports has the nodes under pressure, including this one.
@@ -112,17 +115,32 @@ func (m *Monitor) record(r report) {
 		delete(m.reports, r.node)
 		m.opts.Log.Info().Str("peer", r.node).Msg("the node's in-memory state is below its limit again")
 	}
-	var worst *report
 	for node, other := range m.reports {
-		switch {
-		case node != m.opts.Name && r.at.Sub(other.at) > reportLasts:
+		if node != m.opts.Name && r.at.Sub(other.at) > reportLasts {
 			delete(m.reports, node)
 			m.opts.Log.Info().Str("peer", node).Msg("the node does not respond, so its memory limit no longer blocks writes")
-		case worst == nil, other.pressure > worst.pressure, other.pressure == worst.pressure && node < worst.node:
-			worst = &other
 		}
 	}
-	m.worst.Store(worst)
+	if len(m.reports) == 0 {
+		m.ranked.Store(nil)
+		return
+	}
+	m.ranked.Store(new(slices.SortedFunc(maps.Values(m.reports), func(a, b report) int {
+		return cmp.Or(cmp.Compare(b.pressure, a.pressure), cmp.Compare(a.node, b.node))
+	})))
+}
+
+// worst returns the report with the highest pressure among the nodes that have a replica of a shard,
+// nil if there is none. This node must be one of them.
+func (m *Monitor) worst(shard uint64) *report {
+	if ranked := m.ranked.Load(); ranked != nil {
+		for i, r := range *ranked {
+			if r.node == m.opts.Name || m.opts.Hosts(r.node, shard) {
+				return &(*ranked)[i]
+			}
+		}
+	}
+	return nil
 }
 
 func (m *Monitor) log(node string) {

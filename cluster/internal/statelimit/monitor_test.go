@@ -17,22 +17,26 @@ func TestPressureFollowsTheState(t *testing.T) {
 		want pressure
 	}{{1599, none}, {1600, full}, {1799, full}, {1800, critical}, {1700, critical}, {1699, full}, {1500, full}, {1499, none}, {1599, none}} {
 		used = step.used
-		if m.check(time.Now()); m.Pressure() != step.want || (m.worst.Load() == nil) != (step.want == none) {
+		if m.check(time.Now()); m.Pressure() != step.want || (m.worst(2) == nil) != (step.want == none) {
 			t.Fatalf("with %d bytes: %v, want %v", used, m.Pressure(), step.want)
 		}
 	}
 }
 
 func TestReportsOfPeers(t *testing.T) {
-	m := New(Options{Name: "a", Used: func() int64 { return 1 << 50 }})
+	hosts := map[uint64][]string{2: {"b", "c"}, 4: {"b", "old"}, 6: {"old"}}
+	m := New(Options{
+		Name: "a", Used: func() int64 { return 1 << 50 },
+		Hosts: func(node string, shard uint64) bool { return slices.Contains(hosts[shard], node) },
+	})
 	m.Hear("b", &peerv1.StatusResponse{MemoryPressure: full})
 	m.Hear("c", &peerv1.StatusResponse{MemoryPressure: critical})
 	m.Hear("old", &peerv1.StatusResponse{})
-	if got := m.Alarms(); !slices.Equal(got, []string{"b", "c"}) || m.worst.Load().node != "c" {
-		t.Errorf("alarms %v, worst %+v", got, m.worst.Load())
+	if got := m.Alarms(); !slices.Equal(got, []string{"b", "c"}) || m.worst(2).node != "c" || m.worst(4).node != "b" || m.worst(6) != nil {
+		t.Errorf("alarms %v, worst %+v, %+v and %+v", got, m.worst(2), m.worst(4), m.worst(6))
 	}
 	m.check(time.Now().Add(2 * reportLasts))
-	if got := m.Alarms(); len(got) != 0 || m.worst.Load() != nil {
+	if got := m.Alarms(); len(got) != 0 || m.worst(2) != nil {
 		t.Errorf("without a limit and after the reports expired: %v", got)
 	}
 }
