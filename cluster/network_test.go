@@ -14,7 +14,7 @@ type network struct {
 	mu    sync.Mutex
 	names map[string]string   // by address
 	conns map[net.Conn]string // open connections, with "from to"
-	cut   map[string]bool     // nodes that are cut off
+	cut   map[string]bool     // nodes that are cut off, and links as "from to"
 }
 
 func newNetwork() *network {
@@ -30,7 +30,7 @@ func (w *network) configure(c *cluster.Config) {
 	c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		w.mu.Lock()
 		to := w.names[addr]
-		blocked := w.cut[from] || w.cut[to]
+		blocked := w.blocked(from, to)
 		w.mu.Unlock()
 		if blocked {
 			return nil, errors.New("the network is cut")
@@ -41,7 +41,7 @@ func (w *network) configure(c *cluster.Config) {
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.cut[from] || w.cut[to] {
+		if w.blocked(from, to) {
 			_ = conn.Close()
 			return nil, errors.New("the network is cut")
 		}
@@ -50,13 +50,25 @@ func (w *network) configure(c *cluster.Config) {
 	}
 }
 
+// blocked is called with the lock held.
+func (w *network) blocked(from, to string) bool {
+	return w.cut[from] || w.cut[to] || w.cut[from+" "+to]
+}
+
 // isolate cuts a node off from all others.
-func (w *network) isolate(name string) {
+func (w *network) isolate(name string) { w.block(name) }
+
+// separate cuts the link between two nodes.
+func (w *network) separate(a, b string) { w.block(a+" "+b, b+" "+a) }
+
+func (w *network) block(nodesOrLinks ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.cut[name] = true
+	for _, key := range nodesOrLinks {
+		w.cut[key] = true
+	}
 	for conn, ends := range w.conns {
-		if ends[:1] == name || ends[2:] == name {
+		if w.blocked(ends[:1], ends[2:]) {
 			_ = conn.Close()
 			delete(w.conns, conn)
 		}

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -292,7 +294,7 @@ func TestOwnShardsLeaveNothingBehind(t *testing.T) {
 	}
 	cycle(0)
 	r.placed()
-	goroutines, count := shardGoroutines(), countFromEnv("CONCLAVE_TEST_SHARDS", 6)
+	goroutines, files, count := shardGoroutines(), openStateFiles(), countFromEnv("CONCLAVE_TEST_SHARDS", 6)
 	for i := range count {
 		cycle(i + 1)
 	}
@@ -301,6 +303,9 @@ func TestOwnShardsLeaveNothingBehind(t *testing.T) {
 		if now := shardGoroutines(); now > goroutines || now == 0 {
 			return fmt.Errorf("%d goroutines, %d before", now, goroutines)
 		}
+		if now := openStateFiles(); now > files {
+			return fmt.Errorf("%d open state files, %d before", now, files)
+		}
 		return nil
 	})
 	if shards := r.nodes[0].Placement().Shards; len(shards) != 2 {
@@ -308,13 +313,25 @@ func TestOwnShardsLeaveNothingBehind(t *testing.T) {
 	}
 }
 
+// openStateFiles counts this process's descriptors in the state directories of data shards, also deleted
+// ones. It returns 0 except on Linux.
+func openStateFiles() (count int) {
+	descriptors, _ := filepath.Glob("/proc/self/fd/*")
+	for _, descriptor := range descriptors {
+		if target, _ := os.Readlink(descriptor); strings.Contains(target, "/sm/") && !strings.Contains(target, "/sm/1-") {
+			count++
+		}
+	}
+	return count
+}
+
 // shardGoroutines counts the goroutines of replicas, their stores and routes. Those of connections
-// between nodes do not count, because they begin when two nodes first need them.
+// and read streams between nodes do not count, because they begin when two nodes first need them.
 func shardGoroutines() (count int) {
 	stacks := make([]byte, 8<<20)
 	ofShard := regexp.MustCompile(`cluster/(leader|internal/(replica|reader|remote))\.|pebble/v2\.\(\*cleanupManager\)`)
 	for stack := range bytes.SplitSeq(stacks[:runtime.Stack(stacks, true)], []byte("\n\n")) {
-		if ofShard.Match(stack) {
+		if ofShard.Match(bytes.ReplaceAll(stack, []byte("remote.(*Server).Read("), nil)) {
 			count++
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// placeOpen starts nodes with placement, and returns them with those that have the first data shard first.
+// placeOpen starts nodes with placement.
 func placeOpen(b *testing.B, size int, policy *conclavev1.SetPlacementRequest, flags ...string) ([]openNode, conclavev1connect.PlacementServiceClient) {
 	nodes := startOpen(b, size, flags...)
 	api := conclavev1connect.NewPlacementServiceClient(http.DefaultClient, nodes[0].url)
@@ -40,20 +41,26 @@ func (n openNode) dial(b *testing.B, namespace string) *conclave.Client {
 	return c
 }
 
+// leaderAndOutsider returns the leader of the first data shard, and a node without a replica of it.
+func leaderAndOutsider(b *testing.B, nodes []openNode, api conclavev1connect.PlacementServiceClient) (leader, outside openNode) {
+	shard := awaitPlacement(b, api, settled).GetShards()[0]
+	for i, n := range nodes {
+		name := fmt.Sprint("n", i)
+		if name == shard.GetLeader() {
+			leader = n
+		} else if !slices.ContainsFunc(shard.GetReplicas(), func(r *conclavev1.PlacedReplica) bool { return r.GetNode() == name }) {
+			outside = n
+		}
+	}
+	return leader, outside
+}
+
 // BenchmarkWithoutReplica compares the median latency of a lone caller at a node without a replica with
 // that at the leader. The two take turns.
 func BenchmarkWithoutReplica(b *testing.B) {
 	nodes, api := placeOpen(b, 4, &conclavev1.SetPlacementRequest{Replicas: 3, Balance: new(false)})
-	shard := awaitPlacement(b, api, settled).GetShards()[0]
-	var clients [2]*conclave.Client
-	for i, n := range nodes {
-		name := fmt.Sprint("n", i)
-		if name == shard.GetLeader() {
-			clients[0] = n.dial(b, "default")
-		} else if !slices.ContainsFunc(shard.GetReplicas(), func(r *conclavev1.PlacedReplica) bool { return r.GetNode() == name }) {
-			clients[1] = n.dial(b, "default")
-		}
-	}
+	leader, outside := leaderAndOutsider(b, nodes, api)
+	clients := [2]*conclave.Client{leader.dial(b, "default"), outside.dial(b, "default")}
 	for _, op := range []string{"put", "get"} {
 		var took [2][]time.Duration
 		for i := range 6000 {
@@ -140,4 +147,22 @@ func BenchmarkBesideALargeDelete(b *testing.B) {
 		slowest = max(slowest, time.Since(began))
 	}
 	b.ReportMetric(float64(slowest.Milliseconds()), "slowest-put-ms")
+}
+
+// BenchmarkFrozenLeader measures how long a read waits at a node without a replica when the leader freezes.
+func BenchmarkFrozenLeader(b *testing.B) {
+	nodes, api := placeOpen(b, 4, &conclavev1.SetPlacementRequest{Replicas: 3, Balance: new(false)})
+	leader, outside := leaderAndOutsider(b, nodes, api)
+	c := outside.dial(b, "default")
+	if _, err := c.Put(b.Context(), "k", "v"); err != nil {
+		b.Fatal(err)
+	}
+	if err := syscall.Kill(leader.PID(), syscall.SIGSTOP); err != nil {
+		b.Fatal(err)
+	}
+	began := time.Now()
+	if _, err := c.Get(b.Context(), "k"); err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(time.Since(began).Seconds(), "s-to-read")
 }

@@ -24,8 +24,15 @@ type Peer struct {
 	heard func(node string, asked time.Time, status *peerv1.StatusResponse)
 	// etcdURLs are from the node's last status; nil before the first one.
 	etcdURLs atomic.Pointer[[]string]
-	// stop ends the goroutines of this peer.
-	stop context.CancelFunc
+	// uptime is that of the node's last status, in milliseconds. disturbed holds a token after a status
+	// that failed or may have come from another process.
+	uptime    atomic.Int64
+	disturbed chan struct{}
+	// idleReads has the open streams that no read uses.
+	idleReads chan *readStream
+	// stop ends running, and with it the goroutines and streams of this peer.
+	running context.Context
+	stop    context.CancelFunc
 
 	clients atomic.Pointer[clients]
 }
@@ -83,6 +90,12 @@ func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.S
 	defer cancel()
 	asked := time.Now()
 	response, err := p.service().Status(ctx, req)
+	if uptime := response.GetUptimeMs(); p.uptime.Swap(uptime) >= uptime { // 0 after an error, and from an old version
+		select {
+		case p.disturbed <- struct{}{}:
+		default:
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -96,6 +109,10 @@ func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.S
 	p.etcdURLs.Store(&urls)
 	return response, nil
 }
+
+// Disturbed receives a value when the node has failed to return its status, or may have restarted. It
+// is for one receiver.
+func (p *Peer) Disturbed() <-chan struct{} { return p.disturbed }
 
 // EtcdURLs returns the URLs of the node's port for etcd clients, as of its last status.
 func (p *Peer) EtcdURLs() []string {

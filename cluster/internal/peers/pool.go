@@ -77,7 +77,10 @@ func (p *Pool) SetPeer(name, url string) {
 // startLocked returns a new peer and the context of its goroutines.
 func (p *Pool) startLocked(name, url string) (context.Context, *Peer) {
 	ctx, stop := context.WithCancel(p.running)
-	peer := &Peer{name: name, client: p.client, replicas: p.replicas, heard: p.heard, stop: stop}
+	peer := &Peer{
+		name: name, client: p.client, replicas: p.replicas, heard: p.heard, running: ctx, stop: stop,
+		disturbed: make(chan struct{}, 1), idleReads: make(chan *readStream, maxIdleReads),
+	}
 	peer.setURL(url)
 	peer.calls = newForwarder(peer.service)
 	p.work.Go(func() { peer.calls.run(ctx) })

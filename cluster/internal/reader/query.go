@@ -3,10 +3,10 @@ package reader
 import (
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/remote"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/pause"
@@ -102,7 +102,7 @@ func (t *route) read(ctx context.Context, req *peerv1.ReadRequest) (remote.Respo
 	for wait := minPause; ; wait = min(2*wait, maxPause) {
 		req.MinIndex = max(req.GetMinIndex(), t.index())
 		for _, p := range t.reader.locator.Hosts(t.shard) {
-			response, err := remote.Read(ctx, p, req)
+			response, err := t.readFrom(ctx, p, req)
 			switch {
 			case err == nil:
 				t.note(response.Position)
@@ -124,33 +124,22 @@ func (t *route) read(ctx context.Context, req *peerv1.ReadRequest) (remote.Respo
 	}
 }
 
-// Save writes a snapshot of a shard, or of a namespace in it, with everything that was acknowledged
-// before the call.
-func (r *Reader) Save(ctx context.Context, req *peerv1.SaveRequest, out io.Writer) error {
-	for deadline := time.Now().Add(saveWait); ; {
-		if local := r.locator.Serving(req.GetShardId()); local != nil {
-			if !r.catalog.Placed() {
-				return remote.SaveFrom(ctx, local, req, out)
-			}
-			waiting, cancel := context.WithDeadline(ctx, deadline)
-			err := local.CatchUp(waiting)
+// slowRead is how long a read may take before it is abandoned for a change of the shard's leader.
+const slowRead = 250 * time.Millisecond
+
+// readFrom reads from one node. The shard's other nodes replace a frozen leader before its connection
+// times out.
+func (t *route) readFrom(ctx context.Context, from *peers.Peer, req *peerv1.ReadRequest) (remote.Response, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	moved := t.reader.locator.Leader(t.shard).Moved
+	defer time.AfterFunc(slowRead, func() {
+		select {
+		case <-moved:
 			cancel()
-			if err == nil {
-				return remote.SaveFrom(ctx, local, req, out)
-			}
+		case <-ctx.Done():
 		}
-		for _, p := range r.locator.Hosts(req.GetShardId()) {
-			began, err := remote.Save(ctx, p, req, out)
-			if began || err == nil {
-				return err
-			}
-			r.retries.Debug().Err(err).Uint64("shard", req.GetShardId()).Msg("cannot save the node's replica")
-		}
-		if time.Now().After(deadline) || !pause.For(ctx, maxPause) {
-			return api.ErrNoLeader
-		}
-	}
+	}).Stop()
+	return remote.Read(ctx, from, req)
 }
 
-// saveWait is how long Save looks for a replica that is up to date.
-const saveWait = 10 * time.Second

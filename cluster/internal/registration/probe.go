@@ -16,9 +16,14 @@ import (
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
-// probePause is the time between two probes of a peer. It is halved while the peer does not
-// respond as the member that it should be.
-const probePause = 500 * time.Millisecond
+const (
+	// probePause is the time between two probes of a peer. It is halved while the peer does not
+	// respond as the member that it should be.
+	probePause = 500 * time.Millisecond
+	// steadyPause is added while the system shard has a leader and the peer's process keeps returning
+	// its status, because the number of probes grows with the square of the number of nodes.
+	steadyPause = 5 * time.Second
+)
 
 // WatchPeer probes another node until ctx is done. The headers of a probe tell it that this node
 // is running, and where.
@@ -30,13 +35,19 @@ func (r *Registrar) WatchPeer(ctx context.Context, p *peers.Peer) {
 	case <-ctx.Done():
 		return
 	}
-	for {
-		wait := probePause
+	for ctx.Err() == nil {
 		if !r.probePeer(ctx, name) {
-			wait /= 2
+			pause.For(ctx, probePause/2)
+			continue
 		}
-		if !pause.For(ctx, wait) {
-			return
+		pause.For(ctx, probePause)
+		if leader, moved := r.replicas.System().Leadership(); leader.Leader != 0 {
+			select {
+			case <-time.After(steadyPause):
+			case <-p.Disturbed():
+			case <-moved:
+			case <-ctx.Done():
+			}
 		}
 	}
 }

@@ -24,7 +24,22 @@ import (
 var ErrRejected = errors.New("a node with a replica of the shard runs a version that does not support this request; finish upgrading the nodes")
 
 // Read implements ReplicaService.
-func (s *Server) Read(ctx context.Context, req *peerv1.ReadRequest, stream *connect.ServerStream[peerv1.ReadResponse]) error {
+func (s *Server) Read(ctx context.Context, stream *connect.BidiStream[peerv1.ReadRequest, peerv1.ReadResponse]) error {
+	for {
+		req, err := stream.Receive()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = s.read(ctx, req, stream.Send)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (s *Server) read(ctx context.Context, req *peerv1.ReadRequest, send func(*peerv1.ReadResponse) error) error {
 	queries := make([]*queryv1.Query, len(req.GetQueries()))
 	for i, encoded := range req.GetQueries() {
 		// An ignored field, such as the names that the caller may see, could disclose data.
@@ -50,11 +65,11 @@ func (s *Server) Read(ctx context.Context, req *peerv1.ReadRequest, stream *conn
 	}
 	last.Position = encodePosition(r.Position())
 	for last.Data = out.data; len(last.Data) > chunkBytes; last.Data = last.Data[chunkBytes:] {
-		if err := stream.Send(&peerv1.ReadResponse{Data: last.Data[:chunkBytes]}); err != nil {
+		if err := send(&peerv1.ReadResponse{Data: last.Data[:chunkBytes]}); err != nil {
 			return err
 		}
 	}
-	return stream.Send(last)
+	return send(last)
 }
 
 // hasUnknown reports whether a message has a field that this version does not know, at any depth.
@@ -129,29 +144,20 @@ type Response struct {
 
 // Read sends a request to a node and receives the whole response.
 func Read(ctx context.Context, from *peers.Peer, req *peerv1.ReadRequest) (Response, error) {
-	stream, err := from.Replicas().Read(ctx, req)
-	if err != nil {
-		return Response{}, err
-	}
-	defer func() { _ = stream.Close() }()
 	var response Response
-	complete := false
-	for stream.Receive() {
-		part := stream.Msg()
+	err := from.Read(ctx, req, func(part *peerv1.ReadResponse) {
 		if response.data == nil {
 			response.data = part.GetData()
 		} else {
 			response.data = append(response.data, part.GetData()...)
 		}
-		response.Position, response.history, complete = decodePosition(part.GetPosition()), part.GetHistory(), part.GetPosition() != nil
-	}
-	switch err := stream.Err(); {
+		response.Position, response.history = decodePosition(part.GetPosition()), part.GetHistory()
+	})
+	switch {
 	case connect.CodeOf(err) == connect.CodeInvalidArgument && strings.Contains(err.Error(), ErrRejected.Error()):
 		return Response{}, ErrRejected
 	case err != nil:
 		return Response{}, err
-	case !complete:
-		return Response{}, io.ErrUnexpectedEOF
 	}
 	return response, nil
 }

@@ -3,6 +3,7 @@ package remote
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -15,6 +16,9 @@ import (
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
+// ErrSaveFailed means that a node has an up-to-date replica, but could not write the snapshot.
+var ErrSaveFailed = errors.New("could not write the snapshot")
+
 // Save implements ReplicaService.
 func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *connect.ServerStream[peerv1.SaveResponse]) error {
 	r, err := s.open(ctx, req.GetShardId(), 0, false)
@@ -23,7 +27,7 @@ func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *conn
 	}
 	out := bufio.NewWriterSize(sender{stream}, chunkBytes)
 	if err := SaveFrom(ctx, r, req, out); err != nil {
-		return connect.NewError(connect.CodeUnavailable, err)
+		return connect.NewError(connect.CodeAborted, err)
 	}
 	return out.Flush()
 }
@@ -67,7 +71,10 @@ func Save(ctx context.Context, from *peers.Peer, req *peerv1.SaveRequest, out io
 			return true, err
 		}
 	}
-	if err := stream.Err(); err != nil {
+	switch err := stream.Err(); {
+	case connect.CodeOf(err) == connect.CodeAborted:
+		return began, fmt.Errorf("%w: node %s %w: %w", api.ErrUnavailable, from.Name(), ErrSaveFailed, err)
+	case err != nil:
 		return began, fmt.Errorf("%w: node %s did not send the snapshot: %w", api.ErrUnavailable, from.Name(), err)
 	}
 	return began, nil

@@ -980,9 +980,9 @@ const file_conclave_peer_v1_replica_proto_rawDesc = "" +
 	"\n" +
 	"PinRequest\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\"\r\n" +
-	"\vPinResponse2\xb7\x02\n" +
-	"\x0eReplicaService\x12G\n" +
-	"\x04Read\x12\x1d.conclave.peer.v1.ReadRequest\x1a\x1e.conclave.peer.v1.ReadResponse0\x01\x12O\n" +
+	"\vPinResponse2\xb9\x02\n" +
+	"\x0eReplicaService\x12I\n" +
+	"\x04Read\x12\x1d.conclave.peer.v1.ReadRequest\x1a\x1e.conclave.peer.v1.ReadResponse(\x010\x01\x12O\n" +
 	"\x06Follow\x12\x1f.conclave.peer.v1.FollowRequest\x1a .conclave.peer.v1.FollowResponse(\x010\x01\x12G\n" +
 	"\x04Save\x12\x1d.conclave.peer.v1.SaveRequest\x1a\x1e.conclave.peer.v1.SaveResponse0\x01\x12B\n" +
 	"\x03Pin\x12\x1c.conclave.peer.v1.PinRequest\x1a\x1d.conclave.peer.v1.PinResponseB\xc8\x01\n" +

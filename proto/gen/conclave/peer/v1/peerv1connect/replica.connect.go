@@ -45,8 +45,9 @@ const (
 
 // ReplicaServiceClient is a client for the conclave.peer.v1.ReplicaService service.
 type ReplicaServiceClient interface {
-	// Read answers queries, or reads the history of keys.
-	Read(context.Context, *v1.ReadRequest) (*connect.ServerStreamForClient[v1.ReadResponse], error)
+	// Read answers queries, or reads the history of keys. A stream carries one request at a time, and
+	// ends with the first that fails.
+	Read(context.Context) (*connect.BidiStreamForClientSimple[v1.ReadRequest, v1.ReadResponse], error)
 	// Follow sends the events that the replica publishes.
 	Follow(context.Context) (*connect.BidiStreamForClientSimple[v1.FollowRequest, v1.FollowResponse], error)
 	// Save sends a snapshot of the shard, or of a namespace in it.
@@ -102,8 +103,8 @@ type replicaServiceClient struct {
 }
 
 // Read calls conclave.peer.v1.ReplicaService.Read.
-func (c *replicaServiceClient) Read(ctx context.Context, req *v1.ReadRequest) (*connect.ServerStreamForClient[v1.ReadResponse], error) {
-	return c.read.CallServerStream(ctx, connect.NewRequest(req))
+func (c *replicaServiceClient) Read(ctx context.Context) (*connect.BidiStreamForClientSimple[v1.ReadRequest, v1.ReadResponse], error) {
+	return c.read.CallBidiStreamSimple(ctx)
 }
 
 // Follow calls conclave.peer.v1.ReplicaService.Follow.
@@ -127,8 +128,9 @@ func (c *replicaServiceClient) Pin(ctx context.Context, req *v1.PinRequest) (*v1
 
 // ReplicaServiceHandler is an implementation of the conclave.peer.v1.ReplicaService service.
 type ReplicaServiceHandler interface {
-	// Read answers queries, or reads the history of keys.
-	Read(context.Context, *v1.ReadRequest, *connect.ServerStream[v1.ReadResponse]) error
+	// Read answers queries, or reads the history of keys. A stream carries one request at a time, and
+	// ends with the first that fails.
+	Read(context.Context, *connect.BidiStream[v1.ReadRequest, v1.ReadResponse]) error
 	// Follow sends the events that the replica publishes.
 	Follow(context.Context, *connect.BidiStream[v1.FollowRequest, v1.FollowResponse]) error
 	// Save sends a snapshot of the shard, or of a namespace in it.
@@ -144,7 +146,7 @@ type ReplicaServiceHandler interface {
 // and JSON codecs. They also support gzip compression.
 func NewReplicaServiceHandler(svc ReplicaServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
 	replicaServiceMethods := v1.File_conclave_peer_v1_replica_proto.Services().ByName("ReplicaService").Methods()
-	replicaServiceReadHandler := connect.NewServerStreamHandlerSimple(
+	replicaServiceReadHandler := connect.NewBidiStreamHandler(
 		ReplicaServiceReadProcedure,
 		svc.Read,
 		connect.WithSchema(replicaServiceMethods.ByName("Read")),
@@ -187,7 +189,7 @@ func NewReplicaServiceHandler(svc ReplicaServiceHandler, opts ...connect.Handler
 // UnimplementedReplicaServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedReplicaServiceHandler struct{}
 
-func (UnimplementedReplicaServiceHandler) Read(context.Context, *v1.ReadRequest, *connect.ServerStream[v1.ReadResponse]) error {
+func (UnimplementedReplicaServiceHandler) Read(context.Context, *connect.BidiStream[v1.ReadRequest, v1.ReadResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("conclave.peer.v1.ReplicaService.Read is not implemented"))
 }
 

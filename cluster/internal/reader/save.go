@@ -1,0 +1,51 @@
+package reader
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/remote"
+	"github.com/conclavehq/conclave/internal/pause"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// saveWait is how long Save looks for a replica that is up to date.
+const saveWait = 10 * time.Second
+
+// Save writes a snapshot of a shard, or of a namespace in it, with everything that was acknowledged
+// before the call. It returns api.ErrNoLeader if no replica is up to date.
+func (r *Reader) Save(ctx context.Context, req *peerv1.SaveRequest, out io.Writer) error {
+	failure := api.ErrNoLeader
+	for deadline := time.Now().Add(saveWait); ; {
+		if local := r.locator.Serving(req.GetShardId()); local != nil {
+			if !r.catalog.Placed() {
+				return remote.SaveFrom(ctx, local, req, out)
+			}
+			waiting, cancel := context.WithDeadline(ctx, deadline)
+			err := local.CatchUp(waiting)
+			cancel()
+			if err == nil {
+				return remote.SaveFrom(ctx, local, req, out)
+			}
+		}
+		for _, p := range r.locator.Hosts(req.GetShardId()) {
+			began, err := remote.Save(ctx, p, req, out)
+			if began || err == nil {
+				return err
+			}
+			if errors.Is(err, remote.ErrSaveFailed) {
+				failure = err
+			}
+			r.retries.Debug().Err(err).Uint64("shard", req.GetShardId()).Msg("cannot save the node's replica")
+		}
+		if !pause.For(ctx, maxPause) {
+			return context.Cause(ctx)
+		}
+		if time.Now().After(deadline) {
+			return failure
+		}
+	}
+}
