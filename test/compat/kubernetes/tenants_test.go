@@ -54,6 +54,16 @@ func (c tenants) add(name string, flags ...string) *tls.Config {
 	return config
 }
 
+// encodePEM returns the client certificate of a configuration, and its key.
+func encodePEM(t *testing.T, config *tls.Config) (cert, key []byte) {
+	key, err := x509.MarshalPKCS8PrivateKey(config.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: config.Certificates[0].Certificate[0]}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+}
+
 func (c tenants) etcd(config *tls.Config) *clientv3.Client {
 	c.t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: c.Endpoints(profile.EtcdPort), TLS: config, Logger: zap.NewNop()})
@@ -76,16 +86,8 @@ func (c tenants) startControlPlane(name string) *controlPlane {
 	t := c.t
 	t.Helper()
 	p := &controlPlane{t: t, name: name, dir: t.TempDir(), address: launch.Addresses(1)[0]}
-	cert := c.add(name, "--own-shard").Certificates[0]
-	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for file, data := range map[string][]byte{
-		"cert.pem":   pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}),
-		"key.pem":    pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
-		"tokens.csv": []byte("secret,admin,1,system:masters\n"),
-	} {
+	cert, key := encodePEM(t, c.add(name, "--own-shard"))
+	for file, data := range map[string][]byte{"cert.pem": cert, "key.pem": key, "tokens.csv": []byte("secret,admin,1,system:masters\n")} {
 		if err := os.WriteFile(filepath.Join(p.dir, file), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -97,6 +99,7 @@ func (c tenants) startControlPlane(name string) *controlPlane {
 		"--bind-address=127.0.0.1", "--secure-port="+port, "--advertise-address=10.0.0.1", "--endpoint-reconciler-type=none",
 		"--service-account-issuer=https://localhost", "--service-account-key-file=cert.pem", "--service-account-signing-key-file=key.pem")
 	cmd.Dir = p.dir
+	var err error
 	if p.Process, err = launch.Start(cmd); err != nil {
 		t.Fatal(err)
 	}
