@@ -182,7 +182,8 @@ func outgoing(rec *storagev1.NodeRecord) []uint64 {
 }
 
 // oneAtATime refuses a change of a node while another one changes: each change alone leaves a
-// majority, but two could leave none.
+// majority, but two could leave none. A removal that still waits for its data replicas to move does
+// not count: it changes no vote in the system shard yet, and may need another change to finish.
 func oneAtATime(r Reader, name string) *logv1.Refusal {
 	var refusal *logv1.Refusal
 	scanNodes(r, func(other string, rec *storagev1.NodeRecord) bool {
@@ -191,10 +192,14 @@ func oneAtATime(r Reader, name string) *logv1.Refusal {
 		case rec.GetStage() == adding:
 			refusal = refuse(logv1.Reason_REASON_WRONG_STATE,
 				"node %q is being added: start it and wait until it has caught up, or call that off with `conclave member remove %s`", other, other)
-		case rec.GetStage() == removing:
-			refusal = refuse(logv1.Reason_REASON_WRONG_STATE, "node %q is being removed: wait until that is done", other)
+		case rec.GetStage() == removing && !hasPlacedReplica(r, other):
+			refusal = beingRemoved(other)
 		}
 		return refusal == nil
 	})
 	return refusal
+}
+
+func beingRemoved(name string) *logv1.Refusal {
+	return refuse(logv1.Reason_REASON_WRONG_STATE, "node %q is being removed: wait until that is done", name)
 }

@@ -61,6 +61,9 @@ func DrainNode(tx Tx, cmd *logv1.DrainNode) (*logv1.DrainNodeResult, *logv1.Refu
 	if !load(tx, nodeKey(tx, cmd.GetName()), rec) || rec.GetStage() == removed {
 		return nil, refuse(logv1.Reason_REASON_NODE_NOT_FOUND, "there is no node %q", cmd.GetName())
 	}
+	if cmd.GetUndo() && rec.GetStage() == removing {
+		return nil, beingRemoved(cmd.GetName())
+	}
 	if others := countEligible(tx) - 1; !cmd.GetUndo() && eligible(rec) && others < int(policy.GetReplicas()) {
 		return nil, refuse(logv1.Reason_REASON_WRONG_STATE,
 			"node %q cannot be drained: each shard needs %d nodes, and %d would remain; first add one with `conclave member add`",

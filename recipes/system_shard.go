@@ -225,6 +225,13 @@ func replicaOf(shard *logv1.Shard, id uint64) *logv1.Replica {
 	return nil
 }
 
+// hasPlacedReplica reports whether a row has a replica on a node.
+func hasPlacedReplica(r Reader, node string) bool {
+	return slices.ContainsFunc(loadShards(r), func(shard *logv1.Shard) bool {
+		return slices.ContainsFunc(shard.GetReplicas(), func(replica *logv1.Replica) bool { return replica.GetNode() == node })
+	})
+}
+
 func countRole(shard *logv1.Shard, role logv1.Replica_Role) (count int) {
 	for _, replica := range shard.GetReplicas() {
 		if replica.GetRole() == role {

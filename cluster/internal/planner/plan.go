@@ -123,7 +123,7 @@ func (st *state) repair(s *shard) bool {
 	return false
 }
 
-const noTarget = ", and no other node is available with enough disk space"
+const noTarget = ", and no other node is available with enough disk space: start or add one, or remove the failed ones"
 
 // drain moves a voter off a draining node.
 func (st *state) drain(s *shard) bool {

@@ -1,0 +1,71 @@
+package cluster_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// A removal waits, because the only node that could take a replica is dead. Each membership change
+// that gives the replica a place, or needs none, must be possible meanwhile.
+func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
+	for name, unblock := range map[string]func(r *rig, via, dead *node) error{
+		"remove": func(r *rig, via, dead *node) error { return via.RemoveMember(within(r.t), dead.config.Name) },
+		"replace": func(r *rig, via, dead *node) error {
+			err := errors.Join(second(via.ReplaceMember(within(r.t), dead.config.Name)), os.RemoveAll(dead.config.Dir))
+			if dead.config.JoinExisting = true; err == nil {
+				r.startAll(dead)
+			}
+			return err
+		},
+		"add": func(r *rig, via, _ *node) error {
+			added := r.join("e")
+			_, err := via.AddMember(within(r.t), "e", added.url(), false)
+			if err == nil {
+				r.startAll(added)
+			}
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newPlacedRig(t, 4, func(c *cluster.Config) { c.DataShards = 1 })
+			with, without := r.split(shard)
+			via, leaver, dead := with[0], with[1].config.Name, without[0]
+			via.put("k", "v")
+			dead.kill()
+			eventually(t, func() error { // or the replica would begin to move there
+				for _, n := range with {
+					if !slices.ContainsFunc(n.Placement().Nodes, func(n cluster.PlacedNode) bool { return n.Name == dead.config.Name && !n.Reachable }) {
+						return fmt.Errorf("%s has not noticed the failure", n.config.Name)
+					}
+				}
+				return nil
+			})
+			eventually(t, func() error {
+				ctx, cancel := timeLimit(t, time.Second)
+				defer cancel()
+				if err := via.RemoveMember(ctx, leaver); via.row(shard).Blocked == "" {
+					return fmt.Errorf("not blocked: %+v, %v", via.row(shard), err)
+				}
+				return nil
+			})
+			wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, via.DrainMember(within(t), leaver, true))
+			if err := unblock(r, via, dead); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, func() error {
+				if p := via.Placement(); slices.ContainsFunc(p.Nodes, func(n cluster.PlacedNode) bool { return n.Name == leaver }) {
+					return fmt.Errorf("not removed: %+v", p)
+				}
+				return nil
+			})
+			via.wantIn("default", "k", "v")
+		})
+	}
+}
