@@ -104,6 +104,9 @@ func (r *Reconciler) record(row *logv1.Shard) (datadir.Replica, error) {
 		}
 	case own.GetRole() == logv1.Replica_ROLE_JOINING:
 		record.Learner = true
+	case r.id.Join && own.GetId() == r.id.ReplicaID:
+		// A restore gave it to a founder that has joined with an empty directory instead. It joins
+		// with its vote, like the node's replica of the system shard.
 	default: // it has voted, so it must not begin again (promise S2)
 		return record, datadir.Lost(r.id.Name, fmt.Sprintf("this node has a voting replica of shard %d, but its data directory has no record of it", row.GetId()))
 	}
