@@ -69,10 +69,14 @@ func (b *Backups) Backup(ctx context.Context, out io.Writer) error {
 			return err
 		}
 		if !sameShards(before, b.opts.Catalog.Table()) { // the header might not match the saved table
-			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "a shard was created or deleted during the backup: run it again")
+			return errShardsChanged()
 		}
 		return nil
 	})
+}
+
+func errShardsChanged() error {
+	return api.Reject(logv1.Reason_REASON_WRONG_STATE, "a shard was created or deleted during the backup: run it again")
 }
 
 // sameShards reports whether two tables have the same shards in the same states, and none was created
@@ -88,8 +92,14 @@ func sameShards(a, b *catalog.Table) bool {
 
 // save writes the snapshot of a data shard, and names its namespaces if it has no quorum.
 func (b *Backups) save(ctx context.Context, req *peerv1.SaveRequest, out io.Writer) error {
+	if b.opts.Catalog.Table().Deleted(req.GetShardId()) { // do not wait for its leader
+		return errShardsChanged()
+	}
 	err := b.opts.Reader.Save(ctx, req, out)
-	if !errors.Is(err, api.ErrNoLeader) {
+	switch {
+	case err != nil && b.opts.Catalog.Table().Deleted(req.GetShardId()):
+		return errShardsChanged()
+	case !errors.Is(err, api.ErrNoLeader):
 		return err
 	}
 	return api.Reject(logv1.Reason_REASON_WRONG_STATE, "cannot back up shard %d, which has no quorum (namespaces: %s): start its nodes; see `conclave shard list`",

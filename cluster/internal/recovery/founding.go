@@ -35,7 +35,7 @@ type founding struct {
 	system []*logv1.Command
 	format uint32
 	// namespaces are those of each shard, known once the system shard is made.
-	namespaces map[uint64][]uint32
+	namespaces map[uint64][]*logv1.Namespace
 	// rows has the nodes of each data shard by then. It is nil without placement.
 	rows []*logv1.Shard
 }
@@ -72,7 +72,11 @@ func (f *founding) make(ctx context.Context, shard uint64, from origin) error {
 		if f.continues {
 			return f.refound(w, nil)
 		}
-		return f.refound(w, f.namespaces[shard])
+		namespaces, err := f.existing(ctx, w.machine, f.namespaces[shard])
+		if err != nil {
+			return err
+		}
+		return f.refound(w, namespaces)
 	})
 	if err != nil {
 		return fmt.Errorf("cannot build shard %d: %w", shard, err)
@@ -121,13 +125,30 @@ func (f *founding) refoundSystem(ctx context.Context, w *offlineLog) error {
 	if err != nil {
 		return err
 	}
-	f.namespaces = make(map[uint64][]uint32)
+	f.namespaces = make(map[uint64][]*logv1.Namespace)
 	for _, ns := range answer.GetListNamespaces().GetNamespaces() {
 		if ns.GetState() == logv1.Namespace_STATE_ACTIVE {
-			f.namespaces[ns.GetShardId()] = append(f.namespaces[ns.GetShardId()], ns.GetId())
+			f.namespaces[ns.GetShardId()] = append(f.namespaces[ns.GetShardId()], ns)
 		}
 	}
 	return f.place(ctx, w.machine)
+}
+
+// existing returns the IDs of the namespaces that a data shard has not dropped. Its state can be
+// later than that of the system shard.
+func (f *founding) existing(ctx context.Context, data replica.Machine, namespaces []*logv1.Namespace) (ids []uint32, err error) {
+	for _, ns := range namespaces {
+		answer, err := data.Query(ctx, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+		switch {
+		case err != nil:
+			return nil, err
+		case answer.GetRefusal().GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND:
+			f.opts.Log.Warn().Msgf("namespace %q was being deleted when this data was saved, and cannot be used: run `conclave namespace delete %[1]s`", ns.GetName())
+		default:
+			ids = append(ids, ns.GetId())
+		}
+	}
+	return ids, nil
 }
 
 // refound takes the namespaces of a data shard into the new cluster.
