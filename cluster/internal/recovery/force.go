@@ -95,15 +95,15 @@ func (f *forcing) stage(ctx context.Context) (loss string, err error) {
 	if err != nil {
 		return "", err
 	}
-	nodes, data := last.nodes, last.dataShards(f.id)
-	if alone, err := f.checkLost(ctx, nodes); err != nil || alone {
+	data := last.dataShards(f.id)
+	if alone, err := f.checkLost(ctx, last); err != nil || alone {
 		return "", err
 	}
 
 	if missing := slices.DeleteFunc(slices.Clone(data), func(id uint64) bool { return left.has(last, id) }); len(missing) > 0 {
-		return "", fmt.Errorf("--force-new-cluster: this node lacks the shards %v (namespaces: %s): "+
+		return "", fmt.Errorf("--force-new-cluster: this node lacks %s: "+
 			"save the cluster from the directories of several stopped nodes with `conclave snapshot save --all --data-dir DIR --data-dir DIR2`, and restore it",
-			missing, api.NamesIn(last.namespaces, missing...))
+			last.describe(missing))
 	}
 	next := f.nextIdentity(last)
 	founded := &founding{
@@ -134,14 +134,14 @@ func (f *forcing) stage(ctx context.Context) (loss string, err error) {
 	return loss, founded.dir.SaveIdentity(founded.id)
 }
 
-// checkLost fails if a majority of the nodes can still respond. alone reports whether there is
-// no other node.
-func (f *forcing) checkLost(ctx context.Context, nodes []*logv1.Node) (alone bool, err error) {
+// checkLost fails if a majority of the nodes, or of the other nodes of a placed shard, can still
+// respond. alone reports whether there is no other node.
+func (f *forcing) checkLost(ctx context.Context, last tables) (alone bool, err error) {
 	urls, voters := make(map[string]string), make(map[string]bool)
 	for _, name := range f.id.Members {
 		urls[name], voters[name] = f.opts.configuredURL(name), true
 	}
-	for _, node := range nodes {
+	for _, node := range last.nodes {
 		name := node.GetName()
 		urls[name] = node.GetPeerUrl()
 		voters[name] = !node.GetLearner() && !(node.GetJoinsAsLearner() && node.GetStage() == logv1.Node_STAGE_ADDING)
@@ -172,10 +172,18 @@ func (f *forcing) checkLost(ctx context.Context, nodes []*logv1.Node) (alone boo
 			}
 		}
 	}
+	slices.Sort(reached)
 	if len(reached) > 0 && votes > all/2 {
-		slices.Sort(reached)
 		return false, fmt.Errorf("--force-new-cluster: %s can be reached, so the cluster has a quorum: start this node without the flag",
 			strings.Join(reached, ", "))
+	}
+	for _, row := range last.rows {
+		voters := votersOf(row)
+		running := slices.DeleteFunc(slices.Clone(reached), func(name string) bool { return !slices.Contains(voters, name) })
+		if len(running) > len(voters)/2 {
+			return false, fmt.Errorf("--force-new-cluster: %s can be reached, and would continue to serve shard %d beside the new cluster: stop them first",
+				strings.Join(running, ", "), row.GetId())
+		}
 	}
 	return len(urls) == 1, nil
 }

@@ -3,8 +3,10 @@ package recovery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/lni/dragonboat/v4"
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
@@ -114,6 +116,28 @@ func (t tables) dataShards(id datadir.Identity) []uint64 {
 		return id.DataShards
 	}
 	return catalog.Active(t.rows)
+}
+
+// describe returns a phrase with the namespaces and the nodes of some data shards.
+func (t tables) describe(shards []uint64) string {
+	var nodes []string
+	for _, row := range t.rows {
+		if slices.Contains(shards, row.GetId()) {
+			nodes = append(nodes, votersOf(row)...)
+		}
+	}
+	slices.Sort(nodes)
+	return fmt.Sprintf("the shards %v (namespaces: %s; nodes: %s)", shards, api.NamesIn(t.namespaces, shards...), strings.Join(slices.Compact(nodes), ", "))
+}
+
+// votersOf returns the nodes that have a voting replica in a row.
+func votersOf(row *logv1.Shard) (names []string) {
+	for _, r := range row.GetReplicas() {
+		if r.GetRole() == logv1.Replica_ROLE_VOTING {
+			names = append(names, r.GetNode())
+		}
+	}
+	return names
 }
 
 // has reports whether the directory has a replica of a shard that is not still copying the state.

@@ -23,7 +23,10 @@ import (
 func Rescue(ctx context.Context, opts Options, dirs []string, namespace, program string, out io.Writer) (err error) {
 	replica.SetEngineLog(opts.Log)
 	var all []*remains
-	for _, dir := range dirs {
+	for i, dir := range dirs {
+		if slices.ContainsFunc(dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
+			return fmt.Errorf("the data directory %s is given twice", dir)
+		}
 		r, release, openErr := openStopped(opts, datadir.Dir(dir))
 		if openErr != nil {
 			return openErr
@@ -54,8 +57,7 @@ func Rescue(ctx context.Context, opts Options, dirs []string, namespace, program
 		header.Namespace = &backup.Namespace{Name: namespace, ID: last.namespaces[i].GetId(), Protected: last.protected}
 	}
 	if missing := slices.DeleteFunc(slices.Clone(header.Shards), func(id uint64) bool { return mostComplete(all, last, id) != nil }); len(missing) > 0 {
-		return fmt.Errorf("no directory has the shards %v (namespaces: %s): add the directory of a node that has them; `conclave shard list` names the nodes",
-			missing, api.NamesIn(last.namespaces, missing...))
+		return fmt.Errorf("no directory has %s: add the directories of those nodes, or save the other namespaces one by one", last.describe(missing))
 	}
 	return backup.Write(out, header, func(shard uint64, out io.Writer) error {
 		return mostComplete(all, last, shard).replayed(ctx, shard, func(m replica.Machine) error {
@@ -71,8 +73,17 @@ func Rescue(ctx context.Context, opts Options, dirs []string, namespace, program
 	})
 }
 
+func sameDir(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}
+
 // openStopped locks and opens the data directory of a node.
 func openStopped(opts Options, dir datadir.Dir) (r *remains, release func() error, err error) {
+	if err := dir.CheckOwner(); err != nil {
+		return nil, nil, err
+	}
 	if !dir.HasIdentity() {
 		return nil, nil, fmt.Errorf("%s is not the data directory of a node", dir)
 	}

@@ -40,7 +40,7 @@ interrupted. --keep deletes all but the newest files; without --every it adds on
 use with cron. Files of another cluster, namespace, format or interval are never deleted.
 
 --data-dir reads the data directories of stopped nodes instead of a running cluster, to
-recover from quorum loss. It needs --namespace or --all.`
+recover from quorum loss. It needs --namespace or --all, and must run as their owner.`
 
 const snapshotSaveExample = `  conclave snapshot save --all backup.conclave
   conclave snapshot save --all - | gpg --encrypt -r ops > backup.gpg
