@@ -129,8 +129,10 @@ test-process: build
 	$(TEST) ./test/process
 
 # TestWatchProgressRequest needs a node that has published a write when it acknowledges it, as only a leader does.
-test-remote: build ## Run the fast tests of the APIs through a node that does not use its replicas directly
-	CONCLAVE_TEST_REMOTE=1 $(TEST) -short -p=2 -skip='^TestWatchProgressRequest$$' ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk
+test-remote: build ## Run the tests of the APIs and permissions through a node that does not use its replicas directly
+	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 -skip='^($(TIMED)|$(DEBIAN)|TestWatchProgressRequest)$$' \
+		./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk ./test/rights
+	cd test/compat && CONCLAVE_TEST_REMOTE=1 $(TEST) -run='^TestConclave$$' ./differential -args -seeds 1-6
 
 test-scale: build
 	$(TEST) ./test/scale
