@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/procedures"
@@ -33,7 +34,7 @@ type request[Req any] interface {
 // changing returns a mutation that never waits.
 func changing[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], plan func(*Req) (change[Res], error)) *procedure {
 	return &procedure{
-		Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, Change: func(data []byte) (pipeline.Change, error) {
+		Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, NamespaceField: namespaceField[Req](), Change: func(data []byte) (pipeline.Change, error) {
 			req, err := decode[Req, P](data)
 			if err != nil {
 				return nil, err
@@ -56,7 +57,7 @@ func standing[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], p
 // asking returns a read.
 func asking[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], plan func(*Req) (question[Res], error)) *procedure {
 	return &procedure{
-		Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, Question: func(data []byte) (pipeline.Question, error) {
+		Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, NamespaceField: namespaceField[Req](), Question: func(data []byte) (pipeline.Question, error) {
 			req, err := decode[Req, P](data)
 			if err != nil {
 				return nil, err
@@ -78,7 +79,7 @@ func brief(p *procedure) *procedure {
 // calling returns any other call.
 func calling[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], handle func(context.Context, *Req) (*Res, error)) *procedure {
 	return &procedure{
-		Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, Call: func(ctx context.Context, data []byte) (proto.Message, error) {
+		Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, NamespaceField: namespaceField[Req](), Call: func(ctx context.Context, data []byte) (proto.Message, error) {
 			req, err := decode[Req, P](data)
 			if err != nil {
 				return nil, err
@@ -100,6 +101,14 @@ func polling[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], ha
 	p := calling[Req, Res, P](of, handle)
 	p.Waits = true
 	return p
+}
+
+// namespaceField returns the number of a request's namespace field, 0 if it has none.
+func namespaceField[Req any]() protowire.Number {
+	if field := any(new(Req)).(proto.Message).ProtoReflect().Descriptor().Fields().ByName("namespace"); field != nil {
+		return field.Number()
+	}
+	return 0
 }
 
 // decode decodes a request. Its strings share the memory of data.

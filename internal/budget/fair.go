@@ -52,6 +52,19 @@ func (b *Budget) ReserveFor(bytes int, namespace func() string) (Claim, bool) {
 	return b.claim(bytes, namespace, false)
 }
 
+// ReserveUncounted is Reserve within the half of the budget in which namespaces do not matter. If it
+// fails, each request needs ReserveFor.
+func (b *Budget) ReserveUncounted(count, bytes int) bool {
+	if b == nil {
+		return true
+	}
+	if b.open.Load()+int64(count) > b.most/2 || b.bytes.Load()+int64(bytes) > b.mostBytes/2 {
+		return false
+	}
+	b.Force(count, bytes)
+	return true
+}
+
 // ForceFor is Force for one request of a namespace.
 func (b *Budget) ForceFor(bytes int, namespace func() string) Claim {
 	c, _ := b.claim(bytes, namespace, true)
@@ -76,8 +89,7 @@ func (b *Budget) claim(bytes int, namespace func() string, force bool) (Claim, b
 		return Claim{}, true
 	}
 	c := Claim{budget: b, bytes: bytes}
-	if b.open.Load() < b.most/2 && b.bytes.Load()+int64(bytes) <= b.mostBytes/2 {
-		b.Force(1, bytes)
+	if b.ReserveUncounted(1, bytes) {
 		return c, true
 	}
 	c.counted, c.namespace = true, strings.Clone(namespace()) // the name may share the memory of its request
@@ -101,6 +113,11 @@ func (b *Budget) withinShare(own usage, bytes int64) bool {
 // Release releases the request. It does nothing for the zero Claim.
 func (c Claim) Release() {
 	c.budget.Release(1, c.bytes)
+	c.ReleaseShare()
+}
+
+// ReleaseShare replaces Release for a caller that releases many requests with one Budget.Release.
+func (c Claim) ReleaseShare() {
 	if c.counted {
 		c.budget.shares.mu.Lock()
 		defer c.budget.shares.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/conclavehq/conclave/internal/budget"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
 // load counts the unanswered calls of a stream.
@@ -14,29 +15,86 @@ type load struct {
 	closed       bool
 	// node is what all streams share.
 	node *budget.Budget
+	// claims has the calls that count toward their namespace's share of node, by ID. It is nil under an
+	// ordinary load.
+	claims map[uint64]budget.Claim
 }
 
 func (l *load) init(node *budget.Budget) { l.room.L, l.node = &l.mu, node }
 
-// add waits until the stream has room; open is false if it has ended. If the node has no
-// room, the calls are not admitted and do not count.
-func (l *load) add(calls, bytes int) (admitted, open bool) {
+// add waits until the stream has room, and divides the calls into those that the node admits and the
+// others, which do not count. open is false if the stream has ended.
+func (l *load) add(calls []*conclavev1.Call, procedures table) (admitted, rejected []*conclavev1.Call, open bool) {
+	bytes := 0
+	for _, call := range calls {
+		bytes += len(call.GetRequest())
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for !l.closed && l.calls > 0 && (l.calls+calls > maxCalls || l.bytes+bytes > maxBytes) {
+	for !l.closed && l.calls > 0 && (l.calls+len(calls) > maxCalls || l.bytes+bytes > maxBytes) {
 		l.room.Wait()
 	}
-	if l.closed || !l.node.Reserve(calls, bytes) {
-		return false, !l.closed
+	if l.closed {
+		return nil, nil, false
 	}
-	l.calls += calls
-	l.bytes += bytes
-	return true, true
+	if l.node.ReserveUncounted(len(calls), bytes) {
+		l.calls, l.bytes = l.calls+len(calls), l.bytes+bytes
+		return calls, nil, true
+	}
+	for _, call := range calls {
+		if l.claimLocked(call, procedures.find(call.GetProcedure())) {
+			admitted = append(admitted, call)
+		} else {
+			rejected = append(rejected, call)
+		}
+	}
+	return admitted, rejected, true
 }
 
-func (l *load) remove(calls, bytes int) {
+// claimLocked adds a call if its namespace may use the node's budget.
+func (l *load) claimLocked(call *conclavev1.Call, procedure *Procedure) bool {
+	request := call.GetRequest()
+	claim, ok := l.node.ReserveFor(len(request), func() string { return procedure.share(request) })
+	if !ok {
+		return false
+	}
+	if l.claims == nil {
+		l.claims = make(map[uint64]budget.Claim)
+	}
+	l.claims[call.GetCallId()].ReleaseShare() // if the client reuses an ID
+	l.claims[call.GetCallId()] = claim
+	l.calls, l.bytes = l.calls+1, l.bytes+len(request)
+	return true
+}
+
+// removeWaiting removes a call that goes on to wait.
+func (l *load) removeWaiting(call openCall) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.unclaimLocked(call.id)
+	l.removeLocked(1, call.size)
+}
+
+// removeAnswered removes the calls whose answers were sent.
+func (l *load) removeAnswered(sent []*answers) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, a := range sent {
+		for i := 0; i < len(a.replies) && l.claims != nil; i++ {
+			l.unclaimLocked(a.replies[i].GetCallId())
+		}
+		l.removeLocked(a.calls, a.size)
+	}
+}
+
+func (l *load) unclaimLocked(id uint64) {
+	l.claims[id].ReleaseShare()
+	if delete(l.claims, id); len(l.claims) == 0 {
+		l.claims = nil
+	}
+}
+
+func (l *load) removeLocked(calls, bytes int) {
 	l.calls -= calls
 	l.bytes -= bytes
 	if !l.closed {
@@ -59,6 +117,9 @@ func (l *load) close() {
 	if !l.closed {
 		l.node.Release(l.calls, l.bytes) // what nobody will hear of
 	}
-	l.closed = true
+	for _, claim := range l.claims {
+		claim.ReleaseShare()
+	}
+	l.closed, l.claims = true, nil
 	l.room.Signal()
 }

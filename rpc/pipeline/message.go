@@ -123,14 +123,8 @@ func (c *openCall) namespace() string {
 	return c.question.Namespace()
 }
 
-// share returns the namespace whose share of the waits a call uses. Polls are not decoded yet, and use
-// that of the default namespace.
-func (c *openCall) share() string {
-	if c.change == nil && c.question == nil {
-		return budget.Namespace("")
-	}
-	return budget.Namespace(c.namespace())
-}
+// share returns the namespace whose share of the waits a decoded call uses.
+func (c *openCall) share() string { return budget.Namespace(c.namespace()) }
 
 // later resolves the namespace of a call, in a goroutine of its own.
 func (p *pipe) later(began time.Time, call openCall) {

@@ -134,7 +134,6 @@ func (p *pipe) send(taken []*answers) {
 	clear(response.Replies)
 	response.Replies = response.Replies[:0]
 	response.LeaderUrls = nil
-	calls, size := 0, 0
 	for _, a := range taken {
 		if a.leader != nil {
 			response.LeaderUrls = a.leader
@@ -142,10 +141,8 @@ func (p *pipe) send(taken []*answers) {
 		for i := range a.replies {
 			response.Replies = append(response.Replies, &a.replies[i])
 		}
-		calls += a.calls
-		size += a.size
 	}
 	err := p.stream.Send(response)
 	p.out.sent(err == nil)
-	p.load.remove(calls, size)
+	p.load.removeAnswered(taken)
 }

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -32,6 +34,8 @@ type Procedure struct {
 	// Brief reports whether a question that need not wait takes no longer than a change of
 	// goroutines.
 	Brief bool
+	// NamespaceField is the number of the request's field that names the namespace, 0 if it has none.
+	NamespaceField protowire.Number
 
 	succeeded atomic.Pointer[func(began time.Time)]
 }
@@ -76,6 +80,24 @@ type Question interface {
 	Local() bool
 	// Response returns an error if the answer is older than the caller allows.
 	Response(answer *queryv1.Answer) (proto.Message, error)
+}
+
+// share returns the namespace whose share of a budget an encoded request uses. It does not decode the
+// request, so that a rejection is cheap.
+func (p *Procedure) share(request []byte) string {
+	var name []byte
+	for len(request) > 0 {
+		number, kind, size := protowire.ConsumeField(request)
+		if size < 0 {
+			break // decoding will reject it
+		}
+		if number == p.NamespaceField && kind == protowire.BytesType {
+			_, _, tag := protowire.ConsumeTag(request)
+			name, _ = protowire.ConsumeBytes(request[tag:])
+		}
+		request = request[size:]
+	}
+	return budget.Namespace(string(name))
 }
 
 // ok counts a successful call.

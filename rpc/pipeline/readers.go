@@ -76,16 +76,14 @@ func (p *pipe) receive() ([]*conclavev1.Call, error) {
 		if len(calls) == 0 {
 			continue
 		}
-		bytes := 0
-		for _, call := range calls {
-			bytes += len(call.GetRequest())
-		}
-		admitted, open := p.load.add(len(calls), bytes)
+		calls, rejected, open := p.load.add(calls, p.procedures)
 		if !open {
 			return nil, nil
 		}
-		if !admitted {
-			p.refuse(calls, cluster.ErrOverloaded)
+		if len(rejected) > 0 {
+			p.refuse(rejected, cluster.ErrOverloaded)
+		}
+		if len(calls) == 0 {
 			continue
 		}
 		if p.enter() {

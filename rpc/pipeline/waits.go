@@ -18,7 +18,7 @@ import (
 // stand waits for the grant of a place in line, in a goroutine of its own. The place
 // outlives the call (promise R4).
 func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1.Result) {
-	p.load.remove(1, call.size)
+	p.load.removeWaiting(call)
 	p.standing.Add(1)
 	claim := p.Waits.ForceFor(call.size, call.share)
 	p.work.Go(func() {
@@ -43,10 +43,10 @@ func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1
 func (p *pipe) alone(began time.Time, call openCall, request []byte) {
 	var claim budget.Claim
 	if call.procedure.Waits {
-		p.load.remove(1, call.size)
+		p.load.removeWaiting(call)
 		fits := p.standing.Add(1) <= maxWaits
 		if fits {
-			claim, fits = p.Waits.ReserveFor(call.size, call.share)
+			claim, fits = p.Waits.ReserveFor(call.size, func() string { return call.procedure.share(request) })
 		}
 		if !fits {
 			p.standing.Add(-1)

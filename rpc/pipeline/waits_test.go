@@ -62,7 +62,7 @@ func TestPipelineWaitsAreBounded(t *testing.T) {
 		{CallId: 1, Procedure: conclavev1.Procedure_PROCEDURE_WATCH_POLL_WATCH},
 		{CallId: 1, Procedure: conclavev1.Procedure_PROCEDURE_MUTEX_ACQUIRE_MUTEX},
 	}
-	p.load.add(len(calls), 0)
+	p.load.add(calls, p.procedures)
 	p.serve(calls)
 	p.work.Wait()
 	if len(*answered) != len(calls) {
@@ -86,8 +86,9 @@ func TestRequestsOfWaitsAreBounded(t *testing.T) {
 	for i, procedure := range []conclavev1.Procedure{
 		conclavev1.Procedure_PROCEDURE_WATCH_POLL_WATCH, conclavev1.Procedure_PROCEDURE_MUTEX_ACQUIRE_MUTEX,
 	} {
-		p.load.add(1, 200)
-		p.serve([]*conclavev1.Call{{CallId: uint64(i), Procedure: procedure, Request: make([]byte, 200)}})
+		calls := []*conclavev1.Call{{CallId: uint64(i), Procedure: procedure, Request: make([]byte, 200)}}
+		p.load.add(calls, p.procedures)
+		p.serve(calls)
 	}
 	p.work.Wait()
 	for _, reply := range *answered {
