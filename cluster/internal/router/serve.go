@@ -29,11 +29,9 @@ func (r *Router) Drain(ctx context.Context) {
 	}
 }
 
-// maxPeerCalls is how many messages of one stream may wait for outcomes.
-const maxPeerCalls = 1024
-
 // ServeProposals implements PeerService.Propose: it queues the commands of each message with the
-// shard's leader at once, and answers as they are decided.
+// shard's leader at once, and answers as they are decided. The stream has no limit of its own on
+// undecided commands, which would delay all shards and namespaces: each leader's fair queue limits them.
 func (r *Router) ServeProposals(ctx context.Context, stream *connect.BidiStream[peerv1.ProposeRequest, peerv1.ProposeResponse]) error {
 	r.streams.Add(1)
 	defer r.streams.Add(-1)
@@ -42,15 +40,14 @@ func (r *Router) ServeProposals(ctx context.Context, stream *connect.BidiStream[
 		return connect.NewError(connect.CodeUnavailable, api.ErrStopped)
 	default:
 	}
-	replies := &replies{stream: stream}
+	replies := newReplies(stream.Send)
 	if err := replies.send(&peerv1.ProposeResponse{}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	slots := make(chan struct{}, maxPeerCalls)
-	var draining, answers sync.WaitGroup
+	var draining sync.WaitGroup
 	defer draining.Wait()
-	defer answers.Wait()
+	defer replies.wait()
 	defer cancel()
 	draining.Go(func() {
 		select {
@@ -62,7 +59,7 @@ func (r *Router) ServeProposals(ctx context.Context, stream *connect.BidiStream[
 	for {
 		request, err := stream.Receive()
 		if errors.Is(err, io.EOF) {
-			answers.Wait() // the other node still reads
+			replies.wait() // the other node still reads
 			return nil
 		}
 		if err != nil {
@@ -73,16 +70,10 @@ func (r *Router) ServeProposals(ctx context.Context, stream *connect.BidiStream[
 				return connect.NewError(connect.CodeInvalidArgument, errInapplicable)
 			}
 		}
-		select {
-		case slots <- struct{}{}:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := replies.awaitReader(ctx); err != nil {
+			return err
 		}
-		parts := r.accept(request)
-		answers.Go(func() {
-			defer func() { <-slots }()
-			respond(ctx, parts, replies)
-		})
+		replies.add(ctx, r.accept(request))
 	}
 }
 
@@ -98,18 +89,6 @@ func applicable(encoded []byte) bool {
 	message := command.ProtoReflect()
 	body := message.Get(message.WhichOneof(message.Descriptor().Oneofs().ByName("body"))).Message()
 	return len(message.GetUnknown()) == 0 && len(body.GetUnknown()) == 0
-}
-
-// replies serializes the messages that concurrent answers send.
-type replies struct {
-	mu     sync.Mutex
-	stream *connect.BidiStream[peerv1.ProposeRequest, peerv1.ProposeResponse]
-}
-
-func (r *replies) send(response *peerv1.ProposeResponse) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.stream.Send(response)
 }
 
 // part is the proposals of a message that are decided together: those in one log entry,
@@ -160,45 +139,6 @@ func (r *Router) submit(parts []part, shard uint64, proposals []*peerv1.Proposal
 	return parts
 }
 
-// respond sends the outcomes of a message as they come. Its parts may be decided in any order, because
-// the leader's queue is fair between namespaces.
-func respond(ctx context.Context, parts []part, to *replies) {
-	if len(parts) == 1 {
-		respondTogether(ctx, parts[0].done(), parts, to)
-		return
-	}
-	byEntry := make(map[<-chan struct{}][]part)
-	for _, p := range parts {
-		done := p.done()
-		byEntry[done] = append(byEntry[done], p)
-	}
-	var waiting sync.WaitGroup
-	for done, together := range byEntry {
-		waiting.Go(func() { respondTogether(ctx, done, together, to) })
-	}
-	waiting.Wait()
-}
-
-// respondTogether sends the outcomes of parts once done is closed, or at once if it is nil.
-func respondTogether(ctx context.Context, done <-chan struct{}, parts []part, to *replies) {
-	if done != nil {
-		select {
-		case <-done:
-		case <-ctx.Done():
-			return
-		}
-	}
-	outcomes := parts[0].outcomes()
-	for _, p := range parts[1:] {
-		outcomes = append(outcomes, p.outcomes()...)
-	}
-	for _, response := range inMessages(outcomes) {
-		if to.send(response) != nil {
-			return // the stream has ended, as Receive will report
-		}
-	}
-}
-
 // done returns the channel that is closed when the part is decided, nil if it already is.
 func (p *part) done() <-chan struct{} {
 	if p.places == nil {
@@ -210,20 +150,6 @@ func (p *part) done() <-chan struct{} {
 	default:
 		return p.places[0].Done()
 	}
-}
-
-// inMessages packs outcomes into messages of up to the size of a log entry, because
-// exceeding the limit of a message would break the stream.
-func inMessages(outcomes []*peerv1.Outcome) []*peerv1.ProposeResponse {
-	var messages []*peerv1.ProposeResponse
-	from, size := 0, 0
-	for i, outcome := range outcomes {
-		if size += len(outcome.GetResult()); size > leader.MaxBatchBytes && i > from {
-			messages = append(messages, &peerv1.ProposeResponse{Outcomes: outcomes[from:i]})
-			from, size = i, len(outcome.GetResult())
-		}
-	}
-	return append(messages, &peerv1.ProposeResponse{Outcomes: outcomes[from:]})
 }
 
 // outcomes returns the outcomes of the calls, which must be decided.
