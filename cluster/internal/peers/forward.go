@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
@@ -32,7 +31,7 @@ type forwarder struct {
 		sync.Mutex
 		stopped bool
 		nextID  uint64
-		queue   []*forwardCall
+		queue   forwardQueue
 		// sent has the calls that wait for a response on the current stream.
 		sent map[uint64]*forwardCall
 	}
@@ -92,7 +91,7 @@ func (f *forwarder) propose(ctx context.Context, shard uint64, proposals []Propo
 	for i := range group.calls {
 		f.mu.nextID++
 		group.calls[i] = forwardCall{id: f.mu.nextID, shard: shard, command: proposals[i].Command, group: group}
-		f.mu.queue = append(f.mu.queue, &group.calls[i])
+		f.mu.queue.add(&group.calls[i])
 	}
 	f.mu.Unlock()
 	select {
@@ -128,7 +127,7 @@ func (f *forwarder) forget(group *forwardGroup, which func(i int) bool) {
 			call.endLocked(nil, leader.ErrNotApplied)
 		}
 	}
-	f.mu.queue = slices.DeleteFunc(f.mu.queue, func(queued *forwardCall) bool { return queued.ended })
+	f.mu.queue.dropEnded()
 }
 
 // run keeps a stream open while there is something to send, until ctx ends.
@@ -207,24 +206,15 @@ func (f *forwarder) next() *peerv1.ProposeRequest {
 	runtime.Gosched() // on a busy node, callers that are ready add their commands first
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	request := &peerv1.ProposeRequest{}
-	size, n := 0, 0
-	for _, call := range f.mu.queue {
-		if n > 0 && (n == leader.MaxBatchOps || size+len(call.command) > leader.MaxBatchBytes) {
-			break
-		}
-		size += len(call.command)
-		n++
-		f.mu.sent[call.id] = call
-		request.Proposals = append(request.Proposals, &peerv1.Proposal{
-			CallId: call.id, ShardId: call.shard, Command: call.command,
-		})
-	}
-	if n == 0 {
+	calls := f.mu.queue.take()
+	if len(calls) == 0 {
 		return nil
 	}
-	clear(f.mu.queue[:n])
-	f.mu.queue = f.mu.queue[n:]
+	request := &peerv1.ProposeRequest{Proposals: make([]*peerv1.Proposal, len(calls))}
+	for i, call := range calls {
+		f.mu.sent[call.id] = call
+		request.Proposals[i] = &peerv1.Proposal{CallId: call.id, ShardId: call.shard, Command: call.command}
+	}
 	return request
 }
 
@@ -293,10 +283,12 @@ func (f *forwarder) fail(sent, queued error) {
 	for _, call := range f.mu.sent {
 		call.endLocked(nil, sent)
 	}
-	for _, call := range f.mu.queue {
-		call.endLocked(nil, queued)
+	for _, calls := range f.mu.queue.calls {
+		for _, call := range calls {
+			call.endLocked(nil, queued)
+		}
 	}
-	f.mu.sent, f.mu.queue = make(map[uint64]*forwardCall), nil
+	f.mu.sent, f.mu.queue = make(map[uint64]*forwardCall), forwardQueue{}
 }
 
 // stop ends all calls, including later ones.

@@ -28,7 +28,7 @@ func (r *Router) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) 
 // ProposeAll proposes many commands as Propose does, at hardly more than the cost of
 // one. It calls decided in this goroutine as commands are decided, once for those of
 // one log entry, and returns when all are. The slice is only valid during the call.
-// Commands in one log entry keep their order; others may be reordered.
+// A namespace's commands in one log entry keep their order; others may be reordered.
 func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome)) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
