@@ -12,6 +12,8 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine"
 )
 
 // tenant is a namespace with limits in the default namespace's shard, used through a follower.
@@ -165,5 +167,60 @@ func TestQuietTenantBesideFlood(t *testing.T) {
 		if ctx.Err() != nil {
 			t.Fatal("the flood does not fill the queue")
 		}
+	}
+}
+
+// measured is a machine that counts how often each namespace's size is queried.
+type measured struct {
+	*statemachine.Machine
+	queries *[8]atomic.Int64 // by namespace ID
+}
+
+func (m measured) Query(ctx context.Context, q *queryv1.Query) (*queryv1.Answer, error) {
+	if q.GetGetUsage() != nil {
+		m.queries[q.GetNamespaceId()].Add(1)
+	}
+	return m.Machine.Query(ctx, q)
+}
+
+func TestIdleTenantIsNotMeasured(t *testing.T) {
+	var queries [8]atomic.Int64
+	n := newRig(t, 1, func(c *cluster.Config) {
+		c.DataShards = 1
+		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
+			return measured{newMachine(c).(*statemachine.Machine), &queries}
+		}
+	}).nodes[0]
+	var idle *logv1.Namespace
+	for _, name := range []string{"busy", "idle"} {
+		eventually(t, func() (err error) { // until the node has reported its format
+			idle, err = n.CreateNamespaceWith(within(t), name, cluster.NamespaceOptions{MaxBytes: 1 << 20})
+			return err
+		})
+	}
+	// write waits until a put is measured.
+	write := func(i int) {
+		before := n.TenantStats()[0].UsedBytes
+		n.putIn("busy", numbered("k", i), strings.Repeat("v", 1000))
+		eventually(t, func() error {
+			if stats := n.TenantStats(); stats[0].UsedBytes < before+1000 || len(stats) < 2 || !stats[1].Measured {
+				return fmt.Errorf("the put is not measured: %+v", stats)
+			}
+			return nil
+		})
+	}
+	eventually(t, func() error {
+		if stats := n.TenantStats(); len(stats) < 2 {
+			return fmt.Errorf("the node follows %+v", stats)
+		}
+		return nil
+	})
+	write(0)
+	write(1) // the round that measured the first has ended
+	before := queries[idle.GetId()].Load()
+	write(2)
+	write(3)
+	if after := queries[idle.GetId()].Load(); after != before {
+		t.Errorf("the idle namespace was measured %d more times", after-before)
 	}
 }

@@ -33,6 +33,7 @@ func (m *Machine) commit() error {
 			m.wakes.signal()
 		}
 	}
+	m.changed.add(a.touched)
 	m.countLosses(a.events)
 	m.holds.Record(a.events)
 	m.feed.PublishExcept(omitted, a.events, progress, a.shard.GetAppliedIndex())

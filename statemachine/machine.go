@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
@@ -36,6 +37,7 @@ type Machine struct {
 	// operations is for metrics, and no part of the state.
 	operations stats.Operations
 	holds      holds.History
+	changed    changedNamespaces
 	// historyEvents is how many events a watcher reads from disk in one go.
 	historyEvents int
 
@@ -159,6 +161,7 @@ func (m *Machine) install(a *applier) (old *store.DB) {
 		m.old.add(uint32(ns.id))
 		progress = append(progress, feed.Progress{Namespace: uint32(ns.id), Revision: ns.revision})
 	}
+	live := slices.Clone(a.touched)
 	a.reset()
 	m.applier = a
 
@@ -166,6 +169,7 @@ func (m *Machine) install(a *applier) (old *store.DB) {
 	m.mu.Lock()
 	old, m.mu.db = m.mu.db, a.db
 	m.mu.Unlock()
+	m.changed.add(live) // after the DB, which the reader then measures
 
 	m.feed.Reset(progress, a.shard.GetAppliedIndex())
 	m.progress.advance(a.shard)

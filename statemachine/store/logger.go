@@ -17,6 +17,8 @@ type logger struct {
 	fatal func(string)
 	// manifestMoved is set when files may have been added to or removed from the DB.
 	manifestMoved atomic.Bool
+	// rewrites counts the flushes and compactions that have ended.
+	rewrites atomic.Uint64
 	// opened is set when Pebble has opened the DB.
 	opened atomic.Bool
 	// memory counts the bytes that flushes have yet to write.
@@ -69,10 +71,12 @@ func (l *logger) listener() *pebble.EventListener {
 		FlushEnd: func(pebble.FlushInfo) {
 			l.memory.endFlush()
 			l.namespaces.endFlush()
+			l.rewrites.Add(1)
 			l.manifestMoved.Store(true)
 		},
 		CompactionEnd: func(info pebble.CompactionInfo) {
 			l.splits.compacted(info)
+			l.rewrites.Add(1)
 			l.manifestMoved.Store(true)
 		},
 		ManifestCreated: func(pebble.ManifestCreateInfo) { l.manifestMoved.Store(true) },

@@ -74,6 +74,9 @@ func (v *View) UsedBytes(ns keys.Namespace) int64 {
 	return inMemory + v.FileBytes(namespaceSpan(ns))
 }
 
+// FilesVersion returns a number that changes with each flush and compaction.
+func (d *DB) FilesVersion() uint64 { return d.log.rewrites.Load() }
+
 // namespaceSpan returns bounds that include all records of a namespace, and no key of another.
 func namespaceSpan(ns keys.Namespace) (from, to []byte) {
 	return keys.NamespacePrefix(ns), keys.Prefix(ns, 0xFF)

@@ -18,7 +18,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// measurePause is how often the sizes are measured.
+// measurePause is how often the sizes that may have changed are measured.
 const measurePause = 250 * time.Millisecond
 
 // Monitor follows the namespaces that have a limit or their own shard. It is safe for concurrent use.
@@ -27,6 +27,8 @@ type Monitor struct {
 	catalog  *catalog.Catalog
 	// tenants is nil if there are none. The map is replaced, never changed.
 	tenants atomic.Pointer[map[uint32]*tenant]
+	// shards has the same tenants by the ID of their shard. It belongs to Run.
+	shards map[uint64]*shard
 }
 
 // tenant is a namespace that the monitor follows.
@@ -51,9 +53,10 @@ func (m *Monitor) Run(ctx context.Context) {
 	m.follow(m.catalog.Namespaces())
 	for {
 		var next <-chan time.Time
-		if tenants := m.current(); tenants != nil {
-			for _, t := range tenants {
-				m.measure(ctx, t, &reclaims)
+		if len(m.shards) > 0 {
+			for id, s := range m.shards {
+				local, _ := m.replicas.Replica(id)
+				s.measure(ctx, local, &reclaims)
 			}
 			next = time.After(measurePause)
 		}
@@ -75,9 +78,11 @@ func (m *Monitor) current() map[uint32]*tenant {
 	return nil
 }
 
-// follow replaces the set of tenants. Those that stay keep their measurements and tokens.
+// follow replaces the set of tenants. Those that stay keep their measurements and tokens, and are
+// only due if their size limit has changed.
 func (m *Monitor) follow(namespaces []*logv1.Namespace) {
 	before, now := m.current(), make(map[uint32]*tenant)
+	shards := make(map[uint64]*shard)
 	for _, ns := range namespaces {
 		if ns.GetState() != logv1.Namespace_STATE_ACTIVE || ns.GetQuota() == nil && !ns.GetOwnShard() {
 			continue
@@ -86,9 +91,19 @@ func (m *Monitor) follow(namespaces []*logv1.Namespace) {
 		if t == nil {
 			t = new(tenant)
 		}
-		t.record.Store(ns)
-		now[ns.GetId()] = t
+		s := shards[ns.GetShardId()]
+		if s == nil {
+			if s = m.shards[ns.GetShardId()]; s == nil {
+				s = &shard{due: make(map[uint32]*tenant)}
+			}
+			s.tenants, shards[ns.GetShardId()] = make(map[uint32]*tenant), s
+		}
+		now[ns.GetId()], s.tenants[ns.GetId()] = t, t
+		if old := t.record.Swap(ns); old == nil || old.GetQuota().GetMaxBytes() != ns.GetQuota().GetMaxBytes() {
+			s.markDue(ns.GetId())
+		}
 	}
+	m.shards = shards
 	if len(now) == 0 {
 		m.tenants.Store(nil)
 	} else {

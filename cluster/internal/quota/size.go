@@ -46,24 +46,40 @@ type reclaimer interface {
 	ReclaimNamespace(ctx context.Context, namespace uint32) error
 }
 
-// measure updates a tenant's size, and starts a reclaim if one is due.
-func (m *Monitor) measure(ctx context.Context, t *tenant, reclaims *sync.WaitGroup) {
+// measure measures the tenants that are due. local is nil if the node has no replica.
+func (s *shard) measure(ctx context.Context, local *replica.Replica, reclaims *sync.WaitGroup) {
+	var state replica.State
+	if s.setReplica(local); local != nil {
+		state = local.State()
+	}
+	for id, t := range s.takeDue(state) {
+		if t.measure(ctx, local, reclaims) {
+			s.markDue(id)
+		}
+	}
+}
+
+// measure updates a tenant's size, and starts a reclaim if one is due. It reports whether to measure
+// again even without a change: while the size is unknown, or above the limit.
+func (t *tenant) measure(ctx context.Context, local *replica.Replica, reclaims *sync.WaitGroup) (again bool) {
 	ns := t.record.Load()
 	var usage *queryv1.GetUsageResult
-	local, ok := m.replicas.Replica(ns.GetShardId())
-	if ok {
+	if local != nil {
 		// After an error or a rejection, as during a restore, the size is unknown.
 		answer, _ := local.State().Query(ctx, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetUsage{GetUsage: &queryv1.GetUsage{}}})
 		usage = answer.GetGetUsage()
 	}
 	t.size.measured.Store(usage != nil)
-	if !t.size.observe(usage.GetBytes(), ns.GetQuota().GetMaxBytes(), time.Now()) || !t.size.reclaiming.TryLock() {
-		return
+	if !t.size.observe(usage.GetBytes(), ns.GetQuota().GetMaxBytes(), time.Now()) {
+		return local != nil && usage == nil
 	}
-	reclaims.Go(func() {
-		defer t.size.reclaiming.Unlock()
-		t.size.reclaimIfDue(ctx, local, ns.GetId())
-	})
+	if t.size.reclaiming.TryLock() {
+		reclaims.Go(func() {
+			defer t.size.reclaiming.Unlock()
+			t.size.reclaimIfDue(ctx, local, ns.GetId())
+		})
+	}
+	return true
 }
 
 // observe records a measurement, and reports whether it is above the limit, which may be 0.
