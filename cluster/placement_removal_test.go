@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -67,5 +68,46 @@ func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 			})
 			via.wantIn("default", "k", "v")
 		})
+	}
+}
+
+// closingMachine calls a function around the Close of a machine.
+type closingMachine struct {
+	cluster.Machine
+	around func(closeMachine func() error) error
+}
+
+func (m closingMachine) Close() error { return m.around(m.Machine.Close) }
+
+// A node leaves the system shard while it still deletes its last data replica, and must exit as removed.
+func TestRemovedWhileDeletingAReplica(t *testing.T) {
+	left := make(chan struct{})
+	leave := sync.OnceFunc(func() { close(left) })
+	r := newPlacedRig(t, 3, func(c *cluster.Config) {
+		if c.DataShards = 1; c.Name != "c" {
+			return
+		}
+		c.NewMachine = func(config cluster.MachineConfig) cluster.Machine {
+			return closingMachine{newMachine(config), func(closeMachine func() error) error {
+				if config.Shard == cluster.SystemShard {
+					defer leave()
+				} else {
+					select {
+					case <-left:
+					case <-t.Context().Done():
+					}
+				}
+				return closeMachine()
+			}}
+		}
+	})
+	if err := r.nodes[0].RemoveMember(within(t), "c"); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case err := <-r.node("c").fatal:
+		wantSentence(t, err, "was removed")
+	case <-within(t).Done():
+		t.Fatal("the removed node keeps running")
 	}
 }

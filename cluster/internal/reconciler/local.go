@@ -38,6 +38,11 @@ func (r *Reconciler) runLocal(ctx context.Context) {
 			r.Fatal(err)
 			return
 		}
+		// Loading tells the new replicas whether they serve. It fails once this node has left the system
+		// shard, and then the node exits as removed.
+		for r.Catalog.Load(ctx) != nil && ctx.Err() == nil {
+			pause.For(ctx, idlePause)
+		}
 	}
 }
 
@@ -89,7 +94,7 @@ func (r *Reconciler) applyLocal(ctx context.Context, table *catalog.Table) error
 		}
 		r.Log.Info().Uint64("shard", record.Shard).Uint64("replica", record.ID).Msg("started a new replica")
 	}
-	return r.Catalog.Load(ctx) // which tells them whether they serve
+	return nil
 }
 
 // record returns how this node's new replica of a row starts.
