@@ -32,12 +32,15 @@ func Convert(ctx context.Context, cfg Config, fill func(*Draft) (Conversion, err
 	return recovery.Convert(ctx, cfg.recovery(), fill)
 }
 
-// Rescue writes a backup from the data directories of stopped nodes of one cluster: of a namespace
-// or, if that is empty, of everything. It fails and names the namespaces if a shard is in none of
-// them. Of cfg, it uses only NewMachine, Version and Log.
-func Rescue(ctx context.Context, cfg Config, dirs []string, namespace string, out io.Writer) error {
+// RescueRequest says what Rescue saves.
+type RescueRequest = recovery.RescueRequest
+
+// Rescue writes a backup from the data directories of stopped nodes of one cluster. Unless
+// req.DropLost is set, it fails and names the namespaces if a shard is in none of them. Of cfg, it
+// uses only NewMachine, Version and Log.
+func Rescue(ctx context.Context, cfg Config, req RescueRequest, out io.Writer) error {
 	opts := recovery.Options{NewMachine: cfg.NewMachine, AdvertisePeerURL: "http://localhost:1", Tick: 20 * time.Millisecond, Log: cfg.Log}
-	return recovery.Rescue(ctx, opts, dirs, namespace, "conclave "+cfg.Version, out)
+	return recovery.Rescue(ctx, opts, req, "conclave "+cfg.Version, out)
 }
 
 // Inspect returns what a data directory has.

@@ -86,11 +86,11 @@ func TestShardLosesItsQuorum(t *testing.T) {
 	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, outside.RemoveMember(within(t), with[1].config.Name))
 
 	var file bytes.Buffer
-	if err := cluster.Rescue(within(t), survivor.config, []string{survivor.config.Dir}, "default", &file); err == nil || !strings.Contains(err.Error(), "stop the node") {
+	if err := cluster.Rescue(within(t), survivor.config, cluster.RescueRequest{Dirs: []string{survivor.config.Dir}, Namespace: "default"}, &file); err == nil || !strings.Contains(err.Error(), "stop the node") {
 		t.Errorf("saving from a running node: %v", err)
 	}
 	survivor.stop()
-	if err := cluster.Rescue(within(t), survivor.config, []string{survivor.config.Dir}, "default", &file); err != nil {
+	if err := cluster.Rescue(within(t), survivor.config, cluster.RescueRequest{Dirs: []string{survivor.config.Dir}, Namespace: "default"}, &file); err != nil {
 		t.Fatal(err)
 	}
 	r.startAll(survivor)
@@ -125,10 +125,10 @@ func TestRescuePlacedCluster(t *testing.T) {
 		t.Errorf("--force-new-cluster without a shard: %v", err)
 	}
 	var file bytes.Buffer
-	if err := cluster.Rescue(within(t), lacking.config, []string{lacking.config.Dir}, "", &file); err == nil || !strings.Contains(err.Error(), "namespaces: default") || file.Len() > 0 {
+	if err := cluster.Rescue(within(t), lacking.config, cluster.RescueRequest{Dirs: []string{lacking.config.Dir}}, &file); err == nil || !strings.Contains(err.Error(), "namespaces: default") || file.Len() > 0 {
 		t.Errorf("saving without a shard: %v", err)
 	}
-	if err := cluster.Rescue(within(t), lacking.config, []string{lacking.config.Dir, with[0].config.Dir}, "", &file); err != nil {
+	if err := cluster.Rescue(within(t), lacking.config, cluster.RescueRequest{Dirs: []string{lacking.config.Dir, with[0].config.Dir}}, &file); err != nil {
 		t.Fatal(err)
 	}
 	restorePlaced(t, 3, file.Bytes()).nodes[0].wantIn("default", "k", "v")

@@ -2,13 +2,17 @@ package cluster_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 // The system shard has lost its quorum, but two other survivors would still grant the locks of a data shard.
@@ -50,7 +54,7 @@ func TestRescuePrefersTheLatestDirectory(t *testing.T) {
 		n.kill()
 	}
 	rescue := func(out io.Writer, dirs ...string) error {
-		return cluster.Rescue(within(t), left.config, dirs, "default", out)
+		return cluster.Rescue(within(t), left.config, cluster.RescueRequest{Dirs: dirs, Namespace: "default"}, out)
 	}
 	if err := rescue(io.Discard, stale, stale+"/"); err == nil || !strings.Contains(err.Error(), "given twice") {
 		t.Errorf("the same directory twice: %v", err)
@@ -68,5 +72,45 @@ func TestRescuePrefersTheLatestDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		next.wantIn(name, "k", "new")
+	}
+}
+
+// The only survivor lacks the shard of the default namespace. The rest of the cluster is recovered.
+func TestRescueWithoutALostShard(t *testing.T) {
+	r := newPlacedRig(t, 4)
+	_, without := r.split(shard)
+	survivor := without[0]
+	blue, err := survivor.CreateNamespace(within(t), "blue")
+	if err != nil || !survivor.HasReplica(blue.GetShardId()) {
+		t.Fatal(blue, err)
+	}
+	survivor.putIn("blue", "k", "v")
+	survivor.wantIn("blue", "k", "v")
+	before := survivor.putIn("default", "k", "v")
+	if err := survivor.ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "alice"}}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range r.nodes {
+		n.kill()
+	}
+	var file bytes.Buffer
+	var warnings []string
+	req := cluster.RescueRequest{Dirs: []string{survivor.config.Dir}, Warn: func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }}
+	wantSentence(t, cluster.Rescue(within(t), survivor.config, req, &file), "--drop-lost")
+	req.DropLost = true
+	if err := cluster.Rescue(within(t), survivor.config, req, &file); err != nil {
+		t.Fatal(err)
+	}
+	if len(warnings) != 2 || !strings.Contains(warnings[0], "namespaces: default") || !strings.Contains(warnings[1], "[1 4] come from "+survivor.config.Dir) {
+		t.Errorf("the warnings: %q", warnings)
+	}
+	a := restorePlaced(t, 3, file.Bytes()).nodes[0]
+	a.wantIn("blue", "k", "v")
+	if after := a.putIn("default", "k", "w"); after <= before+1 {
+		t.Errorf("revision %d follows %d", after, before)
+	}
+	rights, err := a.Rights(within(t), cluster.ReadOptions{}, &queryv1.GetRights{})
+	if err != nil || !slices.ContainsFunc(rights.GetUsers(), func(u *queryv1.User) bool { return u.GetName() == "alice" }) {
+		t.Errorf("the users: %v, %v", rights, err)
 	}
 }

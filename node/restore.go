@@ -17,15 +17,14 @@ func Restore(ctx context.Context, settings config.Server, log zerolog.Logger, ba
 	return Offline(settings, log, func(cfg cluster.Config) error { return cluster.Restore(ctx, cfg, backup) })
 }
 
-// Rescue writes a backup from the data directories of stopped nodes: of one namespace or, without a
-// name, of the whole cluster.
-func Rescue(ctx context.Context, log zerolog.Logger, dirs []string, namespace string, out io.Writer) error {
+// Rescue writes a backup from the data directories of stopped nodes.
+func Rescue(ctx context.Context, log zerolog.Logger, req cluster.RescueRequest, out io.Writer) error {
 	settings := config.Default()
 	buffers := &buffers{budget: settings.Memory(), log: log}
 	defer buffers.close()
 	cfg := cluster.Config{Version: version.Version, Log: log}
 	buffers.configure(&cfg)
-	return cluster.Rescue(ctx, cfg, dirs, namespace, out)
+	return cluster.Rescue(ctx, cfg, req, out)
 }
 
 // Offline calls prepare with the configuration of a node that does not run.

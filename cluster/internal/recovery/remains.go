@@ -63,22 +63,22 @@ func (r *remains) close() (err error) {
 }
 
 // replayed calls use with a temporary copy of a shard's state, to which its whole log is applied.
-func (r *remains) replayed(ctx context.Context, shard uint64, use func(replica.Machine) error) (err error) {
+func (r *remains) replayed(ctx context.Context, shard uint64, use func(*offlineLog) error) (err error) {
 	from, err := r.shards[shard].origin(ctx)
 	if err != nil {
 		return err
 	}
 	scratch := string(r.opts.Dir.Staging())
 	defer func() { err = errors.Join(err, from.state.Close(), os.RemoveAll(scratch)) }()
-	var machine replica.Machine
+	w := &offlineLog{}
 	_, err = seed.Grow(func() dbsm.IOnDiskStateMachine {
-		machine = r.opts.NewMachine(replica.MachineConfig{Shard: shard, Dir: scratch, Results: func(uint64, []*logv1.Result) {}, Log: r.opts.Log})
-		return machine
+		return w.open(r.opts, shard, 0, scratch, false)
 	}, from.state, func(dbsm.IOnDiskStateMachine) error {
-		if err := from.replay(machine); err != nil {
+		if err := from.replay(w.machine); err != nil {
 			return err
 		}
-		return use(machine)
+		w.epoch, w.last = w.machine.Epoch(), w.machine.Applied()
+		return use(w)
 	})
 	return err
 }
@@ -95,9 +95,9 @@ type tables struct {
 }
 
 func (r *remains) tables(ctx context.Context) (t tables, err error) {
-	err = r.replayed(ctx, api.SystemShard, func(system replica.Machine) error {
-		t.protected = system.Floor() > 0
-		return system.QueryAll(ctx, []*queryv1.Query{
+	err = r.replayed(ctx, api.SystemShard, func(system *offlineLog) error {
+		t.protected = system.machine.Floor() > 0
+		return system.machine.QueryAll(ctx, []*queryv1.Query{
 			{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}},
 			{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}},
 			{Body: &queryv1.Query_GetPlacement{GetPlacement: &queryv1.GetPlacement{}}},

@@ -17,14 +17,26 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// Rescue writes a backup from the data directories of stopped nodes: of one namespace or, if that is
-// empty, of the cluster. Each shard comes from the directory with its most complete log. Entries that
-// may not have been committed are included, because the lost nodes may have acknowledged them.
-func Rescue(ctx context.Context, opts Options, dirs []string, namespace, program string, out io.Writer) (err error) {
+// RescueRequest says what Rescue saves.
+type RescueRequest struct {
+	// Dirs are the data directories of stopped nodes of one cluster.
+	Dirs []string
+	// Namespace is the only one to save. If it is empty, the whole cluster is saved.
+	Namespace string
+	// DropLost omits the shards that no directory has from a backup of the cluster, with their namespaces.
+	DropLost bool
+	// Warn, if set, is told what the backup omits, and how old its data is.
+	Warn func(format string, args ...any)
+}
+
+// Rescue writes a backup from the data directories of stopped nodes. Each shard comes from the directory
+// with its most complete log. Entries that may not have been committed are included, because the lost
+// nodes may have acknowledged them.
+func Rescue(ctx context.Context, opts Options, req RescueRequest, program string, out io.Writer) (err error) {
 	replica.SetEngineLog(opts.Log)
 	var all []*remains
-	for i, dir := range dirs {
-		if slices.ContainsFunc(dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
+	for i, dir := range req.Dirs {
+		if slices.ContainsFunc(req.Dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
 			return fmt.Errorf("the data directory %s is given twice", dir)
 		}
 		r, release, openErr := openStopped(opts, datadir.Dir(dir))
@@ -33,7 +45,7 @@ func Rescue(ctx context.Context, opts Options, dirs []string, namespace, program
 		}
 		defer func() { err = errors.Join(err, release()) }()
 		if all = append(all, r); r.id.ClusterID != all[0].id.ClusterID {
-			return fmt.Errorf("%s and %s belong to different clusters", dirs[0], dir)
+			return fmt.Errorf("%s and %s belong to different clusters", req.Dirs[0], dir)
 		}
 	}
 	system := mostComplete(all, tables{}, api.SystemShard)
@@ -46,29 +58,37 @@ func Rescue(ctx context.Context, opts Options, dirs []string, namespace, program
 	}
 	header := backup.Header{Cluster: system.id.ClusterID, Made: time.Now(), Program: program}
 	header.Shards = append([]uint64{api.SystemShard}, last.dataShards(system.id)...)
-	if namespace != "" {
+	if req.Namespace != "" {
 		i := slices.IndexFunc(last.namespaces, func(ns *logv1.Namespace) bool {
-			return ns.GetName() == namespace && ns.GetState() == logv1.Namespace_STATE_ACTIVE
+			return ns.GetName() == req.Namespace && ns.GetState() == logv1.Namespace_STATE_ACTIVE
 		})
 		if i < 0 {
-			return fmt.Errorf("the data in %s has no namespace %q", system.opts.Dir, namespace)
+			return fmt.Errorf("the data in %s has no namespace %q", system.opts.Dir, req.Namespace)
 		}
 		header.Shards = []uint64{last.namespaces[i].GetShardId()}
-		header.Namespace = &backup.Namespace{Name: namespace, ID: last.namespaces[i].GetId(), Protected: last.protected}
+		header.Namespace = &backup.Namespace{Name: req.Namespace, ID: last.namespaces[i].GetId(), Protected: last.protected}
 	}
-	if missing := slices.DeleteFunc(slices.Clone(header.Shards), func(id uint64) bool { return mostComplete(all, last, id) != nil }); len(missing) > 0 {
-		return fmt.Errorf("no directory has %s: add the directories of those nodes, or save the other namespaces one by one", last.describe(missing))
+	lost := slices.DeleteFunc(slices.Clone(header.Shards), func(id uint64) bool { return mostComplete(all, last, id) != nil })
+	if err := req.checkLost(last, lost); err != nil {
+		return err
 	}
+	header.Shards = slices.DeleteFunc(header.Shards, func(id uint64) bool { return slices.Contains(lost, id) })
+	req.report(all, last, header.Shards, lost)
 	return backup.Write(out, header, func(shard uint64, out io.Writer) error {
-		return mostComplete(all, last, shard).replayed(ctx, shard, func(m replica.Machine) error {
-			token, err := m.PrepareSnapshot()
+		return mostComplete(all, last, shard).replayed(ctx, shard, func(w *offlineLog) error {
+			if shard == api.SystemShard {
+				if err := dropShards(w, last.rows, lost); err != nil {
+					return err
+				}
+			}
+			token, err := w.machine.PrepareSnapshot()
 			switch {
 			case err != nil:
 				return err
 			case header.Namespace != nil:
-				return m.SaveNamespace(token, header.Namespace.ID, 0, out, ctx.Done())
+				return w.machine.SaveNamespace(token, header.Namespace.ID, 0, out, ctx.Done())
 			}
-			return m.SaveSnapshot(token, out, ctx.Done())
+			return w.machine.SaveSnapshot(token, out, ctx.Done())
 		})
 	})
 }

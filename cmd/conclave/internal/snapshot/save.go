@@ -62,6 +62,8 @@ type saving struct {
 	every  time.Duration
 	keep   int
 	dirs   []string
+	// dropLost applies with dirs and all.
+	dropLost bool
 	// warned is the last warning about what a snapshot leaves out.
 	warned string
 }
@@ -102,12 +104,15 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 	set.DurationVar(&s.every, "every", 0, "save a new file in the directory at this interval")
 	set.IntVar(&s.keep, "keep", 0, "save a new file in the directory and keep this many (default with --every: all)")
 	set.StringArrayVar(&s.dirs, "data-dir", nil, "read this data directory of a stopped node; may be repeated")
+	set.BoolVar(&s.dropLost, "drop-lost", false, "with --all and --data-dir: omit the shards that no directory has, and their namespaces")
 	cli.CompleteFlag(cmd, "format", formatAll, formatKeys, formatEtcd)
 	return cmd
 }
 
 func (s *saving) check(cmd *cobra.Command) error {
 	switch {
+	case s.dropLost && (!s.all || len(s.dirs) == 0):
+		return cli.UsageErrorf("--drop-lost needs --all and --data-dir")
 	case s.format != formatAll && s.format != formatKeys && s.format != formatEtcd:
 		return cli.UsageErrorf("--format %q: must be conclave, keys or etcd", s.format)
 	case s.all && s.format != formatAll:

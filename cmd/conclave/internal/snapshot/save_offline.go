@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/node"
 )
@@ -24,9 +25,10 @@ func saveOffline(cmd *cobra.Command, a *cli.App, s *saving, path string) error {
 	}
 	failures := fatalLogger(a, "saved")
 	log.SetOutput(node.StandardLog(failures))
+	req := cluster.RescueRequest{Dirs: s.dirs, Namespace: namespace, DropLost: s.dropLost, Warn: a.Warnf}
 	var saved savedBackup
 	err := writeAtomically(a, path, func(out io.Writer, _ string) (err error) {
-		saved, err = writeVerified(out, func(out io.Writer) error { return node.Rescue(cmd.Context(), failures, s.dirs, namespace, out) })
+		saved, err = writeVerified(out, func(out io.Writer) error { return node.Rescue(cmd.Context(), failures, req, out) })
 		return err
 	})
 	if err != nil {
