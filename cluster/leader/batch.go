@@ -25,8 +25,9 @@ type batch struct {
 	// filling. Guarded by Leader.mu until taken is set.
 	commands [][]byte
 	bytes    int
-	// round is its position in the queue: see fair.go.
-	round uint64
+	// round is its position in the queue: see fair.go. keepsTurn is set if no batch may pass it.
+	round     uint64
+	keepsTurn bool
 	// epoch and id are in the entry's header; they are set before the batch is in
 	// flight. taken means that the batch accepts no more commands; guarded by
 	// Leader.mu.

@@ -10,6 +10,9 @@ import (
 // one full entry's worth of commands into a round; further ones go to later rounds. So a command of an
 // idle namespace joins the first round and passes the backlog of the others, while the commands of one
 // namespace keep their order. With one namespace, each round is one batch.
+//
+// Within the first round, an idle namespace also passes the first batch if that is full. A batch is
+// passed at most once, so that many idle namespaces cannot starve it.
 
 // share is a namespace's part of the queue.
 type share struct {
@@ -18,6 +21,8 @@ type share struct {
 	// round is where its last command went, and roundOps and roundBytes are what it has put there.
 	round                uint64
 	roundOps, roundBytes int
+	// last is the batch of its last command, nil if it has none in the queue.
+	last *batch
 }
 
 // shares has the namespaces that have been in the queue since it was last empty.
@@ -49,6 +54,7 @@ func (s *shares) remove(command []byte) {
 	own := s.get(entry.NamespaceOf(command))
 	own.bytes -= len(command)
 	if own.ops--; own.ops == 0 {
+		own.last = nil
 		s.active--
 	}
 }
@@ -81,17 +87,38 @@ func (l *Leader) fillLocked(command []byte) Place {
 	l.mu.ops++
 	l.mu.bytes += len(command)
 
+	own.last = l.batchForLocked(own, len(command))
+	return own.last.add(command)
+}
+
+// batchForLocked finds or inserts the batch for a namespace's next command.
+func (l *Leader) batchForLocked(own *share, size int) *batch {
+	queue := l.mu.queue
+	if len(queue) > 0 && own.round == queue[0].round && (own.last == nil || own.last == queue[0]) {
+		switch first := queue[0]; {
+		case first.fits(size):
+			return first
+		case own.last == nil && !first.keepsTurn && size < first.bytes:
+			next := l.insertLocked(0, own.round)
+			first.keepsTurn, next.keepsTurn = true, true
+			return next
+		}
+	}
 	end := len(queue) // of the round
 	for end > 0 && queue[end-1].round > own.round {
 		end--
 	}
-	if end > 0 && queue[end-1].round == own.round && queue[end-1].fits(len(command)) {
-		return queue[end-1].add(command)
+	if end > 0 && queue[end-1].round == own.round && queue[end-1].fits(size) {
+		return queue[end-1]
 	}
+	return l.insertLocked(end, own.round)
+}
+
+func (l *Leader) insertLocked(at int, round uint64) *batch {
 	next := newBatch()
-	next.round = own.round
-	l.mu.queue = slices.Insert(queue, end, next)
-	return next.add(command)
+	next.round = round
+	l.mu.queue = slices.Insert(l.mu.queue, at, next)
+	return next
 }
 
 // leftLocked updates the shares after a batch has left the queue.

@@ -103,3 +103,30 @@ func TestReserveIsBounded(t *testing.T) {
 		t.Errorf("%d commands are queued, want at most %d", queued, most)
 	}
 }
+
+// Idle namespaces pass the flood's next entry, but only with one entry, and keep their own order.
+func TestIdleNamespacesPassOneEntry(t *testing.T) {
+	const large = 600 << 10
+	l := newFakeLog(t, func(c *Config) { c.MaxBytes = 64 << 20 })
+	l.open(5)
+	for _, c := range [][2]int{{1, MaxBatchBytes}, {1, MaxBatchBytes}, {2, 1}, {2, 2}, {3, large}, {4, large}, {4, 1}} {
+		if _, err := l.Submit(nil, [][]byte{numberedCommand(uint32(c[0]), c[1])}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.serve()
+	var got [][][2]int // by entry, the namespaces and sizes
+	for range 4 {
+		e := <-l.proposed
+		var commands [][2]int
+		for _, c := range e.Commands {
+			commands = append(commands, [2]int{int(c.GetNamespaceId()), len(c.GetPut().GetValue())})
+		}
+		got = append(got, commands)
+		l.apply(e)
+	}
+	want := [][][2]int{{{2, 1}, {2, 2}, {3, large}}, {{1, MaxBatchBytes}}, {{4, large}, {4, 1}}, {{1, MaxBatchBytes}}}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}

@@ -45,7 +45,7 @@ func TestStallDoesNotExpireARenewedLease(t *testing.T) {
 				entries := 1
 				if c.behind {
 					entries++
-					if _, err := s.Submit(nil, [][]byte{numberedCommand(plain, MaxBatchBytes)}, nil); err != nil {
+					if _, err := s.Submit(nil, [][]byte{numberedCommand(c.command, MaxBatchBytes)}, nil); err != nil { // the same namespace cannot pass it
 						t.Fatal(err)
 					}
 				}
@@ -128,7 +128,7 @@ func TestPassingEntryDoesNotExpireARenewedLease(t *testing.T) {
 		}
 		<-time.After(2500 * time.Millisecond)
 		s.must(quiet)
-		for _, want := range []uint32{busy, quiet, busy} {
+		for _, want := range []uint32{quiet, busy, busy} {
 			s.apply(last)
 			last = <-s.proposed
 			if clock := last.Header.GetClockMs(); clock >= deadline || numbersOf(last)[0] != want {
