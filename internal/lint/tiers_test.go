@@ -22,7 +22,7 @@ type testCommand struct {
 var testFunction = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 
 // `make ci-full` runs every test of every module exactly once in full, that is, without -short
-// and apart from the production profile.
+// and apart from the production profile and the runs without a local replica.
 func TestEveryTestRuns(t *testing.T) {
 	r := checkout(t)
 	commands := fullTestCommands(t, r)
@@ -65,7 +65,8 @@ func fullTestCommands(t *testing.T, r *repo) (commands []testCommand) {
 	}
 	for line := range strings.Lines(string(script)) {
 		words := strings.Fields(strings.ReplaceAll(line, "'", ""))
-		if !slices.Contains(words, "GOTEST") || slices.Contains(words, "-short") || strings.Contains(line, "CONCLAVE_TEST_PROFILE") {
+		repeats := strings.Contains(line, "CONCLAVE_TEST_PROFILE") || strings.Contains(line, "CONCLAVE_TEST_REMOTE")
+		if !slices.Contains(words, "GOTEST") || slices.Contains(words, "-short") || repeats {
 			continue
 		}
 		c := testCommand{module: ".", run: regexp.MustCompile(""), skip: regexp.MustCompile("^$")}

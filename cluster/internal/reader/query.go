@@ -142,4 +142,3 @@ func (t *route) readFrom(ctx context.Context, from *peers.Peer, req *peerv1.Read
 	}).Stop()
 	return remote.Read(ctx, from, req)
 }
-
