@@ -62,7 +62,9 @@ func TestStalledShardDoesNotBlockForwarding(t *testing.T) {
 	t.Cleanup(cancel)
 	for i := range messages {
 		flood.Go(func() {
-			if _, err := follower.Propose(ctx, shard, withID(putCommand("flood", ""), numbered("flood", i), 1)); err != nil && failed.Add(1) == 1 {
+			put := withID(putCommand("flood", ""), numbered("flood", i), 1)
+			put.NamespaceId = uint32(100 + i%2) // neither is busy enough for the second stream
+			if _, err := follower.Propose(ctx, shard, put); err != nil && failed.Add(1) == 1 {
 				t.Errorf("a put in the stalled shard: %v", err)
 			}
 		})

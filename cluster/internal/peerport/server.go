@@ -85,7 +85,11 @@ func Listen(opts Options) (*Server, error) {
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    64 << 10,
-		HTTP2:             &http.HTTP2Config{SendPingTimeout: peers.PingAfter, PingTimeout: peers.PingTimeout, MaxConcurrentStreams: maxStreams},
+		HTTP2: &http.HTTP2Config{
+			SendPingTimeout: peers.PingAfter, PingTimeout: peers.PingTimeout, MaxConcurrentStreams: maxStreams,
+			// A stream with a backlog must not use up the window of the others.
+			MaxReceiveBufferPerStream: 1 << 20, MaxReceiveBufferPerConnection: 2 << 20,
+		},
 	}
 	s.served.Go(func() { _ = s.http.Serve(mux.HTTP()) })
 	return s, nil

@@ -1,7 +1,7 @@
 // Package peers is the client side of the peer protocol. Client calls any address under this
-// node's identity. Pool has one Peer for each other member, with the stream that forwards commands
+// node's identity. Pool has one Peer for each other member, with the streams that forward commands
 // to it.
 //
-// It may import api, datadir, replica and catalog. Pool owns the goroutines of each peer: the
-// forwarder, a reader while its stream is open, and the functions given to Pool.Watch.
+// It may import api, datadir, replica and catalog. Pool owns the goroutines of each peer: two
+// forwarders, a reader for each while its stream is open, and the functions given to Pool.Watch.
 package peers

@@ -19,7 +19,7 @@ type Peer struct {
 	name     string
 	client   *Client
 	replicas *replica.Host
-	calls    *forwarder
+	calls    *forwardLanes
 	// heard gets each status of the node.
 	heard func(node string, asked time.Time, status *peerv1.StatusResponse)
 	// etcdURLs are from the node's last status; nil before the first one.
@@ -79,7 +79,9 @@ func (f Forwarded) Outcome(i int) (*logv1.Result, error) {
 // Forward has the peer propose commands, and waits until all have an outcome. Closing lost ends
 // the wait as ctx does, but only for repeatable commands. An error applies to all commands.
 func (p *Peer) Forward(ctx context.Context, shard uint64, proposals []Proposal, lost <-chan struct{}) (Forwarded, error) {
-	group, err := p.calls.propose(ctx, shard, proposals, lost)
+	lane, done := p.calls.choose(proposals)
+	defer done()
+	group, err := lane.propose(ctx, shard, proposals, lost)
 	return Forwarded{group}, err
 }
 

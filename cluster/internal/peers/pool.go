@@ -82,8 +82,9 @@ func (p *Pool) startLocked(name, url string) (context.Context, *Peer) {
 		disturbed: make(chan struct{}, 1), idleReads: make(chan *readStream, maxIdleReads),
 	}
 	peer.setURL(url)
-	peer.calls = newForwarder(peer.service)
-	p.work.Go(func() { peer.calls.run(ctx) })
+	peer.calls = newForwardLanes(newForwarder(peer.service), newForwarder(peer.service))
+	p.work.Go(func() { peer.calls.quiet.run(ctx) })
+	p.work.Go(func() { peer.calls.busy.run(ctx) })
 	return ctx, peer
 }
 
