@@ -24,32 +24,35 @@ import (
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 )
 
-// The flood has 80,000 puts in progress: more than a leader's queue holds, and more than a node
-// with 512 MiB admits.
 const (
-	floodStreams  = 5
-	floodMessages = 32  // per stream
-	floodCalls    = 500 // per message
+	floodStreams = 4
+	floodCalls   = 500 // per message
 )
 
+// floodSizes are numbers of puts in progress. The larger one is more than a leader's queue holds, and
+// more than a node with 512 MiB admits.
+var floodSizes = []int{2_000, 80_000}
+
 // BenchmarkQuietTenant measures the latency of a quiet tenant's puts beside a flood in the same
-// shard and through the same node. The unit is the time in which the flood commits one full log entry.
+// shard and through the same node. The unit is the mean time in which the flood commits one full log entry.
 // Its clients do not retry, so any rejection fails it.
 func BenchmarkQuietTenant(b *testing.B) {
 	nodes, api := placeOpen(b, 4, &conclavev1.SetPlacementRequest{Replicas: 3, Balance: new(false)}, "--data-shards", "1", "--memory-limit", "512MiB")
 	if _, err := nodes[0].dial(b, "default").CreateNamespace(b.Context(), "flood"); err != nil {
 		b.Fatal(err)
 	}
-	for _, role := range []string{"leader", "follower", "no-replica"} {
-		b.Run(role, func(b *testing.B) {
-			leading, outside := leaderAndOutsider(b, nodes, api)
-			follower := nodes[slices.IndexFunc(nodes, func(n openNode) bool { return n != leading && n != outside })]
-			besideFlood(b, map[string]openNode{"leader": leading, "follower": follower, "no-replica": outside}[role])
-		})
+	for _, size := range floodSizes {
+		for _, role := range []string{"leader", "follower", "no-replica"} {
+			b.Run(fmt.Sprintf("flood=%d/%s", size, role), func(b *testing.B) {
+				leading, outside := leaderAndOutsider(b, nodes, api)
+				follower := nodes[slices.IndexFunc(nodes, func(n openNode) bool { return n != leading && n != outside })]
+				besideFlood(b, map[string]openNode{"leader": leading, "follower": follower, "no-replica": outside}[role], size)
+			})
+		}
 	}
 }
 
-func besideFlood(b *testing.B, n openNode) {
+func besideFlood(b *testing.B, n openNode, size int) {
 	var f flood
 	var flooding, quiet sync.WaitGroup
 	defer flooding.Wait()
@@ -58,7 +61,7 @@ func besideFlood(b *testing.B, n openNode) {
 	puts := map[string]func() error{"pipelined": n.pipelinedPut(ctx, b), "native": n.nativePut(b), "etcd": n.etcdPut(b)}
 	for range floodStreams {
 		stream := n.openPipeline(ctx, b)
-		flooding.Go(func() { f.run(ctx, b, stream) })
+		flooding.Go(func() { f.run(ctx, b, stream, size/floodStreams/floodCalls) })
 	}
 	pause.For(ctx, 2*time.Second) // the backlog builds up
 
@@ -85,6 +88,7 @@ func besideFlood(b *testing.B, n openNode) {
 		}
 	}
 	b.ReportMetric(perEntry*1000, "ms/entry")
+	b.ReportMetric(f.entryTime(began, 99).Seconds()/perEntry, "p99-of-one-entry")
 	b.ReportMetric(float64(f.rejected.Load()), "flood-rejections")
 }
 
@@ -104,12 +108,32 @@ func sortedLatencies(ctx context.Context, call func() error) ([]time.Duration, e
 
 // flood counts the puts of the namespace "flood". It uses the SDK's protocol directly, because 80,000
 // goroutines would delay the quiet clients in this process.
-type flood struct{ accepted, rejected atomic.Int64 }
+type flood struct {
+	accepted, rejected atomic.Int64
 
-// run keeps floodMessages messages in progress until ctx is done. It pauses after rejections, as the SDK does.
-func (f *flood) run(ctx context.Context, b *testing.B, stream *pipelineStream) {
-	due := make(chan struct{}, floodMessages)
-	for range floodMessages {
+	mu sync.Mutex
+	// entries has the times at which another full entry's worth had been accepted.
+	entries []time.Time
+}
+
+// entryTime returns a percentile of the time per full entry, since a moment.
+func (f *flood) entryTime(since time.Time, percent int) time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var took []time.Duration
+	for i, at := range f.entries[1:] {
+		if at.After(since) {
+			took = append(took, at.Sub(f.entries[i]))
+		}
+	}
+	slices.Sort(took)
+	return took[len(took)*percent/100]
+}
+
+// run keeps a number of messages in progress until ctx is done. It pauses after rejections, as the SDK does.
+func (f *flood) run(ctx context.Context, b *testing.B, stream *pipelineStream, messages int) {
+	due := make(chan struct{}, messages)
+	for range messages {
 		due <- struct{}{}
 	}
 	var sending sync.WaitGroup
@@ -125,7 +149,11 @@ func (f *flood) run(ctx context.Context, b *testing.B, stream *pipelineStream) {
 		}
 		for _, reply := range response.GetReplies() {
 			if failure := reply.GetError(); failure == nil {
-				f.accepted.Add(1)
+				if f.accepted.Add(1)%leader.MaxBatchOps == 0 {
+					f.mu.Lock()
+					f.entries = append(f.entries, time.Now())
+					f.mu.Unlock()
+				}
 			} else if failure.GetInfo().GetReason() == conclavev1.ErrorReason_ERROR_REASON_OVERLOADED {
 				f.rejected.Add(1)
 				wait = failure.GetInfo().GetRetryAfter().AsDuration()

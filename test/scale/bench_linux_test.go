@@ -28,7 +28,7 @@ import (
 // cost of a put.
 const (
 	benchShards  = 18
-	benchCallers = 128 // per shard
+	benchCallers = 256 // per shard
 	// cpuPercent is each node's share of one core.
 	cpuPercent = 10
 )
@@ -38,7 +38,7 @@ const (
 func BenchmarkScaleOut(b *testing.B) {
 	for _, size := range []int{3, 6, 9} {
 		b.Run(fmt.Sprint("nodes=", size), func(b *testing.B) {
-			nodes := startOpen(b, size, "--data-shards", "16", "--heartbeat-interval", "500", "--election-timeout", "5000")
+			nodes := startOpen(b, size, "--data-shards", "16", "--heartbeat-interval", "1000", "--election-timeout", "10000")
 			api := conclavev1connect.NewPlacementServiceClient(http.DefaultClient, nodes[0].url)
 			eventually(b, func() error {
 				_, err := api.SetPlacement(b.Context(), &conclavev1.SetPlacementRequest{Replicas: 3})
