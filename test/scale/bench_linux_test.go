@@ -104,7 +104,11 @@ type openNode struct {
 	url string
 }
 
-func startOpen(b *testing.B, size int, flags ...string) (nodes []openNode) {
+func startOpen(b *testing.B, size int, flags ...string) []openNode {
+	return startProgram(b, launch.Conclave.Path(b), size, func(node int) []string { return append(zoneFlags(node), flags...) })
+}
+
+func startProgram(b *testing.B, program string, size int, flags func(node int) []string) (nodes []openNode) {
 	peers, clients, dir := launch.URLs(size), launch.URLs(size), b.TempDir()
 	var members []string
 	for i, url := range peers {
@@ -112,10 +116,10 @@ func startOpen(b *testing.B, size int, flags ...string) (nodes []openNode) {
 	}
 	for i := range size {
 		name := fmt.Sprint("n", i)
-		process, err := launch.Start(exec.Command(launch.Conclave.Path(b), slices.Concat([]string{
+		process, err := launch.Start(exec.Command(program, slices.Concat([]string{
 			"server", "--name", name, "--data-dir", filepath.Join(dir, name), "--listen-client-urls", clients[i], "--listen-etcd-urls", "",
 			"--listen-peer-urls", peers[i], "--initial-cluster", strings.Join(members, ","),
-		}, zoneFlags(i), flags)...))
+		}, flags(i))...))
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -17,7 +17,7 @@ import (
 
 // BenchmarkSize measures idle nodes at the upper ends of the supported range, after a write to each shard.
 func BenchmarkSize(b *testing.B) {
-	for _, size := range []struct{ nodes, shards, namespaces int }{{6, 128, 10_000}, {30, 30, 30}} {
+	for _, size := range []struct{ nodes, shards, namespaces int }{{6, 128, 128}, {30, 30, 30}, {3, 16, 10_000}} {
 		b.Run(fmt.Sprintf("nodes=%d,shards=%d,namespaces=%d", size.nodes, size.shards, size.namespaces), func(b *testing.B) {
 			// The machine has much less CPU time than the nodes would have.
 			nodes, api := placeOpen(b, size.nodes, &conclavev1.SetPlacementRequest{Replicas: 3}, "--heartbeat-interval", "500", "--election-timeout", "5000")
