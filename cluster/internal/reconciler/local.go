@@ -40,7 +40,8 @@ func (r *Reconciler) runLocal(ctx context.Context) {
 		}
 		// Loading tells the new replicas whether they serve. It fails once this node has left the system
 		// shard, and then the node exits as removed.
-		for r.Catalog.Load(ctx) != nil && ctx.Err() == nil {
+		for err := r.Catalog.Load(ctx); err != nil && ctx.Err() == nil; err = r.Catalog.Load(ctx) {
+			r.Log.Debug().Err(err).Msg("cannot read the shard table; retrying")
 			pause.For(ctx, idlePause)
 		}
 	}
