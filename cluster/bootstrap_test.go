@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testport"
 )
 
 // A directory stays usable if its machine is renamed or its disk moves to another one.
@@ -92,10 +93,7 @@ func TestAddressesChange(t *testing.T) {
 	var moved []cluster.Peer
 	var listeners []net.Listener
 	for _, n := range r.nodes {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		ln := testport.Listen(t)
 		listeners = append(listeners, ln)
 		moved = append(moved, cluster.Peer{Name: n.config.Name, URL: "http://" + ln.Addr().String()})
 	}

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testport"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -73,10 +74,7 @@ func prepareRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 	var peers []cluster.Peer
 	var listeners []net.Listener
 	for i := range size {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		ln := testport.Listen(t)
 		listeners = append(listeners, ln)
 		peers = append(peers, cluster.Peer{Name: string(rune('a' + i)), URL: "http://" + ln.Addr().String()})
 	}
@@ -126,10 +124,7 @@ func (r *rig) startAll(nodes ...*node) {
 // join configures a node that joins the cluster, as `member add` says.
 func (r *rig) join(name string) *node {
 	r.t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	ln := testport.Listen(r.t)
 	first := r.nodes[0]
 	n := &node{rig: r, fatal: make(chan error, 1), address: ln.Addr().String()}
 	n.config = first.config

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testport"
 )
 
 // observedMachine reports when Raft closes it.
@@ -64,10 +65,7 @@ func TestReplicaIsRemovedDuringStart(t *testing.T) {
 		n.kill()
 	}
 
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := testport.Listen(t)
 	removed.config.PeerListeners = []net.Listener{listener}
 	c, err := cluster.Start(stallingContext{within(t), awaitUnload}, removed.config)
 	if err == nil {

@@ -23,6 +23,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/internal/testport"
 )
 
 const (
@@ -124,10 +125,7 @@ type node struct {
 
 func newNode(t *testing.T, name string, replica uint64) *node {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := testport.Listen(t)
 	n := &node{
 		t: t, name: name, id: fmt.Sprintf("00000000-0000-4000-8000-%012d", replica), replica: replica,
 		listener: ln, registry: transport.NewRegistry(),

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"testing"
 )
 
 // Ports are taken from below the range that systems give to outgoing connections: a
@@ -32,21 +33,38 @@ var ports struct {
 // of them while this process lives, not even while the node that has it is down. They
 // come in order, as text too.
 func Addresses(n int) []string {
-	ports.Lock()
-	defer ports.Unlock()
-	var free []string
-	for len(free) < n {
-		if ports.next == ports.end {
-			takeBlock()
-		}
-		if l, err := listen(ports.next); err == nil {
-			free = append(free, l.Addr().String())
-			_ = l.Close()
-		}
-		ports.next++
+	free := make([]string, n)
+	for i := range free {
+		l := take()
+		free[i] = l.Addr().String()
+		_ = l.Close()
 	}
 	slices.Sort(free)
 	return free
+}
+
+// Listen listens on a reserved port until the test ends. Use it instead of port 0 if the test
+// closes the listener and then listens on its address again, or expects that nothing does.
+func Listen(t testing.TB) net.Listener {
+	l := take()
+	t.Cleanup(func() { _ = l.Close() })
+	return l
+}
+
+// take listens on the next free port of this process.
+func take() net.Listener {
+	ports.Lock()
+	defer ports.Unlock()
+	for {
+		if ports.next == ports.end {
+			takeBlock()
+		}
+		l, err := listen(ports.next)
+		ports.next++
+		if err == nil {
+			return l
+		}
+	}
 }
 
 // takeBlock takes a block that no test process has.

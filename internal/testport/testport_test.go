@@ -3,6 +3,7 @@ package testport
 import (
 	"bufio"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -44,5 +45,20 @@ func TestAddresses(t *testing.T) {
 	slices.Sort(given)
 	if all := len(slices.Compact(given)); all != (others+1)*each {
 		t.Errorf("%d different addresses, want %d", all, (others+1)*each)
+	}
+}
+
+// A listener's port is outside the ephemeral range, and stays reserved after it is closed.
+func TestListen(t *testing.T) {
+	l := Listen(t)
+	address := l.Addr().(*net.TCPAddr)
+	if address.Port <= firstPort || address.Port >= lastPort {
+		t.Errorf("port %d is not a reserved one", address.Port)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if slices.Contains(Addresses(2*blockSize), address.String()) {
+		t.Errorf("%s was returned twice", address)
 	}
 }

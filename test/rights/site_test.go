@@ -20,6 +20,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/testport"
 	"github.com/conclavehq/conclave/node"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -52,7 +53,7 @@ const patience = time.Minute
 // newSite starts a node. change may change its settings.
 func newSite(t *testing.T, change ...func(*config.Server)) *site {
 	t.Helper()
-	peers := listen(t, "127.0.0.1:0")
+	peers := testport.Listen(t)
 	s := prepareSite(t, peers, change...)
 	s.start(peers)
 	s.dialEtcd(s.node.EtcdURLs()[0])

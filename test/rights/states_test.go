@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/testport"
 )
 
 // The rights count in every state of a cluster. What the calls are for is brought about while
@@ -187,7 +188,7 @@ func newSites(t *testing.T, size int, change ...func(*config.Server)) (sites []*
 	var initial []string
 	ports := make([]net.Listener, size)
 	for i := range ports {
-		ports[i] = listen(t, "127.0.0.1:0")
+		ports[i] = testport.Listen(t)
 		initial = append(initial, fmt.Sprintf("n%d=http://%s", i+1, ports[i].Addr()))
 	}
 	for i, port := range ports {

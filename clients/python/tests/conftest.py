@@ -1,5 +1,7 @@
+import atexit
 import faulthandler
 import os
+import random
 import signal
 import socket
 import ssl
@@ -8,7 +10,7 @@ import threading
 import time
 import uuid
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 
 import pytest
 
@@ -35,9 +37,23 @@ def leases(client):
     return [int(lease["leaseId"]) for lease in client.call(api.LIST_LEASES, {}).get("leases", [])]
 
 
+def reserved_ports():
+    """Yields free ports below the ephemeral range, in blocks reserved as in internal/testport."""
+    for first in random.sample(range(12000, 31000, 100), k=190):
+        with suppress(OSError):
+            _BLOCKS.enter_context(socket.create_server(("127.0.0.1", first)))
+            for port in range(first + 1, first + 100):
+                with suppress(OSError):
+                    socket.create_server(("127.0.0.1", port)).close()
+                    yield port
+
+
+_BLOCKS, _PORTS = ExitStack(), reserved_ports()
+atexit.register(_BLOCKS.close)
+
+
 def free_url():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return f"http://127.0.0.1:{listener.getsockname()[1]}"
+    return f"http://127.0.0.1:{next(_PORTS)}"
 
 
 class Node:

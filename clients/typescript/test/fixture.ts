@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before } from "node:test";
@@ -16,13 +17,35 @@ for (const name of Object.keys(process.env)) {
 
 export const quiet = { debug() {}, warn() {} };
 
+/** Listens on a loopback port, or returns undefined if it is in use. */
+function listen(port: number): Promise<Server | undefined> {
+  const server = createServer().listen(port, "127.0.0.1").unref();
+  return once(server, "listening").then(
+    () => server,
+    () => undefined,
+  );
+}
+
+/** Yields free ports below the ephemeral range, in blocks reserved as in internal/testport. */
+async function* reservedPorts(): AsyncGenerator<number, never> {
+  for (let attempt = 0; attempt < 1000; attempt++) {
+    const first = 100 * randomInt(120, 310);
+    if (!(await listen(first))) continue;
+    for (let port = first + 1; port < first + 100; port++) {
+      const server = await listen(port);
+      if (!server) continue;
+      await once(server.close(), "close");
+      yield port;
+    }
+  }
+  throw new Error("other test processes have all ports");
+}
+
+const ports = reservedPorts();
+
 /** Returns loopback URLs on which nothing listens. */
-export async function freeUrls(count: number): Promise<string[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const urls = servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return urls;
+export function freeUrls(count: number): Promise<string[]> {
+  return Promise.all(Array.from({ length: count }, async () => `http://127.0.0.1:${(await ports.next()).value}`));
 }
 
 /** A real node. */
