@@ -33,6 +33,8 @@ type change struct {
 
 	// blind leaves out what a delete has to find for the sake of leases alone.
 	blind bool
+	// noMarker lets a delete remove the directory that it empties.
+	noMarker bool
 
 	// granted is the lease of the request's own TTL, once there is one, and used
 	// the one that the plan puts.
@@ -44,9 +46,13 @@ type change struct {
 // run makes plans until one is carried out or the request is refused.
 func (c *change) run(ctx context.Context) (*event, int64, error) {
 	answer, index, err := c.attempts(ctx)
+	if overQuota(err) {
+		c.used = 0
+		answer, index, err = c.withoutPuts(ctx, err)
+	}
 	var refused *fault
 	switch {
-	case errors.As(err, &refused), err == nil && c.granted != c.used:
+	case errors.As(err, &refused), overQuota(err), err == nil && c.granted != c.used:
 		c.retire(ctx, append(c.replaced, c.granted)...)
 	case err == nil:
 		c.retire(ctx, c.replaced...)

@@ -115,7 +115,7 @@ func beside(p string) [][2]string {
 // keepParent adds to a plan that the directory of what it deletes stays.
 func (c *change) keepParent(ctx context.Context, p *plan, v *view) error {
 	dir := path.Dir(v.at.path)
-	if dir == root {
+	if dir == root || c.noMarker {
 		return nil
 	}
 	for _, neighbour := range v.also {

@@ -25,6 +25,13 @@ func TestEtcdctl(t *testing.T) {
 		t.Run("watch", func(t *testing.T) { s.watched(t, programs) })
 		t.Run("exec-watch", func(t *testing.T) { s.execWatched(t, programs) })
 	})
+	t.Run("over quota", func(t *testing.T) {
+		s := newSite(t)
+		s.limit(1, 0)
+		if got := programs.ctl(t, s.url, "set", "/a", "1"); !strings.Contains(got, "--max-size") {
+			t.Errorf("etcdctl prints %q", got)
+		}
+	})
 }
 
 // transcript does what testdata/etcdctl.txt says and compares.

@@ -65,6 +65,8 @@ type fault struct {
 	Message string `json:"message"`
 	Cause   string `json:"cause,omitempty"`
 	Index   int64  `json:"index"`
+	// status is the HTTP status.
+	status int
 }
 
 // Error is for the error interface.
@@ -73,7 +75,7 @@ func (f *fault) Error() string { return f.Message + " (" + f.Cause + ")" }
 // fail makes an error. The index is that of the state that it is about; 0 for a
 // request that is wrong in itself.
 func fail(code int, cause string, index int64) *fault {
-	return &fault{Code: code, Message: kinds[code].message, Cause: cause, Index: index}
+	return &fault{Code: code, Message: kinds[code].message, Cause: cause, Index: index, status: kinds[code].status}
 }
 
 // write answers with the error.
@@ -84,7 +86,7 @@ func (f *fault) write(w http.ResponseWriter) {
 	}
 	w.Header().Set("X-Etcd-Index", strconv.FormatInt(f.Index, 10))
 	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(kinds[f.Code].status)
+	w.WriteHeader(f.status)
 	_, _ = w.Write(append(body, '\n'))
 }
 
@@ -117,19 +119,13 @@ func (s *Server) explain(ctx context.Context, err error) *fault {
 	case errors.Is(err, cluster.ErrStopped), errors.Is(err, feed.ErrClosed), s.draining.Err() != nil && ctx.Err() != nil:
 		return fail(codeRaftInternal, "etcdserver: server stopped", 0)
 	case errors.Is(err, cluster.ErrOverloaded):
-		cause := "etcdserver: too many requests"
-		if over, ok := errors.AsType[*cluster.QuotaError](err); ok {
-			cause += ": " + over.Error()
-		}
-		return fail(codeRaftInternal, cause, 0)
+		return exhausted("etcdserver: too many requests", err)
 	case errors.Is(err, cluster.ErrNoSpace):
 		cause := "etcdserver: mvcc: database space exceeded"
 		if full, ok := errors.AsType[*cluster.MemoryError](err); ok {
 			cause += ": " + full.Error()
-		} else if over, ok := errors.AsType[*cluster.QuotaError](err); ok {
-			cause += ": " + over.Error()
 		}
-		return fail(codeRaftInternal, cause, 0)
+		return exhausted(cause, err)
 	case errors.Is(err, cluster.ErrTooLarge):
 		return fail(codeRaftInternal, "etcdserver: request is too large", 0)
 	case errors.Is(err, cluster.ErrOutcomeUnknown), errors.Is(err, cluster.ErrNoLeader),
@@ -138,4 +134,14 @@ func (s *Server) explain(ctx context.Context, err error) *fault {
 	}
 	s.config.Log.Error().Err(err).Msg("an etcd v2 API call failed with an unexpected error")
 	return fail(codeRaftInternal, "conclave: internal server error; see the server's log", 0)
+}
+
+// exhausted reports a lack of capacity. A namespace's quota gets status 429, because v2 clients
+// discard the body of a 5xx response, report a lost leader and try the other nodes.
+func exhausted(cause string, err error) *fault {
+	f := fail(codeRaftInternal, cause, 0)
+	if over, ok := errors.AsType[*cluster.QuotaError](err); ok {
+		f.Cause, f.status = cause+": "+over.Error(), http.StatusTooManyRequests
+	}
+	return f
 }

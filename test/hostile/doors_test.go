@@ -142,7 +142,7 @@ func codeOf(res *http.Response, body []byte) codes.Code {
 		}
 	}
 	switch {
-	case res.StatusCode == http.StatusRequestEntityTooLarge:
+	case res.StatusCode == http.StatusRequestEntityTooLarge, res.StatusCode == http.StatusTooManyRequests:
 		return codes.ResourceExhausted
 	case res.StatusCode/100 == 4:
 		return codes.InvalidArgument

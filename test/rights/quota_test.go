@@ -65,3 +65,28 @@ func TestQuotaErrors(t *testing.T) {
 	s.must("TenantService/SetQuota", `{"name":"default","maxWrites":"0","maxBytes":"1"}`)
 	rejected("database space exceeded", "QUOTA_EXCEEDED", "default", "size quota of 1;")
 }
+
+// Over a quota, a v2 refresh only renews a lease, and still needs permission to write the key.
+func TestV2RefreshOverQuota(t *testing.T) {
+	s := newGuarded(t)
+	reader := s.user("reader", `{"thing":"key","rights":["read"]}`)
+	writer := s.user("writer", `{"thing":"key","rights":["read","write"]}`)
+	if status, body := s.v2(writer, "PUT", "/v2/keys/lock", "value=me&ttl=600"); status != http.StatusCreated {
+		t.Fatalf("put: %d %s", status, body)
+	}
+	s.must("TenantService/SetQuota", `{"name":"default","maxBytes":"1"}`)
+	for began := time.Now(); ; {
+		status, body := s.v2(writer, "PUT", "/v2/keys/filler", "value="+rand.Text())
+		if status == http.StatusTooManyRequests {
+			break
+		}
+		if time.Since(began) > patience {
+			t.Fatalf("the quota rejected no put: %d %s", status, body)
+		}
+	}
+	for token, want := range map[string]int{reader: http.StatusUnauthorized, writer: http.StatusOK} {
+		if status, body := s.v2(token, "PUT", "/v2/keys/lock", "refresh=true&ttl=600"); status != want {
+			t.Errorf("refresh: %d %s, want %d", status, body, want)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package etcdv2
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// overQuota reports whether a command was rejected, without effect, because it adds data.
+func overQuota(err error) bool {
+	_, limited := errors.AsType[*cluster.QuotaError](err)
+	return limited || errors.Is(err, cluster.ErrNoSpace)
+}
+
+// withoutPuts repeats a request that was rejected over a quota. Deletes and refreshes must work
+// then, but they normally put a key. Other requests fail with the rejection.
+func (c *change) withoutPuts(ctx context.Context, rejection error) (*event, int64, error) {
+	switch {
+	case c.req.method == http.MethodDelete:
+		c.noMarker = true
+		return c.attempts(ctx)
+	case c.req.refresh && (c.req.prevExist == nil || *c.req.prevExist):
+		return c.renew(ctx, rejection)
+	}
+	return nil, 0, rejection
+}
+
+// renew refreshes a node by renewing its lease. That is possible if the lease is the node's own, has
+// the requested TTL, and still ends before the parent directories.
+func (c *change) renew(ctx context.Context, rejection error) (*event, int64, error) {
+	v, err := c.look(ctx, linearizable, c.req.path)
+	if err != nil {
+		return nil, 0, err
+	}
+	if missing := v.resolve(); missing != nil {
+		return nil, 0, missing
+	}
+	action := actionSet
+	if c.req.compares() {
+		action = actionCompareAndSwap
+		if _, err := c.planCompare(v); err != nil {
+			return nil, 0, err
+		}
+	} else if c.req.prevExist != nil {
+		action = actionUpdate
+	}
+	key, describe := v.at.file, file
+	if v.at.isDir() {
+		key, describe = v.at.mark(), directory
+	}
+	// A set turns a file into a directory, and fails on a directory.
+	if key.GetLeaseId() == 0 || action == actionSet && (c.req.dir || v.at.isDir()) {
+		return nil, 0, rejection
+	}
+	lease, err := c.lease(ctx, key.GetLeaseId(), false)
+	if err != nil {
+		return nil, 0, err
+	}
+	outer, err := c.outerTerm(ctx, v)
+	if err != nil {
+		return nil, 0, err
+	}
+	ttl := lifetime(*c.req.ttl).Milliseconds()
+	if card := lease.GetCard(); card.GetPurpose() != purpose || card.GetIdentity() != v.at.path ||
+		lease.GetTtlMs() != ttl || outer != nil && outer.GetRemainingMs() <= ttl {
+		return nil, 0, rejection
+	}
+	before, err := c.ends(ctx, key.GetLeaseId(), v.at.path)
+	if err != nil {
+		return nil, 0, err
+	}
+	if err := c.renewLease(ctx, key); refusedFor(err, logv1.Reason_REASON_LEASE_NOT_FOUND) {
+		return nil, 0, rejection
+	} else if err != nil {
+		return nil, 0, err
+	}
+	now, err := c.ends(ctx, key.GetLeaseId(), v.at.path)
+	return &event{Action: action, Node: describe(v.at.path, key, now), PrevNode: describe(v.at.path, key, before)}, v.revision, err
+}
+
+// renewLease renews the lease of a key that the caller may write.
+func (s *space) renewLease(ctx context.Context, kv *logv1.KeyValue) error {
+	// A renewal needs no permission on the key. This delete does, and its condition is never true.
+	key := string(kv.GetKey())
+	if _, err := s.propose(ctx, &logv1.Command{Body: &logv1.Command_Txn{Txn: &logv1.Txn{
+		Compares: []*logv1.Compare{exists(key), absent(key)}, Success: []*logv1.TxnOp{deleteOp(key, "", false)},
+	}}}); err != nil {
+		return err
+	}
+	result, err := s.propose(ctx, &logv1.Command{Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: kv.GetLeaseId()}}})
+	s.index = max(s.index, result.GetIndex())
+	delete(s.leases, kv.GetLeaseId())
+	return err
+}
