@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"strings"
 	"sync"
@@ -80,6 +81,12 @@ func TestShardsChangeDuringBackup(t *testing.T) {
 		if err := with[1].DeleteNamespace(within(t), "blue"); err != nil {
 			t.Fatal(err)
 		}
+		eventually(t, func() error { // until it applies the deletion, the node can still save the shard
+			if with[0].row(id).ID != 0 {
+				return errors.New("the node that takes the backup still lists the shard")
+			}
+			return nil
+		})
 	})
 	if err == nil || !strings.Contains(err.Error(), "deleted during the backup") {
 		t.Errorf("a backup of a deleted shard: %v", err)
