@@ -123,6 +123,8 @@ var lockCases = map[string]func(*rig){
 		r.streaming("WatchLease")
 		r.Freeze()
 		r.breakHold("m")
+		// A node that has yet to apply the break would report it on the new stream.
+		r.Handle("WatchLease", func(c *proxy.Call) { c.HangAfter(1) })
 		r.Reset()
 		hold.event("lost")
 	},

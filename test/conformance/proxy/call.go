@@ -133,7 +133,12 @@ func (c *Call) Pass() {
 }
 
 // PassMessages is Pass for a stream that breaks after n messages.
-func (c *Call) PassMessages(n int) {
+func (c *Call) PassMessages(n int) { c.passMessages(n, c.Abort) }
+
+// HangAfter is Pass for a stream that stays open and silent after n messages.
+func (c *Call) HangAfter(n int) { c.passMessages(n, c.Hang) }
+
+func (c *Call) passMessages(n int, then func()) {
 	res := c.send(c.ctx)
 	defer res.Body.Close()
 	c.hangIfFrozen()
@@ -154,11 +159,12 @@ func (c *Call) PassMessages(n int) {
 		_, err = io.ReadFull(res.Body, message)
 		c.check(err)
 		c.hangIfFrozen()
+		c.check(c.ctx.Err()) // a message that was read just before Reset is lost too
 		_, err = c.w.Write(append(envelope, message...))
 		c.check(errors.Join(err, http.NewResponseController(c.w).Flush()))
 		c.messages.Add(1)
 	}
-	c.Abort()
+	then()
 }
 
 // Response is a node's response to a unary call.
