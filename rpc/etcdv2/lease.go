@@ -53,25 +53,35 @@ func lifetime(seconds uint64) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// grant makes a lease for a node's TTL.
+// grant makes a lease for a node's TTL. It returns no ID on failure, because the ID may be that of
+// another request's lease.
 func (s *space) grant(ctx context.Context, p string, what deed, ttl time.Duration) (id int64, err error) {
 	for range grantAttempts {
 		id = leaseID(what, time.Now().Add(ttl))
-		_, err = s.propose(ctx, &logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{
+		var result *logv1.Result
+		result, err = s.propose(ctx, &logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{
 			LeaseId: id,
 			TtlMs:   ttl.Milliseconds(),
 			Card:    &logv1.Card{Identity: p, Purpose: purpose},
 		}}})
+		if err == nil {
+			s.index = max(s.index, result.GetIndex())
+			return id, nil
+		}
 		if !refusedFor(err, logv1.Reason_REASON_LEASE_EXISTS) {
 			break
 		}
 	}
-	return id, err
+	return 0, err
 }
 
 // lease looks a lease up in this node's state; nil if there is none.
 func (s *space) lease(ctx context.Context, id int64, keys bool) (*queryv1.LeaseInfo, error) {
-	answer, err := s.ask(ctx, s.seen(), &queryv1.Query{Body: &queryv1.Query_GetLease{
+	return s.readLease(ctx, s.seen(), id, keys)
+}
+
+func (s *space) readLease(ctx context.Context, how cluster.ReadOptions, id int64, keys bool) (*queryv1.LeaseInfo, error) {
+	answer, err := s.ask(ctx, how, &queryv1.Query{Body: &queryv1.Query_GetLease{
 		GetLease: &queryv1.GetLease{LeaseId: id, Keys: keys},
 	}})
 	if refusedFor(err, logv1.Reason_REASON_LEASE_NOT_FOUND) {
@@ -135,6 +145,9 @@ func (s *space) retire(ctx context.Context, ids ...int64) {
 }
 
 func (s *space) retireOne(ctx context.Context, id int64) {
+	if _, end, hinted := leaseHint(id); hinted && time.Until(end) < clockSlack {
+		return // watchers would take its absence for an expiry, even if it was renewed
+	}
 	info, err := s.lease(ctx, id, true)
 	if err != nil || info.GetCard().GetPurpose() != purpose || len(info.GetKeys()) > 0 {
 		return

@@ -23,14 +23,15 @@ func (c *change) withoutPuts(ctx context.Context, rejection error) (*event, int6
 		c.noMarker = true
 		return c.attempts(ctx)
 	case c.req.refresh && (c.req.prevExist == nil || *c.req.prevExist):
-		return c.renew(ctx, rejection)
+		return c.renew(ctx, rejection, 0)
 	}
 	return nil, 0, rejection
 }
 
 // renew refreshes a node by renewing its lease. That is possible if the lease is the node's own, has
-// the requested TTL, and still ends before the parent directories.
-func (c *change) renew(ctx context.Context, rejection error) (*event, int64, error) {
+// the requested TTL, and still ends before the parent directories. ended is the lease that the previous
+// attempt found missing, or 0: the node has since expired, been deleted or moved to another lease.
+func (c *change) renew(ctx context.Context, rejection error, ended int64) (*event, int64, error) {
 	v, err := c.look(ctx, linearizable, c.req.path)
 	if err != nil {
 		return nil, 0, err
@@ -55,9 +56,15 @@ func (c *change) renew(ctx context.Context, rejection error) (*event, int64, err
 	if key.GetLeaseId() == 0 || action == actionSet && (c.req.dir || v.at.isDir()) {
 		return nil, 0, rejection
 	}
-	lease, err := c.lease(ctx, key.GetLeaseId(), false)
+	if key.GetLeaseId() == ended { // the key is about to be deleted
+		return nil, 0, v.fault(codeKeyNotFound)
+	}
+	lease, err := c.readLease(ctx, linearizable, key.GetLeaseId(), false)
 	if err != nil {
 		return nil, 0, err
+	}
+	if lease == nil {
+		return c.renew(ctx, rejection, key.GetLeaseId())
 	}
 	outer, err := c.outerTerm(ctx, v)
 	if err != nil {
@@ -73,7 +80,7 @@ func (c *change) renew(ctx context.Context, rejection error) (*event, int64, err
 		return nil, 0, err
 	}
 	if err := c.renewLease(ctx, key); refusedFor(err, logv1.Reason_REASON_LEASE_NOT_FOUND) {
-		return nil, 0, rejection
+		return c.renew(ctx, rejection, key.GetLeaseId())
 	} else if err != nil {
 		return nil, 0, err
 	}
@@ -83,11 +90,13 @@ func (c *change) renew(ctx context.Context, rejection error) (*event, int64, err
 
 // renewLease renews the lease of a key that the caller may write.
 func (s *space) renewLease(ctx context.Context, kv *logv1.KeyValue) error {
-	// A renewal needs no permission on the key. This delete does, and its condition is never true.
+	// A renewal needs no permission on the key. This put does, and its condition is never true.
+	// Permissions are checked before quotas and alarms, so a rejection by those also means success.
 	key := string(kv.GetKey())
+	probe := putOp(&logv1.Put{Key: kv.GetKey(), IgnoreValue: true, IgnoreLease: true})
 	if _, err := s.propose(ctx, &logv1.Command{Body: &logv1.Command_Txn{Txn: &logv1.Txn{
-		Compares: []*logv1.Compare{exists(key), absent(key)}, Success: []*logv1.TxnOp{deleteOp(key, "", false)},
-	}}}); err != nil {
+		Compares: []*logv1.Compare{exists(key), absent(key)}, Success: []*logv1.TxnOp{probe},
+	}}}); err != nil && !overQuota(err) {
 		return err
 	}
 	result, err := s.propose(ctx, &logv1.Command{Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: kv.GetLeaseId()}}})
