@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/sessions"
 )
 
@@ -48,7 +49,7 @@ func (e elapsing) Renew(ctx context.Context) error {
 	}
 	s.deadline.extend(sent, renewed.ttl)
 	s.claims.extendAll(s.claims.jobs())
-	return s.awaited.settle(ctx, s.deadline.now())
+	return s.settleClaimRequests(ctx)
 }
 
 // awaitedClaims are the requests for claims of a session that have no answer yet. Only
@@ -63,22 +64,23 @@ type awaitedClaims struct {
 
 type awaitedClaim struct {
 	sent stamp
-	// renewals since then. By the second one, at arrived, the service has had the request:
-	// before, it may have been on its way while much time passed.
+	// renewals since then. By the second one, at arrived, the service usually has the request:
+	// before, it may have been in transit while much time passed.
 	renewals int
 	arrived  stamp
 	claimFor time.Duration
-	wait     time.Duration // how long the service may take
+	wait     time.Duration               // how long the service may take
+	withdraw func(context.Context) error // cancels the wait; nil if the request does not wait
 	answered chan struct{}
 }
 
 // awaitClaims notes a request for claims that is about to be sent. The caller calls answered
 // when the claims of the answer are those of the session.
-func (s *Session) awaitClaims(claimFor, wait time.Duration) (answered func()) {
+func (s *Session) awaitClaims(claimFor, wait time.Duration, withdraw func(context.Context) error) (answered func()) {
 	answered = func() {}
 	a := &s.awaited
 	sessions.Between(s.deadline.now().cluster, func() {
-		claim := &awaitedClaim{sent: s.deadline.now(), claimFor: claimFor, wait: wait, answered: make(chan struct{})}
+		claim := &awaitedClaim{sent: s.deadline.now(), claimFor: claimFor, wait: wait, withdraw: withdraw, answered: make(chan struct{})}
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.open == nil {
@@ -112,13 +114,20 @@ func (a *awaitedClaims) left(limit, grace time.Duration) time.Duration {
 	return limit
 }
 
-// settle waits for the answers that the service has sent by now.
-func (a *awaitedClaims) settle(ctx context.Context, now stamp) error {
-	for _, claim := range a.overdue(now) {
-		select {
-		case <-claim.answered:
-		case <-ctx.Done():
-			return ctx.Err()
+// settleClaimRequests waits for the responses that are due. A request that arrived late is still
+// waiting on the server, where only real time passes meanwhile, so its wait is canceled.
+func (s *Session) settleClaimRequests(ctx context.Context) error {
+	for _, claim := range s.awaited.overdue(s.deadline.now()) {
+		for delay := undoPause; pause.Unless(ctx, claim.answered, delay); delay = min(2*delay, backoffLast) {
+			if claim.withdraw == nil {
+				continue
+			}
+			if err := claim.withdraw(ctx); err != nil {
+				s.client.sessionLog.Debug("canceling an overdue wait for jobs", "error", err)
+			}
+		}
+		if err := ctx.Err(); err != nil {
+			return err
 		}
 	}
 	return nil
