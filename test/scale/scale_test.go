@@ -140,9 +140,10 @@ func TestLostShardRunbook(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.run("endpoint", "hash") // all replicas have the write
-	survivor := r.node(lost.GetReplicas()[0].GetNode())
-	for _, replica := range lost.GetReplicas()[1:] {
-		r.node(replica.GetNode()).Kill()
+	kept, killed := onlyLosing(t, lost, shards)
+	survivor := r.node(kept)
+	for _, name := range killed {
+		r.node(name).Kill()
 	}
 	r.ask(survivor)
 	r.await(func(p *conclavev1.GetPlacementResponse) error {
@@ -181,4 +182,26 @@ func TestLostShardRunbook(t *testing.T) {
 	if after, err := c.Put(t.Context(), "k", "w"); err != nil || after <= before+1 {
 		t.Errorf("revision %d follows %d: %v", after, before, err)
 	}
+}
+
+// onlyLosing splits the nodes of a shard into one survivor and the nodes to kill, such that the other
+// shards keep their quorum.
+func onlyLosing(t *testing.T, lost *conclavev1.PlacedShard, shards []*conclavev1.PlacedShard) (survivor string, killed []string) {
+	t.Helper()
+	without := func(s *conclavev1.PlacedShard, down ...string) (nodes []string) {
+		for _, r := range s.GetReplicas() {
+			if !slices.Contains(down, r.GetNode()) {
+				nodes = append(nodes, r.GetNode())
+			}
+		}
+		return nodes
+	}
+	for _, survivor := range without(lost) {
+		killed := without(lost, survivor)
+		if !slices.ContainsFunc(shards, func(s *conclavev1.PlacedShard) bool { return s != lost && len(without(s, killed...)) < 2 }) {
+			return survivor, killed
+		}
+	}
+	t.Fatalf("shard %d cannot lose its quorum alone: %v", lost.GetShardId(), shards)
+	return "", nil
 }
