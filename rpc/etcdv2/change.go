@@ -154,8 +154,10 @@ func (c *change) term(ctx context.Context, v *view, what deed) (int64, error) {
 		return c.used, nil
 	}
 	own := lifetime(*c.req.ttl)
-	if outer != nil && outer.GetRemainingMs() <= own.Milliseconds() {
-		return c.used, nil
+	if outer != nil {
+		if outlives, err := longer(outer.GetRemainingMs(), own.Milliseconds()); err != nil || !outlives {
+			return c.used, err
+		}
 	}
 	if c.granted == 0 {
 		if c.granted, err = c.grant(ctx, v.at.path, what, own); err != nil {
@@ -171,14 +173,23 @@ func (c *change) term(ctx context.Context, v *view, what deed) (int64, error) {
 func (c *change) outerTerm(ctx context.Context, v *view) (outer *queryv1.LeaseInfo, err error) {
 	for _, dir := range v.above {
 		id := dir.mark().GetLeaseId()
-		if id == 0 {
+		if id == 0 || id == outer.GetLeaseId() {
 			continue
 		}
 		info, err := c.lease(ctx, id, false)
 		if err != nil {
 			return nil, err
 		}
-		if info != nil && (outer == nil || info.GetRemainingMs() < outer.GetRemainingMs()) {
+		if info == nil {
+			continue
+		}
+		sooner := true
+		if outer != nil {
+			if sooner, err = longer(outer.GetRemainingMs(), info.GetRemainingMs()); err != nil {
+				return nil, err
+			}
+		}
+		if sooner {
 			outer = info
 		}
 	}

@@ -78,7 +78,7 @@ func (c *change) planDeleteDir(ctx context.Context, v *view) (*plan, error) {
 	p.ops = append(p.ops, deleteOp(from, end, false), deleteOp(v.at.path, "", false))
 	p.answer = func(ctx context.Context, index int64, results []*logv1.TxnOpResult) (*event, error) {
 		first, lease := v.at.inside[0], v.at.mark().GetLeaseId()
-		expires, err := c.ends(ctx, lease, v.at.path)
+		expires, err := c.dirEnds(ctx, lease, v.at.path)
 		if err != nil {
 			return nil, err
 		}

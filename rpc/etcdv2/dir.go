@@ -20,7 +20,7 @@ func (c *change) makeDir(ctx context.Context, v *view, action string, what deed)
 		},
 	}
 	p.answer = func(ctx context.Context, index int64, results []*logv1.TxnOpResult) (*event, error) {
-		end, err := c.ends(ctx, lease, v.at.path)
+		end, err := c.dirEnds(ctx, lease, v.at.path)
 		if err != nil {
 			return nil, err
 		}
@@ -66,12 +66,12 @@ func (c *change) planTerm(ctx context.Context, v *view) (*plan, error) {
 		}
 	}
 	p.answer = func(ctx context.Context, index int64, _ []*logv1.TxnOpResult) (*event, error) {
-		was, err := c.ends(ctx, before, v.at.path)
+		was, err := c.dirEnds(ctx, before, v.at.path)
 		if err != nil {
 			return nil, err
 		}
 		c.replaced = append(c.replaced, before)
-		expires, err := c.ends(ctx, lease, v.at.path)
+		expires, err := c.dirEnds(ctx, lease, v.at.path)
 		previous := directory(v.at.path, v.at.inside[0], was)
 		now := &node{Key: v.at.path, Dir: true, ModifiedIndex: index, CreatedIndex: previous.CreatedIndex}
 		now.until(expires)
@@ -96,5 +96,8 @@ func (c *change) follows(ctx context.Context, lease, before, now int64) (bool, e
 		return false, err
 	}
 	outer, err := c.lease(ctx, now, false)
-	return own.GetRemainingMs() > outer.GetRemainingMs(), err
+	if err != nil {
+		return false, err
+	}
+	return longer(own.GetRemainingMs(), outer.GetRemainingMs())
 }

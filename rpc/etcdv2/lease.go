@@ -75,7 +75,8 @@ func (s *space) grant(ctx context.Context, p string, what deed, ttl time.Duratio
 	return 0, err
 }
 
-// lease looks a lease up in this node's state; nil if there is none.
+// lease looks a lease up in this node's state; nil if there is none. See foreignLease for a lease
+// that the caller may not inspect.
 func (s *space) lease(ctx context.Context, id int64, keys bool) (*queryv1.LeaseInfo, error) {
 	return s.readLease(ctx, s.seen(), id, keys)
 }
@@ -86,6 +87,9 @@ func (s *space) readLease(ctx context.Context, how cluster.ReadOptions, id int64
 	}})
 	if refusedFor(err, logv1.Reason_REASON_LEASE_NOT_FOUND) {
 		return nil, nil
+	}
+	if refusedFor(err, logv1.Reason_REASON_NOT_OWNER) {
+		return foreignLease(id), nil
 	}
 	return answer.GetGetLease().GetLease(), err
 }
@@ -109,6 +113,12 @@ func (s *space) ends(ctx context.Context, id int64, p string) (*deadline, error)
 			return &deadline{at: end}, nil
 		}
 		return nil, nil
+	}
+	if isForeign(info) {
+		if what, _, _ := leaseHint(id); what.ofDir() {
+			return nil, nil // inherited, unless p is a directory: see dirEnds
+		}
+		return foreignEnd(info), nil
 	}
 	if info.GetCard().GetPurpose() == purpose && below(info.GetCard().GetIdentity(), p) {
 		return nil, nil

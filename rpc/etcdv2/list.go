@@ -135,7 +135,7 @@ func (t *tree) dir(ctx context.Context, parent *node, p string, kv *logv1.KeyVal
 	var end *deadline
 	if string(kv.GetKey()) == dirStart(p) {
 		var err error
-		if end, err = t.ends(ctx, kv.GetLeaseId(), p); err != nil {
+		if end, err = t.dirEnds(ctx, kv.GetLeaseId(), p); err != nil {
 			return nil, err
 		}
 	}

@@ -1,6 +1,7 @@
 package etcdv2
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -66,6 +67,9 @@ func (c *change) renew(ctx context.Context, rejection error, ended int64) (*even
 	if lease == nil {
 		return c.renew(ctx, rejection, key.GetLeaseId())
 	}
+	if isForeign(lease) { // its TTL is unknown
+		return nil, 0, cmp.Or(c.checkWrite(ctx, key), rejection)
+	}
 	outer, err := c.outerTerm(ctx, v)
 	if err != nil {
 		return nil, 0, err
@@ -90,17 +94,25 @@ func (c *change) renew(ctx context.Context, rejection error, ended int64) (*even
 
 // renewLease renews the lease of a key that the caller may write.
 func (s *space) renewLease(ctx context.Context, kv *logv1.KeyValue) error {
-	// A renewal needs no permission on the key. This put does, and its condition is never true.
-	// Permissions are checked before quotas and alarms, so a rejection by those also means success.
-	key := string(kv.GetKey())
-	probe := putOp(&logv1.Put{Key: kv.GetKey(), IgnoreValue: true, IgnoreLease: true})
-	if _, err := s.propose(ctx, &logv1.Command{Body: &logv1.Command_Txn{Txn: &logv1.Txn{
-		Compares: []*logv1.Compare{exists(key), absent(key)}, Success: []*logv1.TxnOp{probe},
-	}}}); err != nil && !overQuota(err) {
+	if err := s.checkWrite(ctx, kv); err != nil { // a renewal needs no permission on the key
 		return err
 	}
 	result, err := s.propose(ctx, &logv1.Command{Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: kv.GetLeaseId()}}})
 	s.index = max(s.index, result.GetIndex())
 	delete(s.leases, kv.GetLeaseId())
+	return err
+}
+
+// checkWrite fails unless the caller may write a key. It proposes a put whose condition is never true.
+// Permissions are checked before quotas and alarms, so a rejection by those also means success.
+func (s *space) checkWrite(ctx context.Context, kv *logv1.KeyValue) error {
+	key := string(kv.GetKey())
+	_, err := s.propose(ctx, &logv1.Command{Body: &logv1.Command_Txn{Txn: &logv1.Txn{
+		Compares: []*logv1.Compare{exists(key), absent(key)},
+		Success:  []*logv1.TxnOp{putOp(&logv1.Put{Key: kv.GetKey(), IgnoreValue: true, IgnoreLease: true})},
+	}}})
+	if overQuota(err) {
+		return nil
+	}
 	return err
 }

@@ -126,7 +126,7 @@ func (t *teller) dirs(ctx context.Context, puts, deletes []touch) (events []*eve
 // or, if it was there, got another TTL.
 func (t *teller) dir(ctx context.Context, m touch) (*event, error) {
 	lease := m.GetKv().GetLeaseId()
-	end, err := t.ends(ctx, lease, m.path)
+	end, err := t.dirEnds(ctx, lease, m.path)
 	if err != nil {
 		return nil, err
 	}

@@ -74,6 +74,9 @@ func TestV2RefreshOverQuota(t *testing.T) {
 	if status, body := s.v2(writer, "PUT", "/v2/keys/lock", "value=me&ttl=600"); status != http.StatusCreated {
 		t.Fatalf("put: %d %s", status, body)
 	}
+	other := s.user("other", readWriteKeys)
+	s.v2Keys(other, "PUT", "/dir", "dir=true&ttl=6000")
+	s.v2Keys(writer, "PUT", "/dir/lock", "value=me&ttl=600")
 	s.must("TenantService/SetQuota", `{"name":"default","maxBytes":"1"}`)
 	for began := time.Now(); ; {
 		status, body := s.v2(writer, "PUT", "/v2/keys/filler", "value="+rand.Text())
@@ -84,9 +87,20 @@ func TestV2RefreshOverQuota(t *testing.T) {
 			t.Fatalf("the quota rejected no put: %d %s", status, body)
 		}
 	}
-	for token, want := range map[string]int{reader: http.StatusUnauthorized, writer: http.StatusOK} {
-		if status, body := s.v2(token, "PUT", "/v2/keys/lock", "refresh=true&ttl=600"); status != want {
-			t.Errorf("refresh: %d %s, want %d", status, body, want)
+	refresh := func(who, token, key string, want int) {
+		t.Helper()
+		if status, body := s.v2(token, "PUT", "/v2/keys"+key, "refresh=true&ttl=600"); status != want {
+			t.Errorf("refresh of %s by %s: %d %s, want %d", key, who, status, body, want)
 		}
 	}
+	refresh("a reader", reader, "/lock", http.StatusUnauthorized)
+	refresh("the owner", writer, "/lock", http.StatusOK)
+	refresh("the owner", writer, "/dir/lock", http.StatusOK)
+	refresh("a writer who cannot inspect the lease", other, "/lock", http.StatusTooManyRequests)
+
+	// The lease's owner may still renew it, so only the check of the key rejects this.
+	s.must("AuthService/GrantRole", `{"user":"writer","role":"reader"}`)
+	s.must("AuthService/RevokeRole", `{"user":"writer","role":"writer"}`)
+	s.v2Keys(writer, "GET", "/lock", "")
+	refresh("the owner without write permission", writer, "/lock", http.StatusUnauthorized)
 }
