@@ -80,12 +80,13 @@ export async function takeLock(
   const { signal, blocks } = wait;
   const { method } = MutexService;
   const kind = Lost_Kind.MUTEX;
+  const shared = Boolean(options.shared) || options.slots !== undefined;
   const hold = (line: string, grants: Grant[], release: (key: GrantKey) => Promise<unknown>): Hold => {
     const grant = grants[0] as Grant;
-    return new Hold({ lease, grant, line, done, release: () => release(grant.key) });
+    return new Hold({ lease, grant, line, shared, done, release: () => release(grant.key) });
   };
 
-  if (!options.shared && options.slots === undefined) {
+  if (!shared) {
     const line = `lock "${name}"`;
     const release = ({ token }: GrantKey): Promise<unknown> => lease.call(method.releaseMutex, { name, token });
     const { grants } = await acquire(lease, {

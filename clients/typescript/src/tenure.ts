@@ -2,7 +2,8 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { createError, messageOf } from "./errors.js";
 import type { GuardSchema } from "./gen/conclave/v1/types_pb.js";
 import { isGone, occupy } from "./lease/acquire.js";
-import { describeGrant, type Grant } from "./lease/grants.js";
+import { confirm } from "./lease/confirm.js";
+import { describeGrant, type Grant, type GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { wasClosed } from "./lease/leases.js";
 import { onAbort, settles } from "./util/abort.js";
@@ -19,6 +20,8 @@ export interface TenureInit {
   lease: Lease;
   grant: Grant;
   line: string;
+  /** Whether other holders may have the same token. */
+  shared?: boolean;
   /** Sends the release. */
   release(): Promise<unknown>;
   /** Called once, when the session is no longer needed. */
@@ -48,6 +51,25 @@ export abstract class Tenure implements Fence, AsyncDisposable {
   }
 
   abstract get guard(): Fence["guard"];
+
+  /** The address of the namespace that issued the token: `name@id`, or `default`. */
+  get namespace(): string {
+    const address = this.#init.lease.rpc.namespace;
+    return address.startsWith("default@") ? "default" : address;
+  }
+
+  /** @internal For the SQL fence. */
+  get fencing(): { key: GrantKey; ttlMs: number; exclusive: boolean } {
+    const { grant, lease, shared } = this.#init;
+    return { key: grant.key, ttlMs: lease.ttlMs, exclusive: !shared };
+  }
+
+  /** @internal Rejects unless a linearizable read shows that the grant is current. */
+  async verify(): Promise<void> {
+    this.check();
+    await confirm(this.#init.lease, [this.#init.grant]);
+    this.check();
+  }
 
   /** Aborts when it is lost or released. After a blocked event loop this is late, while `held` is not. */
   get signal(): AbortSignal {

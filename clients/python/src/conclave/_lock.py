@@ -82,6 +82,7 @@ class _Exclusive(_LockAsk[api.AcquireMutexRequest, api.AcquireMutexResponse]):
 
 class _Shared(_LockAsk[api.AcquireLocksRequest, api.AcquireLocksResponse]):
     method = api.ACQUIRE_LOCKS
+    exclusive = False
 
     def __init__(self, lease: Lease, lock: "Lock") -> None:
         self.number = next(lease.asks)

@@ -28,6 +28,8 @@ _MIN_OPEN = 3.0
 class Ask(Wait[Req, Res]):
     """A request for a single grant."""
 
+    exclusive = True
+
     def request(self, wait: dict[str, Any]) -> Req:
         raise NotImplementedError
 
@@ -101,6 +103,29 @@ class Tenure(Fenced, Block):
     @property
     def name(self) -> str:
         return self._grant.key.name
+
+    @property
+    def namespace(self) -> str:
+        """The address of the namespace that issued the token: `name@id`, or `default`."""
+        core = self._ask.lease.core
+        address = core.addresses.get(core.config.namespace, core.config.namespace)
+        return "default" if address.startswith("default@") else address
+
+    @property
+    def _ttl(self) -> float:
+        return self._ask.lease.ttl
+
+    @property
+    def _exclusive(self) -> bool:
+        """False if other holders may have the same token."""
+        return self._ask.exclusive
+
+    def _verify(self) -> None:
+        """Raises unless a linearizable read shows that the grant is current."""
+        if self._grant.alive():
+            self._ask.lease.confirm([self._grant])
+        if not self._grant.alive():
+            raise_if_fired([self._grant.ended])
 
     def _leave(self) -> None:
         if next(self._releases):

@@ -79,6 +79,11 @@ export class Rpc {
     if (config.namespace === "default" || config.namespace.includes("@")) this.#namespace = config.namespace;
   }
 
+  /** The namespace's address. It is resolved before the first request that needs it. */
+  get namespace(): string {
+    return this.#namespace ?? this.#namespaceName;
+  }
+
   async call<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I>,

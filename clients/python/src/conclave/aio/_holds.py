@@ -22,6 +22,11 @@ class Hold(Fenced[_lock.Hold], Block):
         return self._sync.name
 
     @property
+    def namespace(self) -> str:
+        """The address of the namespace that issued the token: `name@id`, or `default`."""
+        return self._sync.namespace
+
+    @property
     def slot(self) -> int:
         """The hold's number among those that share the lock, from 0."""
         return self._sync.slot
@@ -66,6 +71,11 @@ class Term(Fenced[_election.Term], Block):
     @property
     def name(self) -> str:
         return self._sync.name
+
+    @property
+    def namespace(self) -> str:
+        """The address of the namespace that issued the token: `name@id`, or `default`."""
+        return self._sync.namespace
 
     async def resign(self) -> None:
         """Ends the term. Raises LockLost if it was lost before. Further calls do nothing."""

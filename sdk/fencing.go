@@ -1,0 +1,57 @@
+package conclave
+
+import (
+	"context"
+	"strings"
+
+	"github.com/conclavehq/conclave/sdk/internal/fencing"
+)
+
+func init() {
+	fencing.Of = func(holder any) (fencing.Grant, bool) {
+		fenced, ok := holder.(interface{ fencingGrant() fencing.Grant })
+		if !ok {
+			return fencing.Grant{}, false
+		}
+		return fenced.fencingGrant(), true
+	}
+}
+
+// Namespace returns the address of the namespace that issued the token: "name@id", or "default"
+// for the default namespace, which is never recreated. Compare only tokens of the same address.
+func (t *tenure) Namespace() string {
+	address := t.session.client.namespaceAddress()
+	if address == "" || strings.HasPrefix(address, defaultNamespace+"@") {
+		return defaultNamespace
+	}
+	return address
+}
+
+func (t *tenure) fencingGrant() fencing.Grant {
+	key := t.session.grants.keyOf(t.grant)
+	return fencing.Grant{
+		Kind:      string(grantKinds[key.kind]),
+		Name:      key.name,
+		Token:     int64(key.token),
+		TTL:       t.session.ttl,
+		Exclusive: true,
+		Verify:    t.verify,
+	}
+}
+
+func (h *Hold) fencingGrant() fencing.Grant {
+	described := h.tenure.fencingGrant()
+	described.Exclusive = !h.shares.Load()
+	return described
+}
+
+// verify checks the grant with the service, and ends it if it is lost.
+func (t *tenure) verify(ctx context.Context) error {
+	ctx, stop := t.deriveContext(ctx)
+	defer stop()
+	err := t.session.confirm(ctx, []belief{{t.grant, t.session.grants.keyOf(t.grant)}})
+	if lost := t.grant.err(); lost != nil {
+		return lost
+	}
+	return err
+}
