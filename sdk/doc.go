@@ -5,7 +5,8 @@
 //	c, err := conclave.Dial(ctx, []string{"http://127.0.0.1:7400"})
 //	s, err := c.NewSession(ctx, conclave.WithTTL(10*time.Second))
 //	err = s.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
-//		return store.Write(ctx, h.Token(), invoice)
+//		_, err := c.Put(ctx, "invoice/42/state", "sent", h.Guard())
+//		return err
 //	})
 //
 // # Guarantees

@@ -40,8 +40,9 @@ func (h *Hold) Context() context.Context { return h.ctx }
 func (h *Hold) Name() string { return h.mutex.name }
 
 // Token returns the fencing token of this hold. It is greater than those of all
-// earlier holds, but for those who share the mutex since the same commit. Pass it
-// to whatever the mutex protects.
+// earlier holds, but for those who share the mutex since the same commit. An
+// external resource must record it before the holder's first read, and check it
+// with every write.
 func (h *Hold) Token() Token { return h.session.grants.keyOf(h.grant).token }
 
 // Slot returns the number of a hold that shares the mutex, which no other one has
