@@ -1,12 +1,14 @@
 package raftdb
 
 import (
+	"cmp"
 	"errors"
 	_ "unsafe" // for go:linkname
 
 	_ "github.com/lni/dragonboat/v4" // links openDefault
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/raftio"
+	pb "github.com/lni/dragonboat/v4/raftpb"
 )
 
 // openDefault opens Dragonboat's default store, whose constructor is in an internal package. The
@@ -17,8 +19,11 @@ func openDefault(config.NodeHostConfig, config.LogDBCallback, []string, []string
 
 // Factory is a config.LogDBFactory for the directories of the default store.
 type Factory struct {
-	// Committed, if set, is called with each new commit index of a shard. It must not block.
-	Committed func(shard, index uint64)
+	// Durable, if set, tracks what the store has written.
+	Durable *Durable
+	// Saved, if set, is called with each update once its entries are durable. It must not block, nor
+	// change or retain the update.
+	Saved func(*pb.Update)
 }
 
 // Name returns the name of the default store, which Dragonboat records in the directory.
@@ -34,7 +39,7 @@ func (f Factory) Create(host config.NodeHostConfig, busy config.LogDBCallback, d
 		return nil, errors.Join(err, db.Close())
 	}
 	s := wrap(db, host.Expert.Engine.ExecShards)
-	s.committed = f.Committed
+	s.durable, s.saved = cmp.Or(f.Durable, s.durable), f.Saved
 	return s, nil
 }
 

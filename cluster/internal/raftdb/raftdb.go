@@ -26,8 +26,9 @@ type store struct {
 	raftio.ILogDB
 	// workers is indexed by the ID of Dragonboat's step worker, minus 1.
 	workers []worker
-	// committed is Factory.Committed.
-	committed func(shard, index uint64)
+	// durable and saved are those of Factory.
+	durable *Durable
+	saved   func(*pb.Update)
 }
 
 // worker has the state of the replicas of one step worker.
@@ -43,7 +44,7 @@ type worker struct {
 }
 
 func wrap(db raftio.ILogDB, workers uint64) *store {
-	s := &store{ILogDB: db, workers: make([]worker, workers)}
+	s := &store{ILogDB: db, workers: make([]worker, workers), durable: new(Durable)}
 	for i := range s.workers {
 		s.workers[i].latest, s.workers[i].deferred = make(map[raftio.NodeInfo]pb.State), make(map[raftio.NodeInfo]bool)
 	}
@@ -53,15 +54,25 @@ func wrap(db raftio.ILogDB, workers uint64) *store {
 // SaveRaftState makes the updates durable, unless they change only commit indexes. Dragonboat calls it
 // at every tick, even without updates.
 func (s *store) SaveRaftState(updates []pb.Update, workerID uint64) error {
+	if err := s.save(updates, workerID); err != nil {
+		return err
+	}
+	s.durable.record(updates)
+	if s.saved != nil {
+		for i := range updates {
+			s.saved(&updates[i])
+		}
+	}
+	return nil
+}
+
+func (s *store) save(updates []pb.Update, workerID uint64) error {
 	w := &s.workers[workerID-1]
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	urgent := false
 	for i := range updates {
 		urgent = w.record(&updates[i]) || urgent
-		if commit := updates[i].Commit; commit > 0 && s.committed != nil {
-			s.committed(updates[i].ShardID, commit)
-		}
 	}
 	if !urgent && (len(w.deferred) == 0 || time.Since(w.since) < commitDelay) {
 		return nil
@@ -146,6 +157,7 @@ func (s *store) RemoveNodeData(shard, replica uint64) error {
 		delete(w.deferred, raftio.GetNodeInfo(shard, replica))
 		w.mu.Unlock()
 	}
+	s.durable.forget(raftio.GetNodeInfo(shard, replica))
 	return s.ILogDB.RemoveNodeData(shard, replica)
 }
 

@@ -34,16 +34,22 @@ func (r *Replica) campaignAlone(ctx context.Context) {
 // voters returns the voting replicas of the shard, as far as this replica has applied the
 // log. known is false until it has applied something.
 func (r *Replica) voters() (replicas map[uint64]string, known bool) {
+	info, known := r.shardInfo()
+	return info.Replicas, known
+}
+
+// shardInfo returns Raft's view of the replica. known is false until it has applied something.
+func (r *Replica) shardInfo() (info dragonboat.ShardInfo, known bool) {
 	host, err := withHost(r.host.raft, func(nh *dragonboat.NodeHost) (*dragonboat.NodeHostInfo, error) {
 		return nh.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true}), nil
 	})
 	if err != nil {
-		return nil, false // stopping
+		return dragonboat.ShardInfo{}, false // stopping
 	}
 	for _, info := range host.ShardInfoList {
 		if info.ShardID == r.shard {
-			return info.Replicas, !info.Pending
+			return info, !info.Pending
 		}
 	}
-	return nil, false
+	return dragonboat.ShardInfo{}, false
 }

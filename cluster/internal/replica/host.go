@@ -46,7 +46,10 @@ type Options struct {
 // Host is the set of this node's replicas. It is safe for concurrent use.
 type Host struct {
 	opts Options
-	raft *raftHost // set by Open
+	// raft and onBatch, Dragonboat's handler of received messages, are set by Open.
+	raft    *raftHost
+	onBatch raftio.MessageHandler
+	durable raftdb.Durable
 	// replicas is replaced as a whole, never changed, so readers need no lock.
 	replicas atomic.Pointer[[]*Replica]
 	alone    atomic.Bool
@@ -110,8 +113,9 @@ func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *t
 	nodeHost, err := openHost(h.opts.Dir, func() (*dragonboat.NodeHost, error) {
 		config := HostConfig(h.opts.Dir, h.opts.Identity, h.opts.PeerURL, h.opts.Tick)
 		h.opts.Memory.apply(&config)
-		config.RaftEventListener, config.Expert.LogDBFactory = leaderEvents{h}, raftdb.Factory{Committed: h.setCommitted}
-		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = factory, registry
+		config.RaftEventListener = leaderEvents{h}
+		config.Expert.LogDBFactory = raftdb.Factory{Durable: &h.durable, Saved: h.updateSaved}
+		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = hostTransports{factory, h}, registry
 		return dragonboat.NewNodeHost(config)
 	})
 	if err != nil {

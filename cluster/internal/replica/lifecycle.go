@@ -175,6 +175,7 @@ func (r *Replica) work(ctx context.Context) {
 	ctx, r.endWork = context.WithCancel(ctx)
 	r.working.Go(func() { r.asLeader.Run(ctx) })
 	r.working.Go(func() { r.keepLog(ctx) })
+	r.working.Go(func() { r.keepHeartbeats(ctx) })
 	if !r.record.Learner || r.record.Stage == datadir.Running {
 		r.working.Go(func() { r.campaignAlone(ctx) })
 	}

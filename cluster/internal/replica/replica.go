@@ -45,7 +45,8 @@ type Replica struct {
 	working sync.WaitGroup
 	size    atomic.Pointer[measuredSize]
 	// committed is the last commit index that Raft has reported.
-	committed atomic.Uint64
+	committed  atomic.Uint64
+	heartbeats heartbeats
 
 	mu struct {
 		sync.Mutex
@@ -71,7 +72,7 @@ func newReplica(h *Host, record datadir.Replica, dataShards int) *Replica {
 		log:    opts.Log.With().Uint64("shard", shard).Logger(),
 	}
 	r.serving.Store(shard == api.SystemShard || !opts.Identity.Placed && record.ID == opts.Identity.ReplicaID)
-	r.mu.moved = make(chan struct{})
+	r.mu.moved, r.heartbeats.wake = make(chan struct{}), make(chan struct{}, 1)
 	r.reads = newReads(r.readIndex, func() <-chan struct{} {
 		_, moved := r.Leadership()
 		return moved

@@ -15,10 +15,3 @@ func (r *Replica) Operations() *stats.Operations {
 
 // Applies returns how long the replicas took to apply and store each batch of entries.
 func (h *Host) Applies() *stats.Durations { return &h.applies }
-
-// setCommitted records a commit index that Raft reports.
-func (h *Host) setCommitted(shard, index uint64) {
-	if r, ok := h.Replica(shard); ok {
-		r.committed.Store(index)
-	}
-}
