@@ -1,4 +1,4 @@
-// Package fault puts the faults F01 to F30 into a running cluster: it kills and
+// Package fault puts the faults F01 to F32 into a running cluster: it kills and
 // stops processes, cuts and slows networks, fills, breaks and cuts the power of
 // disks, and takes each of them back again.
 //

@@ -9,11 +9,11 @@ import (
 
 // Fault is one kind of harm.
 type Fault struct {
-	// ID is F01 to F30, Name a word or two for people and for specs.
+	// ID is F01 to F32, Name a word or two for people and for specs.
 	ID, Name string
 	// What says in one sentence what happens and what must hold.
 	What string
-	// Family is process, network, disk, clock, load, mixed, members or operator.
+	// Family is process, network, disk, clock, load, mixed, members, learners or operator.
 	Family string
 	// Disks: each node needs a disk of its own.
 	Disks bool
@@ -98,6 +98,11 @@ var All = []Fault{
 		What: "a node is removed and added again, at once with a vote or as a learner, while others are killed or cut off"},
 	{ID: "F30", Name: "mistakes", Family: "operator", MayEnd: true, Every: time.Second, Hold: 500 * time.Millisecond, Inject: operatorMistake,
 		What: "an operator names the wrong member, starts a node with an empty, stale or foreign directory or with wrong flags, or restores only one node"},
+	{ID: "F31", Name: "sole-voter", Family: "learners", MayEnd: true, Disks: true, Every: time.Second, Hold: 400 * time.Millisecond, Inject: soleVoter,
+		Needs: []rig.Capability{rig.Tracing},
+		What:  "all nodes but one become learners, and the voter fails during a write: the learners must not apply it"},
+	{ID: "F32", Name: "join-under-reads", Family: "learners", MayEnd: true, Every: time.Second, Hold: 400 * time.Millisecond, Inject: joinUnderReads,
+		What: "a node is added over a wide-area network under steady linearizable reads: it must join while they go on"},
 }
 
 // Find returns the fault with an id.

@@ -7,7 +7,7 @@ import (
 )
 
 func TestCatalogue(t *testing.T) {
-	families := []string{"process", "network", "disk", "clock", "load", "mixed", "members", "operator"}
+	families := []string{"process", "network", "disk", "clock", "load", "mixed", "members", "learners", "operator"}
 	names := map[string]bool{}
 	for i, f := range All {
 		if want := fmt.Sprintf("F%02d", i+1); f.ID != want {
@@ -24,7 +24,7 @@ func TestCatalogue(t *testing.T) {
 			t.Errorf("%q names %v", f.Name, one)
 		}
 	}
-	if len(All) != 30 || len(Named("all")) != 30 || len(Named("network")) != 7 || len(Named("quantum")) != 0 {
+	if len(All) != 32 || len(Named("all")) != 32 || len(Named("network")) != 7 || len(Named("quantum")) != 0 {
 		t.Errorf("%d faults, %d of the network", len(All), len(Named("network")))
 	}
 }

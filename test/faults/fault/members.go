@@ -24,28 +24,13 @@ func changeMembers(ctx context.Context, s *Scene) error {
 	}
 	defer release()
 	s.begin(n.Name(), s.leads(ctx, n))
-	began := time.Now()
-	if err := s.disturbed(ctx, n, func(ctx context.Context) error { return s.Client.RemoveMember(ctx, n.Name()) }); err != nil {
-		return fmt.Errorf("removing %s: %w", n.Name(), err)
-	}
-	if err := s.leaves(ctx, n, began); err != nil {
+	if err := s.remove(ctx, n, s.disturbed); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(n.Dir()); err != nil {
-		return err
-	}
-	add := s.Client.AddMember
 	learner := s.Rand.IntN(2) == 0
-	if learner {
-		add = s.Client.AddLearner
-	}
-	if err := s.disturbed(ctx, n, func(ctx context.Context) error {
-		_, err := add(ctx, n.Name(), n.PeerURL())
+	if err := s.add(ctx, n, learner, s.disturbed); err != nil {
 		return err
-	}); err != nil {
-		return fmt.Errorf("adding %s: %w", n.Name(), err)
 	}
-	n.SetFlag("--initial-cluster-state", "existing")
 	if err := s.revive(ctx, n); err != nil {
 		return err
 	}
@@ -57,20 +42,54 @@ func changeMembers(ctx context.Context, s *Scene) error {
 	})
 }
 
-// disturbed repeats a change of n until it succeeds, while another node is harmed.
+// retry repeats a change of a node's membership until it succeeds.
+type retry func(ctx context.Context, n *rig.Node, change func(context.Context) error) error
+
+// remove removes a member, waits for its exit and deletes its data.
+func (s *Scene) remove(ctx context.Context, n *rig.Node, try retry) error {
+	began := time.Now()
+	if err := try(ctx, n, func(ctx context.Context) error { return s.Client.RemoveMember(ctx, n.Name()) }); err != nil {
+		return fmt.Errorf("removing %s: %w", n.Name(), err)
+	}
+	if err := s.leaves(ctx, n, began); err != nil {
+		return err
+	}
+	return os.RemoveAll(n.Dir())
+}
+
+// add adds a removed node as a member, without starting it.
+func (s *Scene) add(ctx context.Context, n *rig.Node, learner bool, try retry) error {
+	add := s.Client.AddMember
+	if learner {
+		add = s.Client.AddLearner
+	}
+	if err := try(ctx, n, func(ctx context.Context) error {
+		_, err := add(ctx, n.Name(), n.PeerURL())
+		return err
+	}); err != nil {
+		return fmt.Errorf("adding %s: %w", n.Name(), err)
+	}
+	n.SetFlag("--initial-cluster-state", "existing")
+	return nil
+}
+
+// repeat is a retry that returns the last error after patience.
+func (*Scene) repeat(ctx context.Context, _ *rig.Node, change func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for {
+		if err := change(ctx); err == nil || !pause.For(ctx, 100*time.Millisecond) {
+			return err
+		}
+	}
+}
+
+// disturbed is a retry during which another node is harmed.
 func (s *Scene) disturbed(ctx context.Context, n *rig.Node, change func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	changed := make(chan error, 1)
-	go func() {
-		for {
-			err := change(ctx)
-			if err == nil || !pause.For(ctx, 100*time.Millisecond) {
-				changed <- err
-				return
-			}
-		}
-	}()
+	go func() { changed <- s.repeat(ctx, n, change) }()
 	others := s.others(n)
 	victim := others[s.Rand.IntN(len(others))]
 	pause.For(ctx, time.Duration(s.Rand.IntN(100))*time.Millisecond)

@@ -80,7 +80,7 @@ func TestScorecard(t *testing.T) {
 	text := page(t, card)
 	for _, want := range []string{
 		"| F01 kill-one | open | 2 | 2, **0 passed** | 40 | 80ms | 2,469k, **4 wrong** | – |",
-		"| 2 | 0 | 0.0 | 2 of 30 | 40 | 2,469,144 | 4 | 0 | 40 | 14 | 0 | 0 |",
+		"| 2 | 0 | 0.0 | 2 of 32 | 40 | 2,469,144 | 4 | 0 | 40 | 14 | 0 | 0 |",
 		"8 times: p50 1100 ms, p99 never, max never; 2 times none until the end",
 		"6 of 800 updates were lost",
 	} {
@@ -121,7 +121,7 @@ func TestScorecardOfWhatNeverEnds(t *testing.T) {
 	good.Verdict, good.Recovery.Never = Passed, 0
 	text := page(t, Sum([]*Result{bad, &good}, nil))
 	for _, want := range []string{
-		"| 2 | 1 | 0.0 | 1 of 30 |",
+		"| 2 | 1 | 0.0 | 1 of 32 |",
 		"| disk | open | 1 | 2, **1 passed** | 0 | 10ms, **2 never** |",
 	} {
 		if !strings.Contains(text, want) {

@@ -1,6 +1,6 @@
 fault: all
 seed: 1
-injections: 30
+injections: 32
 duration: 10m
 every: 300ms
 hold: 600ms
