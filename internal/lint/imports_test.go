@@ -126,6 +126,12 @@ var bans = []ban{
 		why: "the SDK speaks the public API; log and storage formats are the server's own",
 	},
 	{
+		in:     everywhere,
+		except: []string{"benchmarks/...", "test/database/..."},
+		not:    []string{"github.com/jackc/...", "github.com/lib/pq/...", "github.com/go-sql-driver/..."},
+		why:    "applications choose their database driver; the SQL fence uses only database/sql",
+	},
+	{
 		in:  []string{"cmd/...", "embed/...", "conclavetest/...", "examples/..."},
 		not: all([]string{query, storage}, own("statemachine/...", "recipes/...")),
 		why: "programs are put together from node and sdk; rules and storage live below these",

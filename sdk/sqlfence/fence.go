@@ -1,0 +1,149 @@
+// Package sqlfence makes an SQL database reject the transactions of a former lock holder or leader.
+//
+//	fence := sqlfence.New(db, sqlfence.Postgres)
+//	err := s.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
+//		return fence.Tx(ctx, h, nil, func(tx *sql.Tx) error {
+//			return send(ctx, tx, 42) // read and write only through tx
+//		})
+//	})
+//
+// Every committed transaction of an earlier holder precedes the first read of a later one. The
+// transactions of one holder do not block each other.
+//
+// The package links no database driver. The database needs the table conclave_fence, which
+// docs/database.md defines.
+package sqlfence
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+var (
+	// ErrStale means that the hold or term has ended, so the transaction was not started. The error
+	// also wraps the cause if it is known, such as conclave.ErrLost.
+	ErrStale = errors.New("sqlfence: the fencing token is stale")
+	// ErrOrigin means that the database has a token of another namespace or cluster for this name.
+	// Retrying does not help; the message has the statement that resets the fence.
+	ErrOrigin = errors.New("sqlfence: the fence belongs to another namespace or cluster")
+)
+
+// Holder is an exclusive *conclave.Hold or a *conclave.Term. Shared holds and semaphores are
+// rejected, because several of their holders can have the same token.
+type Holder interface {
+	Context() context.Context
+	Namespace() string
+}
+
+// Fence fences the transactions of one database. It is safe for concurrent use. Create one for each
+// *sql.DB and keep it, because it remembers which holders have advanced.
+type Fence struct {
+	db      *sql.DB
+	dialect Dialect
+	idle    time.Duration
+
+	mu       sync.Mutex // protects advances
+	advances map[stamp]*advance
+}
+
+// Option configures a Fence.
+type Option func(*Fence)
+
+// WithIdleTimeout sets how long a transaction may be idle before the database closes its
+// connection. This limits how long a paused holder blocks its successor. MariaDB rounds it up to
+// seconds. Default, and if d is not positive: the TTL of the holder's session.
+func WithIdleTimeout(d time.Duration) Option { return func(f *Fence) { f.idle = d } }
+
+// New returns a fence for db, which must connect to the primary. It sends nothing.
+func New(db *sql.DB, dialect Dialect, opts ...Option) *Fence {
+	f := &Fence{db: db, dialect: dialect, advances: make(map[stamp]*advance)}
+	for _, opt := range opts {
+		opt(f)
+	}
+	return f
+}
+
+// Tx runs fn in a fenced transaction, and commits it if fn returns nil. opts may be nil. The first
+// call for a hold or term runs Advance. If the fence rejects the holder, Tx returns ErrStale or
+// ErrOrigin without calling fn.
+//
+// fn runs at most once, and must not end the transaction. Errors of fn and of the driver, such as
+// serialization failures, are returned for the caller to handle.
+func (f *Fence) Tx(ctx context.Context, h Holder, opts *sql.TxOptions, fn func(*sql.Tx) error) error {
+	for repeated := false; ; repeated = true {
+		g, err := f.describe(h)
+		if err == nil {
+			err = f.advance(ctx, g)
+		}
+		if err != nil {
+			return err
+		}
+		found, err := f.run(ctx, g, opts, fn)
+		if err != nil || found == g.row {
+			return err
+		}
+		// The row may have been deleted. A holder that is still current records its token again.
+		if err := f.reject(ctx, g, found); repeated || !errors.Is(err, errNotAdvanced) {
+			return err
+		}
+	}
+}
+
+// run returns the row that the check found, and runs fn only if that is the holder's.
+func (f *Fence) run(ctx context.Context, g grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (row, error) {
+	if f.dialect == Postgres {
+		return runPostgres(ctx, f.db, g, opts, fn)
+	}
+	return runMySQL(ctx, f.db, g, opts, fn)
+}
+
+// Querier is a transaction of database/sql, or of a library that builds on it.
+type Querier interface {
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
+}
+
+// Check fences a transaction that the caller owns. Call Advance before the transaction begins, and
+// Check as its first statement. Roll back if Check fails. It fails if tx is not a transaction.
+//
+// On MariaDB, Check cannot limit the transaction's idle time: set idle_transaction_timeout for the
+// connection.
+func (f *Fence) Check(ctx context.Context, tx Querier, h Holder) error {
+	return CheckFunc(ctx, f, tx.QueryRowContext, h)
+}
+
+// CheckFunc is Check for a driver with its own interface. For pgx, pass tx.QueryRow.
+func CheckFunc[Row interface{ Scan(...any) error }](ctx context.Context, f *Fence,
+	queryRow func(context.Context, string, ...any) Row, h Holder,
+) error {
+	g, err := f.describe(h)
+	if err != nil {
+		return err
+	}
+	check := checkMySQL
+	if f.dialect == Postgres {
+		check = checkPostgres
+	}
+	found, err := check(g, func(query string, args ...any) scanner { return queryRow(ctx, query, args...) })
+	if err != nil || found == g.row {
+		return err
+	}
+	return f.reject(ctx, g, found)
+}
+
+type scanner interface{ Scan(...any) error }
+
+// queryFunc runs a query in the caller's transaction.
+type queryFunc func(query string, args ...any) scanner
+
+// scanRow reads the result of a check. It returns the zero row if the table has none for the name.
+func scanRow(result scanner, more ...any) (found row, err error) {
+	err = result.Scan(append([]any{&found.origin, &found.token}, more...)...)
+	if err != nil && !errors.Is(err, sql.ErrNoRows) {
+		return row{}, fmt.Errorf("sqlfence: checking the token in the table conclave_fence: %w", err)
+	}
+	return found, nil
+}

@@ -1,0 +1,106 @@
+package sqlfence
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/conclavehq/conclave/sdk/internal/fencing"
+)
+
+// Dialect is the SQL dialect of a database.
+type Dialect string
+
+const (
+	// Postgres is the dialect of PostgreSQL.
+	Postgres Dialect = "postgres"
+	// MySQL is the dialect of MariaDB. MySQL itself is untested, and has no idle timeout for
+	// transactions.
+	MySQL Dialect = "mysql"
+)
+
+// maxIdle is below the largest idle timeout of both databases.
+const maxIdle = 24 * 24 * time.Hour
+
+var errNotAdvanced = errors.New("sqlfence: the token is not recorded; call Advance before the transaction begins")
+
+// row is the content of a row of conclave_fence.
+type row struct {
+	origin string
+	token  int64
+}
+
+// stamp is the row that a holder expects, with its primary key.
+type stamp struct {
+	id int64
+	row
+}
+
+// grant is a hold or term at the start of a transaction.
+type grant struct {
+	stamp
+	fencing.Grant
+	holder Holder
+	idle   time.Duration
+}
+
+// describe validates the arguments of a call.
+func (f *Fence) describe(h Holder) (grant, error) {
+	details, ok := fencing.Of(h)
+	switch {
+	case f.db == nil:
+		return grant{}, errors.New("sqlfence: the database is nil")
+	case f.dialect != Postgres && f.dialect != MySQL:
+		return grant{}, fmt.Errorf("sqlfence: unknown dialect %q; use sqlfence.Postgres or sqlfence.MySQL", f.dialect)
+	case !ok:
+		return grant{}, fmt.Errorf("sqlfence: %T is not a *conclave.Hold or a *conclave.Term", h)
+	case !details.Exclusive:
+		return grant{}, fmt.Errorf("sqlfence: the hold of %q is shared; only an exclusive hold or a term can be fenced", details.Name)
+	}
+	sum := sha256.Sum256([]byte(details.Kind + "\x00" + details.Name))
+	g := grant{Grant: details, holder: h, idle: details.TTL}
+	g.stamp = stamp{int64(binary.BigEndian.Uint64(sum[:])), row{h.Namespace(), details.Token}}
+	if f.idle > 0 {
+		g.idle = min(f.idle, maxIdle)
+	}
+	return g, g.ended()
+}
+
+// ended returns ErrStale if the holder knows that its grant has ended.
+func (g grant) ended() error {
+	if life := g.holder.Context(); life.Err() != nil {
+		return fmt.Errorf("%w: %w", ErrStale, context.Cause(life))
+	}
+	return nil
+}
+
+// idleIn returns the idle timeout in a unit. It rounds up, because 0 would disable the timeout.
+func (g grant) idleIn(unit time.Duration) int64 { return int64((g.idle + unit - 1) / unit) }
+
+// reject returns the error for a row that is not the holder's. Only the service can tell a
+// successor's token from that of another cluster.
+func (f *Fence) reject(ctx context.Context, g grant, found row) error {
+	err := g.Verify(ctx)
+	if ended := g.ended(); ended != nil {
+		return ended
+	}
+	if now, _ := fencing.Of(g.holder); now.Token != g.token {
+		return fmt.Errorf("%w: the hold of %q was upgraded", ErrStale, g.Name)
+	}
+	switch {
+	case err != nil && found.origin == g.origin && found.token > g.token:
+		return fmt.Errorf("%w: the database has token %d for %s %q, and the holder has %d: %w", ErrStale, found.token, g.Kind, g.Name, g.token, err)
+	case err != nil:
+		return fmt.Errorf("sqlfence: the database does not have the token of %s %q, and verifying it failed: %w", g.Kind, g.Name, err)
+	}
+	f.forget(g.stamp)
+	if found == (row{}) || found.origin == g.origin && found.token < g.token {
+		return errNotAdvanced
+	}
+	return fmt.Errorf("%w: %s %q is held with token %d of %q, but the database has token %d of %q; "+
+		"once all holders from there have stopped, run: DELETE FROM conclave_fence WHERE id = %d",
+		ErrOrigin, g.Kind, g.Name, g.token, g.origin, found.token, found.origin, g.id)
+}

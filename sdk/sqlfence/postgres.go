@@ -1,0 +1,69 @@
+package sqlfence
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Both statements take two locks. The advisory lock is fair, whereas new FOR SHARE readers overtake
+// a waiting update. The row lock detects an update after the statement's snapshot.
+const (
+	postgresAdvance = `INSERT INTO conclave_fence (id, name, origin, token)
+SELECT $1::bigint, $2::text, $3::text, $4::bigint FROM pg_advisory_xact_lock($1::bigint)
+ON CONFLICT (id) DO UPDATE SET token = excluded.token
+WHERE conclave_fence.origin = excluded.origin AND conclave_fence.token < excluded.token`
+
+	postgresCheck = `SELECT origin, token, set_config('idle_in_transaction_session_timeout', $2, true)
+FROM conclave_fence, pg_advisory_xact_lock_shared($1::bigint) WHERE id = $1::bigint FOR SHARE OF conclave_fence`
+
+	// postgresRequireTx fails outside a transaction. The check takes the same table lock anyway.
+	postgresRequireTx = `LOCK TABLE conclave_fence IN ROW SHARE MODE`
+)
+
+func advancePostgres(ctx context.Context, db *sql.DB, g grant) error {
+	name := strings.ReplaceAll(g.Name, "\x00", "\uFFFD") // text cannot contain NUL
+	_, err := db.ExecContext(ctx, postgresAdvance, g.id, name, g.origin, g.token)
+	return err
+}
+
+func checkPostgres(g grant, query queryFunc) (row, error) {
+	if err := query(postgresRequireTx).Scan(); err != nil && !errors.Is(err, sql.ErrNoRows) {
+		return row{}, fmt.Errorf("sqlfence: Check needs a transaction and the table conclave_fence: %w", err)
+	}
+	return lockPostgres(g, query)
+}
+
+func lockPostgres(g grant, query queryFunc) (row, error) {
+	return scanRow(query(postgresCheck, g.id, strconv.FormatInt(g.idleIn(time.Millisecond), 10)), new(string))
+}
+
+func runPostgres(ctx context.Context, db *sql.DB, g grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (row, error) {
+	var given sql.TxOptions
+	if opts != nil {
+		given = *opts
+	}
+	// A read-only transaction cannot lock a row, so it becomes read-only after the check.
+	tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: given.Isolation})
+	if err != nil {
+		return row{}, fmt.Errorf("sqlfence: beginning a transaction: %w", err)
+	}
+	defer func() { _ = tx.Rollback() }() // fails only if the transaction or its connection has ended
+	found, err := lockPostgres(g, func(query string, args ...any) scanner { return tx.QueryRowContext(ctx, query, args...) })
+	if err != nil || found != g.row {
+		return found, err
+	}
+	if given.ReadOnly {
+		if _, err := tx.ExecContext(ctx, "SET TRANSACTION READ ONLY"); err != nil {
+			return found, fmt.Errorf("sqlfence: making the transaction read-only: %w", err)
+		}
+	}
+	if err := fn(tx); err != nil {
+		return found, err
+	}
+	return found, tx.Commit()
+}
