@@ -9,7 +9,7 @@ conclave.aio has the same API for asyncio.
 import importlib
 from typing import TYPE_CHECKING
 
-from . import api, txn
+from . import api, sql, txn
 from ._client import Client
 from ._counter import Counter
 from ._discovery import Instance, Status
@@ -113,5 +113,6 @@ __all__ = [
     "Unavailable",
     "WaitTimeout",
     "api",
+    "sql",
     "txn",
 ]

@@ -1,0 +1,172 @@
+"""Makes an SQL database reject the transactions of a former lock holder or leader.
+
+    with client.lock("invoice/42") as hold, conclave.sql.Fence(conn, "postgres").transaction(hold) as cursor:
+        cursor.execute("UPDATE invoices SET state = 'sent' WHERE id = 42")
+
+The database needs the table conclave_fence, which docs/database.md defines.
+"""
+
+import hashlib
+import weakref
+from collections.abc import Coroutine
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
+
+from ._signal import Signal
+from ._sql_dialects import Connection, Row, wrap
+from ._tenure import Tenure
+from ._values import check_seconds
+from .errors import Error, InvalidArgument, LockLost, Lost
+
+if TYPE_CHECKING:
+    from . import aio
+    from ._election import Term
+    from ._lock import Hold
+
+__all__ = ["Fence", "OriginMismatch", "Stale"]
+
+_T = TypeVar("_T")
+
+_MAX_IDLE = 24 * 24 * 3600.0
+"""Below the largest idle timeout of both databases."""
+
+_advances: weakref.WeakKeyDictionary[Tenure, Signal] = weakref.WeakKeyDictionary()
+"""The holders that have recorded their token, or are doing so until their signal fires."""
+
+
+class Stale(LockLost):
+    """The hold or term was lost, so the transaction was not started."""
+
+
+class OriginMismatch(Error):
+    """The database has a token of another namespace or cluster. The message says how to reset it."""
+
+
+class Fence:
+    """Fences the transactions of one connection. Creating it sends nothing.
+
+    The dialect is "postgres" for psycopg, psycopg2 and asyncpg, and "mysql" for a DB-API or aiomysql
+    connection to MariaDB. The database closes the connection if a transaction is idle for `idle_timeout`
+    seconds, by default the session's TTL, so that a paused holder cannot block its successor.
+    """
+
+    def __init__(
+        self, connection: Any, dialect: Literal["postgres", "mysql"], *, idle_timeout: float | None = None
+    ) -> None:
+        wrap(connection, dialect, asynchronous=False)  # validates both
+        if idle_timeout is not None:
+            idle_timeout = min(check_seconds("idle_timeout", idle_timeout, 0.001), _MAX_IDLE)
+        self._connection, self._dialect, self._idle = connection, dialect, idle_timeout
+
+    def transaction(self, hold: "Hold | Term | aio.Hold | aio.Term") -> "_Transaction":
+        """Returns a fenced transaction for `with`, or for `async with` on an asyncio connection.
+
+        The block gets a cursor (with asyncpg, the connection). It commits unless it raises, and must not
+        end the transaction itself. Entering raises Stale or OriginMismatch if the fence rejects the holder.
+        """
+        tenure = getattr(hold, "_sync", hold)
+        if not isinstance(tenure, Tenure):
+            raise InvalidArgument(f"only an exclusive hold or a term can be fenced, not {hold!r}")
+        if not tenure._exclusive:
+            raise InvalidArgument(
+                f"the hold of {tenure.name!r} is shared; only an exclusive hold or a term can be fenced"
+            )
+        return _Transaction(self, tenure)
+
+
+def _complete(steps: Coroutine[Any, Any, _T]) -> _T:
+    """Runs a coroutine that never suspends, as those of a blocking connection do not."""
+    try:
+        steps.send(None)
+    except StopIteration as done:
+        result: _T = done.value
+        return result
+    raise AssertionError("a blocking connection was suspended")
+
+
+class _Transaction:
+    """The protocol is written once, as coroutines, for both kinds of connection."""
+
+    def __init__(self, fence: Fence, tenure: Tenure) -> None:
+        self._fence, self._tenure, self._key = fence, tenure, tenure._grant.key
+        kind = "election" if self._key.kind == "KIND_ELECTION" else "mutex"
+        digest = hashlib.sha256(f"{kind}\0{tenure.name}".encode()).digest()
+        self._id = int.from_bytes(digest[:8], "big", signed=True)
+        self._row = Row(tenure.namespace, tenure.token)
+        self._idle = fence._idle or tenure._ttl
+
+    def __enter__(self) -> Any:
+        return _complete(self._enter(asynchronous=False))
+
+    def __exit__(
+        self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        _complete(self._db.end(raised))
+
+    async def __aenter__(self) -> Any:
+        return await self._enter(asynchronous=True)
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self._db.end(raised)
+
+    async def _enter(self, asynchronous: bool) -> Any:
+        db = wrap(self._fence._connection, self._fence._dialect, asynchronous)
+        # The second round records the token in another database, or after its row was deleted.
+        for _ in range(2):
+            self._raise_if_ended()
+            await self._advance(db)
+            await db.begin(self._idle)
+            try:
+                if (found := await db.check(self._id)) == self._row:
+                    self._db = db
+                    return await db.open_cursor()
+            except BaseException as error:
+                await db.abort(error)
+                raise
+            await db.rollback()
+            await self._explain(db, found)
+        raise Error(f"the token of {self._key} disappears from the table conclave_fence")
+
+    def _raise_if_ended(self) -> None:
+        grant = self._tenure._grant
+        if not grant.alive() and (error := grant.ended.error):
+            if isinstance(error, Lost):
+                raise Stale(f"the fencing token is stale: {error}", error.reason) from error
+            raise error
+
+    async def _advance(self, db: Connection) -> None:
+        """Records the token once. A second statement would wait for the holder's own transactions."""
+        mine = Signal()
+        while (other := _advances.setdefault(self._tenure, mine)) is not mine:
+            await db.wait(other)
+            if _advances.get(self._tenure) is other:
+                return
+        try:
+            await db.advance(self._id, self._tenure.name, self._row, self._idle)
+        except BaseException:
+            _advances.pop(self._tenure, None)
+            raise
+        finally:
+            mine.fire()
+
+    async def _explain(self, db: Connection, found: Row | None) -> None:
+        """Raises, unless the holder is current and the database merely lacks its token."""
+        origin, token = self._row
+        try:
+            # Only the server can tell a successor's token from that of another cluster.
+            await db.verify(self._tenure)
+        except Error as error:
+            self._raise_if_ended()
+            if found and found.origin == origin and found.token > token:
+                message = f"the database has token {found.token} for {self._key}, and the holder has {token}"
+                raise Stale(f"the fencing token is stale: {message}", "STALE_TOKEN") from error
+            raise
+        _advances.pop(self._tenure, None)
+        if found and (found.origin != origin or found.token > token):
+            raise OriginMismatch(
+                f"the fence belongs to another namespace or cluster: {self._key} is held with token {token} "
+                f'of "{origin}", but the database has token {found.token} of "{found.origin}"; once all '
+                f"holders from there have stopped, run: DELETE FROM conclave_fence WHERE id = {self._id}"
+            )
