@@ -35,6 +35,8 @@ export type { InstanceUpdate, RegisterOptions, Registration } from "./registrati
 export type { CallOptions } from "./rpc/rpc.js";
 export type { Schedule, ScheduleDefinition, ScheduleInfo } from "./schedule.js";
 export type { Session, SessionOptions } from "./session.js";
+export type { SqlConnection, SqlDatabase } from "./sql/connection.js";
+export { FenceOriginError, SqlFence, type SqlFenceOptions, StaleFenceError } from "./sql/fence.js";
 export type { Fence } from "./tenure.js";
 export type { Compare, Operation, OperationResult, Transaction, TransactionResult } from "./txn.js";
 export type { Data } from "./values.js";

@@ -1,0 +1,96 @@
+import { invalid } from "../util/arguments.js";
+import type { Dialect, Query } from "./dialects.js";
+
+/** A pool of pg, mysql2/promise or mariadb, or a single connection. */
+export interface SqlDatabase {
+  query(text: string, values?: string[]): PromiseLike<unknown>;
+}
+
+/** The connection that a fenced transaction on `Database` gets. */
+export type SqlConnection<Database extends SqlDatabase> = Database extends { getConnection(): PromiseLike<infer C> }
+  ? C
+  : Database extends { totalCount: number }
+    ? Pick<Database, "query">
+    : Database;
+
+/** The members of the drivers' pools and connections. Each has only some of them. */
+interface Driver extends SqlDatabase {
+  getConnection?(): Promise<Driver>;
+  connect?(): Promise<Driver>;
+  totalCount?: number;
+  promise?: unknown;
+  beginTransaction?: unknown;
+  escapeIdentifier?: unknown;
+  release?(destroy?: boolean): unknown;
+  destroy?(): unknown;
+  end?(): unknown;
+  on?(event: "error", listener: () => void): unknown;
+  off?(event: "error", listener: () => void): unknown;
+}
+
+/** A connection for one transaction. Disposing of it returns it to its pool. */
+export interface Borrowed extends AsyncDisposable {
+  connection: SqlDatabase;
+  query: Query;
+  /** Closes the connection at the end, so that nobody can commit its transaction later. */
+  discard(): void;
+  discardIfPooled(): void;
+}
+
+export function checkDatabase(database: Driver): void {
+  if (typeof database?.query !== "function") throw invalid("the database must be a pool or a connection");
+  if (typeof database.promise === "function") throw invalid("the database must return promises; use mysql2/promise");
+}
+
+const wrongDialect = 'the dialect does not fit the database; use "postgres" for PostgreSQL, and "mysql" for MariaDB';
+
+/** The objects of unknown drivers that have turned out to be single connections. */
+const single = new WeakSet<Driver>();
+
+/** A wrapper can hide a pool, which would run the statements of a transaction on different connections. */
+async function requireSingle(connection: Driver, query: Query, dialect: Dialect): Promise<void> {
+  if (connection.beginTransaction || connection.escapeIdentifier || single.has(connection)) return;
+  const [first, second] = await Promise.all([dialect.identify(query), dialect.identify(query)]);
+  if (first === undefined || first !== second) {
+    throw invalid("the database is not a single connection; pass the driver's pool itself, or a connection from it");
+  }
+  single.add(connection);
+}
+
+export async function borrow(database: Driver, dialect: Dialect): Promise<Borrowed> {
+  const isPgPool = typeof database.totalCount === "number";
+  const pooled = await (isPgPool ? database.connect?.() : database.getConnection?.());
+  const connection = pooled ?? database;
+  const query: Query = async (text, values) => {
+    const pending = values ? connection.query(text, values) : connection.query(text);
+    if (typeof pending?.then !== "function") throw invalid("the database's query method must return a promise");
+    return await Promise.resolve(pending).catch((error) => {
+      const isSyntaxError = error?.code === "42601" || error?.errno === 1064;
+      throw isSyntaxError ? invalid(wrongDialect, error) : error;
+    });
+  };
+  if (!pooled) await requireSingle(connection, query, dialect);
+
+  let broken = false;
+  const discard = (): void => {
+    broken = true;
+  };
+  // Without a listener, the idle timeout would crash the process. The next query reports the error.
+  connection.on?.("error", discard);
+  return {
+    connection,
+    query,
+    discard,
+    discardIfPooled() {
+      if (pooled) discard();
+    },
+    async [Symbol.asyncDispose]() {
+      if (!broken) {
+        connection.off?.("error", discard);
+        await pooled?.release?.();
+      } else if (isPgPool) connection.release?.(true);
+      else if (connection.destroy) connection.destroy();
+      else await connection.end?.();
+    },
+  };
+}

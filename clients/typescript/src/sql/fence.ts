@@ -1,0 +1,149 @@
+import { createHash } from "node:crypto";
+import type { Term } from "../election.js";
+import { ConclaveError, LostError } from "../errors.js";
+import { Lost_Kind } from "../gen/conclave/v1/types_pb.js";
+import { describeGrant } from "../lease/grants.js";
+import type { Hold } from "../lock.js";
+import { Tenure } from "../tenure.js";
+import { checkFunction, checkMs, invalid } from "../util/arguments.js";
+import { type Borrowed, borrow, checkDatabase, type SqlConnection, type SqlDatabase } from "./connection.js";
+import { type Dialect, dialects, NestedError, type Row } from "./dialects.js";
+
+/** The hold or term was lost, so the transaction was not started. */
+export class StaleFenceError extends LostError {}
+
+/** The database has a token of another namespace or cluster. The message says how to reset it. */
+export class FenceOriginError extends ConclaveError {}
+
+export interface SqlFenceOptions {
+  /**
+   * How long a transaction may be idle before the database closes its connection. This limits how long a
+   * paused holder blocks its successor. Default: the TTL of the holder's session.
+   */
+  idleTimeoutMs?: number;
+}
+
+/** Below the largest idle timeout of both databases. */
+const maxIdleMs = 24 * 24 * 3600 * 1000;
+
+/** The holders that have recorded their token, or are doing so. A promise tells whether that succeeded. */
+const advances = new WeakMap<Tenure, Promise<boolean>>();
+
+/**
+ * Makes an SQL database reject the transactions of a former lock holder or leader. The database needs the
+ * table conclave_fence, which docs/database.md defines.
+ */
+export class SqlFence<Database extends SqlDatabase> {
+  readonly #database: Database;
+  readonly #dialect: Dialect;
+  readonly #idleMs: number | undefined;
+
+  /** Takes a pool or a connection of pg ("postgres"), or of mysql2/promise or mariadb ("mysql"). */
+  constructor(database: Database, dialect: "postgres" | "mysql", options: SqlFenceOptions = {}) {
+    if (!Object.hasOwn(dialects, dialect)) throw invalid(`unknown dialect "${dialect}"; use "postgres" or "mysql"`);
+    checkDatabase(database);
+    this.#database = database;
+    this.#dialect = dialects[dialect];
+    const { idleTimeoutMs } = options;
+    if (idleTimeoutMs !== undefined) this.#idleMs = Math.min(checkMs("idleTimeoutMs", idleTimeoutMs, 1), maxIdleMs);
+  }
+
+  /**
+   * Runs the callback in a fenced transaction, and commits it unless the callback throws. The callback runs
+   * at most once. It must use only the connection that it gets, and must not end the transaction. If the fence
+   * rejects the holder, this rejects with a `StaleFenceError` or a `FenceOriginError` instead.
+   */
+  async transaction<T>(
+    hold: Hold | Term,
+    callback: (connection: SqlConnection<Database>) => T | PromiseLike<T>,
+  ): Promise<T> {
+    if (!(hold instanceof Tenure)) throw invalid("only an exclusive hold or a term can be fenced");
+    if (!hold.fencing.exclusive) {
+      throw invalid(`the hold of "${hold.name}" is shared; only an exclusive hold or a term can be fenced`);
+    }
+    checkFunction("the callback", callback);
+    const id = idOf(hold);
+    // The second round records the token in another database, or after its row was deleted.
+    for (let round = 0; round < 2; round++) {
+      throwIfEnded(hold);
+      await this.#advance(hold, id);
+      const outcome = await this.#run(hold, async ({ query, connection }) => {
+        const found = await this.#dialect.check(query, id);
+        if (found?.origin !== hold.namespace || found.token !== hold.token) return { found };
+        return { value: await callback(connection as SqlConnection<Database>) };
+      });
+      if ("value" in outcome) return outcome.value as T;
+      await explain(hold, id, outcome.found);
+    }
+    throw new ConclaveError("INTERNAL", `the token of "${hold.name}" disappears from the table conclave_fence`);
+  }
+
+  /** Records the token once. A second statement would wait for the holder's own transactions. */
+  async #advance(hold: Tenure, id: bigint): Promise<void> {
+    for (let other = advances.get(hold); other; other = advances.get(hold)) {
+      if (await other) return;
+    }
+    const row = { origin: hold.namespace, token: hold.token };
+    const recorded = this.#run(hold, ({ query }) => this.#dialect.advance(query, id, hold.name, row));
+    const succeeded = recorded.then(
+      () => true,
+      () => {
+        advances.delete(hold);
+        return false;
+      },
+    );
+    advances.set(hold, succeeded);
+    await recorded;
+  }
+
+  /** Runs a transaction with the idle timeout. */
+  async #run<T>(hold: Tenure, body: (borrowed: Borrowed) => Promise<T>): Promise<T> {
+    const dialect = this.#dialect;
+    await using borrowed = await borrow(this.#database, dialect);
+    try {
+      await dialect.begin(borrowed.query, this.#idleMs ?? hold.fencing.ttlMs);
+      const result = await body(borrowed);
+      await dialect.commit(borrowed.query);
+      return result;
+    } catch (error) {
+      // The application's own transaction is not the fence's to roll back.
+      if (error instanceof NestedError && error.query === borrowed.query) borrowed.discardIfPooled();
+      else await dialect.rollback(borrowed.query).catch(borrowed.discard);
+      throw error;
+    }
+  }
+}
+
+function idOf({ fencing: { key } }: Tenure): bigint {
+  const kind = key.kind === Lost_Kind.ELECTION ? "election" : "mutex";
+  return createHash("sha256").update(`${kind}\0${key.name}`).digest().readBigInt64BE();
+}
+
+function throwIfEnded(hold: Tenure): void {
+  try {
+    hold.check();
+  } catch (cause) {
+    if (!(cause instanceof LostError)) throw cause;
+    throw new StaleFenceError(cause.reason, `the fencing token is stale: ${cause.message}`, { cause });
+  }
+}
+
+/** Rejects, unless the holder is current and the database merely lacks its token. */
+async function explain(hold: Tenure, id: bigint, found: Row | undefined): Promise<void> {
+  const { namespace, token } = hold;
+  const what = describeGrant(hold.fencing.key);
+  try {
+    // Only the server can tell a successor's token from that of another cluster.
+    await hold.verify();
+  } catch (cause) {
+    throwIfEnded(hold);
+    if (found?.origin !== namespace || found.token < token) throw cause;
+    const message = `the fencing token is stale: the database has token ${found.token} for ${what}, and the holder has ${token}`;
+    throw new StaleFenceError("STALE_TOKEN", message, { cause });
+  }
+  advances.delete(hold);
+  if (found && (found.origin !== namespace || found.token > token)) {
+    const message = `the fence belongs to another namespace or cluster: ${what} is held with token ${token} of "${namespace}", but the database has token ${found.token} of "${found.origin}"; once all holders from there have stopped, run: DELETE FROM conclave_fence WHERE id = ${id}`;
+    throw new FenceOriginError("INVALID_ARGUMENT", message);
+  }
+}

@@ -1,0 +1,177 @@
+// The TypeScript worker of the database tests; see test/database/doc.go in the repository's root.
+
+import { writeSync } from "node:fs";
+import { createInterface } from "node:readline";
+import * as mariadb from "mariadb";
+import mysqlCallbacks from "mysql2";
+import mysql from "mysql2/promise";
+import pg from "pg";
+import {
+  Conclave,
+  FenceOriginError,
+  type Hold,
+  type SqlDatabase,
+  SqlFence,
+  StaleFenceError,
+  type Term,
+} from "../src/index.js";
+
+interface Request {
+  op: string;
+  namespace: string;
+  style: string;
+  dialect: "postgres" | "mysql";
+  database: string;
+  port: number;
+  idle: number;
+  name: string;
+  kind: string;
+  ttl: number;
+  text: string;
+  unfenced: boolean;
+  escape: boolean;
+}
+
+type Database = SqlDatabase & { end(): unknown };
+
+const overlapping = 3;
+const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+
+let settings: Request;
+let client: Conclave | undefined;
+let database: Database;
+let hold: Hold | Term;
+
+/** Pools have one connection by default, so that a test sees the settings that the fence leaves behind. */
+async function connect({ style, port, database }: Request, size = 1): Promise<Database> {
+  const forPg = { host: "127.0.0.1", port, database, user: "postgres" };
+  const forMysql = { ...forPg, user: "root" };
+  switch (style) {
+    case "pg pool":
+      return new pg.Pool({ ...forPg, max: size });
+    case "pg": {
+      const connection = new pg.Client(forPg);
+      await connection.connect();
+      return connection;
+    }
+    case "pg wrapped":
+    case "pg wrapped-pool": {
+      const inner = style === "pg wrapped" ? await new pg.Client(forPg).connect() : new pg.Pool(forPg);
+      (inner as NodeJS.EventEmitter).on("error", () => {});
+      return { query: (text, values) => inner.query(text, values), end: () => inner.end() };
+    }
+    case "mysql2 pool":
+      return mysql.createPool({ ...forMysql, connectionLimit: size });
+    case "mysql2":
+      return mysql.createConnection({ ...forMysql, rowsAsArray: true });
+    case "mysql2 callbacks":
+      return mysqlCallbacks.createPool(forMysql) as unknown as Database;
+    case "mariadb pool":
+      return mariadb.createPool({ ...forMysql, connectionLimit: size });
+    case "mariadb":
+      return mariadb.createConnection(forMysql);
+  }
+  throw new Error(`unknown style ${style}`);
+}
+
+/** Compiles only if a callback gets the typed `query` of each driver. */
+export async function typed(a: pg.Pool, b: mysql.Pool, c: mariadb.Pool): Promise<unknown[]> {
+  return [
+    await new SqlFence(a, "postgres").transaction(hold, async (tx) => (await tx.query("", [1])).rows),
+    await new SqlFence(b, "mysql").transaction(hold, async (tx) => (await tx.execute("", [1]))[0]),
+    await new SqlFence(c, "mysql").transaction(hold, (tx) => tx.batch("", [[1]])),
+  ];
+}
+
+function fence(on: Database): SqlFence<Database> {
+  return new SqlFence(on, settings.dialect, { idleTimeoutMs: settings.idle || undefined });
+}
+
+async function firstValue(connection: SqlDatabase, text: string): Promise<string> {
+  const result = await connection.query(text);
+  const [driver] = settings.style.split(" ");
+  const rows =
+    driver === "pg" ? (result as pg.QueryResult).rows : driver === "mysql2" ? (result as [unknown])[0] : result;
+  return Array.isArray(rows) && rows.length > 0 ? String(Object.values(rows[0])[0]) : "";
+}
+
+function respond(value = "", error?: unknown): void {
+  const kind = error instanceof StaleFenceError ? "stale" : error instanceof FenceOriginError ? "origin" : "";
+  writeSync(1, `${JSON.stringify({ value, kind, error: error === undefined ? "" : String(error) })}\n`);
+}
+
+async function block(connection: SqlDatabase): Promise<void> {
+  respond();
+  await serve(connection);
+}
+
+async function unfenced(): Promise<void> {
+  await database.query("BEGIN");
+  try {
+    await block(database);
+  } catch (error) {
+    await database.query("ROLLBACK");
+    throw error;
+  }
+  await database.query("COMMIT");
+}
+
+async function overlap(): Promise<void> {
+  const pooled = settings.style.endsWith(" pool");
+  const databases = await Promise.all(Array.from({ length: pooled ? 1 : overlapping }, () => connect(settings, 3)));
+  const waiting: (() => void)[] = [];
+  const meet = (): Promise<void> =>
+    new Promise((resolve) => {
+      if (waiting.push(resolve) === overlapping) for (const release of waiting) release();
+    });
+  const on = (i: number): Database => databases[i % databases.length] as Database;
+  await Promise.all(Array.from({ length: overlapping }, (_, i) => fence(on(i)).transaction(hold, meet)));
+  await Promise.all(databases.map((each) => each.end()));
+}
+
+async function handle(request: Request, connection: SqlDatabase | undefined): Promise<unknown> {
+  const { name, kind, ttl: ttlMs } = request;
+  switch (request.op) {
+    case "open":
+      // There is none, or the test has ended it.
+      await Promise.allSettled([client?.close(), (async () => database.end())()]);
+      settings = request;
+      client = new Conclave({ namespace: request.namespace });
+      database = await connect(request);
+      return;
+    case "lock": {
+      if (!client) throw new Error("not open");
+      const options = { ttlMs, shared: kind === "shared", slots: kind === "semaphore" ? 2 : undefined };
+      hold = await (kind === "election" ? client.election(name).campaign({ ttlMs }) : client.lock(name, options));
+      return hold.token;
+    }
+    case "unlock":
+      return hold.release();
+    case "begin":
+      return request.unfenced ? unfenced() : fence(database).transaction(hold, block);
+    case "overlap":
+      return overlap();
+    case "sql":
+      return firstValue(connection ?? database, request.text);
+  }
+  throw new Error(`unknown request ${request.op}`);
+}
+
+/** Handles requests until one ends the transaction. */
+async function serve(connection?: SqlDatabase): Promise<void> {
+  for (;;) {
+    const line = await lines.next();
+    if (line.done) process.exit(1);
+    const request: Request = JSON.parse(line.value);
+    if (request.op === "commit") return;
+    if (request.op === "rollback") throw new Error("rolled back");
+    try {
+      respond(String((await handle(request, connection)) ?? ""));
+    } catch (error) {
+      if (request.escape) throw error;
+      respond("", error);
+    }
+  }
+}
+
+await serve();
