@@ -8,7 +8,7 @@ SHELL       := bash
 .PHONY: help build packages image run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
 .PHONY: test-remote test-hostile test-scale test-harness test-packages compat faults-ci faults race race-build
-.PHONY: test-clients test-clients-full
+.PHONY: test-clients test-clients-full test-database test-database-full bench-database
 .PHONY: lint lint-windows check-generated check-breaking console test-console
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
@@ -30,7 +30,7 @@ SOAKTIME ?= 45m
 FAULTS_OUT ?= runs
 
 MODULE  := github.com/conclavehq/conclave
-MODULES := . benchmarks deploy test/compat test/compat/gozero/program
+MODULES := . benchmarks deploy test/compat test/compat/gozero/program test/database
 
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
@@ -39,6 +39,9 @@ TSC  := clients/typescript/node_modules/.bin/tsc
 
 # A prefix for commands that need Python and its tools.
 PYTHON = PATH="$$($(CURDIR)/.ci/python):$$PATH"
+
+# The Python programs outside clients/python.
+SCRIPTS := benchmarks/contenders/contender.py test/database/driver.py
 
 # Own code, without what is generated or installed.
 GOFILES = $$(find . -name '*.go' -not -path './proto/gen/*' -not -path '*/node_modules/*')
@@ -99,6 +102,9 @@ DEBIAN := TestSameAsEtcd|TestEtcdctl
 # The tests of the clients that run for every commit.
 CLIENTS := TestProduction|TestWire|TestPackages
 
+# The tests of the SQL fence that do not run for every commit.
+DATABASE := TestCasesWithOtherDrivers|TestWeakerMethodsLoseUpdates
+
 # CI replaces GOTEST to record timings. `make lint` runs go vet. The result cache is off where
 # tests start the binary, because it does not notice that the binary has changed.
 GOTEST ?= go test
@@ -152,6 +158,15 @@ test-clients-full: build $(TSC) ## Test the clients on an open cluster, together
 	cd clients/typescript && npm run --silent generate
 	$(PYTHON) $(TEST) -timeout=30m -skip='^($(CLIENTS))$$' ./test/conformance
 
+# These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
+test-database: build $(TSC) ## Test the SQL fence of all clients; needs Node.js, and Debian's PostgreSQL, MariaDB and Python drivers
+	cd clients/typescript && npm run --silent generate
+	cd test/database && $(TEST) -parallel=8 -skip='^($(DATABASE))$$' ./...
+
+test-database-full: build $(TSC) ## Test the SQL fence with all other drivers, and that weaker methods lose updates
+	cd clients/typescript && npm run --silent generate
+	cd test/database && $(TEST) -parallel=3 -run='^($(DATABASE))$$' ./...
+
 test-harness: build ## Test the fault harness, the fuzz runner, the soak and the benchmarks; needs root
 	$(TEST) -p=2 $(HARNESS)
 	cd benchmarks && $(TEST) ./...
@@ -195,10 +210,12 @@ lint: $(BUF) $(VITE) $(TSC) ## Check format, protos, go vet, staticcheck, TypeSc
 	cd console && npm run --silent generate && npm run --silent lint
 	cd clients/typescript && npm run --silent lint
 	cd benchmarks/contenders && ../../$(dir $(TSC))biome lint --error-on-warnings contender.js
-	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml benchmarks/contenders/contender.py
-	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null benchmarks/contenders/contender.py
+	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml $(SCRIPTS)
+	$(PYTHON) ruff format --no-cache --config clients/python/pyproject.toml --check test/database
+	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null $(SCRIPTS)
 	for module in $(MODULES); do go -C "$$module" vet ./...; done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
+	staticcheck=$$($(TOOL) -n staticcheck) && cd test/database && GOGC=400 "$$staticcheck" ./...
 	go test -count=1 ./internal/lint
 
 lint-windows: ## Vet the SDK and the CLI for Windows
@@ -222,6 +239,9 @@ console: $(VITE) ## Build console/dist, which the binary embeds, from console/sr
 
 bench: ## Measure against etcd on this machine; takes long (benchmarks/README.md)
 	go -C benchmarks run . $(ARGS)
+
+bench-database: build ## Measure the cost of the SQL fence on PostgreSQL; takes about a minute
+	CONCLAVE_TEST_BINARY=$(BINARY) go -C test/database test -vet=off -run='^$$' -bench=. -benchtime=1x
 
 clean: ## Remove what was built; data directories stay
 	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules

@@ -26,6 +26,7 @@ const prelude = `package example
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"log"
 	"net/http"
@@ -34,12 +35,14 @@ import (
 
 	"github.com/conclavehq/conclave/conclavetest"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/sdk/sqlfence"
 )
 
 var (
 	ctx context.Context
 	c   *conclave.Client
 	s   *conclave.Session
+	db  *sql.DB
 )
 
 // work stands for the application's own code.
@@ -61,7 +64,7 @@ func source(page string, b block) (file string, whole bool) {
 // compiled returns an importer that reads the export data of the SDK, conclavetest and their
 // dependencies from the build cache.
 func compiled(t *testing.T, fset *token.FileSet) types.Importer {
-	list := launch.Go(manual.Root(t), "list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}", "./sdk", "./conclavetest")
+	list := launch.Go(manual.Root(t), "list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}", "./sdk", "./sdk/sqlfence", "./conclavetest")
 	out, err := list.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)

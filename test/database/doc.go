@@ -1,0 +1,17 @@
+// Package database tests the SQL fence of all clients against PostgreSQL and MariaDB, which it
+// starts itself. It is a module of its own, so that the product does not depend on their drivers.
+//
+// The tests control worker processes: godriver, driver.py, and test/sql-driver.ts of the TypeScript
+// client. A worker reads one JSON request from each line, and writes one response:
+//
+//	open      connects to a namespace, and to a database in a style (a driver and its mode)
+//	lock      acquires a mutex, a shared hold, a semaphore or a term, and returns its token
+//	unlock    releases it
+//	begin     responds from inside a transaction, and serves requests there
+//	sql       returns a statement's first value; with escape, an error leaves the transaction's block
+//	commit    returns from the block, and responds once the transaction has ended
+//	rollback  the same, but the block fails
+//	overlap   opens three transactions at once, and ends them when all have begun
+//
+// A response has a value, or an error and its kind: "stale", "origin" or nothing.
+package database

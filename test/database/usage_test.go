@@ -1,0 +1,186 @@
+package database
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+func commitAndRollback(s *scene) {
+	token := s.lock()
+	s.do(begin, add, commit, begin, add)
+	s.try(rollback).fails(s, "", "rolled back")
+	s.do(begin, add, commit)
+	s.wantCounter(2)
+	s.wantRow(s.id(), "default", token)
+}
+
+// All clients derive the same key, and a name is never part of a statement.
+func names(s *scene) {
+	if s.db.server == mariadb {
+		s.do(statement("SET sql_mode = 'STRICT_ALL_TABLES,NO_BACKSLASH_ESCAPES'"))
+	}
+	for _, kind := range []string{"mutex", "election"} {
+		r := lock(s.name+` \'"); -- */ %s ? $1 é🔒`, longTTL)
+		r.Kind = kind
+		token, id := parse(s, s.do(r)), fenceID(kind, r.Name)
+		s.do(begin, commit)
+		s.wantRow(id, "default", token)
+		var stored string
+		must(s, s.db.QueryRow(fmt.Sprint("SELECT name FROM conclave_fence WHERE id = ", id)).Scan(&stored))
+		if stored != r.Name {
+			s.Errorf("the row has the name %q, want %q", stored, r.Name)
+		}
+	}
+}
+
+// A holder's first transactions share one Advance, and do not block each other.
+func overlappingTransactions(s *scene) {
+	s.lock()
+	s.do(request{Op: "overlap"})
+}
+
+func deletedRow(s *scene) {
+	token := s.lock()
+	s.do(begin, commit)
+	s.db.exec(s, "DELETE FROM conclave_fence")
+	s.do(begin, commit)
+	s.wantRow(s.id(), "default", token)
+
+	// A holder that is broken while its check waits must not create the row again.
+	deleting := s.transaction()
+	_, err := deleting.Exec("DELETE FROM conclave_fence")
+	must(s, err)
+	s.w.send(s, begin)
+	s.db.awaitWaiting(s, 1)
+	s.breakLock()
+	must(s, deleting.Commit())
+	s.w.receive(s).fails(s, "stale")
+	if n := s.db.number(s, "SELECT count(*) FROM conclave_fence"); n != 0 {
+		s.Fatal("a former holder has recorded its token")
+	}
+}
+
+// One hold fences two tables: the connection switches to another schema.
+func secondDatabase(s *scene) {
+	token := s.lock()
+	s.do(begin, commit)
+	s.db.exec(s, "CREATE SCHEMA "+s.name)
+	s.db.exec(s, fmt.Sprintf(pick(s.db.server, "CREATE TABLE %s.conclave_fence (LIKE conclave_fence INCLUDING ALL)",
+		"CREATE TABLE %s.conclave_fence LIKE conclave_fence"), s.name))
+	s.do(statement(pick(s.db.server, "SET search_path = ", "USE "), s.name), begin, commit)
+	if got := s.db.number(s, "SELECT token FROM "+s.name+".conclave_fence"); got != token {
+		s.Fatalf("the second table has token %d, want %d", got, token)
+	}
+}
+
+func missingTable(s *scene) {
+	s.db.exec(s, "DROP TABLE conclave_fence")
+	s.lock()
+	s.try(begin).fails(s, "", "conclave_fence", "exist")
+	s.db.createFence(s)
+	s.do(begin, add, commit)
+	s.wantCounter(1)
+}
+
+func wrongDialect(s *scene) {
+	for _, dialect := range []string{pick(s.db.server, "mysql", "postgres"), "sqlite"} {
+		s.reopen(func(r *request) { r.Dialect = dialect })
+		s.do(lock(s.name+dialect, longTTL))
+		s.try(begin).fails(s, "", "dialect")
+	}
+}
+
+func endedHold(s *scene) {
+	s.lock()
+	s.do(begin, commit, unlock)
+	s.try(begin).fails(s, map[string]string{"go": "stale"}[s.w.language])
+
+	// Whether or not the holder has noticed the break, it cannot lower its successor's token.
+	token := s.lock()
+	s.breakLock()
+	must(s, s.advanceTo(token+1))
+	s.try(begin).fails(s, "stale")
+	s.wantRow(s.id(), "default", token+1)
+}
+
+// The fence neither commits nor rolls back a transaction that it did not begin.
+func openTransaction(s *scene) {
+	if s.w.pooled() {
+		s.Skip("the fence takes an idle connection from the pool")
+	}
+	s.lock()
+	for n := range int64(2) { // before and after Advance
+		s.do(request{Op: "begin", Unfenced: true}, add)
+		s.try(begin).fails(s, "", "already in a transaction")
+		s.wantCounter(n)
+		s.do(commit)
+		s.wantCounter(n + 1)
+		s.do(begin, commit)
+	}
+}
+
+// The statements after an early commit have no fence, so the block must not succeed.
+func commitInside(s *scene) {
+	if s.w.language == "go" && s.db.server == postgres {
+		s.Skip("*sql.Tx owns the transaction, and rejects statements after its Commit")
+	}
+	s.lock()
+	s.do(begin, statement(pick(s.db.server, "COMMIT", "CREATE TABLE implicit_commit (n int)")))
+	if s.db.server == mariadb || s.w.style == "psycopg" { // the others are now in autocommit mode
+		s.do(add)
+	}
+	s.try(commit).fails(s, "", "inside its")
+	s.wantCounter(0)
+	s.do(begin, add, commit)
+	s.wantCounter(1)
+}
+
+// PostgreSQL turns the COMMIT of an aborted transaction into a rollback without an error.
+func ignoredError(s *scene) {
+	s.lock()
+	s.do(begin, add)
+	s.try(statement("SELECT missing FROM counter")).fails(s, "")
+	if failed := s.try(commit).Error != ""; failed != (s.db.server == postgres) {
+		s.Fatalf("the commit failed: %t", failed)
+	}
+	s.wantCounter(pick[int64](s.db.server, 0, 1))
+}
+
+// The timeout closes the connection of a process that is running, which must survive that.
+func idleBlock(s *scene) {
+	s.reopen(func(r *request) { r.Idle = time.Second.Milliseconds() })
+	token := s.lock()
+	s.do(begin)
+	must(s, s.advanceTo(token))
+	s.try(commit).fails(s, "")
+	if s.w.pooled() {
+		s.do(begin, commit)
+	}
+}
+
+// A plain with statement on an asyncio connection would never await the fence's statements.
+func wrongWith(s *scene) {
+	if s.w.language != "python" {
+		s.Skip("only Python has two kinds of block")
+	}
+	s.lock()
+	s.try(request{Op: "begin", Kind: "wrong with"}).fails(s, "", "with` for a")
+}
+
+func wrongConnection(s *scene) {
+	driver, _, _ := strings.Cut(s.w.style, " ")
+	wrong, ok := map[string]struct{ style, message string }{
+		"psycopg":      {"psycopg pool", "take a connection"},
+		"aio-asyncpg":  {"aio-asyncpg pool", "take a connection"},
+		"aio-aiomysql": {"aio-aiomysql pool", "take a connection"},
+		"pg":           {"pg wrapped-pool", "not a single connection"},
+		"mysql2":       {"mysql2 callbacks", "mysql2/promise"},
+	}[driver]
+	if !ok {
+		s.Skip("the driver has no unsuitable pool")
+	}
+	s.reopen(func(r *request) { r.Style = wrong.style })
+	s.lock()
+	s.try(begin).fails(s, "", wrong.message)
+}
