@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"bytes"
 	"context"
 	"errors"
 
@@ -39,17 +38,11 @@ func (s electionServer) Campaign(ctx context.Context, req *v3electionpb.Campaign
 	defer uncoded(&err)
 	ctx, done := s.untilDrained(ctx)
 	defer done()
-	p, err := s.join(ctx, req.GetName(), req.GetValue(), req.GetLease())
+	p, err := s.join(ctx, req.GetName(), &logv1.Put{Value: req.GetValue()}, req.GetLease())
 	if err != nil {
 		return nil, err
 	}
 	leader := &v3electionpb.LeaderKey{Name: req.GetName(), Key: []byte(p.key), Rev: p.created, Lease: p.lease}
-	if p.found && !bytes.Equal(p.value, req.GetValue()) {
-		if _, err := s.Proclaim(ctx, &v3electionpb.ProclaimRequest{Leader: leader, Value: req.GetValue()}); err != nil {
-			p.withdraw(ctx, err)
-			return nil, err
-		}
-	}
 	if _, err := p.wait(ctx); err != nil {
 		p.withdraw(ctx, err)
 		if errors.Is(err, errPlaceLost) {

@@ -21,6 +21,10 @@ import (
 //	join ──▶ waiting ──the key before is deleted──▶ is there another before? ──▶ first
 //	            │
 //	            └─ the caller goes, the server drains ──▶ withdraw
+//
+// Calls with the same lease share a key, and a withdrawal can be delayed without limit by a
+// partition. So each call writes the key, succeeds only while its write is the latest, and withdraws
+// only that write.
 
 const (
 	// sessionTTL is the TTL, in seconds, of the lease for a caller without one.
@@ -47,19 +51,18 @@ type place struct {
 
 	// created is the key's create revision, 0 while there is none.
 	created int64
-	// seen is a revision at which the key existed, index a log index not before it.
+	// seen is the revision at which this call last wrote the key, index a log index not before it.
 	seen  int64
 	index uint64
 	// first reports whether no key was before it at that revision.
 	first bool
-	// found reports whether the session already had the place, with that value.
+	// found reports whether the session already had the place.
 	found bool
-	value []byte
 }
 
-// join creates a place in a line, or finds the one that the session already has. The
-// caller withdraws it if it cannot wait.
-func (s *Server) join(ctx context.Context, name, value []byte, lease int64) (*place, error) {
+// join creates a place in a line, or adopts the one that the session already has. put has the
+// value; if it ignores the value, a new key is empty. The caller withdraws the place if it cannot wait.
+func (s *Server) join(ctx context.Context, name []byte, put *logv1.Put, lease int64) (*place, error) {
 	where, err := s.where(ctx)
 	if err != nil {
 		return nil, s.explain(ctx, err)
@@ -76,24 +79,27 @@ func (s *Server) join(ctx context.Context, name, value []byte, lease int64) (*pl
 		p.lease, p.granted = grant.GetID(), true
 	}
 	p.key = fmt.Sprintf("%s%x", p.prefix, p.lease)
-	if err := p.take(taking, value); err != nil {
+	if err := p.take(taking, put); err != nil {
 		p.withdraw(ctx, err)
 		return nil, err
 	}
 	return p, nil
 }
 
-// take creates the key unless it exists.
-func (p *place) take(ctx context.Context, value []byte) error {
+// take creates the key, or writes it again.
+func (p *place) take(ctx context.Context, put *logv1.Put) error {
+	put.Key, put.LeaseId = []byte(p.key), p.lease
 	head := firstInLine(p.prefix)
 	head.KeysOnly = true
 	first := &logv1.TxnOp{Op: &logv1.TxnOp_Range{Range: head}}
 	p.taking = &logv1.Command{NamespaceId: p.where.ID, Body: &logv1.Command_Txn{Txn: &logv1.Txn{
 		Compares: []*logv1.Compare{createdAt(p.key, 0)},
 		Success: []*logv1.TxnOp{first, {Op: &logv1.TxnOp_Put{
-			Put: &logv1.Put{Key: []byte(p.key), Value: value, LeaseId: p.lease},
+			Put: &logv1.Put{Key: []byte(p.key), Value: put.GetValue(), LeaseId: p.lease},
 		}}},
-		Failure: []*logv1.TxnOp{first, {Op: &logv1.TxnOp_Range{Range: &logv1.Range{Key: []byte(p.key)}}}},
+		Failure: []*logv1.TxnOp{
+			first, {Op: &logv1.TxnOp_Range{Range: &logv1.Range{Key: []byte(p.key), KeysOnly: true}}}, {Op: &logv1.TxnOp_Put{Put: put}},
+		},
 	}}}
 	var (
 		result *logv1.Result
@@ -111,17 +117,32 @@ func (p *place) take(ctx context.Context, value []byte) error {
 	p.created, p.seen, p.index = result.GetRevision(), result.GetRevision(), result.GetIndex()
 	results := result.GetTxn().GetResults()
 	if !result.GetTxn().GetSucceeded() {
-		kv := results[1].GetRange().GetKvs()[0]
-		p.found, p.value, p.created = true, kv.GetValue(), kv.GetCreateRevision()
+		p.found, p.created = true, results[1].GetRange().GetKvs()[0].GetCreateRevision()
 	}
 	before := results[0].GetRange().GetKvs()
 	p.first = len(before) == 0 || before[0].GetCreateRevision() == p.created
 	return nil
 }
 
+// reclaim writes the key again, so that no other call can withdraw it. The key must be the first.
+func (p *place) reclaim(ctx context.Context) (revision int64, err error) {
+	p.found, p.first = true, true
+	result, err := p.cluster.Propose(ctx, p.where.Shard, &logv1.Command{NamespaceId: p.where.ID, Body: &logv1.Command_Txn{Txn: &logv1.Txn{
+		Compares: []*logv1.Compare{createdAt(p.key, p.created)},
+		Success:  []*logv1.TxnOp{{Op: &logv1.TxnOp_Put{Put: &logv1.Put{Key: []byte(p.key), IgnoreValue: true, IgnoreLease: true}}}},
+	}}})
+	if err := p.decided(ctx, result, err); err != nil {
+		return 0, err
+	}
+	if !result.GetTxn().GetSucceeded() {
+		return 0, errPlaceLost
+	}
+	return result.GetRevision(), nil
+}
+
 // withdraw deletes a place that the caller does not get, even if the caller has gone:
-// otherwise its session could hold a lock without knowing. It retries until there is a
-// majority or the server ends.
+// otherwise its session could hold a lock without knowing. It has no effect once another
+// call has adopted the key. It retries until there is a quorum or the server ends.
 func (p *place) withdraw(ctx context.Context, why error) {
 	command := &logv1.Command{NamespaceId: p.where.ID}
 	switch {
@@ -130,11 +151,14 @@ func (p *place) withdraw(ctx context.Context, why error) {
 	case p.created == 0, errors.Is(why, errPlaceLost):
 		return // there is none
 	case p.found && p.first:
-		return // it was the session's before this call
+		return // another call may have returned it
 	default:
 		command.Body = &logv1.Command_Txn{Txn: &logv1.Txn{
-			Compares: []*logv1.Compare{createdAt(p.key, p.created)},
-			Success:  []*logv1.TxnOp{{Op: &logv1.TxnOp_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: []byte(p.key)}}}},
+			Compares: []*logv1.Compare{{
+				Key: []byte(p.key), Target: logv1.CompareTarget_COMPARE_TARGET_MOD_REVISION,
+				Operator: logv1.CompareOperator_COMPARE_OPERATOR_EQUAL, Number: p.seen,
+			}},
+			Success: []*logv1.TxnOp{{Op: &logv1.TxnOp_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: []byte(p.key)}}}},
 		}}
 	}
 	// The caller may have lost the right to the place, so it is given up by the node.
@@ -147,6 +171,7 @@ func (p *place) withdraw(ctx context.Context, why error) {
 		if err == nil || last || errors.Is(err, cluster.ErrStopped) {
 			return
 		}
+		p.config.Log.Debug().Err(err).Msg("cannot delete the key of an abandoned Lock or Campaign call yet")
 		pause.For(p.draining, withdrawPause)
 	}
 }

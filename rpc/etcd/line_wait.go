@@ -136,8 +136,11 @@ func (p *place) stillThere(ctx context.Context) (revision int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if kvs := answer.GetRange().GetKvs(); len(kvs) == 0 || kvs[0].GetCreateRevision() != p.created {
+	switch kvs := answer.GetRange().GetKvs(); {
+	case len(kvs) == 0 || kvs[0].GetCreateRevision() != p.created:
 		return 0, errPlaceLost
+	case kvs[0].GetModRevision() != p.seen:
+		return p.reclaim(ctx)
 	}
 	return answer.GetRevision(), nil
 }

@@ -8,6 +8,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // errSessionExpired is etcd's error when a lock's key is gone.
@@ -29,7 +31,7 @@ func (s lockServer) Lock(ctx context.Context, req *v3lockpb.LockRequest) (_ *v3l
 	defer uncoded(&err)
 	ctx, done := s.untilDrained(ctx)
 	defer done()
-	p, err := s.join(ctx, req.GetName(), nil, req.GetLease())
+	p, err := s.join(ctx, req.GetName(), &logv1.Put{IgnoreValue: true}, req.GetLease())
 	if err != nil {
 		return nil, err
 	}
