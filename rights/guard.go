@@ -185,6 +185,8 @@ func denied(u *user, need entry.Need) *logv1.Refusal {
 		detail += "administer "
 	case "read_write":
 		detail += "read and write "
+	case "user":
+		return &logv1.Refusal{Reason: logv1.Reason_REASON_PERMISSION_DENIED, Detail: fmt.Sprintf("user %q has no permission in this namespace", u.GetName())}
 	case "nobody":
 		return &logv1.Refusal{Reason: logv1.Reason_REASON_PERMISSION_DENIED, Detail: "this operation is internal to the cluster"}
 	default:

@@ -148,7 +148,10 @@ func (p *proposal) admit(ctx context.Context, cmds []*logv1.Command, indexes []i
 		by, refusal := p.guard.stamp(ctx, cmd)
 		if refusal == nil {
 			var err error
-			if refusal, err = p.checkRun(ctx, by, cmd); err != nil {
+			if refusal, err = p.checkOutsider(ctx, by, cmd); refusal == nil && err == nil {
+				refusal, err = p.checkRun(ctx, by, cmd)
+			}
+			if err != nil {
 				refused = append(refused, cluster.Outcome{Index: place, Err: err})
 				continue
 			}
@@ -186,7 +189,12 @@ func (g *Guard) stamp(ctx context.Context, cmd *logv1.Command) (by *user, refusa
 	if _, err := cmd.MarshalToSizedBufferVT(encoded); err != nil {
 		return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_INVALID_ARGUMENT, Detail: "the request cannot be encoded"}
 	}
-	needs := func(found func(entry.Need)) { entry.Needs(encoded, found) }
+	needs := func(found func(entry.Need)) {
+		entry.Needs(encoded, found)
+		if _, kept := keptSession(cmd); !kept && cmd.GetNamespaceId() != 0 {
+			found(anyPermission)
+		}
+	}
 	t, refusal := g.decide(ctx, func(t *table) (refusal *logv1.Refusal) {
 		by, refusal = t.allow(ctx, cmd.GetNamespaceId(), needs)
 		return refusal

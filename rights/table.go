@@ -131,8 +131,10 @@ func (u *user) may(namespace uint32, need entry.Need) bool {
 	switch {
 	case need.Right&logv1.Right_RIGHT_NOBODY != 0:
 		return false
-	case u.root, need.Right == logv1.Right_RIGHT_USER:
+	case u.root:
 		return true
+	case need.Right == logv1.Right_RIGHT_USER:
+		return need.Thing != anyPermission.Thing || !u.outsider(namespace)
 	}
 	for _, right := range singleRights {
 		if need.Right&right != 0 && !u.covered(scope{namespace, need.Thing, right}).cover(need.Name, need.RangeEnd) {

@@ -8,8 +8,8 @@ import (
 )
 
 // Task is something that a client does. Its value is the smallest permission that
-// docs/recipes/auth.md names for it, in the syntax of `conclave role grant`. Sessions
-// and status requests need no permission.
+// docs/recipes/auth.md names for it, in the syntax of `conclave role grant`. A session
+// needs any of them but AdminCluster, and status requests need none.
 type Task string
 
 // The tasks. Using a hold, term, claim or partition as a guard requires the Read task

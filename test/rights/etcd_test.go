@@ -53,7 +53,7 @@ var etcds = []row{
 	{call: "etcdserverpb.Watch/Watch", body: `{"createRequest":{"key":"$name64"}}`, needs: "read key", shows: "created"},
 	{call: "etcdserverpb.Watch/Watch", body: `{"createRequest":{"key":"$name64","rangeEnd":"AA==","startRevision":"$revision"}}`, needs: "read key on", before: hasKey, shows: "created"},
 
-	{call: "etcdserverpb.Lease/LeaseGrant", body: `{"TTL":"86400"}`, needs: "user"},
+	{call: "etcdserverpb.Lease/LeaseGrant", body: `{"TTL":"86400"}`, needs: "insider"},
 	{call: "etcdserverpb.Lease/LeaseRevoke", body: `{"ID":"$session"}`, needs: "admin lease", or: "write key", before: sessionOf(theStranger)},
 	{call: "etcdserverpb.Lease/LeaseKeepAlive", body: `{"ID":"$mine"}`, needs: "user", shows: "TTL"},
 	{call: "etcdserverpb.Lease/LeaseKeepAlive", body: `{"ID":"$theirs"}`, needs: "admin lease", shows: "TTL"},

@@ -155,9 +155,15 @@ func (s *site) login(name string) string {
 	return s.must("AuthService/Login", s.json(map[string]any{"name": name, "password": "secret"})).text("token")
 }
 
-// session opens a session of an identity.
+// session opens a session of an identity. One without a permission in the namespace gets one for that
+// moment.
 func (s *site) session(who *identity, namespace string) string {
 	s.t.Helper()
+	if who.user && judge(who, "insider", namespace, "") != allowed {
+		role := s.json(map[string]any{"user": who.name, "role": "root"})
+		s.must("AuthService/GrantRole", role)
+		defer s.must("AuthService/RevokeRole", role)
+	}
 	a := cmp.Or(who.by, s).connect(who.token, "conclave.v1.LeaseService/GrantLease", `{"namespace":"`+namespace+`","ttl":"86400s","card":{"identity":"secret"}}`)
 	if a.code != "" {
 		s.t.Fatalf("%s cannot open a session: %s", who.name, a.body)

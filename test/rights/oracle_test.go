@@ -94,7 +94,8 @@ const (
 )
 
 // judge returns the verdict on a call of an identity. The needs are those of parse, "open"
-// for what everybody may do, "user" for what every user may, or "anything in" a namespace for
+// for what everybody may do, "user" for what every user may, "insider" for any permission on a
+// resource in the namespace, or "anything in" a namespace for
 // any right there.
 func judge(who *identity, needs, namespace, name string) verdict {
 	switch {
@@ -104,6 +105,11 @@ func judge(who *identity, needs, namespace, name string) verdict {
 		return unauthenticated
 	case needs == "user":
 		return allowed
+	case needs == "insider":
+		if slices.ContainsFunc(who.grants, func(g grant) bool { return (g.namespace == "" || g.namespace == namespace) && g.thing != "cluster" }) {
+			return allowed
+		}
+		return denied
 	case strings.HasPrefix(needs, "anything in "):
 		in := strings.TrimPrefix(needs, "anything in ")
 		if slices.ContainsFunc(who.grants, func(g grant) bool { return g.namespace == "" || g.namespace == in }) {

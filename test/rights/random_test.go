@@ -83,7 +83,7 @@ func TestRandomTransactions(t *testing.T) {
 			}
 			o.needs = nil
 			body := o.txn(2, who.sessions["default"])
-			want := judge(who, cmp.Or(strings.Join(o.needs, "; "), "user"), "default", "")
+			want := judge(who, cmp.Or(strings.Join(o.needs, "; "), "insider"), "default", "")
 			before := s.applied()
 			a := s.connect(who.token, "conclave.v1.KVService/Txn", body)
 			if got := a.code == string(denied); got != (want == denied) {
