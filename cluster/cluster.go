@@ -28,6 +28,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/internal/system"
+	"github.com/conclavehq/conclave/cluster/internal/upgrade"
 	"github.com/conclavehq/conclave/cluster/transport"
 	"github.com/conclavehq/conclave/internal/stats"
 )
@@ -64,6 +65,7 @@ type Cluster struct {
 	started   time.Time
 	members   *membership.Controller
 	registrar *registration.Registrar
+	upgrade   *upgrade.Finalizer
 	tables    *system.Tables
 	backups   *backups.Backups
 
@@ -123,7 +125,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
 		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
 	c.cfg.Clock.join(c.replicas)
-	c.life.run(c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run)
+	c.life.run(c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run, c.upgrade.Run)
 	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.memory.Run, c.failover.Run)
 	return nil
 }

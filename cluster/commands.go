@@ -37,7 +37,7 @@ func (c *Cluster) QueryAll(ctx context.Context, shard uint64, opts ReadOptions, 
 	return c.router.QueryAll(ctx, shard, opts, queries, answered)
 }
 
-// CommandFormat returns the newest command format that all nodes know.
+// CommandFormat returns the active command format, which all nodes support.
 func (c *Cluster) CommandFormat() uint32 {
 	return c.catalog.Format()
 }

@@ -90,6 +90,10 @@ type Config struct {
 	// Version is this binary's version. The other nodes learn it.
 	Version string
 
+	// FinalizeAfter is how long this node must have run its version before an upgrade is finalized
+	// automatically. Zero or less disables that for the whole cluster.
+	FinalizeAfter time.Duration
+
 	// NewMachine returns the state machine of a replica, not yet opened. Required.
 	NewMachine func(MachineConfig) Machine
 

@@ -27,6 +27,7 @@
 //	reconciler    replicas and Raft memberships that agree with the shard table
 //	governor      changes of the shard table, and the balance of leaders
 //	registration  this node's registration, probes and conflicts
+//	upgrade       the activation of a new command format
 //	system        namespaces and permissions
 //	recovery      restore, conversion, --force-new-cluster
 //	backups       backups, and the restore of a namespace

@@ -14,7 +14,7 @@ import (
 // Restore prepares the data directory of one node of a new cluster that begins with a backup. On
 // the other nodes, it is called with the same backup, members and token. The nodes verify that at
 // their first start. cfg.Dir must be empty, and is so again if Restore fails. Users and roles are
-// restored, too, but all holds are released.
+// restored, too, but all holds end one TTL after the start.
 func Restore(ctx context.Context, cfg Config, file io.ReadSeeker) (err error) {
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return err

@@ -58,6 +58,10 @@ func TestRestoredCluster(t *testing.T) {
 		}
 	}
 	propose(a, openLease(3))
+	if refusal := propose(a, acquire(3, "early")).GetRefusal(); refusal.GetHolder() == nil {
+		t.Errorf("promise T5: the mutex of a holder that may be disconnected is not held: %v", refusal)
+	}
+	propose(a, &logv1.Command{NamespaceId: namespace, Body: &logv1.Command_BreakMutex{BreakMutex: &logv1.BreakMutex{Name: "early"}}})
 	if token := propose(a, acquire(3, "early")).GetAcquireMutex().GetToken(); token < late+1_000_000 {
 		t.Errorf("token %d after %d", token, late)
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/internal/system"
+	"github.com/conclavehq/conclave/cluster/internal/upgrade"
 	"github.com/conclavehq/conclave/cluster/transport"
 )
 
@@ -73,10 +74,11 @@ func (c *Cluster) assemble() {
 		ElectionTimeout: electionTimeout, Stopping: stopping, Log: cfg.Log,
 	})
 	c.registrar = registration.New(registration.Options{
-		Dir: cfg.dir(), ClientURLs: cfg.ClientURLs, Version: cfg.Version, Zone: cfg.Zone,
+		Dir: cfg.dir(), ClientURLs: cfg.ClientURLs, Version: cfg.Version, Zone: cfg.Zone, FinalizeAfter: cfg.FinalizeAfter,
 		Replicas: c.replicas, Catalog: c.catalog, Client: c.client, Peers: c.peers, Locator: c.locator, Router: c.router,
 		Fatal: c.fatal, Log: cfg.Log,
 	})
+	c.upgrade = upgrade.New(c.catalog, c.router, c.members, c.registrar, cfg.Log)
 	c.tables = system.New(stopping, c.registrar.Ready(), c.replicas, c.catalog, c.router, c.reader)
 	c.backups = backups.New(backups.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Locator: c.locator, Reader: c.reader, Router: c.router, Tables: c.tables,

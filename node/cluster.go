@@ -46,6 +46,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		ClusterToken:     settings.InitialClusterToken,
 		DataShards:       settings.DataShards,
 		Version:          version.Version,
+		FinalizeAfter:    settings.FinalizeAfter,
 		Clock:            opts.Clock,
 		SnapshotEntries:  settings.SnapshotCount,
 

@@ -8,6 +8,7 @@ const (
 	format9  = 9
 	format11 = 11
 	format12 = 12
+	format14 = 14
 )
 
 // Versioned is a Tx that knows the command format of its batch. Any other Tx gets the rules of the

@@ -190,6 +190,7 @@ var growing = map[string]string{
 	"break_barrier":    "the parties that it notifies",
 	"put_schedule":     "10,000 schedules, which it counts",
 	"create_namespace": "the namespaces, which it counts",
+	"add_shard":        "the namespaces, which it counts if it creates one",
 	"change_shard":     "the namespaces, to activate or drop a shard",
 	"delete_role":      "the users",
 	"disable_auth":     "the users, of which none may have an etcd namespace",

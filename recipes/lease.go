@@ -138,7 +138,10 @@ func endLease(tx Tx, leaseID int64, end leaseEnd) int64 {
 	tx.Delete(deadlineKey(tx, leaseID))
 
 	releaseAll := releaseOwned
-	if endsInSteps(tx, leaseID) {
+	switch {
+	case lingers(tx, leaseID):
+		releaseAll = releaseAllButGrants
+	case endsInSteps(tx, leaseID):
 		releaseAll = beginCleanup
 	}
 	released := releaseAll(tx, sessionEnd{leaseID: leaseID, cause: end.session, clean: end.clean})

@@ -21,6 +21,8 @@ const metaEnding = 0x19
 const (
 	endingExpired = 0
 	endingClosed  = 1
+	// endingLingers is for a session that a restore has ended; see linger.
+	endingLingers = 2
 )
 
 // cleanupOrder is the order of the steps: exclusive holds first. Shares and claims follow the waits,
@@ -122,6 +124,9 @@ func release(tx Tx, entry []byte, end sessionEnd) bool {
 // report its token.
 func releaseEarly(tx Tx, leaseID int64, kind ownedKind, columns []byte) bool {
 	if leaseID == 0 {
+		return false
+	}
+	if since(tx, format14) && kind.lingers() && lingers(tx, leaseID) {
 		return false
 	}
 	end, ending := endingOf(tx, leaseID)

@@ -41,7 +41,7 @@ func Refound(tx Tx, cmd *logv1.Refound) (*logv1.RefoundResult, *logv1.Refusal) {
 	} else {
 		raiseIDs(tx, cmd.GetFloor())
 	}
-	return &logv1.RefoundResult{Ended: refoundLeases(tx, cmd.GetEndSessions())}, nil
+	return &logv1.RefoundResult{Ended: refoundLeases(tx, cmd)}, nil
 }
 
 // raised returns where a sequence continues whose last known number is last.
@@ -59,9 +59,9 @@ func raiseIDs(tx Tx, floor int64) {
 }
 
 // refoundLeases gives all leases their full TTL again, because their clients need time to find
-// the new cluster. With end, those that own anything are due now instead. All are before the
+// the new cluster. With end_sessions, those that own anything are due now instead. All are before the
 // first of them ends, so that nothing is granted to the others.
-func refoundLeases(tx Tx, end bool) (due int64) {
+func refoundLeases(tx Tx, cmd *logv1.Refound) (due int64) {
 	prefix := keys.Prefix(tx.Namespace(), keys.LeaseDeadline)
 	var leases []int64
 	tx.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
@@ -75,13 +75,15 @@ func refoundLeases(tx Tx, end bool) (due int64) {
 			continue // it has ended already
 		}
 		tx.Delete(leaseTimerKey(tx, term.deadline, leaseID))
-		if end && len(ownedBy(tx, leaseID, 1)) > 0 {
+		var rec storagev1.LeaseRecord
+		load(tx, leaseKey(tx, leaseID), &rec)
+		term.deadline = tx.Clock() + Clock(rec.GetTtlMs())
+		if cmd.GetEndSessions() && len(ownedBy(tx, leaseID, 1)) > 0 {
+			if cmd.GetLinger() {
+				linger(tx, leaseID, term.deadline)
+			}
 			term.deadline = tx.Clock()
 			due++
-		} else {
-			var rec storagev1.LeaseRecord
-			load(tx, leaseKey(tx, leaseID), &rec)
-			term.deadline = tx.Clock() + Clock(rec.GetTtlMs())
 		}
 		setDeadline(tx, leaseID, term)
 	}

@@ -35,7 +35,10 @@ func CreateNamespace(tx Tx, cmd *logv1.CreateNamespace) (*logv1.CreateNamespaceR
 	if refusal := checkNewNamespace(tx, name); refusal != nil {
 		return nil, refusal
 	}
+	first := firstRevision(tx, name)
 	rec := &storagev1.PlacementRecord{
+		FirstRevision: first,
+
 		Id:        nextNamespaceID(tx, name),
 		ShardId:   emptiestShard(tx, shards),
 		State:     logv1.Namespace_STATE_ACTIVE,
@@ -123,7 +126,7 @@ func DeleteNamespace(tx Tx, cmd *logv1.DeleteNamespace) (*logv1.DeleteNamespaceR
 		if rec.GetOwnShard() {
 			deleteShard(tx, rec.GetShardId())
 		}
-		return &logv1.DeleteNamespaceResult{Namespace: removeNamespace(tx, name, rec)}, nil
+		return &logv1.DeleteNamespaceResult{Namespace: removeNamespace(tx, name, rec, cmd.GetLastRevision())}, nil
 	case deleting:
 		return &logv1.DeleteNamespaceResult{Namespace: namespaceInfo(name, rec)}, nil
 	}
@@ -158,9 +161,11 @@ func saveNamespace(tx Tx, name string, rec *storagev1.PlacementRecord) *logv1.Na
 	return info
 }
 
-// removeNamespace deletes the record of a namespace and emits the change.
-func removeNamespace(tx Tx, name string, rec *storagev1.PlacementRecord) *logv1.Namespace {
+// removeNamespace deletes the record of a namespace and emits the change. revision is the namespace's
+// last one, 0 if that is unknown.
+func removeNamespace(tx Tx, name string, rec *storagev1.PlacementRecord, revision int64) *logv1.Namespace {
 	tx.NextRevision()
+	recordDeletion(tx, name, max(revision, rec.GetFirstRevision()))
 	tx.Delete(namespaceKey(tx, name))
 	info := namespaceInfo(name, rec)
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_System{System: &queryv1.SystemEvent{Namespace: info, Removed: true}}})
@@ -180,5 +185,7 @@ func namespaceInfo(name string, rec *storagev1.PlacementRecord) *logv1.Namespace
 		CreatedMs: rec.GetCreatedMs(),
 		Quota:     rec.GetQuota(),
 		OwnShard:  rec.GetOwnShard(),
+
+		FirstRevision: rec.GetFirstRevision(),
 	}
 }

@@ -43,10 +43,11 @@ func AddShard(tx Tx, cmd *logv1.AddShard) (*logv1.AddShardResult, *logv1.Refusal
 	shard.Founders, numbers.LastShardId = shard.GetReplicas(), shard.GetId()
 	saveNumbers(tx, numbers)
 	if name := cmd.GetNamespace(); name != "" {
+		first := firstRevision(tx, name)
 		shard.Owner = nextNamespaceID(tx, name)
 		saveNamespace(tx, name, &storagev1.PlacementRecord{
 			Id: shard.GetOwner(), ShardId: shard.GetId(), State: logv1.Namespace_STATE_CREATING, CreatedMs: tx.WallMS(),
-			Quota: quotaOrNone(cmd.GetQuota()), OwnShard: true,
+			Quota: quotaOrNone(cmd.GetQuota()), OwnShard: true, FirstRevision: first,
 		})
 	}
 	saveShard(tx, shard)
@@ -186,7 +187,7 @@ func activateShard(tx Tx, shard *logv1.Shard, cmd *logv1.ChangeShard) *logv1.Ref
 // dropShard deletes a row and the namespaces in the shard, and returns their names.
 func dropShard(tx Tx, id uint64) (names []string) {
 	for _, ns := range namespacesIn(tx, id) {
-		names = append(names, removeNamespace(tx, ns.name, ns.rec).GetName())
+		names = append(names, removeNamespace(tx, ns.name, ns.rec, 0).GetName())
 	}
 	deleteShard(tx, id)
 	return names

@@ -128,6 +128,6 @@ func newProcedures(s *core, nodes clusterHandler, users authHandler, inspection 
 		queueHandler{s}.calls(), registryHandler{s}.calls(), namespaceHandler{s}.calls(),
 		nodes.calls(), transferHandler{s}.calls(), watchHandler{s}.calls(),
 		users.calls(), rateCalls(), counterCalls(), scheduleHandler{s}.calls(), barrierCalls(), partitionCalls(),
-		migrationHandler(users).calls(), inspection.calls(), placementHandler(users).calls(),
+		migrationHandler(users).calls(), inspection.calls(), placementHandler(users).calls(), upgradeHandler{s}.calls(),
 	)
 }

@@ -374,7 +374,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	},
 	"delete_namespace": func(g *generator, c *logv1.Command) {
 		c.NamespaceId = 0
-		c.Body = &logv1.Command_DeleteNamespace{DeleteNamespace: &logv1.DeleteNamespace{Name: g.space(), Finished: g.chance()}}
+		c.Body = &logv1.Command_DeleteNamespace{DeleteNamespace: &logv1.DeleteNamespace{Name: g.space(), Finished: g.chance(), LastRevision: int64(g.small(9))}}
 	},
 	"drop_namespace": func(g *generator, c *logv1.Command) {
 		c.NamespaceId = uint32(g.small(12)) + 2
@@ -461,7 +461,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 			Name: g.node(), ReplicaId: uint64(g.small(9)), Stage: logv1.Node_Stage(1 + g.small(2))}}
 	},
 	"refound": func(g *generator, c *logv1.Command) {
-		refound := &logv1.Refound{Skip: int64(g.small(9)), EndSessions: g.chance()}
+		refound := &logv1.Refound{Skip: int64(g.small(9)), EndSessions: g.chance(), Linger: g.chance()}
 		if c.NamespaceId == 0 {
 			refound.Nodes = []*logv1.Node{{Name: g.node(), Generation: 1, ReplicaId: uint64(1 + g.small(9))}}
 		}

@@ -109,6 +109,8 @@ type Server struct {
 	// "periodic" a time, with "revision" a number of revisions. Default "0", all.
 	AutoCompactionMode      string `flag:"auto-compaction-mode"`
 	AutoCompactionRetention string `flag:"auto-compaction-retention"`
+	// FinalizeAfter is how long after the last node's upgrade that is finalized; 0 is never.
+	FinalizeAfter time.Duration `flag:"finalize-after"`
 	// CorruptCheckTime is how often the nodes' states are compared; 0 is never.
 	CorruptCheckTime     time.Duration `flag:"corrupt-check-time"`
 	CompactHashCheckTime time.Duration `flag:"compact-hash-check-time"`
@@ -164,6 +166,7 @@ func Default() Server {
 		InitialClusterState: "new",
 		InitialClusterToken: "conclave-cluster",
 		DataShards:          2,
+		FinalizeAfter:       24 * time.Hour,
 		HeartbeatInterval:   60,
 		ElectionTimeout:     600,
 		SnapshotCount:       20_000,

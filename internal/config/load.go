@@ -42,6 +42,7 @@ func Flags(flags *pflag.FlagSet, d Server) {
 	flags.Bool("force-new-cluster", false, "create a single-node cluster from this node's data after permanent quorum loss")
 	discoveryFlags(flags)
 	flags.Int("data-shards", d.DataShards, "number of data shards (Raft groups) for namespaces, 1 to 16; fixed when the cluster is created")
+	flags.Duration("finalize-after", d.FinalizeAfter, "time after the last node's upgrade at which the upgrade is finalized, which ends the possibility of a rollback; 0 on any node disables that")
 	flags.Int("heartbeat-interval", d.HeartbeatInterval, "Raft heartbeat interval in milliseconds")
 	flags.Int("election-timeout", d.ElectionTimeout, "Raft election timeout in milliseconds; at least 10 times --heartbeat-interval")
 	flags.Uint64("snapshot-count", d.SnapshotCount, "number of log entries after which a shard's Raft log is compacted; it is also compacted after 256 MiB")

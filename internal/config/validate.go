@@ -152,6 +152,9 @@ func (s *Server) checkNumbers() error {
 	case s.SnapshotCount < leastSnapshotCount:
 		return fmt.Errorf("--snapshot-count %d: must be at least %d", s.SnapshotCount, leastSnapshotCount)
 	}
+	if s.FinalizeAfter < 0 {
+		return errors.New("--finalize-after must not be negative; use 0 to disable automatic finalization")
+	}
 	if s.CorruptCheckTime < 0 || s.CompactHashCheckTime <= 0 {
 		return errors.New("--corrupt-check-time must not be negative, and --compact-hash-check-time must be above 0")
 	}

@@ -78,6 +78,7 @@ const (
 	NamespaceRecord Table = 0x71 // name
 	SystemRecord    Table = 0x72 // no column: one record
 	ShardRow        Table = 0x73 // shard u64
+	DeletedName     Table = 0x74 // name
 
 	Schedule     Table = 0x88 // name
 	ScheduleWake Table = 0x89 // wake i64, name

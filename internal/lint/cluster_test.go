@@ -36,6 +36,7 @@ var clusterOrder = []struct {
 	{"reconciler", "datadir replica catalog peers router leadership membership"},
 	{"governor", "api replica catalog peers locator router leadership planner"},
 	{"registration", "api datadir replica catalog peers locator router"},
+	{"upgrade", "api catalog router membership registration"},
 	{"system", "api replica catalog reader router"},
 	{"recovery", "api datadir replica catalog peers"},
 	{"backups", "api replica catalog locator reader diskspace router system recovery"},

@@ -146,4 +146,6 @@ var (
 	AddShards          = Procedure[conclavev1.AddShardsRequest, conclavev1.AddShardsResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_ADD_SHARDS, conclavev1connect.PlacementServiceAddShardsProcedure}
 	MoveShard          = Procedure[conclavev1.MoveShardRequest, conclavev1.MoveShardResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_MOVE_SHARD, conclavev1connect.PlacementServiceMoveShardProcedure}
 	DropShard          = Procedure[conclavev1.DropShardRequest, conclavev1.DropShardResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_DROP_SHARD, conclavev1connect.PlacementServiceDropShardProcedure}
+	GetUpgrade         = Procedure[conclavev1.GetUpgradeRequest, conclavev1.GetUpgradeResponse]{conclavev1.Procedure_PROCEDURE_UPGRADE_GET_UPGRADE, conclavev1connect.UpgradeServiceGetUpgradeProcedure}
+	FinalizeUpgrade    = Procedure[conclavev1.FinalizeUpgradeRequest, conclavev1.FinalizeUpgradeResponse]{conclavev1.Procedure_PROCEDURE_UPGRADE_FINALIZE_UPGRADE, conclavev1connect.UpgradeServiceFinalizeUpgradeProcedure}
 )

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,10 +71,10 @@ func (c *cluster) start(node int, binary string) {
 	c.ready(node)
 }
 
-func (c *cluster) spawn(node int, binary string) {
+func (c *cluster) spawn(node int, binary string, flags ...string) {
 	c.Helper()
 	args := []string{"server", "--listen-client-urls", c.urls[node], "--listen-peer-urls", c.peerURLs[node], "--log-format", "json"}
-	p, err := launch.Start(exec.Command(binary, append(args, c.identity(node)...)...))
+	p, err := launch.Start(exec.Command(binary, slices.Concat(args, c.identity(node), flags)...))
 	if err != nil {
 		c.Fatal(err)
 	}

@@ -59,7 +59,9 @@ func mixVersions(t *testing.T, release string, auth bool) {
 		check(first, first)
 		if node == first && !auth {
 			c.client(first).bulkOperations()
-			c.client(first).inspectMixed(now)
+			if release != rollbackRelease { // which has these conditions
+				c.client(first).inspectMixed(now)
+			}
 		}
 		if node != last {
 			check(first, last)

@@ -221,7 +221,8 @@ var native = []row{
 	{call: "conclave.v1.KVService/Txn", body: `{"success":[{"nackJob":{"delay":"3600s","queue":"$name","jobId":"$job","receipt":"$receipt"}}]}`, needs: "admin queue", before: claimOf((*cell).theirs)},
 	{call: "conclave.v1.KVService/Compact", body: `{"revision":"$revision"}`, needs: "admin key all", before: hasKey},
 
-	{call: "conclave.v1.LeaseService/GrantLease", body: `{"ttl":"86400s"}`, needs: "user"},
+	{call: "conclave.v1.LeaseService/GrantLease", body: `{"ttl":"86400s"}`, needs: "insider"},
+	{call: "conclave.v1.KVService/Txn", body: `{}`, needs: "insider"},
 	{call: "conclave.v1.LeaseService/RenewLease", body: `{"leaseId":"$mine"}`, needs: "user"},
 	{call: "conclave.v1.LeaseService/RenewLease", body: `{"leaseId":"$theirs"}`, needs: "admin lease"},
 	{call: "conclave.v1.LeaseService/RevokeLease", body: `{"leaseId":"$session","reason":"not $mine"}`, needs: "user", before: sessionOf(theCaller)},
@@ -397,6 +398,8 @@ var native = []row{
 	{call: "conclave.v1.ClusterService/BackupNamespace", body: `{}`, needs: "admin cluster", shows: "data"},
 	{call: "conclave.v1.ClusterService/RestoreNamespace", body: `{"bumpRevision":"1","data":"bm90aGluZyBzYXZlZA=="}`, needs: "admin cluster", fails: "invalid_argument"},
 
+	{call: "conclave.v1.UpgradeService/GetUpgrade", body: `{}`, needs: "user", shows: "activeFormat"},
+	{call: "conclave.v1.UpgradeService/FinalizeUpgrade", body: `{}`, needs: "admin cluster"},
 	{call: "conclave.v1.PlacementService/GetPlacement", body: `{}`, needs: "user", item: `"other"`, lists: "anything in other"},
 	{call: "conclave.v1.PlacementService/SetPlacement", body: `{"replicas":3,"dryRun":true}`, needs: "admin cluster"},
 	{call: "conclave.v1.PlacementService/DrainMember", body: `{"name":"nowhere"}`, needs: "admin cluster", fails: "failed_precondition"},

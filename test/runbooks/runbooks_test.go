@@ -66,6 +66,8 @@ func TestUpgradeAddRemoveAndReplace(t *testing.T) {
 		h.install(launch.Conclave.Path(t))
 	}
 	s.everywhere(manual.Blocks(t, "operations.md", "Stopping and rolling restarts", 1)[0])
+	n1.run(manual.Blocks(t, "operations.md", "Upgrading and rolling back", 1)[0])
+	n1.run("conclave upgrade status | grep 'a rollback is not possible'")
 
 	members := manual.Blocks(t, "operations.md", "Adding and removing nodes", 2)
 	n4.run(members[0])

@@ -74,8 +74,8 @@ func TestZoneFails(t *testing.T) {
 
 // Promise U1.
 func TestUpgradeAndSpread(t *testing.T) {
-	releases := launch.Releases()
-	r := newRig(t, profile.Config{Binary: launch.Release(t, releases[len(releases)-1])})
+	const beforePlacement = "f6274449"
+	r := newRig(t, profile.Config{Binary: launch.Release(t, beforePlacement)})
 	end := r.load(r.namespaces(2))
 	for i, n := range r.Nodes {
 		if out, err := r.try("placement", "set", "--replicas", "3"); err == nil {

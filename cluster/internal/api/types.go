@@ -5,8 +5,11 @@ import logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 // SystemShard is the Raft shard that has the nodes, the namespaces and the users.
 const SystemShard = 1
 
-// DefaultNamespace exists from the start.
-const DefaultNamespace = "default"
+// The default namespace exists from the start, and has the lowest ID.
+const (
+	DefaultNamespace   = "default"
+	DefaultNamespaceID = 1
+)
 
 // Peer is a member in the operator's configuration.
 type Peer struct {

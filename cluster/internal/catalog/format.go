@@ -8,12 +8,13 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/transport"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // unannouncedFormat is the newest format of a release that does not send its own in the handshake.
 const unannouncedFormat = 5
 
-// Format returns the newest command format that all nodes know.
+// Format returns the active command format: the newest that all nodes have registered.
 func (c *Catalog) Format() uint32 {
 	_, format := c.oldest()
 	return format
@@ -29,6 +30,10 @@ func (c *Catalog) CheckFormat(needs uint32) error {
 		if c.Node(name).GetFormat() == 0 {
 			return api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND,
 				"node %q has not started yet, and its version may not support this request; start it", name)
+		}
+		if needs > entry.AutomaticFormat {
+			return api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND,
+				"this request needs command format %d, but the cluster uses format %d; upgrade all nodes, and run `conclave upgrade finalize`", needs, format)
 		}
 		return api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND,
 			"node %q runs a version that does not support this request; finish upgrading the nodes", name)

@@ -9,6 +9,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/transport"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Promise S4: commands that a node's program does not know are never proposed.
@@ -40,6 +41,15 @@ func TestNothingNewBeforeAllKnowIt(t *testing.T) {
 		case step.refused != "" && (!errors.As(err, &refusal) || !strings.Contains(err.Error(), step.refused)):
 			t.Errorf("%s: got %v, want a refusal that names %s", step.name, err, step.refused)
 		}
+	}
+}
+
+// Promise U2: a request that needs a finalized upgrade names the command for that.
+func TestNewFormatNeedsFinalization(t *testing.T) {
+	c := New(Options{})
+	c.mu.nodes = map[string]*logv1.Node{"n1": {Format: entry.AutomaticFormat}, "n2": {Format: entry.Format}}
+	if err := c.CheckFormat(entry.Format); err == nil || !strings.Contains(err.Error(), "`conclave upgrade finalize`") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // startsFile is in the data directory. Like the identity file, it has a first line
@@ -20,6 +22,10 @@ const startsVersion = 1
 type History struct {
 	Count  uint64           `json:"count"`
 	Nonces transport.Starts `json:"nonces"`
+	// Format is the command format of the binary, and SinceMS the Unix time of its first start. Older
+	// releases drop both fields, so the time begins again after a rollback.
+	Format  uint32 `json:"format,omitempty"`
+	SinceMS int64  `json:"since_ms,omitempty"`
 }
 
 // BeginStart reads the directory's history and adds this start. The start is on disk
@@ -30,7 +36,10 @@ func (d Dir) BeginStart() (History, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // new directories have none, nor have those of older versions
 		return History{}, fmt.Errorf("cannot read the history of starts: %w", err)
 	}
-	now := History{Count: before.Count + 1}
+	now := History{Count: before.Count + 1, Format: entry.Format, SinceMS: time.Now().UnixMilli()}
+	if before.Format == now.Format {
+		now.SinceMS = min(now.SinceMS, before.SinceMS)
+	}
 	now.Nonces[0] = max(1, rand.Uint64())
 	copy(now.Nonces[1:], before.Nonces[:])
 	return now, d.Save(startsFile, startsVersion, now)
@@ -39,7 +48,7 @@ func (d Dir) BeginStart() (History, error) {
 // WithdrawStart removes a start that the other nodes rejected. Otherwise an old copy that is
 // started repeatedly would count up until it passes.
 func (d Dir) WithdrawStart(h History) {
-	before := History{Count: h.Count - 1}
+	before := History{Count: h.Count - 1, Format: h.Format, SinceMS: h.SinceMS}
 	copy(before.Nonces[:], h.Nonces[1:])
 	// If this fails, the copy is still recognized by its nonces.
 	_ = d.Save(startsFile, startsVersion, before)

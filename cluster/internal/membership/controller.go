@@ -15,6 +15,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -85,6 +86,8 @@ type Member struct {
 	// Uptime is 0 and FreeBytes nil if the node did not report them.
 	Uptime    time.Duration
 	FreeBytes *int64
+	// Binary is nil for this node, and if the node did not report it.
+	Binary *peerv1.Binary
 }
 
 // List returns the members, by name, each with its current status.
@@ -111,6 +114,7 @@ func (c *Controller) Describe(ctx context.Context, nodes []*logv1.Node) []Member
 			members[i].Shards, members[i].Reachable = shards, err == nil
 			if status != nil {
 				members[i].Uptime, members[i].FreeBytes = time.Duration(status.GetUptimeMs())*time.Millisecond, status.FreeBytes
+				members[i].Binary = status.GetBinary()
 			}
 		})
 	}

@@ -83,6 +83,7 @@ func (s service) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1
 	}
 	response.MemoryPressure, response.UptimeMs = s.node.Memory.Pressure(), time.Since(s.node.Started).Milliseconds()
 	response.Shards, response.EtcdNamespace = s.node.Peers.Report(), s.node.EtcdNamespace
+	response.Binary = s.node.Registrar.Binary()
 	return response, nil
 }
 

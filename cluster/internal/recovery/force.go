@@ -110,7 +110,7 @@ func (f *forcing) stage(ctx context.Context) (loss string, err error) {
 		opts: f.opts, dir: f.opts.Dir.Staging(), id: next,
 		nodes: []*logv1.Node{{
 			Name: next.Name, Incarnation: next.Incarnation, Generation: next.Generation, ReplicaId: next.ReplicaID,
-			PeerUrl: f.opts.AdvertisePeerURL, Format: entry.Format,
+			PeerUrl: f.opts.AdvertisePeerURL, Format: last.format(),
 		}},
 	}
 	now := time.Now()
@@ -132,6 +132,17 @@ func (f *forcing) stage(ctx context.Context) (loss string, err error) {
 		loss += ", from about " + at.UTC().Format("2006-01-02 15:04:05 MST") + " onward"
 	}
 	return loss, founded.dir.SaveIdentity(founded.id)
+}
+
+// format returns the command format of the new cluster. A recovery does not finalize an upgrade.
+func (t tables) format() uint32 {
+	format := uint32(entry.Format)
+	for _, node := range t.nodes {
+		if node.GetFormat() != 0 {
+			format = min(format, node.GetFormat())
+		}
+	}
+	return max(format, entry.AutomaticFormat)
 }
 
 // checkLost fails if a majority of the nodes, or of the other nodes of a placed shard, can still

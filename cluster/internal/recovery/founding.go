@@ -17,6 +17,9 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
+// lingerFormat is the command format that has Refound.linger.
+const lingerFormat = 14
+
 // founding makes the data directory of a node in a new cluster, whose shards begin with the
 // state that they had in another one. Before anybody can reach that state, Refound has seen to
 // it that nothing which the other cluster gave out comes twice.
@@ -156,7 +159,9 @@ func (f *founding) refound(w *offlineLog, namespaces []uint32) error {
 	commands := []*logv1.Command{w.claim()}
 	for _, ns := range slices.Sorted(slices.Values(namespaces)) {
 		commands = append(commands, &logv1.Command{NamespaceId: ns, Body: &logv1.Command_Refound{
-			Refound: &logv1.Refound{Skip: f.skip, Floor: f.floor, EndSessions: f.endSessions, KeepHistory: f.endSessions},
+			Refound: &logv1.Refound{
+				Skip: f.skip, Floor: f.floor, EndSessions: f.endSessions, KeepHistory: f.endSessions, Linger: f.endSessions && f.format >= lingerFormat,
+			},
 		}})
 	}
 	if _, err := w.apply(commands...); err != nil {

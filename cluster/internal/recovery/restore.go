@@ -24,7 +24,7 @@ const restoreBuffer = 1 << 20
 // Restore prepares the data directory of one node of a new cluster that begins with a backup. On
 // the other nodes, it is called with the same backup, members and token. The nodes verify that at
 // their first start. opts.Dir must be empty, and is so again if Restore fails. Users and roles are
-// restored, too, but all holds are released.
+// restored, too, but all holds end one TTL after the start.
 func Restore(ctx context.Context, opts *Options, file io.ReadSeeker) error {
 	from, sum, err := checkBackup(file)
 	if err != nil {

@@ -3,13 +3,10 @@ package registration
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
-	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -21,8 +18,12 @@ import (
 // part of the cluster and serves.
 func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
 	r.waitForOlder(ctx)
+	format, ok := r.firstFormat(ctx)
+	if !ok {
+		return
+	}
 	for {
-		cmd, complete := r.registration()
+		cmd, complete := r.registration(format)
 		result, err := r.router.Propose(ctx, api.SystemShard, cmd)
 		if err == nil && result.GetRefusal() == nil {
 			if !complete {
@@ -30,9 +31,12 @@ func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
 			}
 			break
 		}
-		switch result.GetRefusal().GetReason() {
-		case logv1.Reason_REASON_UNSPECIFIED:
-		case logv1.Reason_REASON_NODE_REPLACED:
+		switch reason := result.GetRefusal().GetReason(); {
+		case reason == logv1.Reason_REASON_UNSPECIFIED:
+		case reason == logv1.Reason_REASON_WRONG_STATE && format < entry.Format:
+			format++ // the cluster has finalized a newer one
+			continue
+		case reason == logv1.Reason_REASON_NODE_REPLACED:
 			r.opts.Dir.WithdrawStart(r.history)
 			r.opts.Fatal(datadir.Lost(r.id.Name, result.GetRefusal().GetDetail()))
 			return
@@ -51,7 +55,7 @@ func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
 	for {
 		changed := r.catalog.Changed()
 		// Before it knows its own record, it assumes that its own version is an old one.
-		if r.catalog.Node(r.id.Name).GetFormat() == entry.Format && r.catalog.Namespace(api.DefaultNamespace) != nil {
+		if r.catalog.Node(r.id.Name).GetFormat() >= format && r.catalog.Namespace(api.DefaultNamespace) != nil {
 			break
 		}
 		select {
@@ -89,9 +93,9 @@ func (r *Registrar) awaitLeader(ctx context.Context, s *replica.Replica) bool {
 	}
 }
 
-// registration returns the command that registers this node. It includes the
+// registration returns the command that registers this node with a format. It includes the
 // node's start and zone if all nodes know these fields; complete reports whether it has both.
-func (r *Registrar) registration() (cmd *logv1.Command, complete bool) {
+func (r *Registrar) registration(format uint32) (cmd *logv1.Command, complete bool) {
 	node := &logv1.Node{
 		Name:        r.id.Name,
 		Incarnation: r.id.Incarnation,
@@ -100,7 +104,7 @@ func (r *Registrar) registration() (cmd *logv1.Command, complete bool) {
 		PeerUrl:     r.catalog.PeerURL(),
 		ClientUrls:  r.opts.ClientURLs,
 		Version:     r.opts.Version,
-		Format:      entry.Format,
+		Format:      format,
 		Starts:      r.history.Count,
 		StartNonces: r.history.Nonces[:],
 	}
@@ -120,7 +124,8 @@ func (r *Registrar) registration() (cmd *logv1.Command, complete bool) {
 func (r *Registrar) registerStart(ctx context.Context, last *logv1.Command) {
 	for {
 		changed := r.catalog.Changed()
-		if cmd, complete := r.registration(); !cmd.EqualVT(last) {
+		format := max(last.GetRegisterNode().GetNode().GetFormat(), r.catalog.Format())
+		if cmd, complete := r.registration(format); !cmd.EqualVT(last) {
 			result, err := r.router.Propose(ctx, api.SystemShard, cmd)
 			if err == nil && result.GetRefusal() == nil {
 				if last = cmd; complete {
@@ -143,29 +148,6 @@ func (r *Registrar) registerStart(ctx context.Context, last *logv1.Command) {
 		case <-ctx.Done():
 			return
 		}
-	}
-}
-
-// olderTimeout is how long a founder waits for one with an older format to register.
-const olderTimeout = 5 * time.Second
-
-// waitForOlder waits while a running founder has an older format and no node has registered. The
-// first registration sets the oldest format that the cluster accepts, so the oldest must be first.
-func (r *Registrar) waitForOlder(ctx context.Context) {
-	undecided := func() bool { return !r.id.Join && len(r.id.Members) > 1 && len(r.catalog.Nodes()) == 0 }
-	if !undecided() {
-		return
-	}
-	if _, _, err := r.replicas.System().WaitLeader(ctx); err != nil {
-		return // stopping
-	}
-	ctx, cancel := context.WithTimeout(ctx, olderTimeout)
-	defer cancel()
-	older := func(report peers.Report) bool {
-		return report.Response.GetClusterId() == r.id.ClusterID && report.Response.GetFormat() < entry.Format
-	}
-	for undecided() && slices.ContainsFunc(r.opts.Client.Survey(ctx, "", nil), older) && pause.For(ctx, retryPause/10) {
-		r.log.Debug().Msg("waiting for a founding member with an older version to register first")
 	}
 }
 

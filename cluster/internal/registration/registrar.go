@@ -27,6 +27,8 @@ type Options struct {
 	// ClientURLs, Version and Zone go into this node's record.
 	ClientURLs    []string
 	Version, Zone string
+	// FinalizeAfter is as in cluster.Config.
+	FinalizeAfter time.Duration
 
 	Replicas *replica.Host
 	Catalog  *catalog.Catalog

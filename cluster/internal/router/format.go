@@ -40,5 +40,9 @@ func (r *Router) downgrade(command *logv1.Command, encoded []byte) ([]byte, erro
 		acquire.Keeps = nil // until then, a wait that cannot end lasts until its bound
 		return command.MarshalVT()
 	}
+	if deletion := command.GetDeleteNamespace(); deletion.GetLastRevision() != 0 {
+		deletion.LastRevision = 0 // until then, deletions are not recorded
+		return command.MarshalVT()
+	}
 	return nil, err
 }

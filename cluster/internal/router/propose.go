@@ -36,6 +36,9 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 	all := round{router: r, shard: shard, decided: decided}
 	size := 0
 	for _, cmd := range cmds {
+		if id := cmd.GetNamespaceId(); id > api.DefaultNamespaceID {
+			cmd.FirstRevision = r.catalog.NamespaceByID(id).GetFirstRevision()
+		}
 		size += cmd.SizeVT()
 	}
 	encoded := make([]byte, size)

@@ -30,10 +30,12 @@ func (t *Tables) Namespace(ctx context.Context, name string) (api.Namespace, err
 		if err != nil {
 			return api.Namespace{}, err
 		}
-		for _, n := range all {
-			if (n.GetName() == name || catalog.Address(n) == name) && n.GetState() == logv1.Namespace_STATE_ACTIVE {
-				ns = n
+		if slices.ContainsFunc(all, func(n *logv1.Namespace) bool { return n.GetName() == name || catalog.Address(n) == name }) {
+			// The router takes the first revision of a namespace from the catalog.
+			if err := t.catalog.Load(ctx); err != nil {
+				return api.Namespace{}, api.ErrUnavailable
 			}
+			ns = t.catalog.Namespace(name)
 		}
 	}
 	if ns == nil && name == api.DefaultNamespace {
@@ -108,7 +110,7 @@ func (t *Tables) createDefault(ctx context.Context) error {
 		create.ShardIds = []uint64{usable[rand.N(len(usable))].GetId()} // another one may be lost, too
 		floor, skip := restored.Jump(time.Now(), time.Now())
 		result, err := t.router.Propose(ctx, create.GetShardIds()[0], &logv1.Command{
-			NamespaceId: defaultID, Rights: math.MaxUint64, Body: &logv1.Command_Refound{Refound: &logv1.Refound{Skip: skip, Floor: floor, KeepHistory: true}},
+			NamespaceId: api.DefaultNamespaceID, Rights: math.MaxUint64, Body: &logv1.Command_Refound{Refound: &logv1.Refound{Skip: skip, Floor: floor, KeepHistory: true}},
 		})
 		if err != nil || result.GetRefusal() != nil {
 			return fmt.Errorf("cannot prepare the default namespace: %s: %w", result.GetRefusal().GetDetail(), cmp.Or(err, api.ErrUnavailable))
@@ -117,9 +119,6 @@ func (t *Tables) createDefault(ctx context.Context) error {
 	_, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_CreateNamespace{CreateNamespace: create}})
 	return err
 }
-
-// defaultID is the ID of the default namespace.
-const defaultID = 1
 
 // DeleteNamespace deletes a namespace and everything in it. It returns when the name
 // can be reused. If ctx ends first, it returns ErrUnavailable, and the deletion
@@ -161,14 +160,15 @@ func (t *Tables) finishDeletion(ctx context.Context, ns *logv1.Namespace) error 
 		dropping, cancel = context.WithTimeout(ctx, dropTimeout)
 	}
 	defer cancel()
-	if _, err := t.router.Propose(dropping, ns.GetShardId(), &logv1.Command{
+	dropped, err := t.router.Propose(dropping, ns.GetShardId(), &logv1.Command{
 		NamespaceId: ns.GetId(),
 		Body:        &logv1.Command_DropNamespace{DropNamespace: &logv1.DropNamespace{}},
-	}); err != nil && !ns.GetOwnShard() { // an own shard is deleted with the record
+	})
+	if err != nil && !ns.GetOwnShard() { // an own shard is deleted with the record
 		return err
 	}
-	_, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_DeleteNamespace{
-		DeleteNamespace: &logv1.DeleteNamespace{Name: ns.GetName(), Finished: true},
+	_, err = t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_DeleteNamespace{
+		DeleteNamespace: &logv1.DeleteNamespace{Name: ns.GetName(), Finished: true, LastRevision: dropped.GetRevision()},
 	}})
 	return err
 }

@@ -21,10 +21,11 @@ const memberExample = `  conclave member list -w table
   conclave member remove n1
   conclave member replace n2`
 
-// Commands returns the namespace, member, placement, shard, endpoint and move-leader commands.
+// Commands returns the namespace, member, placement, shard, endpoint, move-leader and upgrade commands.
 func Commands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		newNamespaceCommand(a), newMemberCommand(a), newPlacementCommand(a), newShardCommand(a), newEndpointCommand(a), newMoveLeaderCommand(a),
+		newUpgradeCommand(a),
 	}
 }
 

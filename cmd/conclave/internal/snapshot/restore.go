@@ -32,7 +32,7 @@ have authentication enabled.
 With --data-dir, a cluster backup ("snapshot save --all") or an etcd snapshot is restored
 as a new cluster. Run the command for each node with the same file, --initial-cluster and
 --initial-cluster-token, then start the nodes. Keys, jobs, users and roles are restored.
-All holds are released, and new fencing tokens are greater than the old ones.`
+Holds end one TTL after the start, and new fencing tokens are greater than the old ones.`
 
 const snapshotRestoreExample = `  conclave snapshot restore backup.db -n restored
 

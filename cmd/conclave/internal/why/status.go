@@ -2,6 +2,7 @@ package why
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -18,9 +19,10 @@ func newStatusCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health, and what needs attention in a namespace",
-		Long: `Show the members, the number of resources in a namespace, and what needs attention: dead
-jobs, queues without workers, stuck locks, wait-for cycles, elections without a leader,
-services without a serving instance, and schedules that failed or missed a run.
+		Long: `Show the members and their versions, whether an upgrade can be rolled back, the number of
+resources in a namespace, and what needs attention: dead jobs, queues without workers,
+stuck locks, wait-for cycles, elections without a leader, services without a serving
+instance, and schedules that failed or missed a run.
 
 Findings do not change the exit code. Without a quorum, this shows only the members, and
 exits with code 3. A login with --user needs a quorum.`,
@@ -32,6 +34,12 @@ exits with code 3. A login with --user needs a quorum.`,
 					return err
 				}
 				s := newStatus(view, c.Namespace())
+				switch upgrade, err := c.Upgrade(ctx); {
+				case err == nil:
+					s.Upgrade = output.NewUpgrade(upgrade)
+				case !errors.Is(err, conclave.ErrNotUpgraded):
+					return err
+				}
 				if view.HasQuorum {
 					overview, err := c.Overview(ctx)
 					if err != nil {
@@ -54,6 +62,7 @@ type status struct {
 	ToleratedFailures int              `json:"tolerated_failures"`
 	Problems          []string         `json:"problems"`
 	Members           []member         `json:"members"`
+	Upgrade           *output.Upgrade  `json:"upgrade,omitempty"`
 	Namespace         string           `json:"namespace"`
 	Counts            map[string]int64 `json:"counts"`
 	Findings          []finding        `json:"findings"`
@@ -65,6 +74,7 @@ type status struct {
 type member struct {
 	Name      string          `json:"name"`
 	Status    string          `json:"status"`
+	Version   string          `json:"version,omitempty"`
 	IsLeader  bool            `json:"is_leader"`
 	Lag       uint64          `json:"lag"`
 	Uptime    output.Duration `json:"uptime,omitempty"`
@@ -88,7 +98,8 @@ func newStatus(view *conclave.ClusterView, namespace string) *status {
 	}
 	for _, m := range view.Members {
 		s.Members = append(s.Members, member{
-			Name: m.Name, Status: m.Status, IsLeader: m.IsLeader, Lag: m.Lag, Uptime: output.Duration(m.Uptime.Round(time.Second)), FreeBytes: m.FreeBytes,
+			Name: m.Name, Status: m.Status, Version: m.Version,
+			IsLeader: m.IsLeader, Lag: m.Lag, Uptime: output.Duration(m.Uptime.Round(time.Second)), FreeBytes: m.FreeBytes,
 		})
 	}
 	return s
@@ -145,6 +156,12 @@ func (s *status) print(w io.Writer) {
 	for _, problem := range s.Problems {
 		fmt.Fprintf(w, "  problem: %s\n", problem)
 	}
+	if s.Upgrade != nil {
+		fmt.Fprintf(w, "upgrade: %s\n", s.Upgrade.Summary())
+		if next := s.Upgrade.Next(); next != "" {
+			fmt.Fprintf(w, "  %s\n", next)
+		}
+	}
 	if !s.HasQuorum {
 		return
 	}
@@ -184,6 +201,9 @@ func (m member) describe() string {
 	}
 	if m.FreeBytes != nil {
 		parts = append(parts, output.FormatSize(*m.FreeBytes)+" free")
+	}
+	if m.Version != "" {
+		parts = append(parts, "version "+output.Printable(m.Version))
 	}
 	return strings.Join(parts, ", ")
 }

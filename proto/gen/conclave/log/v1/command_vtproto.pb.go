@@ -55,6 +55,7 @@ func (m *Command) CloneVT() *Command {
 	r.Others = m.Others
 	r.Sessions = m.Sessions
 	r.UserName = m.UserName
+	r.FirstRevision = m.FirstRevision
 	if rhs := m.Writes; rhs != nil {
 		tmpContainer := make([]*KeyRange, len(rhs))
 		for k, v := range rhs {
@@ -1860,6 +1861,9 @@ func (this *Command) EqualVT(that *Command) bool {
 		}
 	}
 	if this.UserName != that.UserName {
+		return false
+	}
+	if this.FirstRevision != that.FirstRevision {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -6665,6 +6669,11 @@ func (m *Command) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		}
 		i -= size
 	}
+	if m.FirstRevision != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FirstRevision))
+		i--
+		dAtA[i] = 0x48
+	}
 	if len(m.UserName) > 0 {
 		i -= len(m.UserName)
 		copy(dAtA[i:], m.UserName)
@@ -10755,6 +10764,9 @@ func (m *Command) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.FirstRevision != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FirstRevision))
+	}
 	if vtmsg, ok := m.Body.(interface{ SizeVT() int }); ok {
 		n += vtmsg.SizeVT()
 	}
@@ -13416,6 +13428,25 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 			}
 			m.UserName = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstRevision", wireType)
+			}
+			m.FirstRevision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FirstRevision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		case 10:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Put", wireType)
@@ -21616,6 +21647,25 @@ func (m *Command) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.UserName = stringValue
 			iNdEx = postIndex
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstRevision", wireType)
+			}
+			m.FirstRevision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FirstRevision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		case 10:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Put", wireType)

@@ -250,7 +250,8 @@ type Node struct {
 	PeerUrl    string   `protobuf:"bytes,5,opt,name=peer_url,json=peerUrl,proto3" json:"peer_url,omitempty"`
 	ClientUrls []string `protobuf:"bytes,6,rep,name=client_urls,json=clientUrls,proto3" json:"client_urls,omitempty"`
 	Version    string   `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
-	// The newest format of commands that its program knows; 0 means 1.
+	// The command format that the node has agreed to; 0 means 1. Until an upgrade is finalized, its
+	// binary supports a newer one.
 	Format uint32 `protobuf:"varint,8,opt,name=format,proto3" json:"format,omitempty"`
 	// How often its process was started with this data directory, and a random number
 	// of each of the latest starts, the latest first. 0: not known.
@@ -1152,7 +1153,10 @@ type Refound struct {
 	KeepHistory bool `protobuf:"varint,4,opt,name=keep_history,json=keepHistory,proto3" json:"keep_history,omitempty"`
 	// The time of the restore, in microseconds since 1970. Revisions and job IDs continue at
 	// least there, and counter IDs at a thousand times as much.
-	Floor         int64 `protobuf:"varint,5,opt,name=floor,proto3" json:"floor,omitempty"`
+	Floor int64 `protobuf:"varint,5,opt,name=floor,proto3" json:"floor,omitempty"`
+	// With end_sessions: their grants block others for one more TTL, because a holder that is
+	// disconnected does not know of the restore.
+	Linger        bool `protobuf:"varint,6,opt,name=linger,proto3" json:"linger,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1222,6 +1226,13 @@ func (x *Refound) GetFloor() int64 {
 	return 0
 }
 
+func (x *Refound) GetLinger() bool {
+	if x != nil {
+		return x.Linger
+	}
+	return false
+}
+
 type RefoundResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sessions that are due.
@@ -1277,7 +1288,9 @@ type Namespace struct {
 	// Absent if it has no limit.
 	Quota *Quota `protobuf:"bytes,6,opt,name=quota,proto3" json:"quota,omitempty"`
 	// Its shard has no other namespace, and is deleted with it.
-	OwnShard      bool `protobuf:"varint,7,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
+	OwnShard bool `protobuf:"varint,7,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
+	// If the name may have been used before: the revision above which its writes and job IDs begin.
+	FirstRevision int64 `protobuf:"varint,8,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1359,6 +1372,13 @@ func (x *Namespace) GetOwnShard() bool {
 		return x.OwnShard
 	}
 	return false
+}
+
+func (x *Namespace) GetFirstRevision() int64 {
+	if x != nil {
+		return x.FirstRevision
+	}
+	return 0
 }
 
 // Quota has the limits of a namespace; 0 is no limit. Leaders enforce them before they log a
@@ -1629,9 +1649,11 @@ func (x *CreateNamespaceResult) GetNamespace() *Namespace {
 // DeleteNamespace marks a namespace as deleting, or (finished) removes its
 // record after its shard has dropped the data. Its id is never used again.
 type DeleteNamespace struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Finished      bool                   `protobuf:"varint,2,opt,name=finished,proto3" json:"finished,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Finished bool                   `protobuf:"varint,2,opt,name=finished,proto3" json:"finished,omitempty"`
+	// With finished: the namespace's last revision, 0 if it is unknown.
+	LastRevision  int64 `protobuf:"varint,3,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1678,6 +1700,13 @@ func (x *DeleteNamespace) GetFinished() bool {
 		return x.Finished
 	}
 	return false
+}
+
+func (x *DeleteNamespace) GetLastRevision() int64 {
+	if x != nil {
+		return x.LastRevision
+	}
+	return 0
 }
 
 type DeleteNamespaceResult struct {
@@ -1960,15 +1989,16 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"replica_id\x18\x02 \x01(\x04R\treplicaId\x121\n" +
 	"\x05stage\x18\x03 \x01(\x0e2\x1b.conclave.log.v1.Node.StageR\x05stage\"=\n" +
 	"\x10FinishNodeResult\x12)\n" +
-	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"\xba\x01\n" +
+	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"\xdc\x01\n" +
 	"\aRefound\x12\x12\n" +
 	"\x04skip\x18\x01 \x01(\x03R\x04skip\x12!\n" +
 	"\fend_sessions\x18\x02 \x01(\bR\vendSessions\x12+\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x15.conclave.log.v1.NodeR\x05nodes\x12+\n" +
 	"\fkeep_history\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\vkeepHistory\x12\x1e\n" +
-	"\x05floor\x18\x05 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\x05floor\"%\n" +
+	"\x05floor\x18\x05 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\x05floor\x12 \n" +
+	"\x06linger\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x06linger\"%\n" +
 	"\rRefoundResult\x12\x14\n" +
-	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\xc6\x02\n" +
+	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\xed\x02\n" +
 	"\tNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x19\n" +
@@ -1977,7 +2007,8 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\n" +
 	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\x12,\n" +
 	"\x05quota\x18\x06 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12\x1b\n" +
-	"\town_shard\x18\a \x01(\bR\bownShard\"X\n" +
+	"\town_shard\x18\a \x01(\bR\bownShard\x12%\n" +
+	"\x0efirst_revision\x18\b \x01(\x03R\rfirstRevision\"X\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATE_ACTIVE\x10\x01\x12\x12\n" +
@@ -2002,10 +2033,11 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\x126\n" +
 	"\x05quota\x18\x03 \x01(\v2\x16.conclave.log.v1.QuotaB\b\xaa\xf4\xbc\x8e\f\x02\b\rR\x05quota\"Q\n" +
 	"\x15CreateNamespaceResult\x128\n" +
-	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"A\n" +
+	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"p\n" +
 	"\x0fDeleteNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
-	"\bfinished\x18\x02 \x01(\bR\bfinished\"Q\n" +
+	"\bfinished\x18\x02 \x01(\bR\bfinished\x12-\n" +
+	"\rlast_revision\x18\x03 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\flastRevision\"Q\n" +
 	"\x15DeleteNamespaceResult\x128\n" +
 	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"\x0f\n" +
 	"\rDropNamespace\"\x15\n" +

@@ -354,6 +354,7 @@ func (m *Refound) CloneVT() *Refound {
 	r.EndSessions = m.EndSessions
 	r.KeepHistory = m.KeepHistory
 	r.Floor = m.Floor
+	r.Linger = m.Linger
 	if rhs := m.Nodes; rhs != nil {
 		tmpContainer := make([]*Node, len(rhs))
 		for k, v := range rhs {
@@ -401,6 +402,7 @@ func (m *Namespace) CloneVT() *Namespace {
 	r.CreatedMs = m.CreatedMs
 	r.Quota = m.Quota.CloneVT()
 	r.OwnShard = m.OwnShard
+	r.FirstRevision = m.FirstRevision
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -519,6 +521,7 @@ func (m *DeleteNamespace) CloneVT() *DeleteNamespace {
 	r := new(DeleteNamespace)
 	r.Name = m.Name
 	r.Finished = m.Finished
+	r.LastRevision = m.LastRevision
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -1066,6 +1069,9 @@ func (this *Refound) EqualVT(that *Refound) bool {
 	if this.Floor != that.Floor {
 		return false
 	}
+	if this.Linger != that.Linger {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -1120,6 +1126,9 @@ func (this *Namespace) EqualVT(that *Namespace) bool {
 		return false
 	}
 	if this.OwnShard != that.OwnShard {
+		return false
+	}
+	if this.FirstRevision != that.FirstRevision {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -1258,6 +1267,9 @@ func (this *DeleteNamespace) EqualVT(that *DeleteNamespace) bool {
 		return false
 	}
 	if this.Finished != that.Finished {
+		return false
+	}
+	if this.LastRevision != that.LastRevision {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -2286,6 +2298,16 @@ func (m *Refound) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Linger {
+		i--
+		if m.Linger {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Floor != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Floor))
 		i--
@@ -2398,6 +2420,11 @@ func (m *Namespace) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.FirstRevision != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FirstRevision))
+		i--
+		dAtA[i] = 0x40
 	}
 	if m.OwnShard {
 		i--
@@ -2727,6 +2754,11 @@ func (m *DeleteNamespace) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LastRevision != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastRevision))
+		i--
+		dAtA[i] = 0x18
 	}
 	if m.Finished {
 		i--
@@ -3286,6 +3318,9 @@ func (m *Refound) SizeVT() (n int) {
 	if m.Floor != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Floor))
 	}
+	if m.Linger {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3331,6 +3366,9 @@ func (m *Namespace) SizeVT() (n int) {
 	}
 	if m.OwnShard {
 		n += 2
+	}
+	if m.FirstRevision != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FirstRevision))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3437,6 +3475,9 @@ func (m *DeleteNamespace) SizeVT() (n int) {
 	}
 	if m.Finished {
 		n += 2
+	}
+	if m.LastRevision != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastRevision))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5755,6 +5796,26 @@ func (m *Refound) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Linger", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Linger = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6040,6 +6101,25 @@ func (m *Namespace) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OwnShard = bool(v != 0)
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstRevision", wireType)
+			}
+			m.FirstRevision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FirstRevision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6724,6 +6804,25 @@ func (m *DeleteNamespace) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Finished = bool(v != 0)
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastRevision", wireType)
+			}
+			m.LastRevision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastRevision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -9372,6 +9471,26 @@ func (m *Refound) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Linger", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Linger = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -9661,6 +9780,25 @@ func (m *Namespace) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.OwnShard = bool(v != 0)
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstRevision", wireType)
+			}
+			m.FirstRevision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FirstRevision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -10357,6 +10495,25 @@ func (m *DeleteNamespace) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Finished = bool(v != 0)
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastRevision", wireType)
+			}
+			m.LastRevision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastRevision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

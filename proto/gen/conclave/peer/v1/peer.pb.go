@@ -1103,6 +1103,8 @@ type StatusResponse struct {
 	FreeBytes *int64 `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"`
 	// The node's --etcd-namespace.
 	EtcdNamespace string `protobuf:"bytes,14,opt,name=etcd_namespace,json=etcdNamespace,proto3" json:"etcd_namespace,omitempty"`
+	// Absent if the node's version is older than 0.4.0.
+	Binary        *Binary `protobuf:"bytes,15,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1221,6 +1223,77 @@ func (x *StatusResponse) GetEtcdNamespace() string {
 	return ""
 }
 
+func (x *StatusResponse) GetBinary() *Binary {
+	if x != nil {
+		return x.Binary
+	}
+	return nil
+}
+
+// Binary describes what a running node supports.
+type Binary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The newest command format. The node's record has an older one until the upgrade is finalized.
+	Format uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
+	// The number of the running start, as in the node's record.
+	Start uint64 `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
+	// The time until the node's --finalize-after has passed, or 0. Absent if that is disabled.
+	FinalizeInMs  *int64 `protobuf:"varint,3,opt,name=finalize_in_ms,json=finalizeInMs,proto3,oneof" json:"finalize_in_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Binary) Reset() {
+	*x = Binary{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Binary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Binary) ProtoMessage() {}
+
+func (x *Binary) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Binary.ProtoReflect.Descriptor instead.
+func (*Binary) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Binary) GetFormat() uint32 {
+	if x != nil {
+		return x.Format
+	}
+	return 0
+}
+
+func (x *Binary) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Binary) GetFinalizeInMs() int64 {
+	if x != nil && x.FinalizeInMs != nil {
+		return *x.FinalizeInMs
+	}
+	return 0
+}
+
 type ShardStatus struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ShardId         uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
@@ -1239,7 +1312,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1251,7 +1324,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1264,7 +1337,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ShardStatus) GetShardId() uint64 {
@@ -1335,7 +1408,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1420,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1433,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TransferLeaderRequest) GetShardId() uint64 {
@@ -1392,7 +1465,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1477,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1490,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 var File_conclave_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -1514,7 +1587,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xeb\x03\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\x9d\x04\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -1530,9 +1603,15 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\tuptime_ms\x18\f \x01(\x03R\buptimeMs\x12\"\n" +
 	"\n" +
 	"free_bytes\x18\r \x01(\x03H\x01R\tfreeBytes\x88\x01\x01\x12%\n" +
-	"\x0eetcd_namespace\x18\x0e \x01(\tR\retcdNamespaceB\x0e\n" +
+	"\x0eetcd_namespace\x18\x0e \x01(\tR\retcdNamespace\x120\n" +
+	"\x06binary\x18\x0f \x01(\v2\x18.conclave.peer.v1.BinaryR\x06binaryB\x0e\n" +
 	"\f_spare_bytesB\r\n" +
-	"\v_free_bytes\"\x82\x02\n" +
+	"\v_free_bytes\"t\n" +
+	"\x06Binary\x12\x16\n" +
+	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\x04R\x05start\x12)\n" +
+	"\x0efinalize_in_ms\x18\x03 \x01(\x03H\x00R\ffinalizeInMs\x88\x01\x01B\x11\n" +
+	"\x0f_finalize_in_ms\"\x82\x02\n" +
 	"\vShardStatus\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x12\n" +
@@ -1576,7 +1655,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -1594,9 +1673,10 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*HashResponse)(nil),           // 13: conclave.peer.v1.HashResponse
 	(*StatusRequest)(nil),          // 14: conclave.peer.v1.StatusRequest
 	(*StatusResponse)(nil),         // 15: conclave.peer.v1.StatusResponse
-	(*ShardStatus)(nil),            // 16: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 17: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 18: conclave.peer.v1.TransferLeaderResponse
+	(*Binary)(nil),                 // 16: conclave.peer.v1.Binary
+	(*ShardStatus)(nil),            // 17: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 18: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 19: conclave.peer.v1.TransferLeaderResponse
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
@@ -1605,25 +1685,26 @@ var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	1,  // 3: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
 	11, // 4: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
 	11, // 5: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	16, // 6: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	17, // 6: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
 	0,  // 7: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
-	5,  // 8: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	9,  // 9: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	12, // 10: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	14, // 11: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	17, // 12: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	2,  // 13: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	7,  // 14: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	10, // 15: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	13, // 16: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	15, // 17: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	18, // 18: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	3,  // 19: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	14, // [14:20] is the sub-list for method output_type
-	8,  // [8:14] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	16, // 8: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
+	5,  // 9: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	9,  // 10: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	12, // 11: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	14, // 12: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	18, // 13: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	2,  // 14: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	7,  // 15: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	10, // 16: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	13, // 17: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	15, // 18: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	19, // 19: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	3,  // 20: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	15, // [15:21] is the sub-list for method output_type
+	9,  // [9:15] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -1632,13 +1713,14 @@ func file_conclave_peer_v1_peer_proto_init() {
 		return
 	}
 	file_conclave_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

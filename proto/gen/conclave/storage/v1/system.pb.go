@@ -32,9 +32,11 @@ type SystemRecord struct {
 	// Absent while every node has every shard.
 	Placement *v1.Placement `protobuf:"bytes,3,opt,name=placement,proto3" json:"placement,omitempty"`
 	// With placement: the highest ID that a shard has had.
-	LastShardId   uint64 `protobuf:"varint,4,opt,name=last_shard_id,json=lastShardId,proto3" json:"last_shard_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LastShardId uint64 `protobuf:"varint,4,opt,name=last_shard_id,json=lastShardId,proto3" json:"last_shard_id,omitempty"`
+	// How many deletions of namespaces the table DeletedName has recorded.
+	RecordedDeletions uint32 `protobuf:"varint,5,opt,name=recorded_deletions,json=recordedDeletions,proto3" json:"recorded_deletions,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SystemRecord) Reset() {
@@ -95,6 +97,13 @@ func (x *SystemRecord) GetLastShardId() uint64 {
 	return 0
 }
 
+func (x *SystemRecord) GetRecordedDeletions() uint32 {
+	if x != nil {
+		return x.RecordedDeletions
+	}
+	return 0
+}
+
 // NodeRecord is a member of the cluster; its name is in the key.
 type NodeRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -110,7 +119,7 @@ type NodeRecord struct {
 	// The replica to take out of the shards: until the stage ends, or, if it began without
 	// one, while incarnation is 0.
 	RemovedReplicaId uint64 `protobuf:"varint,8,opt,name=removed_replica_id,json=removedReplicaId,proto3" json:"removed_replica_id,omitempty"`
-	// The newest format of commands that its program knows; 0 means 1.
+	// The command format that the node has agreed to; 0 means 1.
 	Format uint32 `protobuf:"varint,9,opt,name=format,proto3" json:"format,omitempty"`
 	// The latest start of its process that is known, and its random number.
 	Starts     uint64 `protobuf:"varint,10,opt,name=starts,proto3" json:"starts,omitempty"`
@@ -276,6 +285,7 @@ type PlacementRecord struct {
 	CreatedMs     int64                  `protobuf:"varint,4,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
 	Quota         *v1.Quota              `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"`
 	OwnShard      bool                   `protobuf:"varint,6,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
+	FirstRevision int64                  `protobuf:"varint,7,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -352,16 +362,70 @@ func (x *PlacementRecord) GetOwnShard() bool {
 	return false
 }
 
+func (x *PlacementRecord) GetFirstRevision() int64 {
+	if x != nil {
+		return x.FirstRevision
+	}
+	return 0
+}
+
+// DeletedNameRecord remembers the name of a deleted namespace, which is in the key.
+type DeletedNameRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The highest revision that is known of any namespace of that name.
+	Revision      int64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletedNameRecord) Reset() {
+	*x = DeletedNameRecord{}
+	mi := &file_conclave_storage_v1_system_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletedNameRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletedNameRecord) ProtoMessage() {}
+
+func (x *DeletedNameRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_system_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletedNameRecord.ProtoReflect.Descriptor instead.
+func (*DeletedNameRecord) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_system_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *DeletedNameRecord) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 var File_conclave_storage_v1_system_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_system_proto_rawDesc = "" +
 	"\n" +
-	" conclave/storage/v1/system.proto\x12\x13conclave.storage.v1\x1a\x1fconclave/log/v1/placement.proto\x1a\x1cconclave/log/v1/system.proto\"\xc0\x01\n" +
+	" conclave/storage/v1/system.proto\x12\x13conclave.storage.v1\x1a\x1fconclave/log/v1/placement.proto\x1a\x1cconclave/log/v1/system.proto\"\xef\x01\n" +
 	"\fSystemRecord\x12&\n" +
 	"\x0flast_replica_id\x18\x01 \x01(\x04R\rlastReplicaId\x12*\n" +
 	"\x11last_namespace_id\x18\x02 \x01(\rR\x0flastNamespaceId\x128\n" +
 	"\tplacement\x18\x03 \x01(\v2\x1a.conclave.log.v1.PlacementR\tplacement\x12\"\n" +
-	"\rlast_shard_id\x18\x04 \x01(\x04R\vlastShardId\"\x9e\x04\n" +
+	"\rlast_shard_id\x18\x04 \x01(\x04R\vlastShardId\x12-\n" +
+	"\x12recorded_deletions\x18\x05 \x01(\rR\x11recordedDeletions\"\x9e\x04\n" +
 	"\n" +
 	"NodeRecord\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1e\n" +
@@ -385,7 +449,7 @@ const file_conclave_storage_v1_system_proto_rawDesc = "" +
 	"\alearner\x18\r \x01(\bR\alearner\x12(\n" +
 	"\x10joins_as_learner\x18\x0e \x01(\bR\x0ejoinsAsLearner\x12\x12\n" +
 	"\x04zone\x18\x0f \x01(\tR\x04zone\x12\x1a\n" +
-	"\bdraining\x18\x10 \x01(\bR\bdraining\"\xde\x01\n" +
+	"\bdraining\x18\x10 \x01(\bR\bdraining\"\x85\x02\n" +
 	"\x0fPlacementRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x19\n" +
 	"\bshard_id\x18\x02 \x01(\x04R\ashardId\x126\n" +
@@ -393,7 +457,10 @@ const file_conclave_storage_v1_system_proto_rawDesc = "" +
 	"\n" +
 	"created_ms\x18\x04 \x01(\x03R\tcreatedMs\x12,\n" +
 	"\x05quota\x18\x05 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12\x1b\n" +
-	"\town_shard\x18\x06 \x01(\bR\bownShardB\xdc\x01\n" +
+	"\town_shard\x18\x06 \x01(\bR\bownShard\x12%\n" +
+	"\x0efirst_revision\x18\a \x01(\x03R\rfirstRevision\"/\n" +
+	"\x11DeletedNameRecord\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevisionB\xdc\x01\n" +
 	"\x17com.conclave.storage.v1B\vSystemProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
 var (
@@ -408,21 +475,22 @@ func file_conclave_storage_v1_system_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_system_proto_rawDescData
 }
 
-var file_conclave_storage_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_conclave_storage_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_conclave_storage_v1_system_proto_goTypes = []any{
-	(*SystemRecord)(nil),    // 0: conclave.storage.v1.SystemRecord
-	(*NodeRecord)(nil),      // 1: conclave.storage.v1.NodeRecord
-	(*PlacementRecord)(nil), // 2: conclave.storage.v1.PlacementRecord
-	(*v1.Placement)(nil),    // 3: conclave.log.v1.Placement
-	(v1.Node_Stage)(0),      // 4: conclave.log.v1.Node.Stage
-	(v1.Namespace_State)(0), // 5: conclave.log.v1.Namespace.State
-	(*v1.Quota)(nil),        // 6: conclave.log.v1.Quota
+	(*SystemRecord)(nil),      // 0: conclave.storage.v1.SystemRecord
+	(*NodeRecord)(nil),        // 1: conclave.storage.v1.NodeRecord
+	(*PlacementRecord)(nil),   // 2: conclave.storage.v1.PlacementRecord
+	(*DeletedNameRecord)(nil), // 3: conclave.storage.v1.DeletedNameRecord
+	(*v1.Placement)(nil),      // 4: conclave.log.v1.Placement
+	(v1.Node_Stage)(0),        // 5: conclave.log.v1.Node.Stage
+	(v1.Namespace_State)(0),   // 6: conclave.log.v1.Namespace.State
+	(*v1.Quota)(nil),          // 7: conclave.log.v1.Quota
 }
 var file_conclave_storage_v1_system_proto_depIdxs = []int32{
-	3, // 0: conclave.storage.v1.SystemRecord.placement:type_name -> conclave.log.v1.Placement
-	4, // 1: conclave.storage.v1.NodeRecord.stage:type_name -> conclave.log.v1.Node.Stage
-	5, // 2: conclave.storage.v1.PlacementRecord.state:type_name -> conclave.log.v1.Namespace.State
-	6, // 3: conclave.storage.v1.PlacementRecord.quota:type_name -> conclave.log.v1.Quota
+	4, // 0: conclave.storage.v1.SystemRecord.placement:type_name -> conclave.log.v1.Placement
+	5, // 1: conclave.storage.v1.NodeRecord.stage:type_name -> conclave.log.v1.Node.Stage
+	6, // 2: conclave.storage.v1.PlacementRecord.state:type_name -> conclave.log.v1.Namespace.State
+	7, // 3: conclave.storage.v1.PlacementRecord.quota:type_name -> conclave.log.v1.Quota
 	4, // [4:4] is the sub-list for method output_type
 	4, // [4:4] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
@@ -441,7 +509,7 @@ func file_conclave_storage_v1_system_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_system_proto_rawDesc), len(file_conclave_storage_v1_system_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

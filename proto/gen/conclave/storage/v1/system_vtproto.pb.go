@@ -29,6 +29,7 @@ func (m *SystemRecord) CloneVT() *SystemRecord {
 	r.LastReplicaId = m.LastReplicaId
 	r.LastNamespaceId = m.LastNamespaceId
 	r.LastShardId = m.LastShardId
+	r.RecordedDeletions = m.RecordedDeletions
 	if rhs := m.Placement; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Placement }); ok {
 			r.Placement = vtpb.CloneVT()
@@ -97,6 +98,7 @@ func (m *PlacementRecord) CloneVT() *PlacementRecord {
 	r.State = m.State
 	r.CreatedMs = m.CreatedMs
 	r.OwnShard = m.OwnShard
+	r.FirstRevision = m.FirstRevision
 	if rhs := m.Quota; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Quota }); ok {
 			r.Quota = vtpb.CloneVT()
@@ -112,6 +114,23 @@ func (m *PlacementRecord) CloneVT() *PlacementRecord {
 }
 
 func (m *PlacementRecord) CloneMessageVT() proto.Message {
+	return m.CloneVT()
+}
+
+func (m *DeletedNameRecord) CloneVT() *DeletedNameRecord {
+	if m == nil {
+		return (*DeletedNameRecord)(nil)
+	}
+	r := new(DeletedNameRecord)
+	r.Revision = m.Revision
+	if len(m.unknownFields) > 0 {
+		r.unknownFields = make([]byte, len(m.unknownFields))
+		copy(r.unknownFields, m.unknownFields)
+	}
+	return r
+}
+
+func (m *DeletedNameRecord) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
@@ -135,6 +154,9 @@ func (this *SystemRecord) EqualVT(that *SystemRecord) bool {
 		return false
 	}
 	if this.LastShardId != that.LastShardId {
+		return false
+	}
+	if this.RecordedDeletions != that.RecordedDeletions {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -251,11 +273,33 @@ func (this *PlacementRecord) EqualVT(that *PlacementRecord) bool {
 	if this.OwnShard != that.OwnShard {
 		return false
 	}
+	if this.FirstRevision != that.FirstRevision {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
 func (this *PlacementRecord) EqualMessageVT(thatMsg proto.Message) bool {
 	that, ok := thatMsg.(*PlacementRecord)
+	if !ok {
+		return false
+	}
+	return this.EqualVT(that)
+}
+func (this *DeletedNameRecord) EqualVT(that *DeletedNameRecord) bool {
+	if this == that {
+		return true
+	} else if this == nil || that == nil {
+		return false
+	}
+	if this.Revision != that.Revision {
+		return false
+	}
+	return string(this.unknownFields) == string(that.unknownFields)
+}
+
+func (this *DeletedNameRecord) EqualMessageVT(thatMsg proto.Message) bool {
+	that, ok := thatMsg.(*DeletedNameRecord)
 	if !ok {
 		return false
 	}
@@ -290,6 +334,11 @@ func (m *SystemRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.RecordedDeletions != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RecordedDeletions))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.LastShardId != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastShardId))
@@ -516,6 +565,11 @@ func (m *PlacementRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FirstRevision != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FirstRevision))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.OwnShard {
 		i--
 		if m.OwnShard {
@@ -571,6 +625,44 @@ func (m *PlacementRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
+func (m *DeletedNameRecord) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *DeletedNameRecord) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *DeletedNameRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Revision != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Revision))
+		i--
+		dAtA[i] = 0x8
+	}
+	return len(dAtA) - i, nil
+}
+
 func (m *SystemRecord) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -595,6 +687,9 @@ func (m *SystemRecord) SizeVT() (n int) {
 	}
 	if m.LastShardId != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastShardId))
+	}
+	if m.RecordedDeletions != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.RecordedDeletions))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -698,6 +793,22 @@ func (m *PlacementRecord) SizeVT() (n int) {
 	}
 	if m.OwnShard {
 		n += 2
+	}
+	if m.FirstRevision != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FirstRevision))
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *DeletedNameRecord) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.Revision != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Revision))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -829,6 +940,25 @@ func (m *SystemRecord) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.LastShardId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RecordedDeletions", wireType)
+			}
+			m.RecordedDeletions = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RecordedDeletions |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -1491,6 +1621,95 @@ func (m *PlacementRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OwnShard = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstRevision", wireType)
+			}
+			m.FirstRevision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FirstRevision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *DeletedNameRecord) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: DeletedNameRecord: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: DeletedNameRecord: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Revision", wireType)
+			}
+			m.Revision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Revision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1639,6 +1858,25 @@ func (m *SystemRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.LastShardId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RecordedDeletions", wireType)
+			}
+			m.RecordedDeletions = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RecordedDeletions |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -2317,6 +2555,95 @@ func (m *PlacementRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.OwnShard = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstRevision", wireType)
+			}
+			m.FirstRevision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FirstRevision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *DeletedNameRecord) UnmarshalVTUnsafe(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return fmt.Errorf("proto: DeletedNameRecord: wiretype end group for non-group")
+		}
+		if fieldNum <= 0 {
+			return fmt.Errorf("proto: DeletedNameRecord: illegal tag %d (wire type %d)", fieldNum, wire)
+		}
+		switch fieldNum {
+		case 1:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Revision", wireType)
+			}
+			m.Revision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Revision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

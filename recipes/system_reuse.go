@@ -1,0 +1,80 @@
+package recipes
+
+import (
+	"github.com/conclavehq/conclave/internal/keys"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+)
+
+// A namespace that reuses a name must not repeat the tokens and job IDs of an earlier one (promise
+// R2). Like a restore, it continues at the wall clock in microseconds. The system shard chooses that
+// revision, commands carry it to the data shard, and the first of them jumps there.
+
+// aheadGap is how far a namespace continues above an earlier one that was ahead of the clock. It
+// covers the job IDs of that one, which can be above its revision.
+const aheadGap = 1_000_000_000
+
+// maxRecordedDeletions limits the table of deleted names. After that many, every name counts as used.
+const maxRecordedDeletions = 10_000
+
+// firstRevision returns the revision above which a new namespace begins, 0 if its name is certainly
+// new. Call it before the namespace takes its ID.
+func firstRevision(tx Tx, name string) int64 {
+	if !since(tx, format14) || name == defaultNamespace {
+		return 0
+	}
+	var deleted storagev1.DeletedNameRecord
+	if !load(tx, deletedNameKey(tx, name), &deleted) && allDeletionsRecorded(tx) {
+		return 0
+	}
+	if now := tx.WallMS() * 1000; now > deleted.GetRevision() {
+		return now
+	}
+	return deleted.GetRevision() + aheadGap
+}
+
+// allDeletionsRecorded reports whether each namespace ID that was taken belongs to a namespace that
+// exists, or to a recorded deletion. Older formats record none, and a restore skips IDs.
+func allDeletionsRecorded(r Reader) bool {
+	numbers := loadNumbers(r)
+	known := defaultNamespaceID + numbers.GetRecordedDeletions()
+	scanNames(r, keys.NamespaceRecord, "", "", func(name string, _, _ []byte) bool {
+		if name != defaultNamespace {
+			known++
+		}
+		return true
+	})
+	return known >= numbers.GetLastNamespaceId()
+}
+
+// recordDeletion remembers the name of a namespace that is deleted, and its highest known revision.
+func recordDeletion(tx Tx, name string, revision int64) {
+	numbers := loadNumbers(tx)
+	if !since(tx, format14) || name == defaultNamespace || numbers.GetRecordedDeletions() >= maxRecordedDeletions {
+		return
+	}
+	save(tx, deletedNameKey(tx, name), &storagev1.DeletedNameRecord{Revision: revision})
+	numbers.RecordedDeletions++
+	saveNumbers(tx, numbers)
+}
+
+func deletedNameKey(r Reader, name string) []byte {
+	return keys.Name(keys.Prefix(r.Namespace(), keys.DeletedName), name)
+}
+
+// Begin returns the revision from which a command continues. The first one that can issue a token
+// or a job ID jumps to the namespace's first revision. An import does not, because it keeps the
+// revisions of its source, and neither do the commands that accompany it.
+func Begin(tx Tx, cmd *logv1.Command) Revision {
+	first := Revision(cmd.GetFirstRevision())
+	if first <= tx.Revision() {
+		return tx.Revision()
+	}
+	switch cmd.GetBody().(type) {
+	case *logv1.Command_ImportKeys, *logv1.Command_Compact, *logv1.Command_ExpireTimers,
+		*logv1.Command_GrantLease, *logv1.Command_RenewLease, *logv1.Command_RevokeLease:
+		return tx.Revision()
+	}
+	refoundQueues(tx, &logv1.Refound{Floor: int64(first)})
+	return first
+}
