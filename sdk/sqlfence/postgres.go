@@ -18,8 +18,10 @@ SELECT $1::bigint, $2::text, $3::text, $4::bigint FROM pg_advisory_xact_lock($1:
 ON CONFLICT (id) DO UPDATE SET token = excluded.token
 WHERE conclave_fence.origin = excluded.origin AND conclave_fence.token < excluded.token`
 
-	postgresCheck = `SELECT origin, token, set_config('idle_in_transaction_session_timeout', $2, true)
-FROM conclave_fence, pg_advisory_xact_lock_shared($1::bigint) WHERE id = $1::bigint FOR SHARE OF conclave_fence`
+	// The select list is evaluated before the row is locked, and costs less than a join.
+	postgresCheck = `SELECT origin, token,
+set_config('idle_in_transaction_session_timeout', $2, true) || pg_advisory_xact_lock_shared(id)::text
+FROM conclave_fence WHERE id = $1 FOR SHARE`
 
 	// postgresRequireTx fails outside a transaction. The check takes the same table lock anyway.
 	postgresRequireTx = `LOCK TABLE conclave_fence IN ROW SHARE MODE`

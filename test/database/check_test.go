@@ -104,6 +104,19 @@ func TestCheckRejectsASnapshotFromBeforeAdvance(t *testing.T) {
 	})
 }
 
+func TestDocumentedPrivilegesSuffice(t *testing.T) {
+	eachServer(t, func(h *holder) {
+		h.db.exec(h, "CREATE USER "+h.name+pick(h.db.server, "", "@localhost"))
+		h.db.exec(h, "GRANT SELECT, INSERT, UPDATE ON conclave_fence TO "+h.name+pick(h.db.server, "", "@localhost"))
+		source := strings.Replace(h.db.source(h.db.database), pick(h.db.server, "postgres@", "root@"), h.name+"@", 1)
+		db, err := sql.Open(pick(h.db.server, "pgx", "mysql"), source)
+		must(h, err)
+		defer db.Close()
+		fence := sqlfence.New(db, sqlfence.Dialect(h.db.dialect))
+		must(h, fence.Tx(h.Context(), h.hold, nil, func(tx *sql.Tx) error { return fence.Check(h.Context(), tx, h.hold) }))
+	})
+}
+
 func TestTxOptions(t *testing.T) {
 	eachServer(t, func(h *holder) {
 		options := &sql.TxOptions{Isolation: sql.LevelSerializable, ReadOnly: true}

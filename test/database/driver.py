@@ -32,7 +32,7 @@ async def result(value: Any) -> Any:
 
 
 async def connect(settings: Request) -> Any:
-    """Returns a connection. A style is a driver, and then "autocommit", "dict" or "pool"."""
+    """Returns a connection. A style is a driver, and then modes such as "autocommit" or "pool"."""
     driver, *modes = settings["style"].split()
     autocommit, port, database = "autocommit" in modes, settings["port"], settings["database"]
     url = f"postgres://postgres@127.0.0.1:{port}/{database}?sslmode=disable"
@@ -44,7 +44,8 @@ async def connect(settings: Request) -> Any:
             rows = psycopg.rows.dict_row if "dict" in modes else psycopg.rows.tuple_row
             return psycopg.connect(url, autocommit=autocommit, row_factory=rows)
         case "aio-psycopg":
-            return await psycopg.AsyncConnection.connect(url, autocommit=autocommit)
+            threshold = 0 if "prepared" in modes else 5
+            return await psycopg.AsyncConnection.connect(url, prepare_threshold=threshold)
         case "psycopg2":
             connection = psycopg2.connect(url)
             connection.autocommit = autocommit
@@ -87,7 +88,7 @@ class Worker:
 
     async def serve(self, cursor: Any) -> None:
         """Handles requests until one ends the transaction."""
-        while (request := json.loads(sys.stdin.readline()))["op"] != "commit":
+        while (request := json.loads(await asyncio.to_thread(sys.stdin.readline)))["op"] != "commit":
             if request["op"] == "rollback":
                 raise RuntimeError("rolled back")
             try:
@@ -112,6 +113,8 @@ class Worker:
                     await self.serve(inner)
             case "overlap":
                 await self.overlap(request)
+            case "cancel":
+                await self.cancel(request)
             case "sql" if cursor is not None:
                 return await first_value(cursor, request["text"])
             case "sql":
@@ -174,6 +177,12 @@ class Worker:
             await result(cursor.execute("ROLLBACK") if explicit else connection.rollback())
             raise
         await result(cursor.execute("COMMIT") if explicit else connection.commit())
+
+    async def cancel(self, request: Request) -> None:
+        async with asyncio.timeout(None) as limit, self.fenced(self.connection, request) as cursor:
+            await first_value(cursor, "UPDATE counter SET n = n + 1")
+            limit.reschedule(asyncio.get_running_loop().time() + 0.1)
+            await first_value(cursor, request["text"])
 
     async def overlap(self, request: Request) -> None:
         tasks, threads = asyncio.Barrier(OVERLAPPING), threading.Barrier(OVERLAPPING)

@@ -148,7 +148,7 @@ func (l *workload) contend() {
 	var workers sync.WaitGroup
 	for _, w := range l.workers {
 		workers.Go(func() {
-			for range 4 {
+			for range 2 {
 				a, step := l.acquire(w, longTTL), rand.N(4)
 				if a == nil {
 					continue

@@ -147,6 +147,20 @@ func ignoredError(s *scene) {
 	s.wantCounter(pick[int64](s.db.server, 0, 1))
 }
 
+// The loss of a hold cancels its block in the same way.
+func canceledTask(s *scene) {
+	if !strings.HasPrefix(s.w.style, "aio-") {
+		s.Skip("only asyncio cancels a running statement")
+	}
+	token, began := s.lock(), time.Now()
+	s.try(request{Op: "cancel", Text: pick(s.db.server, "SELECT pg_sleep(1)", "SELECT SLEEP(1)")}).fails(s, "", "TimeoutError")
+	must(s, s.advanceTo(token))
+	if time.Since(began) > longTTL/2 {
+		s.Error("the transaction stayed open until its idle timeout")
+	}
+	s.wantCounter(0)
+}
+
 // The timeout closes the connection of a process that is running, which must survive that.
 func idleBlock(s *scene) {
 	s.reopen(func(r *request) { r.Idle = time.Second.Milliseconds() })

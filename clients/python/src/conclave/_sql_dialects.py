@@ -172,11 +172,12 @@ class _Postgres(Connection):
         )
 
     async def lock(self, id: int) -> Any:
+        # The select list is evaluated before the row is locked, and costs less than a join.
         return await self.execute(
-            f"SELECT token || ' ' || origin AS fence, {self.SETTINGS} "
-            "FROM conclave_fence, pg_advisory_xact_lock_shared(%s::bigint) "
-            "WHERE id = %s::bigint FOR SHARE OF conclave_fence",
-            (self.idle, id, id),
+            f"SELECT token || ' ' || origin AS fence, {self.SETTINGS}, "
+            "pg_advisory_xact_lock_shared(id)::text AS locked "
+            "FROM conclave_fence WHERE id = %s::bigint FOR SHARE",
+            (self.idle, id),
             fetch=True,
         )
 
@@ -206,11 +207,15 @@ class _Psycopg(_Postgres):
             raise
 
     async def commit(self) -> None:
-        if self.raw.autocommit or hasattr(self.raw, "pgconn"):
+        # One message saves a round trip. But psycopg cannot prepare it, and psycopg2 must itself end
+        # the transactions that it has begun.
+        is_psycopg2 = not hasattr(self.raw, "pgconn")
+        combined = self.raw.autocommit if is_psycopg2 else self.raw.prepare_threshold != 0
+        if combined:
             await self.probe("; COMMIT")
-        else:  # psycopg2 must end the transactions that it has begun
+        else:
             await self.probe()
-            self.raw.commit()
+            await self.result(self.raw.commit())
 
     async def rollback(self) -> None:
         await (self.execute("ROLLBACK") if self.raw.autocommit else self.result(self.raw.rollback()))

@@ -13,10 +13,9 @@ export interface Row {
 export interface Dialect {
   /** Returns a value that identifies the connection. */
   identify(query: Query): Promise<string | undefined>;
-  /** Begins a transaction, or throws a `NestedError`. */
-  begin(query: Query, idleMs: number): Promise<void>;
+  /** Begins a transaction, or throws a `NestedError`. With an ID, it also locks and returns that row. */
+  begin(query: Query, idleMs: number, id?: bigint): Promise<Row | undefined>;
   advance(query: Query, id: bigint, name: string, row: Row): Promise<unknown>;
-  check(query: Query, id: bigint): Promise<Row | undefined>;
   /** Commits, unless the transaction that `begin` started has ended. */
   commit(query: Query): Promise<unknown>;
   rollback(query: Query): Promise<unknown>;
@@ -51,28 +50,37 @@ function parseRow(text: string | undefined): Row | undefined {
   return { token: BigInt(text.slice(0, space)), origin: text.slice(space + 1) };
 }
 
-/** Returns the first value of the last statement. */
-async function postgresValue(pending: Promise<unknown>): Promise<string | undefined> {
-  const last = [await pending].flat().at(-1) as { rows?: unknown } | undefined;
-  if (!Array.isArray(last?.rows)) throw invalid('the dialect "postgres" needs a connection with the results of pg');
-  return firstValue(last.rows);
+/** Returns the first value of each statement. */
+function postgresValues(results: unknown): (string | undefined)[] {
+  return ([results].flat() as { rows?: unknown }[]).map((result) => {
+    if (!Array.isArray(result?.rows)) throw invalid('the dialect "postgres" needs a connection with the results of pg');
+    return firstValue(result.rows);
+  });
 }
 
 /**
- * Advance and check take two locks. The advisory lock is fair, whereas new FOR SHARE readers overtake a waiting
+ * Advancing and checking take two locks. The advisory lock is fair, whereas new FOR SHARE readers overtake a waiting
  * update. The row lock detects an update after the statement's snapshot.
  */
 const postgres: Dialect = {
-  identify: (query) => postgresValue(query("SELECT pg_backend_pid()::text")),
+  identify: async (query) => postgresValues(await query("SELECT pg_backend_pid()::text"))[0],
 
-  async begin(query, idleMs) {
+  async begin(query, idleMs, id) {
     // The two times are equal only in the message that began the transaction.
-    const text = `BEGIN; SELECT set_config('idle_in_transaction_session_timeout', '${Math.ceil(idleMs)}', true) AS idle,
-      set_config('conclave.fenced', 'true', true) AS fenced WHERE transaction_timestamp() = statement_timestamp()`;
-    const idle = await postgresValue(query(text)).catch((error) => {
-      if (error?.code !== "25P02") throw error; // an aborted transaction is open too
+    const isNew = "transaction_timestamp() = statement_timestamp()";
+    let text = `BEGIN; SELECT set_config('idle_in_transaction_session_timeout', '${Math.ceil(idleMs)}', true) AS idle,
+      set_config('conclave.fenced', 'true', true) AS fenced WHERE ${isNew}`;
+    if (id !== undefined) {
+      // The select list is evaluated before the row is locked, and costs less than a join.
+      text += `; SELECT token || ' ' || origin AS fence, pg_advisory_xact_lock_shared(id) AS locked
+        FROM conclave_fence WHERE id = ${id} AND ${isNew} FOR SHARE`;
+    }
+    const results = await query(text).catch((error) => {
+      throw error?.code === "25P02" ? new NestedError(query) : error; // an aborted transaction is open too
     });
+    const [, idle, row] = postgresValues(results);
     if (idle === undefined) throw new NestedError(query);
+    return parseRow(row);
   },
 
   advance: (query, id, name, { origin, token }) =>
@@ -83,12 +91,6 @@ const postgres: Dialect = {
       WHERE conclave_fence.origin = excluded.origin AND conclave_fence.token < excluded.token`,
       [`${id}`, name.replaceAll("\0", "\ufffd"), origin, `${token}`], // text cannot contain NUL
     ),
-
-  async check(query, id) {
-    const text = `SELECT token || ' ' || origin FROM conclave_fence, pg_advisory_xact_lock_shared(${id})
-      WHERE id = ${id} FOR SHARE OF conclave_fence`;
-    return parseRow(await postgresValue(query(text)));
-  },
 
   // The setting is local, so the cast fails in any other transaction.
   commit: (query) =>
@@ -113,7 +115,7 @@ const restore = `/*M! ; IF @conclave_idle IS NOT NULL THEN
 const mysql: Dialect = {
   identify: async (query) => firstValue(await query("SELECT CAST(CONNECTION_ID() AS CHAR) AS `connection id`")),
 
-  async begin(query, idleMs) {
+  async begin(query, idleMs, id) {
     await query(`/*M! BEGIN NOT ATOMIC
       IF @@in_transaction THEN SIGNAL SQLSTATE '25001' SET MESSAGE_TEXT = '${nested}'; END IF;
       SET @conclave_idle = @@idle_transaction_timeout, @conclave_autocommit = @@autocommit;
@@ -121,6 +123,9 @@ const mysql: Dialect = {
       START TRANSACTION /*M! ; SAVEPOINT conclave_fence; END */`).catch((error) => {
       throw error?.sqlState === "25001" ? new NestedError(query) : error;
     });
+    if (id === undefined) return undefined;
+    const text = `SELECT CONCAT(token, ' ', origin) AS fence FROM conclave_fence WHERE id = ${id} LOCK IN SHARE MODE`;
+    return parseRow(firstValue(await query(text)));
   },
 
   // Drivers escape parameters themselves. Hexadecimal is safe in every SQL mode and character set.
@@ -130,11 +135,6 @@ const mysql: Dialect = {
       ON DUPLICATE KEY UPDATE token = IF(origin = ?, GREATEST(token, ${token}), token)`,
       [Buffer.from(name).toString("hex"), origin, origin],
     ),
-
-  async check(query, id) {
-    const text = `SELECT CONCAT(token, ' ', origin) AS fence FROM conclave_fence WHERE id = ${id} LOCK IN SHARE MODE`;
-    return parseRow(firstValue(await query(text)));
-  },
 
   commit: (query) =>
     query(`/*M! BEGIN NOT ATOMIC RELEASE SAVEPOINT conclave_fence; */ COMMIT ${restore}`).catch((error) => {

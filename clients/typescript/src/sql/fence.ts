@@ -67,8 +67,7 @@ export class SqlFence<Database extends SqlDatabase> {
     for (let round = 0; round < 2; round++) {
       throwIfEnded(hold);
       await this.#advance(hold, id);
-      const outcome = await this.#run(hold, async ({ query, connection }) => {
-        const found = await this.#dialect.check(query, id);
+      const outcome = await this.#run(hold, id, async ({ connection }, found) => {
         if (found?.origin !== hold.namespace || found.token !== hold.token) return { found };
         return { value: await callback(connection as SqlConnection<Database>) };
       });
@@ -84,7 +83,7 @@ export class SqlFence<Database extends SqlDatabase> {
       if (await other) return;
     }
     const row = { origin: hold.namespace, token: hold.token };
-    const recorded = this.#run(hold, ({ query }) => this.#dialect.advance(query, id, hold.name, row));
+    const recorded = this.#run(hold, undefined, ({ query }) => this.#dialect.advance(query, id, hold.name, row));
     const succeeded = recorded.then(
       () => true,
       () => {
@@ -96,13 +95,17 @@ export class SqlFence<Database extends SqlDatabase> {
     await recorded;
   }
 
-  /** Runs a transaction with the idle timeout. */
-  async #run<T>(hold: Tenure, body: (borrowed: Borrowed) => Promise<T>): Promise<T> {
+  /** Runs a transaction with the idle timeout. With an ID, it first locks that row. */
+  async #run<T>(
+    hold: Tenure,
+    id: bigint | undefined,
+    body: (borrowed: Borrowed, found?: Row) => Promise<T>,
+  ): Promise<T> {
     const dialect = this.#dialect;
     await using borrowed = await borrow(this.#database, dialect);
     try {
-      await dialect.begin(borrowed.query, this.#idleMs ?? hold.fencing.ttlMs);
-      const result = await body(borrowed);
+      const found = await dialect.begin(borrowed.query, this.#idleMs ?? hold.fencing.ttlMs, id);
+      const result = await body(borrowed, found);
       await dialect.commit(borrowed.query);
       return result;
     } catch (error) {
