@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
 
@@ -50,6 +49,7 @@ printed as one line on standard error.`
 // run runs the program and returns its exit code.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := cli.New(stdin, stdout, stderr, listen(args))
+	defer a.FlushMessages()
 	root := newRootCommand(a)
 	root.SetArgs(server.NormalizeArgs(root, args))
 	root.SetIn(stdin)
@@ -62,7 +62,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	}
 	text, code := a.Explain(ctx, err)
 	if text != "" {
-		fmt.Fprintf(stderr, "conclave: %s\n", text)
+		a.Logf("%s", text)
 	}
 	return code
 }

@@ -19,6 +19,8 @@ type App struct {
 	in     io.Reader
 	out    io.Writer
 	stderr io.Writer
+	// messages writes this program's own lines to stderr.
+	messages messages
 	// signals buffers the stop signals that have not been forwarded to a child process.
 	signals <-chan os.Signal
 
@@ -38,7 +40,7 @@ type App struct {
 // New returns an App that uses the given streams. signals delivers the signals that ask the program
 // to stop; it may be nil.
 func New(stdin io.Reader, stdout, stderr io.Writer, signals <-chan os.Signal) *App {
-	return &App{in: stdin, out: stdout, stderr: stderr, signals: signals}
+	return &App{in: stdin, out: stdout, stderr: stderr, messages: messages{out: stderr}, signals: signals}
 }
 
 // Stdin returns standard input.

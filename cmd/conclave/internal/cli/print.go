@@ -30,13 +30,13 @@ func (a *App) PrintValue(w io.Writer, value []byte, single bool) {
 // Notef prints an informational message on standard error, unless the output format is JSON.
 func (a *App) Notef(format string, args ...any) {
 	if a.format != output.JSON {
-		fmt.Fprintf(a.stderr, "conclave: "+format+"\n", args...)
+		a.Logf(format, args...)
 	}
 }
 
 // Logf prints a message on standard error in any output format.
 func (a *App) Logf(format string, args ...any) {
-	fmt.Fprintf(a.stderr, "conclave: "+format+"\n", args...)
+	a.messages.write("conclave: " + fmt.Sprintf(format, args...) + "\n")
 }
 
 // Warnf prints a warning on standard error in any output format.
