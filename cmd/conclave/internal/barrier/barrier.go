@@ -103,9 +103,9 @@ const maxParties = 1000
 
 // enter enters a barrier, runs the command and leaves with the others.
 func enter(ctx context.Context, a *cli.App, name string, command []string, policy conclave.OnLoss, flags barrierFlags) error {
-	var toEnd time.Duration
+	var grace runner.Grace
 	if command != nil {
-		toEnd = flags.session.ReserveGrace(flags.session.TTL(), 0)
+		grace = flags.session.ReserveGrace(flags.session.TTL(), 0)
 	}
 	s, err := flags.session.Open(ctx, a)
 	if err != nil {
@@ -135,7 +135,7 @@ func enter(ctx context.Context, a *cli.App, name string, command []string, polic
 		Release:     func(context.Context) error { return nil },
 		Env:         []string{"CONCLAVE_BARRIER=" + name, "CONCLAVE_ROUND=" + round.Number().String()},
 		Command:     command,
-		Grace:       toEnd,
+		Grace:       grace.In(s),
 	}.Keep(ctx, a)
 	if err != nil {
 		return err // closing the session marks this party as lost

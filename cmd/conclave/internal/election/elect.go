@@ -62,9 +62,9 @@ func newElectCommand(a *cli.App) *cobra.Command {
 }
 
 func elect(ctx context.Context, a *cli.App, name, value string, command []string, flags runner.SessionFlags, wait runner.WaitFlags, priority int) error {
-	var toEnd time.Duration
+	var grace runner.Grace
 	if command != nil {
-		toEnd = flags.ReserveGrace(flags.TTL(), 0)
+		grace = flags.ReserveGrace(flags.TTL(), 0)
 	}
 	s, err := flags.Open(ctx, a)
 	if err != nil {
@@ -96,7 +96,7 @@ func elect(ctx context.Context, a *cli.App, name, value string, command []string
 		Release:     func(ctx context.Context) error { return term.Resign(ctx) },
 		Env:         []string{"CONCLAVE_ELECTION=" + name, "CONCLAVE_TERM=" + term.Number().String()},
 		Command:     command,
-		Grace:       toEnd,
+		Grace:       grace.In(s),
 	}.Keep(ctx, a)
 }
 

@@ -39,9 +39,10 @@ forwarded to it, and the mutex is held until it exits.
 Lock loss: the lock is lost if the cluster does not respond for three quarters of the
 TTL. The command's process tree then receives SIGTERM, followed by SIGKILL, and has
 exited before another client can acquire the mutex. The grace period is a fifth of the
-TTL, at most 5 s; --lock-delay 5s extends it to the full 5 s. If an administrator breaks
-the lock, the grace period is 5 s, and only --lock-delay keeps other clients out. In both
-cases the exit code is 4.
+TTL, at most 5 s; a --lock-delay of the TTL plus 5 s extends it to the full 5 s. If an
+administrator breaks the lock, the grace period is 5 s, but ends before a --lock-delay
+does. Only a delay of at least the TTL also covers a holder that cannot be reached. In
+all cases the exit code is 4.
 
 If conclave is killed with SIGKILL, Linux also kills the command, but not its child
 processes or programs that change user: write "sudo conclave lock", not "lock NAME --
@@ -96,9 +97,9 @@ func newLockCommand(a *cli.App) *cobra.Command {
 }
 
 func lock(ctx context.Context, a *cli.App, names, command []string, flags lockFlags) error {
-	var toEnd time.Duration
+	var grace runner.Grace
 	if command != nil {
-		toEnd = flags.session.ReserveGrace(flags.session.TTL(), flags.delay)
+		grace = flags.session.ReserveGrace(flags.session.TTL(), flags.delay)
 	}
 	s, err := flags.session.Open(ctx, a)
 	if err != nil {
@@ -115,6 +116,7 @@ func lock(ctx context.Context, a *cli.App, names, command []string, flags lockFl
 			return err
 		}
 	}
+	grace.DelayLeft = func(ctx context.Context) (time.Duration, error) { return delayLeft(ctx, a, holds) }
 	return runner.Hold{
 		Session:     s,
 		Description: describeMutexes(names, "and"),
@@ -122,7 +124,7 @@ func lock(ctx context.Context, a *cli.App, names, command []string, flags lockFl
 		Release:     holds.Unlock,
 		Env:         lockEnvironment(a, names, holds, flags.share.given()),
 		Command:     command,
-		Grace:       toEnd,
+		Grace:       grace.In(s),
 	}.Keep(ctx, a)
 }
 

@@ -84,9 +84,9 @@ func newPartitionsJoinCommand(a *cli.App) *cobra.Command {
 }
 
 func joinGroup(ctx context.Context, a *cli.App, name string, command []string, flags runner.SessionFlags, of, weight int) error {
-	var toEnd time.Duration
+	var grace runner.Grace
 	if command != nil {
-		toEnd = flags.ReserveGrace(flags.TTL(), 0)
+		grace = flags.ReserveGrace(flags.TTL(), 0)
 		if err := runner.CheckCommand(command); err != nil { // fail before causing a rebalance
 			return err
 		}
@@ -110,7 +110,7 @@ func joinGroup(ctx context.Context, a *cli.App, name string, command []string, f
 		if !idle() {
 			return nil
 		}
-		child := runner.Command{Args: command, Stdin: a.Stdin(), Grace: toEnd, Env: append(a.Environment(),
+		child := runner.Command{Args: command, Stdin: a.Stdin(), Grace: grace.In(s), Env: append(a.Environment(),
 			"CONCLAVE_GROUP="+name, "CONCLAVE_PARTITIONS="+mine.String(), "CONCLAVE_PARTITION_TOKENS="+tokensOf(mine))}
 		code, err := child.Run(held, a)
 		if child.Interrupted(ctx) {

@@ -28,7 +28,7 @@ type worker struct {
 	queue   *conclave.Worker
 	flags   takeFlags
 	command []string
-	toEnd   time.Duration // how long the command may take to exit if its job is lost
+	grace   runner.Grace
 
 	unrecorded int64 // jobs whose outcome the service did not record
 }
@@ -41,7 +41,7 @@ func (e workerError) Unwrap() error { return e.error }
 
 // runWorker runs the command for each job.
 func runWorker(ctx context.Context, a *cli.App, queue string, flags takeFlags, command []string) error {
-	toEnd := flags.session.ReserveGrace(min(flags.session.TTL(), flags.claimFor), 0)
+	grace := flags.session.ReserveGrace(min(flags.session.TTL(), flags.claimFor), 0)
 	s, err := flags.session.Open(ctx, a)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func runWorker(ctx context.Context, a *cli.App, queue string, flags takeFlags, c
 			return nil // the claim reports any other error
 		})
 	}
-	w := &worker{app: a, queue: s.Worker(queue, conclave.WithClaimFor(flags.claimFor)), flags: flags, command: command, toEnd: toEnd}
+	w := &worker{app: a, queue: s.Worker(queue, conclave.WithClaimFor(flags.claimFor)), flags: flags, command: command, grace: grace.In(s)}
 	if err := w.run(ctx, s); err != nil || w.unrecorded == 0 || ctx.Err() != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (w *worker) execute(ctx context.Context, job *conclave.Job) (code int, inte
 	for _, variable := range ambiguous {
 		a.Logf("job %d: %s is not set, because several headers map to it; read them from CONCLAVE_HEADERS", job.ID, variable)
 	}
-	command := runner.Command{Args: w.command, Grace: w.toEnd, Stdin: bytes.NewReader(job.Body), UnsetPrefix: headerPrefix, Env: append(a.Environment(),
+	command := runner.Command{Args: w.command, Grace: w.grace, Stdin: bytes.NewReader(job.Body), UnsetPrefix: headerPrefix, Env: append(a.Environment(),
 		"CONCLAVE_QUEUE="+w.queue.Name(),
 		"CONCLAVE_JOB_ID="+job.ID.String(),
 		"CONCLAVE_RECEIPT="+job.Receipt.String(),

@@ -16,13 +16,8 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const (
-	// grace is the longest time between SIGTERM and SIGKILL, after a hold is lost or the command
-	// itself has exited.
-	grace = 5 * time.Second
-	// signalLag is how much later than its child this program may receive the same signal.
-	signalLag = 100 * time.Millisecond
-)
+// signalLag is how much later than its child this program may receive the same signal.
+const signalLag = 100 * time.Millisecond
 
 // Command is a child process that runs under a lock, a leadership or a claim, or for a watch event.
 type Command struct {
@@ -32,15 +27,13 @@ type Command struct {
 	// UnsetPrefix, if not empty, is the prefix of variables that are not inherited.
 	UnsetPrefix string
 	Stdin       io.Reader
-	// Grace is the time between SIGTERM and SIGKILL if the hold is lost. Zero means 5 s, which also
-	// applies if an administrator breaks the hold.
-	Grace time.Duration
+	Grace       Grace
 	// stopped reports, after run, whether this program got a signal to stop.
 	stopped bool
 }
 
-// Run runs the command until it exits, and terminates it if ctx is done. As in a shell, the exit
-// code is 128 + n if signal n killed the command.
+// Run runs the command until it exits, and terminates it if ctx is done. It starts nothing if ctx is
+// done already. As in a shell, the exit code is 128 + n if signal n killed the command.
 //
 // Stop signals are forwarded, and the command decides how to handle them. If it is terminated, its
 // whole process tree is terminated before Run returns. If it exits by itself, its background
@@ -58,42 +51,45 @@ func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 		c.stopped = true
 		return cli.ExitFailed, cli.Exit(cli.ExitFailed, "interrupted before the command started")
 	}
+	overdue, stop := c.Grace.watch(ctx)
+	defer stop()
+	if ctx.Err() != nil {
+		return cli.ExitLost, cli.Lost("the command was not started", context.Cause(ctx))
+	}
 	if err := cmd.Start(); err != nil {
 		return 0, &startError{err}
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 
-	told, kill, err := c.supervise(ctx, a, all, ended)
+	told, err := c.supervise(ctx, overdue, a, all, ended)
 	status, _ := cmd.ProcessState.Sys().(syscall.WaitStatus)
+	if told || status.Signaled() || ctx.Err() != nil {
+		// The hold may be lost during this wait, which then ends with the grace period.
+		kill, cancel := context.WithTimeout(overdue, grace)
+		defer cancel()
+		all.end(ctx, kill)
+	}
 	if status.Signaled() && !c.stopped {
 		c.stopped = follows(a.Signals())
-	}
-	if told || status.Signaled() {
-		all.end(kill)
 	}
 	return exitCode(cmd, err)
 }
 
-// supervise forwards signals until the command exits. It reports whether the command was asked to
-// stop, and the deadline for killing its remaining processes.
-func (c *Command) supervise(ctx context.Context, a *cli.App, all *processTree, ended <-chan error) (told bool, kill time.Time, err error) {
-	var late <-chan time.Time
-	lost := ctx.Done()
+// supervise forwards signals until the command exits, terminates it when ctx is done, and kills it
+// when overdue is. It reports whether it has forwarded a stop signal. It must never block on output.
+func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *processTree, ended <-chan error) (told bool, err error) {
+	lost, late := ctx.Done(), overdue.Done()
 	for {
 		select {
 		case err := <-ended:
 			c.stopped = c.stopped || len(a.Signals()) > 0
-			if kill.IsZero() {
-				kill = time.Now().Add(grace)
-			}
-			return told, kill, err
+			return told, err
 		case <-lost:
-			lost, told = nil, true
-			kill = time.Now().Add(c.gracePeriod(ctx))
-			late = time.After(time.Until(kill))
+			lost = nil
 			all.send(syscall.SIGTERM)
 		case <-late:
+			late = nil
 			all.send(syscall.SIGKILL)
 		case s := <-a.Signals():
 			c.stopped = true
@@ -104,20 +100,12 @@ func (c *Command) supervise(ctx context.Context, a *cli.App, all *processTree, e
 		case <-all.suspends:
 			// Err reads the clock; Done may not be closed yet after a stop.
 			if !all.suspend(func() bool { return ctx.Err() != nil && errors.Is(context.Cause(ctx), conclave.ErrLost) }) {
-				fmt.Fprintln(a.Stderr(), "conclave: not suspending, because a process of the command cannot be stopped")
+				go a.Logf("not suspending, because a process of the command cannot be stopped")
 			}
 		case <-all.orphans:
 			all.reap()
 		}
 	}
-}
-
-// gracePeriod returns the time between SIGTERM and SIGKILL, once ctx is done.
-func (c *Command) gracePeriod(ctx context.Context) time.Duration {
-	if c.Grace == 0 || errors.Is(context.Cause(ctx), conclave.ErrBroken) {
-		return grace // a shorter period would not protect the next holder
-	}
-	return c.Grace
 }
 
 // follows reports whether this program also receives the signal that just killed the command.

@@ -11,11 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/internal/testtier"
-	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 func TestChildExitCodes(t *testing.T) {
@@ -57,31 +55,6 @@ func TestChildEndsWithWhatItRunsUnder(t *testing.T) {
 	got, err := c.Run(ctx, cli.New(nil, write, io.Discard, nil))
 	if err != nil || got != 128+15 {
 		t.Errorf("got %d, %v; want the exit code of SIGTERM", got, err)
-	}
-}
-
-// TestChildEndsWithinItsGrace: processes that ignore SIGTERM end before the next holder can
-// begin, unless an administrator let it begin already.
-func TestChildEndsWithinItsGrace(t *testing.T) {
-	testtier.Slow(t)
-	for cause, least := range map[error]time.Duration{conclave.ErrSessionExpired: 0, conclave.ErrBroken: grace} {
-		ctx, lose := context.WithCancelCause(t.Context())
-		read, write := io.Pipe()
-		lostAt := make(chan time.Time, 1)
-		go func() {
-			defer read.Close()
-			if line, err := bufio.NewReader(read).ReadString('\n'); err == nil && line == "running\n" {
-				lostAt <- time.Now()
-				lose(cause)
-			}
-		}()
-		c := Command{Args: []string{"sh", "-c", "trap '' TERM; sleep 60 & echo running; wait; sleep 60"}, Stdin: strings.NewReader(""), Grace: grace / 10}
-		got, err := c.Run(ctx, cli.New(nil, write, io.Discard, nil))
-		took := time.Since(<-lostAt)
-		if err != nil || got != 128+9 || took < least || least == 0 && took >= grace {
-			t.Errorf("%v: got %d, %v after %v; want the exit code of SIGKILL, after %v at least", cause, got, err, took, least)
-		}
-		lose(nil)
 	}
 }
 

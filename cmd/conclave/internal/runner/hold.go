@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
@@ -20,7 +19,7 @@ type Hold struct {
 	Release     func(context.Context) error
 	Env         []string
 	Command     []string // nil: hold until interrupted
-	Grace       time.Duration
+	Grace       Grace
 }
 
 // Keep runs the command, or waits for an interrupt if there is none, and then releases the hold.
@@ -35,7 +34,7 @@ func (t Hold) Keep(ctx context.Context, a *cli.App) error {
 	} else {
 		var err error
 		command := Command{Args: t.Command, Env: append(a.Environment(), t.Env...), Stdin: a.Stdin(), Grace: t.Grace}
-		if code, err = command.Run(t.Context, a); err != nil {
+		if code, err = command.Run(t.Context, a); err != nil && t.Context.Err() == nil {
 			return err
 		}
 	}

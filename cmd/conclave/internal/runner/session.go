@@ -57,20 +57,12 @@ func (f *SessionFlags) Options(login string) []conclave.SessionOption {
 	return append(options, conclave.WithGrace(f.grace))
 }
 
-// ReserveGrace makes the session expire early enough for a child process to stop before another
-// client can acquire its hold, and returns the grace period between SIGTERM and SIGKILL. That is
-// the lock delay plus most of the reserved time, up to 5 s; the remainder is a margin for signal
-// delivery. ttl is the TTL of the session, or of a claim in it if that is shorter.
-func (f *SessionFlags) ReserveGrace(ttl, delay time.Duration) time.Duration {
-	f.grace = max(0, grace-delay) * 5 / 4
-	return min(grace, delay+min(f.grace, ttl/4)*4/5)
-}
-
 // Open opens a session. The session outlives ctx, so that a child process can shut down cleanly.
 func (f *SessionFlags) Open(ctx context.Context, a *cli.App) (*conclave.Session, error) {
 	if err := cli.CheckTTL("--ttl", f.ttl); err != nil {
 		return nil, err
 	}
+	a.QueueMessages()
 	var s *conclave.Session
 	err := a.Call(ctx, func(ctx context.Context, c *conclave.Client) (err error) {
 		s, err = c.NewSession(ctx, f.Options(a.UserName())...)

@@ -3,6 +3,7 @@
 package runner
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -27,8 +28,9 @@ type processTree struct {
 	orphans chan os.Signal
 	// suspends receives the job-control signals that would stop this program.
 	suspends chan os.Signal
-	// terminated reports whether every process has been sent SIGTERM.
-	terminated bool
+	// terminated reports whether the command's group has been sent SIGTERM, and reachedAll whether every
+	// process has.
+	terminated, reachedAll bool
 }
 
 // newProcessTree prepares a command that is about to start. The caller must call done when
@@ -46,9 +48,13 @@ func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
 	}
 	cmd.SysProcAttr.Setpgid = t.terminal == nil
 	signal.Notify(t.orphans, syscall.SIGCHLD)
+	// A message to a closed pipe must not kill this program, which would leave the processes running.
+	broken := make(chan os.Signal, 1)
+	signal.Notify(broken, syscall.SIGPIPE)
 	routeSuspends(t.suspends)
 	return t, func() {
 		routeSuspends(nil)
+		signal.Stop(broken)
 		signal.Stop(t.orphans)
 		t.reap()
 		released()
@@ -79,7 +85,7 @@ func (t *processTree) pass(s syscall.Signal) {
 
 // send sends a signal to all processes.
 func (t *processTree) send(s syscall.Signal) {
-	t.terminated = true
+	t.terminated, t.reachedAll = true, true
 	members := t.descendants()
 	if len(members) == 0 { // the system does not list them
 		t.pass(s)
@@ -96,21 +102,22 @@ func signalTo(id int, s syscall.Signal) {
 	_ = syscall.Kill(id, syscall.SIGCONT)
 }
 
-// end terminates the processes that outlive the command, with SIGKILL after the given time. It
-// gives up on processes that this user may not kill.
-func (t *processTree) end(kill time.Time) {
-	if len(t.descendants()) == 0 {
-		return
-	}
-	if !t.terminated {
-		t.send(syscall.SIGTERM)
-	}
+// end terminates the processes that outlive the command, and kills them when kill is done. It gives up
+// on processes that this user may not kill.
+func (t *processTree) end(hold, kill context.Context) {
 	tick := time.NewTicker(grace / 250)
 	defer tick.Stop()
-	for ; len(t.descendants()) > 0 && time.Since(kill) < grace; <-tick.C {
-		if time.Now().After(kill) {
-			t.send(syscall.SIGKILL)
+	for ; kill.Err() == nil; <-tick.C {
+		if len(t.descendants()) == 0 {
+			return
 		}
+		// A forwarded signal has not reached the processes that left the command's group.
+		if !t.terminated || hold.Err() != nil && !t.reachedAll {
+			t.send(syscall.SIGTERM)
+		}
+	}
+	for began := time.Now(); len(t.descendants()) > 0 && time.Since(began) < grace; <-tick.C {
+		t.send(syscall.SIGKILL)
 	}
 }
 

@@ -1,10 +1,10 @@
 package runner
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"syscall"
-	"time"
 )
 
 // processTree is a command. Without SIGTERM, it is killed at once, and the processes it
@@ -25,7 +25,7 @@ func (t *processTree) pass(s syscall.Signal) { t.send(s) }
 
 func (t *processTree) send(syscall.Signal) { _ = t.cmd.Process.Kill() }
 
-func (t *processTree) end(time.Time) {}
+func (t *processTree) end(_, _ context.Context) {}
 
 func (t *processTree) reap() {}
 
