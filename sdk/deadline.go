@@ -6,12 +6,18 @@ import (
 	"time"
 )
 
-// margin returns how long before the service's own deadline a hold ends here, to
-// allow for clocks that run apart and for the holder to notice, and to stop if that
-// takes it up to grace.
+// margin returns how long before the service's own deadline a hold ends here. It covers clock
+// drift, and the time for the holder to notice the loss and to stop, which may take up to grace.
+// Above a TTL of 90 s, it grows with the drift.
 func margin(ttl, grace time.Duration) time.Duration {
-	return max(min(ttl/10, time.Second), min(grace, ttl/4))
+	return max(min(ttl/10, time.Second), min(grace, ttl/4)) + max(0, drift(ttl)-900*time.Millisecond)
 }
+
+// drift returns how far clocks whose rates differ by 1 % diverge within a TTL.
+func drift(ttl time.Duration) time.Duration { return ttl / 100 }
+
+// slack returns the part of the default margin that remains after the drift.
+func slack(ttl time.Duration) time.Duration { return margin(ttl, 0) - drift(ttl) }
 
 // deadline cancels a context at hold-until (promise T5): the send time of the
 // last acknowledged renewal, plus TTL, minus margin. A timer does so even if no

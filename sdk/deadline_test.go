@@ -21,6 +21,16 @@ func endsAfter(ctx context.Context, began time.Time) time.Duration {
 }
 
 // Promise T5
+func TestMarginToleratesClockDrift(t *testing.T) {
+	for ttl := 100 * time.Millisecond; ttl <= 24*time.Hour; ttl += ttl / 20 {
+		// A clock that is 1 % slow takes this long to reach hold-until.
+		if took := (ttl - margin(ttl, 0)) * 100 / 99; took > ttl-min(ttl/20, 100*time.Millisecond) {
+			t.Errorf("with a TTL of %v, a slow clock ends the hold after %v", ttl, took)
+		}
+	}
+}
+
+// Promise T5
 func TestHoldUntil(t *testing.T) {
 	tests := map[string]struct {
 		answerTook, ttl time.Duration
@@ -30,7 +40,9 @@ func TestHoldUntil(t *testing.T) {
 		"ten seconds":             {0, 10 * time.Second, 9 * time.Second, 0},
 		"counted from sending":    {2 * time.Second, 10 * time.Second, 9 * time.Second, 0},
 		"margin of a tenth":       {0, 500 * time.Millisecond, 450 * time.Millisecond, 0},
-		"margin of a second":      {0, time.Hour, time.Hour - time.Second, 0},
+		"margin of a second":      {0, 90 * time.Second, 89 * time.Second, 0},
+		"margin of a hundredth":   {0, time.Hour, time.Hour - 36100*time.Millisecond, 0},
+		"with a grace and drift":  {0, time.Hour, time.Hour - 40100*time.Millisecond, 5 * time.Second},
 		"the answer came late":    {9 * time.Second, 10 * time.Second, 9 * time.Second, 0},
 		"the answer came later":   {11 * time.Second, 10 * time.Second, 11 * time.Second, 0},
 		"the shortest there are":  {0, 100 * time.Millisecond, 90 * time.Millisecond, 0},

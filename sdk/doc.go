@@ -45,10 +45,11 @@
 //
 //	send time of the last acknowledged renewal + TTL − margin
 //
-// by the monotonic clock of this process, where margin is a tenth of the TTL
-// and at most a second, unless WithGrace sets a longer one. The service counts the TTL from the commit of the
-// renewal, which is later than its sending, so hold-until comes first even if
-// the two clocks run apart by a few percent. When a stopped or suspended process
+// by the monotonic clock of this process, where margin is
+// min(TTL/10, max(1 s, TTL/100 + 100 ms)), unless WithGrace sets a longer one.
+// The service counts the TTL from the commit of the renewal, which is later than
+// its sending, so hold-until comes first even if the rates of the two clocks
+// differ by 1 %. When a stopped or suspended process
 // resumes, Held and the Err method of this package's contexts report the loss
 // immediately, because they check the clock. Done, and contexts that the
 // application derived, follow within 50 ms.

@@ -64,7 +64,7 @@ func noToken() error {
 // have extended hold-until after they were broken. The margin covers a prompt response, so an
 // uncontended request takes no extra round trip.
 func (s *Session) confirmLate(ctx context.Context, from origin, grants []*grant) error {
-	if !from.resent && from.sent.age() <= margin(s.ttl, 0) {
+	if !from.resent && from.sent.age() <= slack(s.ttl) {
 		return nil
 	}
 	var late []belief
@@ -137,7 +137,7 @@ func (s *Session) endLost(asked []belief, lost []*conclavev1.Lost) (err error) {
 	for _, l := range lost {
 		byKey[keyOfLost(l)] = l
 	}
-	explained, cancel := context.WithTimeout(s.ctx, min(causeTimeout, margin(s.ttl, 0)))
+	explained, cancel := context.WithTimeout(s.ctx, min(causeTimeout, slack(s.ttl)))
 	defer cancel()
 	for _, b := range asked {
 		l := byKey[b.key]

@@ -56,6 +56,7 @@ func WithTTL(ttl time.Duration) SessionOption {
 // others can hold what it held: if no renewal is acknowledged, the contexts end d,
 // but at most a quarter of the TTL, before the service's deadline. A longer grace
 // leaves less time to survive a failover. Default: a tenth of the TTL, at most 1 s.
+// For clock drift, they end earlier by another 1 % of the part of the TTL above 90 s.
 func WithGrace(d time.Duration) SessionOption {
 	return sessionOptionFunc(func(cfg *sessionConfig) { cfg.grace = d })
 }

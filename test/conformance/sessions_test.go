@@ -99,6 +99,16 @@ var sessionCases = map[string]func(*rig){
 		hold.event("lost")
 	},
 
+	// Promise T5: the client's clock may be 1 % slow, also with a long TTL.
+	"ClockDrift": func(r *rig) {
+		const ttl = 10 * time.Hour
+		r.Handle("RenewLease", (*proxy.Call).Hang)
+		hold := r.lock(ttl)
+		heldAfter := func(d time.Duration) bool { return r.do("skip", fields{"of": hold, "skip_ms": d}).Held }
+		r.require(heldAfter(ttl*98/100), "the margin is more than 2 %% of the TTL")
+		r.require(!heldAfter(ttl*99/100), "the margin is less than 1 %% of the TTL")
+	},
+
 	"RenewalsPassWaits": func(r *rig) {
 		const waits = 60
 		rival, session := r.rival(), r.session(ttl)

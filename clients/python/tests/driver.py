@@ -11,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, emit, stall
+from wire import Request, emit, skip, stall
 
 client = conclave.Client()
 operations = {}
@@ -90,6 +90,9 @@ class Operation(Request):
 
     def do_stall(self):
         return stall(self.earlier().hold)
+
+    def do_skip(self):
+        return skip(self.earlier().hold, **self.seconds(seconds="skip_ms"))
 
     def do_fork(self):
         hold = self.earlier().hold

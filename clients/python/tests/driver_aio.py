@@ -11,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, emit, stall
+from wire import Request, emit, skip, stall
 
 client = conclave.aio.Client()
 operations = {}
@@ -87,6 +87,9 @@ class Operation(Request):
 
     async def do_stall(self):
         return stall(self.earlier().hold)
+
+    async def do_skip(self):
+        return skip(self.earlier().hold, **self.seconds(seconds="skip_ms"))
 
     async def do_release(self):
         await self.earlier().release()

@@ -9,6 +9,7 @@ import time
 import conclave
 
 _writing = threading.Lock()
+_real_time = time.clock_gettime
 
 
 def emit(request_id, fields=None, error=None):
@@ -28,6 +29,12 @@ def stall(hold):
     held = hold.held
     sys.setswitchinterval(interval)
     return {"held": held}
+
+
+def skip(hold, seconds):
+    """Sets the clock ahead of the real one, and checks the hold."""
+    time.clock_gettime = lambda clock: _real_time(clock) + seconds
+    return {"held": hold.held}
 
 
 class Request:

@@ -24,6 +24,7 @@ interface Request {
   timeout_ms?: number;
   claim_ms?: number;
   grace_ms?: number;
+  skip_ms?: number;
 }
 
 /** What later requests can refer to. */
@@ -44,6 +45,7 @@ type Operation = (request: Request, state: State, emit: Emit) => Promise<Fields>
 
 const log = (message: string): void => void writeSync(2, `${message}\n`);
 const client = new Conclave({ logger: { debug: log, warn: log } });
+const realTime = Date.now;
 const states = new Map<number | undefined, State>();
 
 function send(fields: Fields): void {
@@ -114,6 +116,10 @@ const operations: Record<string, Operation> = {
   },
   async stall({ of }) {
     process.kill(process.pid, "SIGSTOP");
+    return { held: states.get(of)?.hold?.held };
+  },
+  async skip({ of, skip_ms = 0 }) {
+    Date.now = () => realTime() + skip_ms;
     return { held: states.get(of)?.hold?.held };
   },
   async release({ of }) {

@@ -25,6 +25,7 @@ type request struct {
 	Timeout                        int64 `json:"timeout_ms"`
 	Claim                          int64 `json:"claim_ms"`
 	Grace                          int64 `json:"grace_ms"`
+	Skip                           int64 `json:"skip_ms"`
 }
 
 type fields map[string]any

@@ -49,6 +49,8 @@ func (o *operation) run() (fields, error) {
 		fallthrough
 	case "check":
 		return fields{"held": earlier(o.Of).hold.Held()}, nil
+	case "skip":
+		return fields{"held": earlier(o.Of).session.Remaining() > millis(o.Skip)}, nil
 	case "release":
 		return nil, earlier(o.Of).release()
 	case "cancel":

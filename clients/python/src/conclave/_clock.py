@@ -27,7 +27,12 @@ jitter = random.SystemRandom()
 
 def margin(ttl: float) -> float:
     """Returns how long before the server's deadline a hold ends in the client."""
-    return min(ttl / 10, 1.0)
+    return min(ttl / 10, max(1.0, ttl / 100 + 0.1))
+
+
+def slack(ttl: float) -> float:
+    """Returns the part of the margin that remains if the rates of the clocks differ by 1 %."""
+    return margin(ttl) - ttl / 100
 
 
 class Backoff:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from . import api
 from ._call import Caller, call
-from ._clock import Backoff, margin, now
+from ._clock import Backoff, margin, now, slack
 from ._core import Core
 from ._grants import Expiring, Grant, Grants, Key, end_lost, loss_of
 from ._keeper import MAX_CHECKED, Keeper
@@ -101,7 +101,7 @@ class Lease(Expiring):
         try:
             if grants and next(self._admissions) == 0:
                 self.core.threads.spawn(self._listen)
-            slow = now() - sent > margin(self.ttl)
+            slow = now() - sent > slack(self.ttl)
             self.confirm([g for g in grants if resent or (slow and self.keeper.may_follow(g.key.token))])
         except BaseException:
             for grant in grants:
@@ -126,7 +126,7 @@ class Lease(Expiring):
 
     def apply_check(self, grants: list[Grant], checked: api.GrantCheck) -> None:
         losses = {Key.of(lost): lost for lost in checked.get("lost", [])}
-        explained = now() + min(0.1, margin(self.ttl))
+        explained = now() + min(0.1, slack(self.ttl))
         for grant in grants:
             if lost := losses.get(grant.key):
                 if self._listening and "reason" not in lost:

@@ -3,7 +3,7 @@ import { BusyError, createError, hasReason, messageOf } from "../errors.js";
 import { Attempts } from "../rpc/attempts.js";
 import { pause, Scope, type Signal, settles } from "../util/abort.js";
 import { confirm } from "./confirm.js";
-import { marginMs, Stamp } from "./deadline.js";
+import { Stamp, slackMs } from "./deadline.js";
 import type { Grant, GrantKey } from "./grants.js";
 import type { Lease } from "./lease.js";
 
@@ -108,7 +108,7 @@ async function admit(lease: Lease, keys: GrantKey[], sent: Stamp, resent: boolea
   if (keys.some((key) => key.token <= 0n)) throw createError("INTERNAL", "the response has no valid fencing token");
   lease.check();
   const grants = keys.map((key) => lease.grants.add(key));
-  const slow = sent.ageMs > marginMs(lease.ttlMs);
+  const slow = sent.ageMs > slackMs(lease.ttlMs);
   const doubtful = grants.filter((grant) => resent || (slow && lease.keeper.mayFollow(grant.key.token)));
   try {
     if (doubtful.length > 0) await confirm(lease, doubtful, { signal });

@@ -3,7 +3,7 @@ import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import type { Lost } from "../gen/conclave/v1/types_pb.js";
 import type { Limits } from "../rpc/rpc.js";
 import { pause } from "../util/abort.js";
-import { marginMs } from "./deadline.js";
+import { slackMs } from "./deadline.js";
 import { type Grant, lossError } from "./grants.js";
 import type { Lease } from "./lease.js";
 
@@ -29,7 +29,7 @@ export async function endLost(lease: Lease, losses: Lost[]): Promise<void> {
       const grant = lease.grants.find(lost);
       if (!grant) return; // released in the meantime
       if (lease.listening && !lost.reason) {
-        await pause(Math.min(explanationMs, marginMs(lease.ttlMs)), { signal: grant.lifetime });
+        await pause(Math.min(explanationMs, slackMs(lease.ttlMs)), { signal: grant.lifetime });
       }
       if (grant.lifetime.aborted) return;
       const loss = lossError(lost);

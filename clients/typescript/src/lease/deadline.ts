@@ -9,8 +9,13 @@ export class Stamp {
 }
 
 /** Returns how much earlier than the server the client gives up a lease or a claim. */
-export function marginMs(ttlMs: number): number {
-  return Math.min(ttlMs / 10, 1000);
+function marginMs(ttlMs: number): number {
+  return Math.min(ttlMs / 10, Math.max(1000, ttlMs / 100 + 100));
+}
+
+/** Returns the part of the margin that remains if the rates of the clocks differ by 1 %. */
+export function slackMs(ttlMs: number): number {
+  return marginMs(ttlMs) - ttlMs / 100;
 }
 
 /** Timers do not count a suspension, so the clock is read at least this often. */
