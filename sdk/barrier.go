@@ -143,7 +143,7 @@ func (r *Round) ensureLeft() {
 	defer cancel()
 	err := s.leave(ctx, r.release(false))
 	if err != nil && ctx.Err() == nil && !isReason(err, reasonNotHeld) {
-		s.client.sessionLog.Warn("barrier: leaving failed; the party stays until its session ends", "name", r.barrier.name, "error", err)
+		s.client.log.Warn("barrier: leaving failed; the party stays until its session ends", "name", r.barrier.name, "error", err)
 	}
 }
 

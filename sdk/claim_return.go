@@ -166,7 +166,7 @@ func (s *Session) undelivered(ctx context.Context, queues map[string]queueReques
 	}
 	grants, err := s.Grants(ctx)
 	if err != nil {
-		s.client.sessionLog.Warn("session: listing the claims failed; a job in transit may lose an attempt", "session", s.id, "error", err)
+		s.client.log.Warn("session: listing the claims failed; a job in transit may lose an attempt", "session", s.id, "error", err)
 	}
 	for _, g := range grants {
 		if q, open := queues[g.Name]; open && g.Kind == GrantClaim && g.Token > q.delivered {
@@ -179,5 +179,5 @@ func (s *Session) undelivered(ctx context.Context, queues map[string]queueReques
 // warnOfJob logs a failure that no caller gets as an error. It never blocks, and uses
 // slog.Default if the client has no logger.
 func (c *Client) warnOfJob(message, queue string, id JobID, err error) {
-	c.logs.Logger(c.warnings).Warn(message, "queue", queue, "job", id, "error", err)
+	c.warnings.Warn(message, "queue", queue, "job", id, "error", err)
 }

@@ -17,12 +17,12 @@ import (
 // Client is a client of one cluster. It is safe for concurrent use and its calls
 // share connections, so one per process is enough.
 type Client struct {
-	space    *incarnation
-	log      *slog.Logger
-	warnings *slog.Logger
-	// sessionLog writes to log through logs, so that a blocked writer delays no renewal and no loss.
-	sessionLog     *slog.Logger
-	logs           asynclog.Queue
+	space *incarnation
+	// log and warnings write through logs, so that a blocked logger delays no renewal and no loss.
+	log, warnings *slog.Logger
+	logs          asynclog.Queue
+	// callerLog may block. It is for a warning about the result of an application's call.
+	callerLog      *slog.Logger
 	requestTimeout time.Duration
 
 	user        *credentials // nil without WithUser
@@ -83,8 +83,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 
 	c := &Client{
 		space:          newIncarnation(cfg.namespace),
-		log:            cfg.logger,
-		warnings:       cfg.warnings,
+		callerLog:      cfg.logger,
 		requestTimeout: cfg.requestTimeout,
 		scheme:         cfg.scheme(),
 		user:           cfg.user,
@@ -100,7 +99,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		quickIDs: newRequestIDs(""),
 		waitIDs:  newRequestIDs("w"),
 	}
-	c.sessionLog = c.logs.Logger(c.log)
+	c.log, c.warnings = c.logs.Logger(cfg.logger), c.logs.Logger(cfg.warnings)
 	c.endpoints = newEndpoints(urls, c.node)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	if cfg.answer {

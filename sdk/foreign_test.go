@@ -126,6 +126,7 @@ func TestADeadServiceIsLogged(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			_, err := c.Get(ctx, "a")
 			cancel()
+			c.logs.Flush(flushTimeout)
 			// At 0 s and, in the second call, at 30 s.
 			if got, want := strings.Count(log.String(), "no endpoint is available"), min(calls, 2); got != want || err == nil {
 				t.Errorf("after call %d: %d lines, %v:\n%s", calls, got, err, log.String())
@@ -147,6 +148,7 @@ func TestSilenceIsLogged(t *testing.T) {
 			}
 			cancel()
 		}
+		c.logs.Flush(flushTimeout)
 		if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "timed out waiting for a response") {
 			t.Errorf("logged:\n%s", text)
 		}
@@ -175,6 +177,7 @@ func TestTheEndOfAWaitIsNoOutage(t *testing.T) {
 		if _, err := wait(ctx, &attempts{client: c, effect: once, waits: true}, procedures.AcquireMutex, &conclavev1.AcquireMutexRequest{}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
+		c.logs.Flush(flushTimeout)
 		if log.Len() != 0 {
 			t.Errorf("logged:\n%s", log.String())
 		}

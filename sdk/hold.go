@@ -156,7 +156,7 @@ func (h *Hold) undoUpgrade(ctx context.Context) {
 	req := &conclavev1.ChangeLockRequest{Namespace: c.namespaceAddress(), Hold: h.Ref().proto()}
 	h.shares.Store(true)
 	if _, err := mutate(ctx, c, procedures.ChangeLock, req, &req.RequestId); err != nil && h.Held() {
-		c.sessionLog.Warn("mutex: undoing a canceled upgrade failed; the hold stays exclusive", "name", h.mutex.name, "error", err)
+		c.log.Warn("mutex: undoing a canceled upgrade failed; the hold stays exclusive", "name", h.mutex.name, "error", err)
 	}
 }
 

@@ -78,7 +78,8 @@ func WithNamespace(name string) Option {
 // WithLogger sets the logger for background events: failovers, failed renewals,
 // and lost sessions and holds. Default: slog.Default gets a warning if no endpoint
 // serves, or if an ack, nack or extension that no caller waits for fails; nothing else is
-// logged. Sessions log asynchronously, so a blocked logger never delays the end of a hold.
+// logged. Background events are logged asynchronously, so a blocked logger delays no renewal and no loss.
+// Client.Close waits up to 1 s for pending records.
 func WithLogger(logger *slog.Logger) Option {
 	return optionFunc(func(cfg *config) { cfg.logger = logger })
 }

@@ -35,11 +35,11 @@ func (q *Queue) EnqueueUnique(ctx context.Context, dedupID string, body []byte, 
 
 // warnIfDead logs that nothing was added because a dead job has the dedup ID.
 func (q *Queue) warnIfDead(ctx context.Context, id JobID) {
-	if !q.client.log.Enabled(ctx, slog.LevelWarn) {
+	if !q.client.callerLog.Enabled(ctx, slog.LevelWarn) {
 		return
 	}
 	if job, err := q.Get(ctx, id); err == nil && job.State == JobDead {
-		q.client.log.Warn("queue: nothing was added, because a dead-lettered job has the dedup ID; kick or cancel it",
+		q.client.callerLog.Warn("queue: nothing was added, because a dead-lettered job has the dedup ID; kick or cancel it",
 			"queue", q.name, "job", id, "dedup", job.DedupID)
 	}
 }

@@ -34,7 +34,7 @@ func (r *Rate) Wait(ctx context.Context) error {
 		return err
 	}
 	if err := r.Cancel(requests, taken); err != nil {
-		r.client.sessionLog.Warn("rate limit: the token of a canceled wait was not returned", "name", r.name, "error", err)
+		r.client.log.Warn("rate limit: the token of a canceled wait was not returned", "name", r.name, "error", err)
 	}
 	return withOp(interrupted(ctx, nil, false), "take from %q", r.name)
 }

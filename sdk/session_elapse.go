@@ -123,7 +123,7 @@ func (s *Session) settleClaimRequests(ctx context.Context) error {
 				continue
 			}
 			if err := claim.withdraw(ctx); err != nil {
-				s.client.sessionLog.Debug("canceling an overdue wait for jobs", "error", err)
+				s.client.log.Debug("canceling an overdue wait for jobs", "error", err)
 			}
 		}
 		if err := ctx.Err(); err != nil {

@@ -29,7 +29,7 @@ func (s *Session) watchLosses() {
 			if failures.failures == warnAfterStreams {
 				level = slog.LevelWarn
 			}
-			s.client.sessionLog.Log(s.ctx, level, "session: the loss stream failed; renewals detect losses until it reopens",
+			s.client.log.Log(s.ctx, level, "session: the loss stream failed; renewals detect losses until it reopens",
 				"session", s.id, "endpoint", at.url, "error", err)
 			// If it opens at no node, more failovers would only disturb the client's other calls.
 			if failures.failures < nodes && fromWire(err).retryable() {
@@ -69,7 +69,7 @@ func (s *Session) findMissedLosses() {
 	ctx, cancel := context.WithTimeout(s.ctx, s.ttl/3)
 	defer cancel()
 	if err := s.confirm(ctx, s.grants.beliefs()); err != nil && s.ctx.Err() == nil {
-		s.client.sessionLog.Debug("session: checking the grants failed; the next renewal checks them", "session", s.id, "error", err)
+		s.client.log.Debug("session: checking the grants failed; the next renewal checks them", "session", s.id, "error", err)
 	}
 }
 
@@ -90,7 +90,7 @@ func (s *Session) logLoss(lost *conclavev1.Lost, cause error) {
 	if errors.Is(cause, ErrPartitionsChanged) {
 		level = slog.LevelDebug
 	}
-	s.client.sessionLog.Log(s.ctx, level, "lost", "session", s.id, "what", lost.GetKind(), "name", lost.GetName(),
+	s.client.log.Log(s.ctx, level, "lost", "session", s.id, "what", lost.GetKind(), "name", lost.GetName(),
 		"token", lost.GetToken(), "cause", cause)
 }
 

@@ -43,6 +43,9 @@ func TestWrongAddressIsHeardOf(t *testing.T) {
 		}
 		cancel()
 	}
+	if err := c.Close(); err != nil { // writes the pending records
+		t.Fatal(err)
+	}
 	heard.Lock()
 	defer heard.Unlock()
 	text := heard.text.String()

@@ -34,6 +34,22 @@ func (r *rig) jobIn(id conclave.JobID, state conclave.JobState) (job *conclave.J
 
 // queueCases are about workers.
 var queueCases = map[string]func(*rig){
+	"BlockedLoggerAndClaim": func(r *rig) {
+		_, err := r.root.Queue("q").Enqueue(r.brief(), []byte("job"))
+		r.must(err)
+		work := r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": ttl, "grace_ms": ttl, "ttl_ms": longTTL})
+		work.event("job")
+		r.streaming("WatchLease")
+		r.do("block_log", nil)
+		r.Handle("ExtendClaim", noQuorum)
+		r.until("the claim to expire", func() bool {
+			stats, err := r.root.Queue("q").Stats(r.brief())
+			r.must(err)
+			return stats.Claimed == 0
+		})
+		work.lostByNow()
+	},
+
 	// A claim's deadline counts from its request, so a worker must not wait long with one.
 	"SlowJobAfterIdleTime": func(r *rig) {
 		worker := r.work(1)

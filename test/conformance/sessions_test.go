@@ -109,6 +109,19 @@ var sessionCases = map[string]func(*rig){
 		r.require(!heldAfter(ttl*99/100), "the margin is less than 1 %% of the TTL")
 	},
 
+	// Promise T5: a logger that blocks stops neither the retries of a renewal nor the loss.
+	"BlockedLogger": func(r *rig) {
+		hold := r.lock(ttl)
+		r.streaming("WatchLease")
+		r.do("block_log", nil)
+		before := len(r.Calls("RenewLease"))
+		r.Handle("RenewLease", noQuorum)
+		r.take("m")
+		hold.lostByNow()
+		attempts := len(r.Calls("RenewLease")) - before
+		r.require(attempts > 3, "the client gave up the renewal after %d attempts", attempts)
+	},
+
 	"RenewalsPassWaits": func(r *rig) {
 		const waits = 60
 		rival, session := r.rival(), r.session(ttl)

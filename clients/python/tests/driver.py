@@ -11,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, emit, skip, stall
+from wire import Request, block_log, emit, skip, stall
 
 client = conclave.Client()
 operations = {}
@@ -93,6 +93,9 @@ class Operation(Request):
 
     def do_skip(self):
         return skip(self.earlier().hold, **self.seconds(seconds="skip_ms"))
+
+    def do_block_log(self):
+        block_log()
 
     def do_fork(self):
         hold = self.earlier().hold

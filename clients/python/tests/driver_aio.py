@@ -11,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, emit, skip, stall
+from wire import Request, block_log, emit, skip, stall
 
 client = conclave.aio.Client()
 operations = {}
@@ -90,6 +90,9 @@ class Operation(Request):
 
     async def do_skip(self):
         return skip(self.earlier().hold, **self.seconds(seconds="skip_ms"))
+
+    async def do_block_log(self):
+        block_log()
 
     async def do_release(self):
         await self.earlier().release()

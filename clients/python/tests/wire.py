@@ -1,6 +1,7 @@
 """The JSON lines that both conformance drivers read and write."""
 
 import json
+import logging
 import signal
 import sys
 import threading
@@ -35,6 +36,12 @@ def skip(hold, seconds):
     """Sets the clock ahead of the real one, and checks the hold."""
     time.clock_gettime = lambda clock: _real_time(clock) + seconds
     return {"held": hold.held}
+
+
+def block_log():
+    logger = logging.getLogger("conclave")
+    logger.setLevel(logging.DEBUG)
+    logger.addFilter(lambda _: threading.Event().wait())
 
 
 class Request:

@@ -93,6 +93,7 @@ export class Claim {
     for (let least = 0; ; least = this.#claimMs / 10) {
       await pause(Math.max(least, deadline.leftMs - this.#claimMs / 2), { signal });
       if (!this.held) return;
+      using _quiet = this.#lease.rpc.log.hold();
       try {
         deadline.extend(await this.#extend(Math.max(1, deadline.leftMs)));
       } catch (error) {

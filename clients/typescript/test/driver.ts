@@ -43,7 +43,13 @@ type Fields = Record<string, unknown>;
 type Emit = (event: string, fields: Fields) => void;
 type Operation = (request: Request, state: State, emit: Emit) => Promise<Fields>;
 
-const log = (message: string): void => void writeSync(2, `${message}\n`);
+let logBlocks = false;
+
+function log(message: string): void {
+  writeSync(2, `${message}\n`);
+  if (logBlocks) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+}
+
 const client = new Conclave({ logger: { debug: log, warn: log } });
 const realTime = Date.now;
 const states = new Map<number | undefined, State>();
@@ -121,6 +127,10 @@ const operations: Record<string, Operation> = {
   async skip({ of, skip_ms = 0 }) {
     Date.now = () => realTime() + skip_ms;
     return { held: states.get(of)?.hold?.held };
+  },
+  async block_log() {
+    logBlocks = true;
+    return {};
   },
   async release({ of }) {
     await states.get(of)?.release?.();

@@ -1,5 +1,5 @@
-// Package asynclog decouples callers from a logger that may block. The SDK logs through it
-// wherever a delay would hold up a renewal or the end of a hold.
+// Package asynclog decouples callers from a logger that may block. No method of the
+// application's handler runs on a caller's goroutine.
 package asynclog
 
 import (
@@ -10,7 +10,7 @@ import (
 )
 
 // maxPending is how many records may wait for a blocked logger. Further ones are dropped and
-// counted.
+// counted. Debug records, which the logger may not want, get only half of the space.
 const maxPending = 1024
 
 // Queue writes records in order. It has a goroutine only while records are pending. The zero
@@ -23,12 +23,17 @@ type Queue struct {
 }
 
 type entry struct {
-	to     slog.Handler
+	to     func() slog.Handler
 	record slog.Record
 }
 
 // Logger returns a logger that writes to another one through the queue.
-func (q *Queue) Logger(to *slog.Logger) *slog.Logger { return slog.New(handler{to.Handler(), q}) }
+func (q *Queue) Logger(to *slog.Logger) *slog.Logger {
+	if to.Handler() == slog.DiscardHandler {
+		return to
+	}
+	return slog.New(handler{to.Handler, q})
+}
 
 // Flush waits until the pending records are written, or the timeout expires.
 func (q *Queue) Flush(timeout time.Duration) {
@@ -47,6 +52,9 @@ func (q *Queue) Flush(timeout time.Duration) {
 func (q *Queue) add(e entry) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if e.record.Level < slog.LevelInfo && len(q.pending) >= maxPending/2 {
+		return
+	}
 	if len(q.pending) == maxPending {
 		q.dropped++
 		return
@@ -61,7 +69,9 @@ func (q *Queue) add(e entry) {
 func (q *Queue) write() {
 	for batch := q.take(); len(batch) > 0; batch = q.take() {
 		for _, e := range batch {
-			_ = e.to.Handle(context.Background(), e.record) // slog.Logger ignores the error, too
+			if ctx, to := context.Background(), e.to(); to.Enabled(ctx, e.record.Level) {
+				_ = to.Handle(ctx, e.record) // slog.Logger ignores the error, too
+			}
 		}
 	}
 }
@@ -82,19 +92,22 @@ func (q *Queue) take() []entry {
 }
 
 type handler struct {
-	slog.Handler
+	to    func() slog.Handler // called only by the queue's goroutine
 	queue *Queue
 }
 
+// Enabled leaves the decision to the queue's goroutine, because a handler may take a lock for it.
+func (handler) Enabled(context.Context, slog.Level) bool { return true }
+
 func (h handler) Handle(_ context.Context, r slog.Record) error {
-	h.queue.add(entry{h.Handler, r.Clone()})
+	h.queue.add(entry{h.to, r.Clone()})
 	return nil
 }
 
 func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return handler{h.Handler.WithAttrs(attrs), h.queue}
+	return handler{sync.OnceValue(func() slog.Handler { return h.to().WithAttrs(attrs) }), h.queue}
 }
 
 func (h handler) WithGroup(name string) slog.Handler {
-	return handler{h.Handler.WithGroup(name), h.queue}
+	return handler{sync.OnceValue(func() slog.Handler { return h.to().WithGroup(name) }), h.queue}
 }

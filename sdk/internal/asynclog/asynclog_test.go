@@ -42,3 +42,22 @@ func TestBlockedLoggerKeepsOrderAndCountsDrops(t *testing.T) {
 		}
 	})
 }
+
+func TestDebugRecordsLeaveSpaceForWarnings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var q Queue
+		w := &blockedWriter{open: make(chan struct{})}
+		log := q.Logger(slog.New(slog.NewTextHandler(w, nil)))
+		log.Warn("first")
+		q.Flush(time.Second) // times out
+		for range 2 * maxPending {
+			log.Debug("unwanted")
+		}
+		log.Warn("second")
+		close(w.open)
+		q.Flush(time.Second)
+		if text := w.text.String(); strings.Count(text, "\n") != 2 || !strings.HasSuffix(text, "msg=second\n") {
+			t.Errorf("logged:\n%s", text)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log"
+	"log/slog"
 	"os"
 	"strings"
 	"sync"
@@ -48,6 +49,22 @@ var (
 	writing    sync.Mutex
 )
 
+// logging is locked by block_log.
+var logging sync.RWMutex
+
+// blockable is a log handler that blocks in its first method after block_log.
+type blockable struct{ slog.Handler }
+
+func (b blockable) Enabled(ctx context.Context, level slog.Level) bool {
+	logging.RLock()
+	defer logging.RUnlock()
+	return b.Handler.Enabled(ctx, level)
+}
+
+func (b blockable) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return blockable{b.Handler.WithAttrs(attrs)}
+}
+
 func earlier(id int) *operation {
 	o, _ := operations.Load(id)
 	return o.(*operation)
@@ -72,7 +89,8 @@ func (o *operation) emit(out fields, err error) {
 
 func main() {
 	// The proxy needs to see each call.
-	opts := []conclave.Option{conclave.WithNamespace(os.Getenv("CONCLAVE_NAMESPACE")), conclave.WithoutPipeline()}
+	opts := []conclave.Option{conclave.WithNamespace(os.Getenv("CONCLAVE_NAMESPACE")), conclave.WithoutPipeline(),
+		conclave.WithLogger(slog.New(blockable{slog.NewTextHandler(os.Stderr, nil)}))}
 	if user := os.Getenv("CONCLAVE_USER"); user != "" {
 		opts = append(opts, conclave.WithUser(user, os.Getenv("CONCLAVE_PASSWORD")),
 			conclave.WithTLSFiles(os.Getenv("CONCLAVE_CACERT"), os.Getenv("CONCLAVE_CERT"), os.Getenv("CONCLAVE_KEY")))

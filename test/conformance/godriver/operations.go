@@ -51,6 +51,9 @@ func (o *operation) run() (fields, error) {
 		return fields{"held": earlier(o.Of).hold.Held()}, nil
 	case "skip":
 		return fields{"held": earlier(o.Of).session.Remaining() > millis(o.Skip)}, nil
+	case "block_log":
+		logging.Lock()
+		return nil, nil
 	case "release":
 		return nil, earlier(o.Of).release()
 	case "cancel":

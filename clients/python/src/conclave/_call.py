@@ -9,11 +9,11 @@ from typing import Any, Generic, cast
 from . import api
 from ._clock import now
 from ._core import Core
+from ._log import log
 from ._method import Method, Req, Res, Unary
 from ._nodes import Node
 from ._retry import ATTEMPT_TIMEOUT, NO_SPACE, Retry, had_no_effect, is_transient
 from ._signal import Signal, raise_if_fired
-from ._threads import log
 from ._transport import NoResponse
 from ._values import encode
 from .errors import Error, NotFound, OutcomeUnknown, PermissionDenied, Unauthenticated

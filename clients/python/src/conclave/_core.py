@@ -10,6 +10,7 @@ from . import api
 from ._clock import now
 from ._config import Config
 from ._ids import RequestIDs
+from ._log import log
 from ._login import Login
 from ._nodes import Nodes
 from ._signal import Signal, scope
@@ -79,6 +80,7 @@ class Core:
             for node in self.nodes.all:
                 node.transport.close()
         self.threads.close(_CLOSE_TIMEOUT)
+        log.flush()
 
     def _reset_in_child(self) -> None:
         inherited = self.leases

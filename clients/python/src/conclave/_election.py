@@ -9,11 +9,11 @@ from . import api
 from ._clock import Backoff, now
 from ._grants import Key
 from ._lease import Lease
+from ._log import log
 from ._method import Unary
 from ._signal import Signal, Stop, pause, signal_of
 from ._stream import REOPEN_IDLE, Feed, Stream
 from ._tenure import Ask, Source, Tenure
-from ._threads import log
 from ._values import Data, Payload, check_name, check_seconds, from_value, number, to_value
 from .errors import Canceled, Error, LimitExceeded, Lost, OutcomeUnknown, Unavailable
 

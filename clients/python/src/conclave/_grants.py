@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from . import api
 from ._clock import margin, now
+from ._log import log
 from ._signal import Signal
-from ._threads import log
 from ._values import number
 from .errors import ClaimLost, Error, LockLost, Lost, SessionLost
 

@@ -10,10 +10,10 @@ from ._call import call
 from ._clock import MAX_SLEEP, margin, now
 from ._grants import Grant, end_lost
 from ._lease import Lease
+from ._log import log
 from ._method import Unary
 from ._owned import Fenced
 from ._signal import Signal, interrupted_by, wait_any
-from ._threads import log
 from ._values import Payload, check_seconds, from_value, number, to_duration
 from .errors import Canceled, Closed, Error
 

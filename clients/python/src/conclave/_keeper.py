@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 from . import api
 from ._call import addressed
 from ._clock import MAX_SLEEP, Backoff, jitter, now
+from ._log import log
 from ._nodes import Node
 from ._retry import is_transient
 from ._signal import Signal, interrupted_by
-from ._threads import log
 from ._values import encode, number
 from .errors import Error, SessionLost
 

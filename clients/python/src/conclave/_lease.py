@@ -11,9 +11,9 @@ from ._clock import Backoff, margin, now, slack
 from ._core import Core
 from ._grants import Expiring, Grant, Grants, Key, end_lost, loss_of
 from ._keeper import MAX_CHECKED, Keeper
+from ._log import log
 from ._signal import interrupted_by, pause, raise_if_fired, wait_any
 from ._stream import Feed
-from ._threads import log
 from ._values import from_duration, number, to_duration
 from .errors import Closed, Error, NotUpgraded, OutcomeUnknown, SessionLost, Unavailable
 

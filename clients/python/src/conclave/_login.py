@@ -7,9 +7,10 @@ from typing import TypeVar
 from . import api
 from ._clock import Backoff, now
 from ._config import Config
+from ._log import log
 from ._nodes import Node
 from ._signal import Signal, wait_any
-from ._threads import Threads, log
+from ._threads import Threads
 from ._transport import no_response
 from ._values import encode
 from .errors import Error, OutcomeUnknown, Unavailable

@@ -5,8 +5,8 @@ import threading
 
 from ._clock import jitter, now
 from ._config import Config, Endpoint
+from ._log import log
 from ._signal import Signal
-from ._threads import log
 from ._transport import Transport
 
 _FOLLOW_PAUSE = 5.0

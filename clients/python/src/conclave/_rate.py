@@ -2,8 +2,8 @@
 
 from . import api
 from ._call import Caller
+from ._log import log
 from ._signal import Stop, pause, raise_if_fired, signal_of, uninterrupted
-from ._threads import log
 from ._values import check_count, check_name, check_seconds, from_duration, to_duration
 from .errors import Error, RateLimited
 

@@ -12,9 +12,9 @@ from ._clock import Backoff
 from ._discovery import Instance, Status, instance_from, to_status
 from ._grants import Expiring
 from ._lease import Lease
+from ._log import log
 from ._owned import Block, Loss
 from ._signal import interrupted_by, raise_if_fired, uninterrupted, wait_any
-from ._threads import log
 from .errors import AlreadyExists, Closed, Error, Lost, NotFound
 
 

@@ -4,9 +4,9 @@ from typing import NoReturn
 
 from ._clock import Backoff, now
 from ._core import Core
+from ._log import log
 from ._nodes import Node
 from ._signal import Signal, pause
-from ._threads import log
 from ._transport import ConnectionLimit, NoResponse
 from .errors import Error, OutcomeUnknown, Unavailable
 

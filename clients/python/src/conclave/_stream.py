@@ -8,11 +8,11 @@ from typing import Any, Generic, Self, TypeVar, cast
 from ._call import addressed
 from ._clock import now
 from ._core import Core
+from ._log import log
 from ._method import ClientStream, Method, Req, Res, ServerStream
 from ._nodes import Node
 from ._retry import Retry, had_no_effect, is_transient
 from ._signal import Signal, raise_if_fired
-from ._threads import log
 from ._transport import NoResponse, Reader, no_response
 from .errors import Error, OutcomeUnknown, Unavailable
 

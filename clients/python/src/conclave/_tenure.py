@@ -9,12 +9,12 @@ from ._call import Caller
 from ._clock import now
 from ._grants import Grant, Key
 from ._lease import DEFAULT_TTL, MIN_TTL, Lease
+from ._log import log
 from ._method import Req, Res, Unary
 from ._owned import Block, Fenced
 from ._pool import Pool
 from ._retry import ATTEMPT_TIMEOUT
 from ._signal import Signal, interrupted_by, raise_if_fired
-from ._threads import log
 from ._values import check_seconds
 from ._waits import Wait, wait_fields
 from .errors import Closed, Deadlock, Lost, SessionLost, WaitTimeout

@@ -1,15 +1,13 @@
 """The background threads of a client."""
 
-import logging
 import threading
 from collections.abc import Callable
 from contextvars import Context
 from queue import Empty, SimpleQueue
 
 from ._clock import now
+from ._log import log
 from ._signal import Signal
-
-log = logging.getLogger("conclave")
 
 _IDLE_SECONDS = 10.0
 
@@ -43,8 +41,8 @@ class Threads:
         while work := self._next(inbox):
             try:
                 Context().run(work[0])
-            except Exception:
-                log.exception("a background task failed")
+            except Exception as error:
+                log.error("a background task failed", exc_info=error)
             finally:
                 work[1].fire()
             del work

@@ -9,9 +9,9 @@ from ._call import Call, call
 from ._clock import now
 from ._grants import Grant, Key
 from ._lease import Lease
+from ._log import log
 from ._method import Req, Res, Unary
 from ._signal import Signal, interrupted_by, raise_if_fired, wait_any
-from ._threads import log
 from ._values import to_duration
 from .errors import AlreadyHeld, Error, Lost, NotFound, OutcomeUnknown, SessionLost, Unavailable, WaitTimeout
 

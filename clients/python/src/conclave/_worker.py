@@ -10,8 +10,8 @@ from ._clock import Backoff, now
 from ._grants import Key
 from ._job import STOP_PATIENCE, Job, Run
 from ._lease import Lease
+from ._log import log
 from ._signal import Signal, interrupted_by, pause, raise_if_fired, wait_any
-from ._threads import log
 from ._values import number, to_duration
 from ._waits import Wait
 from .errors import Canceled, Error, LimitExceeded, Lost, Unavailable, WaitTimeout

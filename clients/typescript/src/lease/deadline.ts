@@ -21,6 +21,14 @@ export function slackMs(ttlMs: number): number {
 /** Timers do not count a suspension, so the clock is read at least this often. */
 const tickMs = 1000;
 
+/** The deadlines of all clients, which share the event loop. */
+const running = new Set<Deadline>();
+
+/** Signals all expiries that are due. */
+export function pollDeadlines(): void {
+  for (const deadline of running) deadline.poll();
+}
+
 /** The hold-until time of a lease or a claim. Its timer keeps the process alive. */
 export class Deadline {
   readonly #validMs: number;
@@ -35,6 +43,7 @@ export class Deadline {
     this.#since = since;
     this.#validMs = ttlMs - marginMs(ttlMs);
     this.#onExpiry = onExpiry;
+    running.add(this);
     this.#schedule();
   }
 
@@ -63,6 +72,7 @@ export class Deadline {
 
   stop(): void {
     this.#ended = true;
+    running.delete(this);
     clearTimeout(this.#timer);
   }
 

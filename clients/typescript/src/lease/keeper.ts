@@ -47,6 +47,7 @@ export class Keeper {
     const lease = this.#lease;
     const { endpoints, log } = lease.rpc;
     const backoff = new Backoff();
+    using _quiet = log.hold();
     using round = new Scope(lease.lifetime);
     const options = { signal: round, background: true };
     const report = (problem: string): void => {

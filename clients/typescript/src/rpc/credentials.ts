@@ -33,11 +33,11 @@ export class Credentials {
   readonly #pending = new Map<Endpoint, Promise<Token>>();
   #token: Token | undefined;
 
-  constructor(config: Config, stopped: Signal) {
-    this.#login = config.login;
-    this.#log = config.log;
+  constructor(login: Config["login"], log: Logger, stopped: Signal) {
+    this.#login = login;
+    this.#log = log;
     this.#stopped = stopped;
-    if (!config.login) this.#token = {};
+    if (!login) this.#token = {};
   }
 
   /**

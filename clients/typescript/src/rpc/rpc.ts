@@ -1,8 +1,9 @@
 import type { DescMessage, DescMethod, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
-import type { Config, Logger } from "../config.js";
+import type { Config } from "../config.js";
 import { type ConclaveError, createError, hasReason } from "../errors.js";
 import { NamespaceService } from "../gen/conclave/v1/namespace_pb.js";
+import { Log } from "../log.js";
 import { pause, Scope, type Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import { Attempts, type Effect } from "./attempts.js";
@@ -55,7 +56,7 @@ export function callOptions({ signal, timeoutMs }: CallOptions): CallOptions {
 export class Rpc {
   readonly endpoints: Endpoints;
   readonly credentials: Credentials;
-  readonly log: Logger;
+  readonly log: Log;
   readonly timeoutMs: number;
   readonly attemptTimeoutMs: number;
   readonly #closing = new Scope();
@@ -71,8 +72,8 @@ export class Rpc {
 
   constructor(config: Config) {
     this.endpoints = new Endpoints(config.endpoints, config.secureContext);
-    this.credentials = new Credentials(config, this.#stopped);
-    this.log = config.log;
+    this.log = new Log(config.log);
+    this.credentials = new Credentials(config.login, this.log, this.#stopped);
     this.timeoutMs = config.timeoutMs;
     this.attemptTimeoutMs = config.attemptTimeoutMs;
     this.#namespaceName = config.namespace;
@@ -194,6 +195,7 @@ export class Rpc {
   stop(): void {
     this.#stopped.abort(this.closing.reason);
     this.endpoints.close();
+    this.log.flush();
   }
 
   /** Returns the timeout of an attempt. Half of the time is kept for other nodes, as this one may be silent. */

@@ -10,8 +10,8 @@ from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from .. import _stream
 from .._core import Core
+from .._log import log
 from .._signal import Signal, Stop, interrupted_by, wait_any
-from .._threads import log
 from ..errors import Canceled, Error
 
 P = ParamSpec("P")
