@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -53,17 +55,29 @@ func (l *lapsed) empty() bool {
 	return len(l.cards) == 0
 }
 
-// revokeLapsed ends a lease if it is lapsed, and reports whether its ID is free.
-func (c *Client) revokeLapsed(ctx context.Context, id LeaseID) bool {
+// freeLapsed frees the ID of a lease if that is lapsed, and reports whether the ID is free. It waits
+// for the expiry of a lease with grants, because a revocation would start no lock-delay.
+func (c *Client) freeLapsed(ctx context.Context, id LeaseID) bool {
 	if c.lapsed.empty() {
 		return false
 	}
-	lease, err := c.GetLease(ctx, id)
-	if err == nil && c.lapsed.has(id, lease.Card) {
-		_, err = c.RevokeLease(ctx, id, "replaced by its owner")
-		return err == nil || isReason(err, reasonLeaseNotFound)
+	for {
+		res, err := read(ctx, c, procedures.GetLease, &conclavev1.GetLeaseRequest{
+			Namespace: c.namespaceAddress(), LeaseId: int64(id), Grants: true,
+		})
+		lease := leaseFrom(res.GetLease())
+		if err != nil || !c.lapsed.has(id, lease.Card) {
+			return isReason(err, reasonLeaseNotFound)
+		}
+		if res.GetChecked() != nil && len(res.GetGrants()) == 0 && len(res.GetNextGrants()) == 0 {
+			_, err = c.RevokeLease(ctx, id, "replaced by its owner")
+			return err == nil || isReason(err, reasonLeaseNotFound)
+		}
+		c.log.Info("waiting for the expiry of a lost session with the same lease ID", "session", id, "left", lease.Remaining)
+		if !pause.For(ctx, lease.Remaining+undoPause) {
+			return false
+		}
 	}
-	return isReason(err, reasonLeaseNotFound)
 }
 
 // removeLapsed removes an instance if a lapsed session registered it, and reports whether its ID

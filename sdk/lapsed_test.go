@@ -43,3 +43,17 @@ func TestNextSessionReplacesLapsedOne(t *testing.T) {
 		t.Errorf("a lease ID in use: %v", err)
 	}
 }
+
+// Promise M9
+func TestReusedLeaseIDKeepsLockDelay(t *testing.T) {
+	c := alone(t)
+	lost := open(t, c, conclave.WithLeaseID(4712), conclave.WithTTL(2*time.Second))
+	if _, err := lost.Mutex("m", conclave.WithLockDelay(time.Minute)).Lock(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	conclave.Expire(lost)
+	_, err := open(t, c, conclave.WithLeaseID(4712)).Mutex("m").TryLock(t.Context())
+	if e, ok := errors.AsType[*conclave.Error](err); !ok || e.Reason != "LOCK_DELAY" {
+		t.Errorf("locking after the loss: %v", err)
+	}
+}

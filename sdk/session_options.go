@@ -73,7 +73,8 @@ func WithLabels(labels map[string]string) SessionOption {
 }
 
 // WithLeaseID requests a lease ID instead of letting the service choose. The
-// grant fails with ErrLeaseExists if the ID is taken.
+// grant fails with ErrLeaseExists if the ID is taken. If a lost session of this
+// client has the ID and still holds something, NewSession waits for its expiry.
 func WithLeaseID(id LeaseID) SessionOption {
 	return sessionOptionFunc(func(cfg *sessionConfig) { cfg.id = id })
 }

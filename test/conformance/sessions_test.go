@@ -19,6 +19,12 @@ func (o *operation) displaced() {
 	o.require(!check.ok().Held, "two sessions hold the mutex")
 }
 
+// unacknowledged lets a call take effect, and never responds.
+func unacknowledged(c *proxy.Call) {
+	c.Fetch()
+	c.Hang()
+}
+
 // sessionCases are about renewals and the hold-until rule.
 var sessionCases = map[string]func(*rig){
 	"CutOff": func(r *rig) {
@@ -166,6 +172,16 @@ var sessionCases = map[string]func(*rig){
 		revoked := time.Now()
 		took := hold.event("lost").arrived.Sub(revoked)
 		r.require(took < ttl+ttl/4, "the next renewal did not end the session; the loss came after %v", took)
+	},
+
+	// A revocation would release the hold at once, and start no lock-delay.
+	"LostSessionIsNotRevoked": func(r *rig) {
+		hold := r.lock(ttl)
+		r.Handle("RenewLease", unacknowledged)
+		hold.event("lost")
+		r.start("release", fields{"of": hold}).fails()
+		r.elapse(300 * time.Millisecond)
+		r.require(len(r.Calls("RevokeLease")) == 0, "the client revoked a lost session")
 	},
 
 	"ClosedSession": func(r *rig) {

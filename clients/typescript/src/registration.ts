@@ -43,6 +43,8 @@ export class Registration implements AsyncDisposable {
   #instance: Instance;
   #revision = 0n;
   #lease!: Lease;
+  /** The sessions that may own the instance. */
+  readonly #former = new Set<bigint>();
   #kept: Promise<void> | undefined;
   /** Settles when the instance has been registered again. */
   #restored: Promise<void> | undefined;
@@ -114,6 +116,7 @@ export class Registration implements AsyncDisposable {
   async #register(options: CallOptions): Promise<void> {
     const status = toStatus(this.#instance.status);
     const lease = await this.#leases.open(this.#ttlMs, options);
+    this.#former.add(lease.id);
     try {
       const { timeoutMs = lease.rpc.timeoutMs, signal } = options;
       const instance = { ...this.#instance, status, leaseId: lease.id, card: lease.card };
@@ -183,12 +186,22 @@ export class Registration implements AsyncDisposable {
     }
   }
 
+  /** Removes the instance if a lost session still owns it. That session itself is left to expire. */
+  async #removeFormer(options: CallOptions): Promise<void> {
+    for (const leaseId of this.#former) {
+      const request = { service: this.service, id: this.id, leaseId };
+      await this.#leases.rpc.call(method.deregisterInstance, request, options).catch((error) => {
+        if (!hasReason(error, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS", "LEASE_NOT_FOUND", "NOT_OWNER")) throw error;
+      });
+      this.#former.delete(leaseId);
+    }
+  }
+
   async #restore(): Promise<void> {
     const { signal } = this;
     for (const backoff = new Backoff(); !signal.aborted; await pause(backoff.next(), { signal })) {
       try {
-        // The server may still have the former lease, which owns the instance's ID.
-        await this.#lease.revoke();
+        await this.#removeFormer({ signal });
         return await this.#register({ signal });
       } catch (error) {
         if (signal.aborted) return;

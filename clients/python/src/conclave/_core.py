@@ -72,7 +72,8 @@ class Core:
             finally:  # also after a KeyboardInterrupt
                 leases = self.leases.copy()
                 for lease in leases:
-                    lease.ended.fire(error)
+                    if lease.alive():  # reads the clock, because an expired session must not be revoked
+                        lease.ended.fire(error)
             for revoked in [self.threads.spawn(lease.close) for lease in leases]:
                 revoked.wait()
         finally:

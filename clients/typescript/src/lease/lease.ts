@@ -49,6 +49,7 @@ export class Lease {
   /** Aborts when the session ends. */
   readonly lifetime = new Scope();
   #watching = false;
+  #lost = false;
   #closed: Promise<void> | undefined;
 
   constructor(rpc: Rpc, granted: Granted) {
@@ -105,29 +106,28 @@ export class Lease {
 
   lose(loss: ConclaveError): void {
     if (this.lifetime.aborted) return;
+    this.#lost = true;
     this.#end(loss);
     this.rpc.log.warn(`session ${this.id}: ${loss.message}`);
   }
 
-  /** Ends the session for the application, and then revokes the lease. It never rejects. */
+  /**
+   * Ends the session for the application, and then revokes the lease. A lost lease is left to expire, because a
+   * revocation would start no lock-delay. It never rejects.
+   */
   close(reason: unknown = createError("SESSION_CLOSED", "the session is closed")): Promise<void> {
-    this.#end(reason);
-    this.#closed ??= this.revoke().catch((error) => {
-      const message = `session ${this.id} was not revoked, and expires with its TTL: ${messageOf(error)}`;
-      this.rpc.log[hasReason(this.lifetime.reason, "SESSION_EXPIRED") ? "debug" : "warn"](message);
-    });
+    if (this.alive) this.#end(reason);
+    this.#closed ??= this.#lost ? Promise.resolve() : this.#revoke();
     return this.#closed;
   }
 
-  /** Revokes the lease of a session that has ended here. */
-  async revoke(): Promise<void> {
-    // The lease is gone, or its ID belongs to another cluster.
-    if (hasReason(this.lifetime.reason, "SESSION_LOST")) return;
+  async #revoke(): Promise<void> {
     try {
       const options = { timeoutMs: Math.min(revokeTimeoutMs, this.rpc.timeoutMs), cleanup: true };
       await this.rpc.call(LeaseService.method.revokeLease, { leaseId: this.id }, options);
     } catch (error) {
-      if (!hasReason(error, "LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND")) throw error;
+      if (hasReason(error, "LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND")) return;
+      this.rpc.log.warn(`session ${this.id} was not revoked, and expires with its TTL: ${messageOf(error)}`);
     }
   }
 
