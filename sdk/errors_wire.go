@@ -233,6 +233,12 @@ func isReason(err error, reasons ...Reason) bool {
 	return false
 }
 
+// isDenied reports whether a node has rejected the caller. It then has not looked up the outcome
+// of an earlier attempt.
+func isDenied(err error) bool {
+	return isReason(err, reasonUnauthenticated, reasonPermissionDenied, reasonNotOwner)
+}
+
 // interrupted returns the error of a call whose context is done. It matches the
 // context's error and cause, and the last failure.
 func interrupted(ctx context.Context, last *Error, unknown bool) error {

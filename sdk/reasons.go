@@ -32,6 +32,7 @@ const (
 	reasonInternal       Reason = "INTERNAL"
 
 	reasonPermissionDenied Reason = "PERMISSION_DENIED"
+	reasonNotOwner         Reason = "NOT_OWNER"
 	reasonUnauthenticated  Reason = "UNAUTHENTICATED"
 	reasonAuthDisabled     Reason = "AUTH_DISABLED"
 
@@ -78,7 +79,7 @@ var (
 	ErrUnauthenticated = newSentinel("not authenticated", reasonUnauthenticated)
 	// ErrPermissionDenied means that no role of the client's user permits this, or that the
 	// session is that of another user.
-	ErrPermissionDenied = newSentinel("permission denied", reasonPermissionDenied, "NOT_OWNER")
+	ErrPermissionDenied = newSentinel("permission denied", reasonPermissionDenied, reasonNotOwner)
 	// ErrUserNotFound and ErrRoleNotFound mean that no user or role has the name, and
 	// ErrUserExists and ErrRoleExists that one has it already.
 	ErrUserNotFound = newSentinel("no such user", "USER_NOT_FOUND")

@@ -38,6 +38,8 @@ type requestID struct {
 	ids      *requestIDs
 	stream   *requestStream
 	sequence uint64
+	// doubted is set once a call with this ID has ended with an unknown outcome.
+	doubted bool
 }
 
 func newRequestIDs(suffix string) *requestIDs {
@@ -55,6 +57,21 @@ func (r *requestIDs) begin() *requestID {
 	id := &requestID{ids: r, stream: r.current, sequence: r.current.next}
 	r.current.next++
 	return id
+}
+
+// retire makes later requests use another client ID.
+func (id *requestID) retire() {
+	id.ids.mu.Lock()
+	defer id.ids.mu.Unlock()
+	if id.ids.current == id.stream {
+		id.ids.current = nil
+	}
+}
+
+// replace turns id into a new ID. Its request must not have taken effect.
+func (id *requestID) replace() {
+	id.end()
+	*id = *id.ids.begin()
 }
 
 // proto returns the ID in its wire form. Once a request has been given up,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
 // A call waits for a random time before it tries again. The upper bound doubles
@@ -62,6 +63,10 @@ type attempts struct {
 	// optional is set if the caller can do without a call that the nodes lack, and so does not
 	// wait for their upgrade.
 	optional bool
+	// id is the request's ID, if it has one, and slot its field in the request.
+	id       *requestID
+	slot     **conclavev1.RequestId
+	replaced bool // whether id has been replaced
 
 	backoff backoff
 
@@ -110,6 +115,22 @@ func (a *attempts) silence() time.Duration {
 	return time.Since(time.Unix(0, a.client.silent.Load()))
 }
 
+// replaceID handles NOT_OWNER, and reports whether the request has a new ID. A client ID belongs to
+// the user who first sent it, and a user who was deleted and added again is another one. A request
+// that may have taken effect keeps its ID, because a new one could apply it twice.
+func (a *attempts) replaceID() bool {
+	if a.id == nil || a.replaced {
+		return false // so the error is about a session
+	}
+	a.id.retire()
+	if a.inDoubt() || a.id.doubted {
+		return false
+	}
+	a.id.replace()
+	*a.slot, a.replaced = a.id.proto(), true
+	return true
+}
+
 // failed handles the failure of an attempt at a node. It returns nil, after a
 // pause, if the call should be tried again, and otherwise the error for the
 // caller.
@@ -118,7 +139,11 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	full := isReason(e, reasonNoSpace, reasonQuotaExceeded)
 	if !e.retryable() && !(full && a.inDoubt()) { // an earlier attempt may have taken effect
 		a.client.answered()
-		if a.unknown && !a.waits && isReason(e, reasonUnauthenticated, reasonPermissionDenied) {
+		if e.Reason == reasonNotOwner && a.replaceID() {
+			a.client.log.Debug("retrying with a new client ID", "endpoint", at.url, "error", e)
+			return nil
+		}
+		if a.unknown && !a.waits && isDenied(e) {
 			// The node rejected the retry without looking up the outcome of the earlier attempt.
 			return &Error{Reason: reasonOutcomeUnknown, Message: "the request may or may not have taken effect", cause: e}
 		}

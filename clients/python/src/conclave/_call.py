@@ -9,6 +9,7 @@ from typing import Any, Generic, cast
 from . import api
 from ._clock import now
 from ._core import Core
+from ._ids import RequestIDs
 from ._log import log
 from ._method import Method, Req, Res, Unary
 from ._nodes import Node
@@ -35,18 +36,43 @@ class Call(Generic[Req, Res]):
         self.sends = 0
         self.in_doubt = False
         """Whether the request may have taken effect, although no response says so."""
-        self.close: Callable[[], None] = lambda: None
+        self._end_id: Callable[[], None] = lambda: None
         self._core = core
         self._method = method
         self._wait = wait
-        message = addressed(core, method, request, deadline)
-        if method.request_id and "requestId" not in message:
-            message["requestId"], self.close = (core.wait_ids if wait else core.ids).begin()
+        self._message = addressed(core, method, request, deadline)
+        self._ids: RequestIDs | None = None
+        if method.request_id and "requestId" not in self._message:
+            self._ids = core.wait_ids if wait else core.ids
+        self._encode()
+
+    def close(self) -> None:
+        self._end_id()
+
+    def _encode(self) -> None:
+        if self._ids is not None:
+            self._message["requestId"], self._end_id = self._ids.begin()
         try:
-            self._body = encode(message)
+            self._body = encode(self._message)
         except BaseException:
             self.close()
             raise
+
+    def _replace_id(self) -> bool:
+        """Handles NOT_OWNER, and reports whether the request has a new ID.
+
+        A client ID belongs to the user who first sent it, and a user who was deleted and added again is
+        another one. A request that may have taken effect keeps its ID: a new one could apply it twice.
+        """
+        if self._ids is None:
+            return False
+        self._ids.retire(self._message["requestId"])
+        if self.in_doubt:
+            return False
+        self.close()
+        self._encode()
+        self._ids = None  # another NOT_OWNER is about a session
+        return True
 
     def send(self, deadline: float) -> Res:
         core, signals = self._core, self._core.signals()
@@ -59,6 +85,9 @@ class Call(Generic[Req, Res]):
                 return self._attempt(node, retry, (*signals, left) if self._wait else signals)
             except Error as error:
                 failure = error
+            if failure.reason == "NOT_OWNER" and self._replace_id():
+                log.debug("retrying %s with a new client ID: %s", self._method.name, failure)
+                continue
             if not is_transient(failure) and not (self.in_doubt and failure.reason in NO_SPACE):
                 raise self._rejected(failure)
             raise_if_fired(signals)

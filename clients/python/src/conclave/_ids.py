@@ -21,6 +21,12 @@ class RequestIDs:
         self._sequence = 0
         self._open: dict[int, None] = {}  # in ascending order
 
+    def retire(self, used: api.RequestId) -> None:
+        """Makes later requests use another client ID than that of an earlier one."""
+        with self._lock:
+            if self._client == used["client"]:
+                self._restart()
+
     def begin(self) -> tuple[api.RequestId, Callable[[], None]]:
         """Returns a new ID, and the function to call once it will not be sent again."""
         with self._lock:

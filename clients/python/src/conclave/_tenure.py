@@ -17,7 +17,7 @@ from ._retry import ATTEMPT_TIMEOUT
 from ._signal import Signal, interrupted_by, raise_if_fired
 from ._values import check_seconds
 from ._waits import Wait, wait_fields
-from .errors import Closed, Deadlock, Lost, SessionLost, WaitTimeout
+from .errors import Closed, Deadlock, Error, Lost, SessionLost, WaitTimeout
 
 T = TypeVar("T", bound="Tenure")
 
@@ -70,6 +70,7 @@ class Source:
                 except BaseException as error:
                     self.give_back(lease, clean=isinstance(error, WaitTimeout | Deadlock))
                     revoked = isinstance(error, SessionLost) and error.reason != "SESSION_EXPIRED"
+                    revoked |= isinstance(error, Error) and error.reason == "NOT_OWNER"  # its user was deleted
                     if not (reused and revoked and now() - began < ATTEMPT_TIMEOUT):
                         raise
                     log.debug("the idle session %d was revoked; using another", lease.id)

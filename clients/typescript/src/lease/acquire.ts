@@ -1,6 +1,7 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { BusyError, createError, hasReason, messageOf } from "../errors.js";
 import { Attempts } from "../rpc/attempts.js";
+import type { Prepared } from "../rpc/rpc.js";
 import { pause, Scope, type Signal, settles } from "../util/abort.js";
 import { confirm } from "./confirm.js";
 import { Stamp, slackMs } from "./deadline.js";
@@ -50,7 +51,7 @@ export async function acquire<I extends DescMessage, O extends DescMessage>(
     entered = true;
     const sent = new Stamp();
     const options = { signal: scope, timeoutMs: blocks ? Infinity : undefined, blocks, attempts };
-    response = (await rpc.send(method, prepared.message, options)).message;
+    response = (await rpc.send(method, prepared, options)).message;
     const grants = await admit(lease, acquisition.keys(response), sent, attempts.unknown, scope);
     prepared[Symbol.dispose]();
     lease.lines.delete(line);
@@ -59,7 +60,7 @@ export async function acquire<I extends DescMessage, O extends DescMessage>(
     lease.loseIfGone(error);
     const failure = !lease.alive ? lease.lifetime.reason : scope.aborted ? scope.reason : explain(error);
     if (lease.alive && (response || hasReason(error, "OUTCOME_UNKNOWN"))) {
-      const undone = undo(lease, acquisition, prepared.message, response).finally(() => prepared[Symbol.dispose]());
+      const undone = undo(lease, acquisition, prepared, response).finally(() => prepared[Symbol.dispose]());
       await settles(occupy(lease, line, undone), undoWaitMs);
     } else {
       prepared[Symbol.dispose]();
@@ -125,11 +126,11 @@ async function admit(lease: Lease, keys: GrantKey[], sent: Stamp, resent: boolea
 async function undo<I extends DescMessage, O extends DescMessage>(
   lease: Lease,
   acquisition: Acquisition<I, O>,
-  message: MessageInitShape<I>,
+  prepared: Prepared<I>,
   known: MessageShape<O> | undefined,
 ): Promise<void> {
   try {
-    const response = known ?? (await withdraw(lease, acquisition, message));
+    const response = known ?? (await withdraw(lease, acquisition, prepared));
     const giveBack = (key: GrantKey): Promise<unknown> =>
       acquisition.giveBack(key).catch((error) => {
         if (!isGone(error)) throw error;
@@ -148,7 +149,7 @@ async function undo<I extends DescMessage, O extends DescMessage>(
 async function withdraw<I extends DescMessage, O extends DescMessage>(
   lease: Lease,
   { method, cancel, line }: Acquisition<I, O>,
-  message: MessageInitShape<I>,
+  prepared: Prepared<I>,
 ): Promise<MessageShape<O>> {
   using pending = new Scope(lease.lifetime);
   const cancelRepeatedly = async (): Promise<void> => {
@@ -165,8 +166,10 @@ async function withdraw<I extends DescMessage, O extends DescMessage>(
   };
   const canceled = cancelRepeatedly();
   try {
+    const attempts = new Attempts("once");
+    attempts.mayHaveApplied();
     const options = { signal: lease.lifetime, timeoutMs: Infinity, blocks: cancel !== undefined, cleanup: true };
-    return (await lease.rpc.send(method, message, options)).message;
+    return (await lease.rpc.send(method, prepared, { ...options, attempts })).message;
   } finally {
     pending.abort();
     await canceled;

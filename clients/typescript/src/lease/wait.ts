@@ -63,9 +63,12 @@ export async function inOwnSession<T>(
     try {
       return await take(lease, () => leases.recycle(lease));
     } catch (error) {
+      lease.tainted ||= hasReason(error, "NOT_OWNER");
       leases.recycle(lease);
       // An earlier revocation is reported by the response or by the loss stream, whichever is first.
-      if (!reused || !hasReason(error, "SESSION_LOST") || performance.now() - began > rpc.attemptTimeoutMs) throw error;
+      // NOT_OWNER means that the session's user was deleted.
+      const ended = hasReason(error, "SESSION_LOST", "NOT_OWNER");
+      if (!reused || !ended || performance.now() - began > rpc.attemptTimeoutMs) throw error;
       rpc.log.debug(`idle session ${lease.id} has ended; opening another`);
     }
   }

@@ -1,4 +1,4 @@
-import { type ConclaveError, createError, hasReason, messageOf } from "../errors.js";
+import { AuthError, type ConclaveError, createError, messageOf } from "../errors.js";
 import type { Signal } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
 import type { Failure } from "./failure.js";
@@ -32,7 +32,7 @@ export class Attempts {
     const full = error.reason === "NO_SPACE" || error.reason === "QUOTA_EXCEEDED";
     if (!failure.retryable && !(this.unknown && full)) {
       // These are returned without looking up the outcome of an earlier attempt.
-      throw this.unknown && hasReason(error, "UNAUTHENTICATED", "PERMISSION_DENIED") ? outcomeUnknown(error) : error;
+      throw this.unknown && error instanceof AuthError ? outcomeUnknown(error) : error;
     }
     // A node without a quorum explains more than one that cannot be reached.
     if (this.#last?.reason !== "NO_QUORUM" || error.reason !== "UNAVAILABLE") this.#last = error;

@@ -33,6 +33,11 @@ export class RequestIds {
     };
   }
 
+  /** Makes later requests use another client ID than that of an earlier one. */
+  retire(used: RequestId): void {
+    if (this.#sequence.client === used.client) this.#sequence = newSequence();
+  }
+
   #lowestOpen(): number {
     return this.#sequence.open.values().next().value ?? this.#sequence.next;
   }

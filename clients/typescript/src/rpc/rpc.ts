@@ -45,6 +45,12 @@ export interface SendOptions extends Limits {
 /** A request with its namespace and request ID. It can be resent until it is disposed. */
 export interface Prepared<I extends DescMessage> extends Disposable {
   message: MessageInitShape<I>;
+  /**
+   * Handles NOT_OWNER, and reports whether the message has a new request ID. A client ID belongs to the user who
+   * first sent it, and a user who was deleted and added again is another one. A request that may have taken
+   * effect keeps its ID, because a new one could apply it twice.
+   */
+  replaceId(unknown: boolean): boolean;
 }
 
 /** Selects the options that a caller of the public API may set. */
@@ -102,7 +108,7 @@ export class Rpc {
     const began = performance.now();
     const timeoutMs = checkMs("timeoutMs", options.timeoutMs ?? this.timeoutMs, 1);
     using prepared = await this.prepare<I>(method, request, options);
-    return await this.send(method, prepared.message, { ...options, timeoutMs: began + timeoutMs - performance.now() });
+    return await this.send(method, prepared, { ...options, timeoutMs: began + timeoutMs - performance.now() });
   }
 
   /** Sets the namespace and the request ID, if the request has those fields and they are empty. */
@@ -116,15 +122,27 @@ export class Rpc {
       message.namespace = this.#namespace ?? (await this.#resolveNamespace(options));
     }
     const needsId = method.input.field.requestId && !message.requestId;
-    const open = needsId ? (options.blocks ? this.#waitIds : this.#ids).begin() : undefined;
+    const ids = options.blocks ? this.#waitIds : this.#ids;
+    let open = needsId ? ids.begin() : undefined;
     if (open) message.requestId = open.id;
-    return { message: message as MessageInitShape<I>, [Symbol.dispose]: () => open?.end() };
+    let replaced = false;
+    const replaceId = (unknown: boolean): boolean => {
+      if (!open || replaced) return false; // so the error is about a session
+      ids.retire(open.id);
+      if (unknown) return false;
+      open.end();
+      open = ids.begin();
+      message.requestId = open.id;
+      replaced = true;
+      return true;
+    };
+    return { message: message as MessageInitShape<I>, replaceId, [Symbol.dispose]: () => open?.end() };
   }
 
   /** Sends a prepared request until it has a response or cannot be retried. */
   async send<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
-    message: MessageInitShape<I>,
+    { message, replaceId }: Prepared<I>,
     options: SendOptions,
   ): Promise<Reply<O>> {
     const attempts = options.attempts ?? new Attempts(effectOf(method));
@@ -147,6 +165,10 @@ export class Rpc {
         const failure = toFailure(thrown, node.url);
         if (failure.unknown) attempts.mayHaveApplied();
         if (hasReason(failure.error, "NO_QUORUM", "SHUTTING_DOWN", "OVERLOADED")) onRejected?.();
+        if (failure.error.reason === "NOT_OWNER" && replaceId(attempts.unknown)) {
+          this.log.debug(`${method.name}: retrying with a new client ID: ${failure.error.message}`);
+          continue;
+        }
         if (signal.aborted) {
           if (!call.aborted) this.log.debug(`${method.name}: resending the wait to ${this.endpoints.current.url}`);
           continue;

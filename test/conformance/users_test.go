@@ -1,0 +1,64 @@
+package conformance
+
+import (
+	"connectrpc.com/connect"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/test/conformance/proxy"
+)
+
+func deny(c *proxy.Call, reason conclavev1.ErrorReason) {
+	c.Reject(connect.CodePermissionDenied, &conclavev1.ErrorInfo{Reason: reason})
+}
+
+// addUserAgain responds from now on as a cluster does after the driver's user was deleted and added
+// again: the client IDs and sessions that were used so far belong to another user. The user itself
+// stays, because other cases share it.
+func (r *rig) addUserAgain() {
+	type identified interface{ GetRequestId() *conclavev1.RequestId }
+	type inSession interface{ GetLeaseId() int64 }
+	former := make(map[any]bool)
+	for _, c := range r.Calls("") {
+		if req, ok := c.Request.(identified); ok && req.GetRequestId() != nil {
+			former[req.GetRequestId().GetClient()] = true
+		}
+		if req, ok := c.Request.(inSession); ok && req.GetLeaseId() != 0 {
+			former[req.GetLeaseId()] = true
+		}
+	}
+	r.Handle("", func(c *proxy.Call) {
+		if req, ok := c.Request.(identified); ok && former[req.GetRequestId().GetClient()] {
+			deny(c, conclavev1.ErrorReason_ERROR_REASON_NOT_OWNER)
+		} else if req, ok := c.Request.(inSession); ok && former[req.GetLeaseId()] {
+			deny(c, conclavev1.ErrorReason_ERROR_REASON_NOT_OWNER)
+		} else {
+			c.Pass()
+		}
+	})
+}
+
+// userCases are about changes to the client's user.
+var userCases = map[string]func(*rig){
+	"UserAddedAgain": func(r *rig) {
+		r.do("add", fields{"name": "c"})
+		r.do("release", fields{"of": r.lock(longTTL)})
+		r.addUserAgain()
+		r.do("add", fields{"name": "c"})
+		r.counted(2)
+		r.lock(longTTL)
+	},
+
+	// A new request ID would apply the write twice.
+	"UserAddedAgainDuringAWrite": func(r *rig) {
+		r.do("add", fields{"name": "c"})
+		arrived, deliver := r.delay("AddCounter")
+		add := r.start("add", fields{"name": "c"})
+		r.await("the write", arrived)
+		r.addUserAgain()
+		r.Handle("AddCounter", nil)
+		deliver <- false
+		add.fails("OUTCOME_UNKNOWN")
+		r.do("add", fields{"name": "c"})
+		r.counted(3)
+	},
+}
