@@ -67,10 +67,11 @@ func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 	}
 	enter := standing[conclavev1.EnterBarrierRequest, conclavev1.EnterBarrierResponse]{
 		session: s, key: b.line(), method: procedures.EnterBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
-		giveBack: func(ctx context.Context, res *conclavev1.EnterBarrierResponse) {
+		giveBack: func(ctx context.Context, res *conclavev1.EnterBarrierResponse) error {
 			req := b.leaving(Token(res.GetRound()))
 			req.Lost = true
-			_, _ = mutate(ctx, s.client, procedures.LeaveBarrier, req, &req.RequestId)
+			_, err := mutate(ctx, s.client, procedures.LeaveBarrier, req, &req.RequestId)
+			return err
 		},
 	}
 	t, err := enter.tenure(ctx, (*conclavev1.EnterBarrierResponse).GetRound)
@@ -122,7 +123,7 @@ func (r *Round) Leave(ctx context.Context) error {
 		req.WaitForever = true
 		leave := standing[conclavev1.LeaveBarrierRequest, conclavev1.LeaveBarrierResponse]{
 			session: s, key: b.line(), method: procedures.LeaveBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
-			giveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) {},
+			giveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) error { return nil },
 		}
 		switch _, err = leave.do(ctx); {
 		case isReason(err, reasonNotHeld):

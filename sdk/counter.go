@@ -117,7 +117,6 @@ func (s *Session) WaitForCounter(ctx context.Context, name string, n int64) (int
 			_, err := mutate(ctx, s.client, procedures.CancelAwait, cancel, &cancel.RequestId)
 			return err
 		},
-		giveBack: func(context.Context, *conclavev1.AwaitCounterResponse) {},
 	}
 	res, err := wait.do(ctx)
 	return res.GetValue(), withOp(err, "wait for counter %q", name)

@@ -127,11 +127,13 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 			settled()
 			return s.confirmLate(ctx, from, []*grant{h.grant})
 		},
-		giveBack: func(ctx context.Context, res *conclavev1.ChangeLockResponse) {
-			if h.changed(res, alone) == nil && alone && shared && h.Held() {
+		giveBack: func(ctx context.Context, res *conclavev1.ChangeLockResponse) error {
+			err := h.changed(res, alone)
+			if err == nil && alone && shared && h.Held() {
 				settled()
 				h.undoUpgrade(ctx)
 			}
+			return err
 		},
 	}
 	if alone {

@@ -186,12 +186,13 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 		method:  procedures.AcquireLocks,
 		req:     req,
 		slot:    &req.RequestId,
-		giveBack: func(ctx context.Context, res *conclavev1.AcquireLocksResponse) {
+		giveBack: func(ctx context.Context, res *conclavev1.AcquireLocksResponse) error {
 			release := &conclavev1.ReleaseLocksRequest{Namespace: req.Namespace}
 			for _, key := range l.keys(res) {
 				release.Holds = append(release.Holds, &conclavev1.HoldRef{Name: key.name, Slot: key.slot, Token: int64(key.token)})
 			}
-			_, _ = mutate(ctx, s.client, procedures.ReleaseLocks, release, &release.RequestId) // else the session's end releases them
+			_, err := mutate(ctx, s.client, procedures.ReleaseLocks, release, &release.RequestId)
+			return err
 		},
 	}
 	if wait {

@@ -179,8 +179,8 @@ func (g *Group) join(ctx context.Context) error {
 	}
 	_, err := standing[conclavev1.JoinGroupRequest, conclavev1.JoinGroupResponse]{
 		session: s, key: g.line(), method: procedures.JoinGroup, req: req, slot: &req.RequestId,
-		giveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) {
-			_ = s.leave(ctx, g.leave) // on failure the session's end does
+		giveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) error {
+			return s.leave(ctx, g.leave)
 		},
 	}.do(ctx)
 	return err

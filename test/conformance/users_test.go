@@ -37,8 +37,31 @@ func (r *rig) addUserAgain() {
 	})
 }
 
+// deniedAfterTheGrant loses the response with a grant, and denies some methods from then on. The session
+// must not keep the mutex.
+func deniedAfterTheGrant(r *rig, cancel bool, denied ...string) {
+	session := r.session(ttl)
+	arrived, deliver := r.delay("AcquireMutex")
+	lock := r.start("lock", fields{"name": "m", "session": session})
+	r.await("the grant", arrived)
+	for _, method := range denied {
+		r.Handle(method, func(c *proxy.Call) { deny(c, conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED) })
+	}
+	if cancel {
+		lock.cancel()
+	} else {
+		deliver <- false
+	}
+	lock.fails()
+	r.take("m")
+	session.lostByNow()
+}
+
 // userCases are about changes to the client's user.
 var userCases = map[string]func(*rig){
+	"DeniedResend":  func(r *rig) { deniedAfterTheGrant(r, false, "AcquireMutex", "CancelAcquire", "ReleaseMutex") },
+	"DeniedRelease": func(r *rig) { deniedAfterTheGrant(r, true, "CancelAcquire", "ReleaseMutex") },
+
 	"UserAddedAgain": func(r *rig) {
 		r.do("add", fields{"name": "c"})
 		r.do("release", fields{"of": r.lock(longTTL)})

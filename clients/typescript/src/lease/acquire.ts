@@ -1,5 +1,5 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { BusyError, createError, hasReason, messageOf } from "../errors.js";
+import { AuthError, ConclaveError, createError, hasReason, messageOf, OutcomeUnknownError, UnavailableError } from "../errors.js";
 import { Attempts } from "../rpc/attempts.js";
 import type { Prepared } from "../rpc/rpc.js";
 import { pause, Scope, type Signal, settles } from "../util/abort.js";
@@ -138,11 +138,19 @@ async function undo<I extends DescMessage, O extends DescMessage>(
     await Promise.all(acquisition.keys(response).map(giveBack));
   } catch (error) {
     lease.loseIfGone(error);
-    if (!lease.alive || error instanceof BusyError || hasReason(error, "WAIT_CANCELED")) return;
-    lease.tainted = true;
-    const warning = `the canceled request for ${acquisition.line} may keep a grant until session ${lease.id} ends`;
-    lease.rpc.log.warn(`${warning}: ${messageOf(error)}`);
+    if (!lease.alive || isOutcome(error)) return;
+    // Renewals would keep a grant that the application does not know about.
+    const message = `the session was given up: a request for ${acquisition.line} could not be undone: ${messageOf(error)}`;
+    lease.lose(createError("SESSION_LOST", message, { cause: error }));
   }
+}
+
+/** Reports whether an error is the result of a request, and not only of its last attempt. */
+function isOutcome(error: unknown): boolean {
+  if (error instanceof AuthError || error instanceof OutcomeUnknownError || error instanceof UnavailableError) {
+    return false;
+  }
+  return error instanceof ConclaveError && !hasReason(error, "INTERNAL", "UNIMPLEMENTED");
 }
 
 /** Resends a request, and cancels it until it returns, because it may still be in transit. */
