@@ -233,6 +233,14 @@ func isReason(err error, reasons ...Reason) bool {
 	return false
 }
 
+// outcomeUnknown returns the error of a request that may have taken effect before cause ended it.
+func outcomeUnknown(cause error) error {
+	if isReason(cause, reasonOutcomeUnknown) {
+		return cause
+	}
+	return &Error{Reason: reasonOutcomeUnknown, Message: "the request may or may not have taken effect", cause: cause}
+}
+
 // isDenied reports whether a node has rejected the caller. It then has not looked up the outcome
 // of an earlier attempt.
 func isDenied(err error) bool {

@@ -89,7 +89,9 @@ func (h *Hold) Upgrade(ctx context.Context) error {
 	return withOp(h.change(ctx, true), "upgrade mutex %q", h.mutex.name)
 }
 
-// Downgrade lets others share the mutex. The token stays.
+// Downgrade lets others share the mutex. The token stays. A downgrade cannot be
+// undone, so if it fails with ErrOutcomeUnknown, the hold is lost: its context is
+// done, and it is released in the background. Other errors leave it unchanged.
 func (h *Hold) Downgrade(ctx context.Context) error {
 	return withOp(h.change(ctx, false), "downgrade mutex %q", h.mutex.name)
 }
@@ -142,6 +144,8 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 			_, err := mutate(ctx, s.client, procedures.CancelLocks, cancel, &cancel.RequestId)
 			return err
 		}
+	} else if !shared {
+		change.forfeit = h.forfeit
 	}
 	if _, err := change.do(ctx); err != nil {
 		if isReason(err, reasonWaitCanceled, reasonNotHeld, reasonStaleToken) {
@@ -150,6 +154,13 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 		return err
 	}
 	return h.grant.err()
+}
+
+// forfeit ends a hold that may or may not be exclusive.
+func (h *Hold) forfeit() {
+	s, ref := h.session, h.Ref()
+	s.grants.remove(h.grant, &Error{Reason: reasonLost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
+	s.start(func() { s.undone(ref.Name, s.client.ReleaseHold(s.ctx, ref)) })
 }
 
 // undoUpgrade shares the mutex again after an upgrade whose caller has left.

@@ -145,7 +145,7 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 		}
 		if a.unknown && !a.waits && isDenied(e) {
 			// The node rejected the retry without looking up the outcome of the earlier attempt.
-			return &Error{Reason: reasonOutcomeUnknown, Message: "the request may or may not have taken effect", cause: e}
+			return outcomeUnknown(e)
 		}
 		return e
 	}

@@ -23,15 +23,16 @@ type client struct {
 	// dir has the source. build and run are commands in it; the Go client has neither.
 	dir        string
 	build, run []string
-	forks      bool
+	// extra has the cases of optionalCases that apply to it.
+	extra []string
 
 	built sync.Once
 	err   error
 }
 
 var clients = []*client{
-	{name: "go", dir: "../../sdk"},
-	{name: "python", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, forks: true},
+	{name: "go", dir: "../../sdk", extra: []string{"UnknownDowngrade"}},
+	{name: "python", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: []string{"Fork"}},
 	{name: "asyncio", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}},
 	{
 		name: "typescript", dir: "../../clients/typescript",

@@ -18,11 +18,14 @@ func TestMain(m *testing.M) {
 // cases has all cases by name.
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
-	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, queueCases, streamCases, userCases} {
+	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, streamCases, userCases} {
 		maps.Copy(all, group)
 	}
 	return all
 }()
+
+// optionalCases need a feature that only some clients have.
+var optionalCases = []string{"Fork", "UnknownDowngrade"}
 
 func TestOpen(t *testing.T) { runCases(t, openCluster(t)) }
 
@@ -37,7 +40,7 @@ func runCases(t *testing.T, c *cluster) {
 			t.Parallel()
 			start := client.driver(t)
 			for _, name := range slices.Sorted(maps.Keys(cases)) {
-				if name == "Fork" && !client.forks || name == "OneLogin" && c.env == nil {
+				if slices.Contains(optionalCases, name) && !slices.Contains(client.extra, name) || name == "OneLogin" && c.env == nil {
 					continue
 				}
 				t.Run(name, func(t *testing.T) {

@@ -51,6 +51,10 @@ func (o *operation) run() (fields, error) {
 		return fields{"held": earlier(o.Of).hold.Held()}, nil
 	case "skip":
 		return fields{"held": earlier(o.Of).session.Remaining() > millis(o.Skip)}, nil
+	case "downgrade":
+		ctx, cancel := context.WithTimeout(o.ctx, millis(o.Timeout))
+		defer cancel()
+		return nil, earlier(o.Of).hold.Downgrade(ctx)
 	case "block_log":
 		logging.Lock()
 		return nil, nil
