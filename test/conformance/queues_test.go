@@ -34,6 +34,14 @@ func (r *rig) jobIn(id conclave.JobID, state conclave.JobState) (job *conclave.J
 
 // queueCases are about workers.
 var queueCases = map[string]func(*rig){
+	"JobHasItsToken": func(r *rig) {
+		id, err := r.root.Queue("q").Enqueue(r.brief(), []byte("job"))
+		r.must(err)
+		token := r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": ttl}).event("job").Token
+		_, err = r.root.Txn().If(conclave.ClaimGuard("q", id, conclave.Token(token))).Commit(r.brief())
+		r.require(err == nil, "the job's token %d is not its receipt: %v", token, err)
+	},
+
 	"BlockedLoggerAndClaim": func(r *rig) {
 		_, err := r.root.Queue("q").Enqueue(r.brief(), []byte("job"))
 		r.must(err)

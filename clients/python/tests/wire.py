@@ -66,7 +66,8 @@ class Request:
             emit(self.id, {"event": "lost"}, error)
 
     def emit_job(self, job):
-        emit(self.id, {"event": "job", "job": job.id, "value": job.text, "attempt": job.attempt})
+        fields = {"job": job.id, "value": job.text, "attempt": job.attempt, "token": job.token}
+        emit(self.id, {"event": "job", **fields})
 
     def emit_change(self, event):
         emit(self.id, {"event": "change", "key": event.key, "value": event.text, "revision": event.revision})

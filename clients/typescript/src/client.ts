@@ -1,6 +1,6 @@
 import type { DescService } from "@bufbuild/protobuf";
 import { createClient } from "@connectrpc/connect";
-import type { ApiClient } from "./api.js";
+import type { ApiClient, ApiOptions } from "./api.js";
 import { type ClientOptions, resolveConfig } from "./config.js";
 import { Counter } from "./counter.js";
 import { type Instance, listInstances, watchInstances } from "./discovery.js";
@@ -9,6 +9,7 @@ import * as keys from "./keys.js";
 import { checkTtl, Leases } from "./lease/leases.js";
 import { inOwnSession, Wait } from "./lease/wait.js";
 import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
+import { knownOptions } from "./options.js";
 import { Queue, type QueueFormat } from "./queue.js";
 import { type Rate, RateLimit } from "./rate.js";
 import { type RegisterOptions, Registration } from "./registration.js";
@@ -31,6 +32,8 @@ export class Conclave implements AsyncDisposable {
   constructor(options: ClientOptions = {}) {
     const config = resolveConfig(options, process.env);
     this.#rpc = new Rpc(config);
+    this.#rpc.options.check("Conclave", options, knownOptions.client);
+    this.#rpc.options.check("tls", options.tls, knownOptions.tls);
     this.#leases = new Leases(this.#rpc, config.identity);
   }
 
@@ -45,7 +48,12 @@ export class Conclave implements AsyncDisposable {
   }
 
   /** Waits for a lock. The caller must release it, for example with `await using`. */
-  async lock(name: string, options: ClientLockOptions = {}): Promise<Hold> {
+  lock(name: string, options: ClientLockOptions = {}): Promise<Hold> {
+    this.#rpc.options.check("lock", options, knownOptions.lock);
+    return this.#lock(name, options);
+  }
+
+  async #lock(name: string, options: ClientLockOptions): Promise<Hold> {
     checkLock(name, options);
     using wait = new Wait(`lock "${name}"`, options);
     return await inOwnSession(this.#leases, options.ttlMs, wait, (lease, done) =>
@@ -55,36 +63,43 @@ export class Conclave implements AsyncDisposable {
 
   /** Takes a lock if it is free. */
   tryLock(name: string, options: Omit<ClientLockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
-    return unlessHeld(this.lock(name, { ...options, timeoutMs: 0 }));
+    this.#rpc.options.check("tryLock", options, knownOptions.tryLock);
+    return unlessHeld(this.#lock(name, { ...options, timeoutMs: 0 }));
   }
 
   /** Opens a session, for ephemeral keys or for many locks under one lease. */
   async session(options: SessionOptions & CallOptions = {}): Promise<Session> {
+    this.#rpc.options.check("session", options, knownOptions.session);
     return new Session(this.#leases, await this.#leases.open(checkTtl(options.ttlMs), callOptions(options)));
   }
 
   /** Returns a key, if it exists. */
   get(key: string, options: keys.GetOptions = {}): Promise<keys.Entry | undefined> {
+    this.#rpc.options.check("get", options, knownOptions.get);
     return keys.get(this.#rpc, key, options);
   }
 
   /** Writes a key, and returns the revision. */
   put(key: string, value: Data, options: keys.PutOptions = {}): Promise<bigint> {
+    this.#rpc.options.check("put", options, knownOptions.put);
     return keys.put(this.#rpc, key, value, options);
   }
 
   /** Deletes one key or many, and returns how many existed. */
   delete(key: string, options: keys.DeleteOptions = {}): Promise<number> {
+    this.#rpc.options.check("delete", options, knownOptions.delete);
     return keys.remove(this.#rpc, key, options);
   }
 
   /** Yields the keys with a prefix in order. It reads them in pages, all at one revision. */
   async *range(prefix: string, options: keys.RangeOptions = {}): AsyncGenerator<keys.Entry, void> {
+    this.#rpc.options.check("range", options, knownOptions.range);
     for await (const page of keys.pages(this.#rpc, prefix, options)) yield* page.entries;
   }
 
   /** Returns the keys with a prefix, and the revision at which they were read. */
   async list(prefix: string, options: keys.RangeOptions = {}): Promise<keys.Snapshot> {
+    this.#rpc.options.check("list", options, knownOptions.range);
     const snapshot: keys.Snapshot = { entries: [], revision: 0n };
     for await (const { entries, revision } of keys.pages(this.#rpc, prefix, options)) {
       for (const entry of entries) snapshot.entries.push(entry);
@@ -103,6 +118,7 @@ export class Conclave implements AsyncDisposable {
    * `COMPACTED` if the changes to resume from were discarded.
    */
   watch(key: string, options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
+    this.#rpc.options.check("watch", options, knownOptions.watch);
     return watch(this.#rpc, key, options);
   }
 
@@ -115,6 +131,7 @@ export class Conclave implements AsyncDisposable {
   queue(name: string, options: { format: "bytes" }): Queue<Uint8Array>;
   queue<T = unknown>(name: string, options?: { format?: "json" }): Queue<T>;
   queue<T>(name: string, options: { format?: QueueFormat } = {}): Queue<T> {
+    this.#rpc.options.check("queue", options, knownOptions.queue);
     return new Queue(this.#leases, name, options.format ?? "json");
   }
 
@@ -128,21 +145,25 @@ export class Conclave implements AsyncDisposable {
 
   /** Returns a rate limit. A rate that an administrator has set takes precedence over `rate`. */
   rateLimit(name: string, rate?: Rate): RateLimit {
+    this.#rpc.options.check("rateLimit", rate, knownOptions.rate);
     return new RateLimit(this.#leases, name, rate);
   }
 
   /** Registers an instance of a service, and keeps it registered until the registration is closed. */
   register(service: string, address: string, options: RegisterOptions = {}): Promise<Registration> {
+    this.#rpc.options.check("register", options, knownOptions.register);
     return Registration.open(this.#leases, service, address, options);
   }
 
   /** Returns the instances of a service, in any status. */
   instances(service: string, options: CallOptions = {}): Promise<Instance[]> {
+    this.#rpc.options.check("instances", options, knownOptions.call);
     return listInstances(this.#rpc, service, options);
   }
 
   /** Yields the instances of a service now, and again after each change. */
   watchInstances(service: string, options: { signal?: AbortSignal } = {}): AsyncGenerator<Instance[], void> {
+    this.#rpc.options.check("watchInstances", options, knownOptions.stream);
     return watchInstances(this.#rpc, service, options.signal);
   }
 
@@ -152,7 +173,14 @@ export class Conclave implements AsyncDisposable {
    * waits or resume streams.
    */
   api<Service extends DescService>(service: Service): ApiClient<Service> {
-    return createClient(service, createApiTransport(this.#rpc)) as ApiClient<Service>;
+    const calls = Object.entries(createClient(service, createApiTransport(this.#rpc))).map(([name, call]) => [
+      name,
+      (request: unknown, options?: ApiOptions) => {
+        this.#rpc.options.check(name, options, knownOptions.api);
+        return (call as (request: unknown, options?: ApiOptions) => unknown)(request, options);
+      },
+    ]);
+    return Object.fromEntries(calls) as ApiClient<Service>;
   }
 
   /**

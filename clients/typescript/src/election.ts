@@ -6,6 +6,7 @@ import { acquire, isGone } from "./lease/acquire.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Leases } from "./lease/leases.js";
 import { inOwnSession, Wait } from "./lease/wait.js";
+import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import { follow } from "./rpc/stream.js";
 import type { SessionOptions } from "./session.js";
@@ -65,6 +66,7 @@ export class Term extends Tenure {
 
   /** Changes the value that observers see. */
   async proclaim(value: Data, options: CallOptions = {}): Promise<void> {
+    this.#init.lease.rpc.options.check("proclaim", options, knownOptions.call);
     this.check();
     const { lease, grant } = this.#init;
     const request = { name: this.name, term: this.token, value: toValue(value) };
@@ -90,6 +92,7 @@ export class Election {
 
   /** Waits to become the leader. The caller must release the term. */
   campaign(options: CampaignOptions = {}): Promise<Term> {
+    this.#leases.rpc.options.check("campaign", options, knownOptions.campaign);
     return this.#campaign(options, undefined);
   }
 
@@ -98,6 +101,7 @@ export class Election {
    * resigns and ends when `lead` returns or throws during its term, the signal aborts or the client closes.
    */
   async run(lead: (term: Term) => unknown, options: RunOptions = {}): Promise<void> {
+    this.#leases.rpc.options.check("election.run", options, knownOptions.run);
     checkFunction("the callback", lead);
     const { log, closing } = this.#leases.rpc;
     closing.throwIfAborted();
@@ -119,13 +123,16 @@ export class Election {
 
   /** Returns the current leader, if there is one. */
   async leader(options: CallOptions = {}): Promise<Leader | undefined> {
+    this.#leases.rpc.options.check("leader", options, knownOptions.call);
     const request = { name: this.name, candidates: 1 };
     const { election } = await this.#leases.rpc.call(method.getElection, request, callOptions(options));
     return toLeader(election?.leader);
   }
 
   /** Yields the current leader, and then each change of the leader or its value. */
-  async *observe({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<Leader | undefined, void> {
+  async *observe(options: { signal?: AbortSignal } = {}): AsyncGenerator<Leader | undefined, void> {
+    this.#leases.rpc.options.check("observe", options, knownOptions.stream);
+    const { signal } = options;
     const request = (): { name: string } => ({ name: this.name });
     let revision = 0n;
     let yielded: string | undefined;

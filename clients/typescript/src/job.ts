@@ -30,6 +30,8 @@ export class Bury extends Error {
 /** A job that this process has claimed. The client extends the claim while the handler runs. */
 export class Job<T> implements Fence {
   readonly id: bigint;
+  /** The fencing token: the receipt of this claim. Every later claim of the job has a higher one. */
+  readonly token: bigint;
   readonly queue: string;
   readonly data: T;
   /** The number of this attempt, from 1. */
@@ -41,6 +43,7 @@ export class Job<T> implements Fence {
 
   constructor(claim: Claim, data: T) {
     this.id = claim.job.jobId;
+    this.token = claim.job.receipt;
     this.queue = claim.grant.key.name;
     this.data = data;
     this.attempt = claim.job.attempt;
@@ -61,7 +64,7 @@ export class Job<T> implements Fence {
   }
 
   get guard(): Fence["guard"] {
-    return { hold: { case: "claim", value: { queue: this.queue, jobId: this.id, receipt: this.#claim.job.receipt } } };
+    return { hold: { case: "claim", value: { queue: this.queue, jobId: this.id, receipt: this.token } } };
   }
 
   /** Throws unless the job is still claimed. */

@@ -25,6 +25,8 @@ export interface WriteOptions extends CallOptions {
    * explicit `undefined` is rejected, because it usually comes from a `tryLock` that failed.
    */
   guard?: Fence | readonly Fence[];
+  /** The API's name for `guard`. If both are set, all of them apply. */
+  guards?: Fence | readonly Fence[];
 }
 
 export interface GetOptions extends CallOptions {
@@ -97,10 +99,18 @@ export function toSpan(key: string, { prefix, end }: SpanOptions): MessageInitSh
   return { key: checkString("the key", key), extent: { case: "end", value: checkName("end", end) } };
 }
 
+export function fencesOf(options: WriteOptions): Fence[] {
+  const given = (["guard", "guards"] as const).filter((name) => name in options);
+  return given.flatMap((name) =>
+    [options[name]].flat().map((fence) => {
+      if (typeof fence?.check !== "function") throw invalid(`${name} must be a hold, a term or a job`);
+      return fence;
+    }),
+  );
+}
+
 export function toGuards(options: WriteOptions): Fence["guard"][] {
-  if (!("guard" in options)) return [];
-  return [options.guard].flat().map((fence) => {
-    if (typeof fence?.check !== "function") throw invalid("guard must be a hold, a term or a job");
+  return fencesOf(options).map((fence) => {
     fence.check();
     return fence.guard;
   });

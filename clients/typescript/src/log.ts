@@ -11,15 +11,14 @@ const maxHoldMs = 10_000;
  * turn, so a loss is signaled first, and not while a renewal is open.
  */
 export class Log implements Logger {
-  /** For lines that are caused by a call of the application, and guard no deadline. */
-  readonly direct: Logger;
+  readonly #logger: Logger;
   readonly #pending: [keyof Logger, string][] = [];
   #dropped = 0;
   #holds = 0;
   #overdue: NodeJS.Timeout | undefined;
 
   constructor(logger: Logger) {
-    this.direct = logger;
+    this.#logger = logger;
   }
 
   debug(message: string): void {
@@ -47,7 +46,7 @@ export class Log implements Logger {
     this.#dropped = 0;
     for (const [level, message] of this.#pending.splice(0)) {
       const called = performance.now();
-      this.direct[level](message);
+      this.#logger[level](message);
       // After a logger has blocked, the application's callbacks could run before the deadlines' timers.
       if (performance.now() - called > 1) pollDeadlines();
     }

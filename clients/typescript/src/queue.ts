@@ -3,8 +3,9 @@ import { hasReason, messageOf } from "./errors.js";
 import { type EnqueueRequestSchema, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import type { Value } from "./gen/conclave/v1/types_pb.js";
 import type { JobHandler } from "./job.js";
-import { toGuards, type WriteOptions } from "./keys.js";
+import { fencesOf, type WriteOptions } from "./keys.js";
 import type { Leases } from "./lease/leases.js";
+import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import { txn } from "./txn.js";
 import { checkName, describe, invalid, optionalDuration } from "./util/arguments.js";
@@ -77,19 +78,27 @@ export class Queue<T> {
 
   /** Adds a job, and creates the queue if necessary. */
   async enqueue(data: T, options: EnqueueOptions = {}): Promise<Enqueued> {
+    this.#leases.rpc.options.check("enqueue", options, knownOptions.enqueue);
     const { rpc } = this.#leases;
-    const job = this.job(data, options);
-    if (toGuards(options).length === 0) {
+    const job = this.#job(data, options);
+    const guards = fencesOf(options);
+    if (guards.length === 0) {
       const { jobId, duplicate } = await rpc.call(QueueService.method.enqueue, job, callOptions(options));
       return { id: jobId, duplicate };
     }
-    const { results } = await txn(rpc, { ...callOptions(options), guard: options.guard, success: [{ enqueue: job }] });
+    const { results } = await txn(rpc, { ...callOptions(options), guards, success: [{ enqueue: job }] });
     const { id, duplicate } = results[0] as Enqueued;
     return { id, duplicate };
   }
 
   /** Describes a job for a transaction or a schedule. It sends nothing. */
   job(data: T, options: JobOptions = {}): NewJob {
+    this.#leases.rpc.options.check("queue.job", options, knownOptions.job);
+    return this.#job(data, options);
+  }
+
+  #job(data: T, options: JobOptions): NewJob {
+    this.#leases.rpc.options.check("backoff", options.backoff, knownOptions.backoff);
     const { priority, group, dedupId, maxAttempts, backoff, headers } = options;
     return {
       queue: this.name,
@@ -113,11 +122,13 @@ export class Queue<T> {
    * client has closed, and rejects if it cannot continue, for example without permission.
    */
   async work(handler: JobHandler<T>, options: WorkOptions = {}): Promise<void> {
+    this.#leases.rpc.options.check("work", options, knownOptions.work);
     const decode = this.#codec.decode as (body: Value | undefined) => T;
     await this.#leases.delayClose(new Worker(this.#leases, this.name, decode, handler, options).run());
   }
 
   async stats(options: CallOptions = {}): Promise<QueueStats> {
+    this.#leases.rpc.options.check("stats", options, knownOptions.call);
     const { stats } = await this.#leases.rpc
       .call(QueueService.method.getQueue, { queue: this.name }, callOptions(options))
       .catch((error) => {

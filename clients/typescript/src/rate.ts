@@ -4,6 +4,7 @@ import { hasReason, messageOf } from "./errors.js";
 import { type RateSchema, RateService, type TakeRateResponse } from "./gen/conclave/v1/rate_pb.js";
 import { RateWaitService } from "./gen/conclave/v1/ratewait_pb.js";
 import type { Leases } from "./lease/leases.js";
+import { knownOptions } from "./options.js";
 import { pause, Scope, settles } from "./util/abort.js";
 import { checkCount, checkMs, checkName, checkSignal, optionalDuration } from "./util/arguments.js";
 
@@ -47,13 +48,15 @@ export class RateLimit {
 
   /** Takes tokens, and resolves when the caller may proceed. Waiters are served in order. */
   take(options: TakeOptions = {}): Promise<void> {
+    this.#leases.rpc.options.check("take", options, knownOptions.take);
     return this.#leases.delayClose(this.#take(options));
   }
 
   /** Takes tokens if they are available now. */
   async tryTake(options: Omit<TakeOptions, "timeoutMs"> = {}): Promise<boolean> {
+    this.#leases.rpc.options.check("tryTake", options, knownOptions.tryTake);
     try {
-      await this.take({ ...options, timeoutMs: 0 });
+      await this.#leases.delayClose(this.#take({ ...options, timeoutMs: 0 }));
       return true;
     } catch (error) {
       if (hasReason(error, "RATE_LIMITED")) return false;

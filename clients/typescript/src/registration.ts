@@ -6,6 +6,7 @@ import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
 import { RegistryService } from "./gen/conclave/v1/registry_pb.js";
 import type { Lease } from "./lease/lease.js";
 import { checkTtl, type Leases } from "./lease/leases.js";
+import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import type { SessionOptions } from "./session.js";
 import { pause, Scope, settles } from "./util/abort.js";
@@ -83,6 +84,8 @@ export class Registration implements AsyncDisposable {
 
   /** Changes the instance. During an outage, it waits for the new registration. */
   async update(changes: InstanceUpdate, options: CallOptions = {}): Promise<Instance> {
+    this.#leases.rpc.options.check("an instance update", changes, knownOptions.update);
+    this.#leases.rpc.options.check("update", options, knownOptions.call);
     const { signal, timeoutMs = this.#leases.rpc.timeoutMs } = options;
     if (this.#restored) await settles(this.#restored, timeoutMs, { signal });
     this.signal.throwIfAborted();

@@ -2,6 +2,7 @@ import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
 import { Wait } from "./lease/wait.js";
 import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
+import { knownOptions } from "./options.js";
 
 export interface SessionOptions {
   /** How long the session outlives its last renewal, and so how long a crash blocks others. Default: 10 s. */
@@ -38,7 +39,12 @@ export class Session implements AsyncDisposable {
   }
 
   /** Waits for a lock in this session. The caller must release it. */
-  async lock(name: string, options: LockOptions = {}): Promise<Hold> {
+  lock(name: string, options: LockOptions = {}): Promise<Hold> {
+    this.#lease.rpc.options.check("session.lock", options, knownOptions.sessionLock);
+    return this.#lock(name, options);
+  }
+
+  async #lock(name: string, options: LockOptions): Promise<Hold> {
     checkLock(name, options);
     using wait = new Wait(`lock "${name}"`, options);
     return await takeLock(this.#lease, name, options, wait);
@@ -46,7 +52,8 @@ export class Session implements AsyncDisposable {
 
   /** Takes a lock in this session if it is free. */
   tryLock(name: string, options: Omit<LockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
-    return unlessHeld(this.lock(name, { ...options, timeoutMs: 0 }));
+    this.#lease.rpc.options.check("session.tryLock", options, knownOptions.sessionTryLock);
+    return unlessHeld(this.#lock(name, { ...options, timeoutMs: 0 }));
   }
 
   /** Runs `callback` under a lock in this session. It rejects with a `LostError` if the lock was lost. */

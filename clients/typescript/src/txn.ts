@@ -75,12 +75,24 @@ const targets = {
   leaseId: CompareTarget.LEASE,
 };
 
-const fields = ["compare", "success", "failure", "guard", "signal", "timeoutMs"];
+const fields = ["compare", "success", "failure", "guard", "guards", "signal", "timeoutMs"];
+const compareFields = ["key", "is", "prefix", "end", ...Object.keys(targets)];
+const operationFields = {
+  get: ["get", "prefix", "end"],
+  delete: ["delete", "prefix", "end"],
+  enqueue: ["enqueue"],
+  put: ["put", "value", "session"],
+};
 
 export async function txn(rpc: Rpc, transaction: Transaction): Promise<TransactionResult> {
   // A misspelled field would make the transaction unconditional.
   const unknown = Object.keys(transaction).find((field) => !fields.includes(field));
   if (unknown) throw invalid(`a transaction has no field "${unknown}"; it has ${fields.join(", ")}`);
+  for (const compare of transaction.compare ?? []) rpc.options.check("a comparison", compare, compareFields);
+  for (const operation of [transaction.success ?? [], transaction.failure ?? []].flat()) {
+    const [kind, known] = Object.entries(operationFields).find(([name]) => name in operation) ?? [];
+    if (known) rpc.options.check(`a transaction's ${kind}`, operation, known);
+  }
   const request = {
     guards: toGuards(transaction),
     compares: transaction.compare?.map(toCompare),

@@ -165,7 +165,7 @@ const operations: Record<string, Operation> = {
             if (failure) reject(new Error(failure));
             else resolve();
           });
-          emit("job", { job: job.id, value: job.data, attempt: job.attempt });
+          emit("job", { job: job.id, value: job.data, attempt: job.attempt, token: job.token });
         }),
       { concurrency, claimMs: claim_ms, graceMs: grace_ms, ttlMs: ttl_ms, signal },
     );

@@ -176,7 +176,7 @@ func (o *operation) lead(ctx context.Context, s *conclave.Session) error {
 func (o *operation) handle(ctx context.Context, job *conclave.Job) error {
 	outcome := make(chan string, 1)
 	o.handlers.Store(job.ID, outcome)
-	o.emit(fields{"event": "job", "job": job.ID, "value": string(job.Body), "attempt": job.Attempt}, nil)
+	o.emit(fields{"event": "job", "job": job.ID, "value": string(job.Body), "attempt": job.Attempt, "token": job.Receipt}, nil)
 	select {
 	case failure := <-outcome:
 		if failure != "" {

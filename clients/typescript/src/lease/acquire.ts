@@ -1,5 +1,13 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { AuthError, ConclaveError, createError, hasReason, messageOf, OutcomeUnknownError, UnavailableError } from "../errors.js";
+import {
+  AuthError,
+  ConclaveError,
+  createError,
+  hasReason,
+  messageOf,
+  OutcomeUnknownError,
+  UnavailableError,
+} from "../errors.js";
 import { Attempts } from "../rpc/attempts.js";
 import type { Prepared } from "../rpc/rpc.js";
 import { pause, Scope, type Signal, settles } from "../util/abort.js";

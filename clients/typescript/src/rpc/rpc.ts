@@ -4,6 +4,7 @@ import type { Config } from "../config.js";
 import { type ConclaveError, createError, hasReason } from "../errors.js";
 import { NamespaceService } from "../gen/conclave/v1/namespace_pb.js";
 import { Log } from "../log.js";
+import { OptionChecker } from "../options.js";
 import { pause, Scope, type Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import { Attempts, type Effect } from "./attempts.js";
@@ -63,6 +64,7 @@ export class Rpc {
   readonly endpoints: Endpoints;
   readonly credentials: Credentials;
   readonly log: Log;
+  readonly options: OptionChecker;
   readonly timeoutMs: number;
   readonly attemptTimeoutMs: number;
   readonly #closing = new Scope();
@@ -79,6 +81,7 @@ export class Rpc {
   constructor(config: Config) {
     this.endpoints = new Endpoints(config.endpoints, config.secureContext);
     this.log = new Log(config.log);
+    this.options = new OptionChecker(config.log.warn); // at once, because it runs within the application's call
     this.credentials = new Credentials(config.login, this.log, this.#stopped);
     this.timeoutMs = config.timeoutMs;
     this.attemptTimeoutMs = config.attemptTimeoutMs;
