@@ -9,7 +9,8 @@ import (
 // Follow yields all keys with a prefix as puts, and then each change, without end. After all
 // keys there is an EventProgress. Unlike Watch, it starts over by itself when its revision was
 // compacted, and then yields what has changed meanwhile, deletions included. So a program that
-// applies each event to a map always has the current keys. It ends with the error of ctx.
+// applies each event to a map always has the current keys. It ends with the error of ctx, or
+// with ErrClusterReplaced.
 func (c *Client) Follow(ctx context.Context, prefix string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		f := following{client: c, prefix: prefix, known: make(map[string]Revision), yield: yield}
@@ -22,6 +23,7 @@ func (c *Client) Follow(ctx context.Context, prefix string) iter.Seq2[Event, err
 type following struct {
 	client *Client
 	prefix string
+	from   lineage
 	known  map[string]Revision // the version of each key that was yielded
 	at     Revision            // all changes up to it were yielded
 	yield  func(Event, error) bool
@@ -29,6 +31,9 @@ type following struct {
 
 // load yields how the keys differ from the known ones. It reports whether to go on.
 func (f *following) load(ctx context.Context) bool {
+	if err := f.from.check(ctx, f.client); err != nil {
+		return f.failed(withOp(err, "follow %q", f.prefix))
+	}
 	head, err := f.client.Range(ctx, f.prefix, WithPrefix(), WithLimit(1), KeysOnly(), withoutCount())
 	if err != nil {
 		return f.failed(err)
@@ -59,7 +64,7 @@ func (f *following) load(ctx context.Context) bool {
 
 // watch yields changes until they are compacted. It reports whether to go on.
 func (f *following) watch(ctx context.Context) bool {
-	for event, err := range f.client.Watch(ctx, f.prefix, WithPrefix(), FromRevision(f.at+1)) {
+	for event, err := range f.client.watchIn(ctx, &f.from, f.prefix, WithPrefix(), FromRevision(f.at+1)) {
 		if err != nil {
 			return f.failed(err)
 		}

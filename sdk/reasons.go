@@ -47,6 +47,7 @@ const (
 	reasonSessionLost    Reason = "SESSION_LOST"
 	reasonSessionClosed  Reason = "SESSION_CLOSED"
 
+	reasonClusterReplaced   Reason = "CLUSTER_REPLACED"
 	reasonPartitionsChanged Reason = "PARTITIONS_CHANGED"
 )
 
@@ -58,6 +59,9 @@ var (
 	// ErrTooLarge is returned for a request that exceeds a limit, which the
 	// message names.
 	ErrTooLarge = newSentinel("limit exceeded", reasonTooLarge, "TOO_MANY_OPERATIONS", "TOO_MANY")
+	// ErrClusterReplaced ends a stream that would resume in a recreated or restored
+	// cluster, whose revisions belong to another history. Read the current state again.
+	ErrClusterReplaced = newSentinel("the cluster was replaced", reasonClusterReplaced)
 	// ErrNamespaceNotFound means that the namespace does not exist.
 	ErrNamespaceNotFound = newSentinel("no such namespace", reasonNoNamespace)
 	// ErrNamespaceExists means that the namespace exists already.

@@ -89,7 +89,13 @@ func WithProgress(every time.Duration) WatchOption {
 // WithFromKey, once, in order and without gaps. It resumes after reconnects and
 // node failures. It ends with the error of ctx, or with ErrCompacted if the
 // revision to resume from was compacted; start over from the *Error's Revision.
+// It never continues in a recreated or restored cluster; see ErrClusterReplaced.
 func (c *Client) Watch(ctx context.Context, key string, opts ...WatchOption) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) { c.watchIn(ctx, &lineage{}, key, opts...)(yield) }
+}
+
+// watchIn is Watch for changes that may continue what was read before.
+func (c *Client) watchIn(ctx context.Context, from *lineage, key string, opts ...WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := &watch{
 			req: &conclavev1.WatchRequest{Namespace: c.namespaceAddress(), Span: &conclavev1.Span{Key: key}},
@@ -97,7 +103,7 @@ func (c *Client) Watch(ctx context.Context, key string, opts ...WatchOption) ite
 		for _, opt := range opts {
 			opt.applyWatch(w)
 		}
-		err := follow(ctx, c, (*services).watchKeys, w.open, func(n *watchNews) bool {
+		err := followIn(ctx, c, from, (*services).watchKeys, w.open, func(n *watchNews) bool {
 			return w.yieldNews(n, yield)
 		})
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -34,6 +35,32 @@ func (r *rig) address() string {
 		return instance.Address
 	}
 	return ""
+}
+
+// streamsEnd requires that streams do not resume once the responses of a method show another cluster.
+func streamsEnd(r *rig, method string, change func(proto.Message)) {
+	watch, discover := r.start("watch", fields{"key": "k/"}), r.start("discover", fields{"name": "web"})
+	observe := r.start("observe", fields{"name": "e"})
+	discover.event("instances")
+	observe.event("leader")
+	r.streaming("Watch")
+	r.put("k/1")
+	watch.sees("k/1")
+	r.Freeze()
+	r.Handle(method, func(c *proxy.Call) {
+		res := c.Fetch()
+		if res.Message != nil {
+			change(res.Message)
+		}
+		c.Reply(res)
+	})
+	r.put("k/2")
+	r.Reset()
+	for _, stream := range []*operation{watch, discover, observe} {
+		stream.fails("CLUSTER_REPLACED")
+	}
+	watch.never("change")
+	r.start("discover", fields{"name": "web"}).event("instances")
 }
 
 // streamCases are about watches and the registry.
@@ -82,6 +109,17 @@ var streamCases = map[string]func(*rig){
 		r.put("k/1")
 		r.must(r.root.Compact(r.brief(), r.put("k/1")))
 		r.start("watch", fields{"key": "k/", "revision": first}).fails("COMPACTED")
+	},
+
+	"StreamsInARestoredCluster": func(r *rig) {
+		streamsEnd(r, "GetStatus", func(m proto.Message) { m.(*conclavev1.GetStatusResponse).ClusterId ^= 1 })
+	},
+
+	// The same flags result in the same cluster ID.
+	"StreamsInARecreatedCluster": func(r *rig) {
+		streamsEnd(r, "ListNamespaces", func(m proto.Message) {
+			m.(*conclavev1.ListNamespacesResponse).GetNamespaces()[0].Created.Seconds++
+		})
 	},
 
 	"Discovery": func(r *rig) {

@@ -154,6 +154,10 @@ class Operation(Request):
         for event in client.watch(self.key, prefix=True, start_revision=start, stop=self.stop):
             self.emit_change(event)
 
+    def do_observe(self):
+        for leader in client.election(self.name).observe(stop=self.stop):
+            self.emit_leader(leader)
+
     def do_discover(self):
         for instances in client.watch_instances(self.name, stop=self.stop):
             self.emit_instances(instances)

@@ -138,6 +138,10 @@ class Operation(Request):
         async for event in client.watch(self.key, prefix=True, start_revision=self.fields.get("revision", 0)):
             self.emit_change(event)
 
+    async def do_observe(self):
+        async for leader in client.election(self.name).observe():
+            self.emit_leader(leader)
+
     async def do_discover(self):
         async for instances in client.watch_instances(self.name):
             self.emit_instances(instances)

@@ -72,5 +72,8 @@ class Request:
     def emit_change(self, event):
         emit(self.id, {"event": "change", "key": event.key, "value": event.text, "revision": event.revision})
 
+    def emit_leader(self, leader):
+        emit(self.id, {"event": "leader", "token": leader.token if leader else 0})
+
     def emit_instances(self, instances):
         emit(self.id, {"event": "instances", "ids": [instance.id for instance in instances]})

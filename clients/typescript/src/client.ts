@@ -115,7 +115,8 @@ export class Conclave implements AsyncDisposable {
 
   /**
    * Yields each change once and in order, also across reconnects. It throws an error with the reason
-   * `COMPACTED` if the changes to resume from were discarded.
+   * `COMPACTED` if the changes to resume from were discarded, and `CLUSTER_REPLACED` in a recreated or restored
+   * cluster.
    */
   watch(key: string, options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
     this.#rpc.options.check("watch", options, knownOptions.watch);

@@ -5,6 +5,7 @@ export type Reason =
   | Exclude<keyof typeof ErrorReason, "UNSPECIFIED">
   | "UNAVAILABLE"
   | "UNIMPLEMENTED"
+  | "CLUSTER_REPLACED"
   | "SESSION_EXPIRED"
   | "SESSION_CLOSED"
   | "LOST"

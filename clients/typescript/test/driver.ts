@@ -186,6 +186,10 @@ const operations: Record<string, Operation> = {
     }
     return {};
   },
+  async observe({ name }, { controller: { signal } }, emit) {
+    for await (const leader of client.election(name).observe({ signal })) emit("leader", { token: leader?.token });
+    return {};
+  },
   async discover({ name }, { controller: { signal } }, emit) {
     for await (const instances of client.watchInstances(name, { signal })) {
       emit("instances", { ids: instances.map((instance) => instance.id) });

@@ -78,6 +78,14 @@ func (o *operation) run() (fields, error) {
 		return nil, o.register()
 	case "watch":
 		return nil, o.watch()
+	case "observe":
+		for leader, err := range client.Election(o.Name).Observe(o.ctx) {
+			if err != nil {
+				return nil, err
+			}
+			o.emit(fields{"event": "leader", "token": leader.Term}, nil)
+		}
+		return nil, nil
 	case "discover":
 		return nil, o.discover()
 	}
