@@ -5,13 +5,13 @@ import os
 import sys
 import threading
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, block_log, emit, skip, stall
+from wire import Request, block_log, emit, locks, skip, stall
 
 client = conclave.Client()
 operations = {}
@@ -84,6 +84,19 @@ class Operation(Request):
         token = granted.result()
         self.report_loss(self.hold)
         return {"token": token}
+
+    def do_enter(self):
+        lock = locks.setdefault(self.name, client.lock(self.name, **self.lock_options()))
+
+        def block():
+            with lock as hold:
+                yield hold
+
+        # As in a web framework, each half runs in a thread and a context of its own.
+        manager = lock if self.fields.get("direct") else contextmanager(block)()
+        self.hold = manager.__enter__()
+        self.release = lambda: manager.__exit__(None, None, None)
+        return {"token": self.hold.token}
 
     def do_check(self):
         return {"held": self.earlier().hold.held}

@@ -6,12 +6,13 @@ It reports the loss of a lock, term or job only when the client cancels the code
 import asyncio
 import contextvars
 import sys
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, block_log, emit, skip, stall
+from wire import Request, block_log, emit, locks, skip, stall
 
 client = conclave.aio.Client()
 operations = {}
@@ -80,6 +81,19 @@ class Operation(Request):
         self.hold = await self.hold_open(
             (self.session or client).lock(self.name, **self.lock_options(), **ttl)
         )
+        return {"token": self.hold.token}
+
+    async def do_enter(self):
+        lock = locks.setdefault(self.name, client.lock(self.name, **self.lock_options()))
+
+        async def block():
+            async with lock as hold:
+                yield hold
+
+        # Each half runs in a task of its own.
+        manager = lock if self.fields.get("direct") else asynccontextmanager(block)()
+        self.hold = await manager.__aenter__()
+        self.release = lambda: manager.__aexit__(None, None, None)
         return {"token": self.hold.token}
 
     async def do_check(self):

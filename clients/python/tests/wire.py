@@ -44,6 +44,10 @@ def block_log():
     logger.addFilter(lambda _: threading.Event().wait())
 
 
+locks = {}
+"""The lock objects that blocks share, by name."""
+
+
 class Request:
     def __init__(self, line):
         self.fields = json.loads(line)

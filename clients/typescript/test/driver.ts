@@ -100,6 +100,7 @@ function lock(request: Request, state: State, emit: Emit): Promise<Fields> {
 
 const operations: Record<string, Operation> = {
   lock,
+  enter: lock,
   async put({ key, value = "", guard }) {
     return { revision: await client.put(key, value, guard ? { guard: states.get(guard)?.hold } : {}) };
   },

@@ -40,7 +40,7 @@ func (o *operation) run() (fields, error) {
 		return fields{"job": id}, err
 	case "session":
 		return nil, o.openSession()
-	case "lock":
+	case "lock", "enter":
 		return o.lock()
 	case "stall":
 		if err := stall(); err != nil {

@@ -1,13 +1,16 @@
 """Mutexes, read-write locks and semaphores."""
 
 from contextvars import ContextVar
+from inspect import currentframe
 from types import TracebackType
 from typing import Any, Self, cast
 
 from . import api
+from ._blocks import Blocks, caller_of
 from ._grants import Key
 from ._lease import Lease
 from ._method import Req, Res, Unary
+from ._owned import Candidates
 from ._signal import Stop, signal_of
 from ._tenure import Ask, Source, Tenure
 from ._values import check_count, check_name, check_seconds, number, to_duration
@@ -22,9 +25,6 @@ _enclosing: ContextVar[tuple["Hold", ...]] = ContextVar("conclave.holds", defaul
 class Hold(Tenure):
     """A lock that is held."""
 
-    _left = False
-    """Whether its block has ended."""
-
     @property
     def slot(self) -> int:
         """The hold's number among those that share the lock, from 0."""
@@ -38,10 +38,6 @@ class Hold(Tenure):
         _enclosing.set((*(hold for hold in _enclosing.get() if not hold._left), self))
         return self
 
-    def _exit(self, raised: BaseException | None) -> None:
-        self._left = True
-        super()._exit(raised)
-
 
 def _reference(key: Key) -> api.HoldRef:
     return {"name": key.name, "slot": key.slot, "token": key.token}
@@ -54,7 +50,9 @@ class _LockAsk(Ask[Req, Res]):
 
     def common(self, wait: dict[str, Any]) -> dict[str, Any]:
         core = self.lease.core
-        kept = [hold for hold in _enclosing.get() if hold._ask.lease.core is core and hold.held]
+        kept = [
+            hold for hold in _enclosing.get() if hold._ask.lease.core is core and hold.held and not hold._left
+        ]
         request = {"leaseId": self.lease.id, **self.lock._options, **wait}
         if kept:  # lets the server reject a deadlock
             request["keeps"] = [_reference(hold._grant.key) for hold in kept[-_MAX_KEPT:]]
@@ -104,7 +102,11 @@ class _Shared(_LockAsk[api.AcquireLocksRequest, api.AcquireLocksResponse]):
 
 
 class Lock:
-    """A distributed lock. `with lock as hold:` acquires and releases it. Threads may share it."""
+    """A distributed lock. `with lock as hold:` acquires and releases it. Threads may share it.
+
+    A `with` statement or an ExitStack releases its own hold. Direct calls of `__enter__` and `__exit__` that
+    overlap cannot be told apart, so their holds are kept until all of them have exited.
+    """
 
     def __init__(
         self,
@@ -130,28 +132,21 @@ class Lock:
             self._options["lockDelay"] = to_duration(lock_delay, "lock_delay")
         if purpose:
             self._options["card"] = {**source.caller.core.card, "purpose": purpose}
-        self._entered: list[Hold] = []
+        self._blocks = Blocks[Hold]()
 
     def acquire(self) -> Hold:
         """Waits for the lock in FIFO order. The caller must release the hold."""
         return self._source.acquire(Hold, lambda lease: self._ask(lease, self), self._timeout, self._stop)
 
-    def _pop(self) -> Hold:
-        """Returns the hold of the block that is ending. Some frameworks end it in another context."""
-        own = (hold for hold in reversed(_enclosing.get()) if hold in self._entered)
-        hold = next(own, None) or self._entered[0]
-        self._entered.remove(hold)
-        return hold
-
     def __enter__(self) -> Hold:
         hold = self.acquire()
-        self._entered.append(hold)
+        self._blocks.enter(hold, caller_of(currentframe()))
         return hold.__enter__()
 
     def __exit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        self._pop()._exit(raised)
+        Candidates(*self._blocks.exit(caller_of(currentframe())))._exit(raised)
 
     def __repr__(self) -> str:
         return f"<Lock {self.name!r}>"

@@ -1,6 +1,7 @@
 """What sessions, holds, terms and jobs have in common."""
 
 import math
+from collections.abc import Sequence
 from types import TracebackType
 from typing import Self
 
@@ -8,7 +9,7 @@ from . import api
 from ._clock import MAX_SLEEP, now
 from ._grants import Expiring, Grant
 from ._signal import Signal, raise_if_fired
-from .errors import Error
+from .errors import Error, Lost
 
 
 class Loss:
@@ -84,10 +85,15 @@ class Fenced(Owned):
 class Block:
     """A context manager whose exit reports a loss, unless the block has raised an exception itself."""
 
+    lost: Loss
+    _left = False
+    """Whether the block has ended, or may have."""
+
     def _leave(self) -> None:
         raise NotImplementedError
 
     def _exit(self, raised: BaseException | None) -> None:
+        self._left = True
         try:
             self._leave()
         except Error as error:
@@ -103,3 +109,28 @@ class Block:
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
         self._exit(raised)
+
+
+class Candidates(Block):
+    """The blocks to which an exit may belong. They end with the `last` exit.
+
+    Each exit reports the loss of any of them, because it may be its own.
+    """
+
+    def __init__(self, blocks: Sequence[Block], last: bool) -> None:
+        self._blocks = blocks
+        self._last = last
+
+    def _leave(self) -> None:
+        errors = list[Error]()
+        for block in self._blocks:
+            block._left = True
+            try:
+                if self._last:
+                    block._leave()
+                elif isinstance(loss := block.lost.error, Lost):
+                    raise loss
+            except Error as error:
+                errors.append(error)
+        if errors:
+            raise errors[0]

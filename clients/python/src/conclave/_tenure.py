@@ -70,7 +70,8 @@ class Source:
                 except BaseException as error:
                     self.give_back(lease, clean=isinstance(error, WaitTimeout | Deadlock))
                     revoked = isinstance(error, SessionLost) and error.reason != "SESSION_EXPIRED"
-                    revoked |= isinstance(error, Error) and error.reason == "NOT_OWNER"  # its user was deleted
+                    # NOT_OWNER means that the session's user was deleted.
+                    revoked |= isinstance(error, Error) and error.reason == "NOT_OWNER"
                     if not (reused and revoked and now() - began < ATTEMPT_TIMEOUT):
                         raise
                     log.debug("the idle session %d was revoked; using another", lease.id)

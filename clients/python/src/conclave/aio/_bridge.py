@@ -4,20 +4,25 @@ import asyncio
 import contextvars
 import functools
 from collections.abc import Awaitable, Callable, Coroutine, Generator
-from contextlib import AbstractAsyncContextManager, suppress
+from contextlib import suppress
+from inspect import currentframe
 from types import TracebackType
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from .. import _stream
+from .._blocks import Blocks, caller_of
 from .._core import Core
 from .._log import log
 from .._signal import Signal, Stop, interrupted_by, wait_any
 from ..errors import Canceled, Error
 
+if TYPE_CHECKING:
+    from ._owned import Block
+
 P = ParamSpec("P")
 S = TypeVar("S")
 T = TypeVar("T")
-M = TypeVar("M", bound=AbstractAsyncContextManager[Any])
+M = TypeVar("M", bound="Block")
 
 _UNDO_PATIENCE = 2.0
 
@@ -183,19 +188,21 @@ class Opening(Generic[M]):
 
     def __init__(self, start: Callable[[], Coroutine[Any, Any, M]]) -> None:
         self._start = start
+        self._blocks = Blocks[M]()
 
     def __await__(self) -> Generator[Any, None, M]:
         return self._start().__await__()
 
     async def __aenter__(self) -> M:
-        self._opened = await self._start()
-        await self._opened.__aenter__()
-        return self._opened
+        opened = await self._start()
+        self._blocks.enter(opened, caller_of(currentframe()))
+        return await opened.__aenter__()
 
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        await self._opened.__aexit__(kind, raised, traceback)
+        blocks, last = self._blocks.exit(caller_of(currentframe()))
+        await blocks[0]._exit_one_of(blocks, last, raised)
 
 
 class Stream(Generic[T]):

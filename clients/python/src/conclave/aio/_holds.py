@@ -1,9 +1,11 @@
 """Locks, elections, sessions and registrations."""
 
 from collections.abc import Awaitable, Callable
+from inspect import currentframe
 from types import TracebackType
 
 from .. import _election, _lock, _registration, _session
+from .._blocks import Blocks, caller_of
 from .._core import Core
 from .._discovery import Instance
 from .._election import Leader
@@ -38,12 +40,15 @@ class Hold(Fenced[_lock.Hold], Block):
 
 
 class Lock(Bridge[_lock.Lock]):
-    """A distributed lock. A loss cancels the `async with` block, which then raises LockLost."""
+    """A distributed lock. A loss cancels the `async with` block, which then raises LockLost.
+
+    Tasks may share it, as threads may share a conclave.Lock.
+    """
 
     def __init__(self, core: Core, sync: _lock.Lock) -> None:
         super().__init__(core, sync)
         self.name = sync.name
-        self._holds: dict[_lock.Hold, Hold] = {}
+        self._blocks = Blocks[Hold]()
 
     async def acquire(self) -> Hold:
         """Waits for the lock in FIFO order. The caller must release the hold, and watch `hold.lost`."""
@@ -51,14 +56,13 @@ class Lock(Bridge[_lock.Lock]):
 
     async def __aenter__(self) -> Hold:
         hold = await self.acquire()
-        self._holds[hold._sync] = hold
-        self._sync._entered.append(hold._sync)
+        self._blocks.enter(hold, caller_of(currentframe()))
         return await hold.__aenter__()
 
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        await self._holds.pop(self._sync._pop()).__aexit__(kind, raised, traceback)
+        await Block._exit_one_of(*self._blocks.exit(caller_of(currentframe())), raised)
 
 
 class Term(Fenced[_election.Term], Block):

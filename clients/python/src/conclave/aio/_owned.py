@@ -1,6 +1,7 @@
 """Losses as asyncio sees them."""
 
 import asyncio
+from collections.abc import Sequence
 from contextlib import suppress
 from types import TracebackType
 from typing import Self, TypeVar
@@ -89,12 +90,30 @@ class Block:
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        self._closing = True
+        await self._exit_one_of([self], True, raised)
+
+    def _take_interruption(self, raised: BaseException | None) -> Error | None:
+        """Withdraws the cancellation that a loss has caused. Returns the loss if the block ends with it."""
         loss = None
         if self._interrupted and self._task is not None:
+            self._interrupted = False
             only_ours = self._task.uncancel() <= self._cancelling
             if only_ours and isinstance(raised, asyncio.CancelledError):
                 loss = self.lost.error
-        await run_to_end(self._core, lambda: self._sync._exit(loss or raised))
+        return loss
+
+    @staticmethod
+    async def _exit_one_of(blocks: Sequence["Block"], last: bool, raised: BaseException | None) -> None:
+        """Handles an exit that belongs to one of the blocks. They end with the `last` exit."""
+        own = [block for block in blocks if block._task is asyncio.current_task() and not block._closing]
+        # A task that has left its only block must not be canceled while the hold is kept for others.
+        for block in blocks if last else own if len(own) == 1 else ():
+            block._closing = True
+        loss = None
+        for block in blocks:
+            if last or block._task is asyncio.current_task():
+                loss = block._take_interruption(raised) or loss
+        ending = _owned.Candidates([block._sync for block in blocks], last)
+        await run_to_end(blocks[0]._core, lambda: ending._exit(loss or raised))
         if loss is not None:
             raise loss from raised

@@ -1,0 +1,105 @@
+"""Matches the exit of a block to its entry, for a context manager that several blocks share.
+
+`__exit__` is not told which `__enter__` it belongs to. The thread, the task and the context do not tell
+either: frameworks leave a block in another one, and generators interleave within one. The caller does:
+
+- The `with` statements of one frame end in reverse order, wherever the frame runs.
+- An ExitStack calls each exit at the position at which it was pushed.
+
+Any other block is anonymous. An anonymous exit could be that of any anonymous block, so none of them ends
+until all have exited.
+"""
+
+import contextlib
+import os
+import threading
+from dataclasses import dataclass
+from dis import opname
+from types import FrameType
+from typing import Generic, TypeVar
+
+T = TypeVar("T")
+
+_STACK_ENTRIES = (
+    contextlib.ExitStack.enter_context.__code__,
+    contextlib.AsyncExitStack.enter_async_context.__code__,
+)
+_STACK_EXITS = (contextlib.ExitStack.__exit__.__code__, contextlib.AsyncExitStack.__aexit__.__code__)
+
+_lock = threading.RLock()
+"""Protects all Blocks. It is reentrant, because the garbage collector may close a generator at any time."""
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release)
+
+
+def _enters_with(frame: FrameType) -> bool:
+    """Reports whether a frame is entering a `with` statement. Unknown bytecode makes a block anonymous."""
+    if not {"__exit__", "__aexit__"}.isdisjoint(frame.f_code.co_names):
+        return False  # it may also call the exit of another block
+    code = frame.f_code.co_code
+
+    def before(instructions: int) -> tuple[str, int]:
+        at = frame.f_lasti - 2 * instructions
+        return (opname[code[at]], code[at + 1]) if at >= 0 else ("", 0)
+
+    return (
+        before(0)[0] == "BEFORE_WITH"
+        or before(1)[0] == "LOAD_SPECIAL"  # since Python 3.14
+        or ("GET_AWAITABLE", 1) in (before(2), before(3))  # async with
+    )
+
+
+def _stack_position(frame: FrameType) -> tuple[object, int]:
+    """Returns the list of an ExitStack's exits, which `pop_all` moves to another stack, and its length."""
+    exits = getattr(frame.f_locals.get("self"), "_exit_callbacks", None)
+    return exits, len(exits or ())
+
+
+@dataclass(eq=False)
+class _Entry(Generic[T]):
+    value: T
+    owner: object = None
+    """The frame or the stack's list; None if the block is anonymous."""
+    position: int = 0
+
+
+class Blocks(Generic[T]):
+    """The open blocks of one context manager, each with what it has acquired."""
+
+    def __init__(self) -> None:
+        self._open: list[_Entry[T]] = []
+        self._exits = 0  # of anonymous blocks that are still listed
+
+    def enter(self, value: T, caller: FrameType | None) -> None:
+        """Records a block. `caller` is the frame that has called `__enter__` or awaits `__aenter__`."""
+        entry = _Entry(value)
+        if caller is not None and caller.f_code in _STACK_ENTRIES:
+            entry.owner, entry.position = _stack_position(caller)
+        elif caller is not None and _enters_with(caller):
+            entry.owner = caller
+        with _lock:
+            self._open.append(entry)
+
+    def exit(self, caller: FrameType | None) -> tuple[list[T], bool]:
+        """Returns the values of the blocks that may be exiting, and whether all of them have exited now."""
+        owner, position = _stack_position(caller) if caller and caller.f_code in _STACK_EXITS else (caller, 0)
+        with _lock:
+            for entry in self._open[::-1]:
+                if owner is not None and entry.owner is owner and entry.position == position:
+                    self._open.remove(entry)
+                    return [entry.value], True
+            if not self._open:
+                raise RuntimeError("a block was left that had not been entered")
+            candidates = [entry for entry in self._open if entry.owner is None] or self._open.copy()
+            for entry in candidates:
+                entry.owner = None
+            self._exits += 1
+            if last := self._exits == len(candidates):
+                self._exits = 0
+                for entry in candidates:
+                    self._open.remove(entry)
+            return [entry.value for entry in candidates], last
+
+
+def caller_of(frame: FrameType | None) -> FrameType | None:
+    return frame and frame.f_back

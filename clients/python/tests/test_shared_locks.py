@@ -1,0 +1,118 @@
+"""Blocks that share one lock object."""
+
+import asyncio
+from contextlib import AsyncExitStack, ExitStack
+
+import pytest
+
+import conclave
+from conclave import aio, api
+from conftest import until
+
+
+def block(lock):
+    with lock as hold:
+        yield hold
+
+
+def test_interleaved_generators(client):
+    lock = client.lock("gpu", slots=3)
+    blocks = [block(lock) for _ in range(3)]
+    holds = [next(each) for each in blocks]
+    next(blocks[1], None)
+    assert [hold.held for hold in holds] == [True, False, True]
+    blocks[0].close()
+    assert [hold.held for hold in holds] == [False, False, True]
+    blocks[2].close()
+
+
+def test_nested_blocks(client):
+    lock = client.lock("gpu", slots=2, timeout=5)
+    with lock as outer:
+        for _ in range(3):
+            with pytest.raises(KeyError), lock as inner:
+                raise KeyError
+            assert outer.held and not inner.held
+
+
+def test_exit_stacks(client, background):
+    lock = client.lock("gpu", slots=3)
+    stacks = [ExitStack() for _ in range(3)]
+    holds = [stack.enter_context(lock) for stack in stacks]
+    background(stacks[1].pop_all().close).result()
+    assert [hold.held for hold in holds] == [True, False, True]
+    stacks[0].close()
+    assert [hold.held for hold in holds] == [False, False, True]
+    stacks[2].close()
+
+
+def test_direct_calls_from_one_frame(client):
+    """A thread pool calls all halves from the same frame, which identifies none of them."""
+    lock = client.lock("gpu", slots=3)
+
+    def worker():
+        result = None
+        while True:
+            function, *args = yield result
+            result = function(*args)
+
+    pool, exact = worker(), block(lock)
+    next(pool)
+    holds = [pool.send([lock.__enter__]), next(exact), pool.send([lock.__enter__])]
+    pool.send([lock.__exit__, None, None, None])
+    assert [hold.held for hold in holds] == [True, True, True]
+    pool.send([lock.__exit__, None, None, None])
+    assert [hold.held for hold in holds] == [False, True, False]
+    exact.close()
+
+
+def test_only_the_lost_block_reports_the_loss(client):
+    lock = client.lock("m")
+    first, second = block(lock), block(lock)
+    lost = next(first)
+    client.call(api.BREAK_MUTEX, {"name": "m", "reason": "test"})
+    until(lambda: not lost.held)
+    successor = next(second)
+    with pytest.raises(conclave.LockLost):
+        next(first)
+    assert successor.held
+    assert next(second, None) is None
+
+
+@pytest.mark.parametrize("kind", ["lock", "session"])
+def test_asyncio(settings, kind):
+    async def main():
+        async with aio.Client(**settings) as client:
+            shared = client.lock("gpu", slots=4) if kind == "lock" else client.session()
+
+            async def block():
+                async with shared as owner:
+                    yield owner
+
+            blocks, stacks = [block(), block()], [AsyncExitStack(), AsyncExitStack()]
+            owners = [await anext(each) for each in blocks]
+            owners += [await stack.enter_async_context(shared) for stack in stacks]
+            await blocks[0].aclose()
+            await asyncio.create_task(stacks[0].aclose())
+            assert [owner.held for owner in owners] == [False, True, False, True]
+            await anext(blocks[1], None)
+            await stacks[1].aclose()
+            assert not any(owner.held for owner in owners)
+
+    asyncio.run(main())
+
+
+def test_loss_of_a_kept_hold_spares_the_task_that_has_left(settings):
+    async def main():
+        async with aio.Client(**settings) as client:
+            lock = client.lock("gpu", slots=2)
+            running = await asyncio.create_task(lock.__aenter__())
+            kept = await lock.__aenter__()
+            await lock.__aexit__(None, None, None)
+            assert running.held and kept.held
+            await client.call(api.BREAK_MUTEX, {"name": "gpu", "reason": "test"})
+            assert await kept.lost.wait(10)
+            with pytest.raises(conclave.LockLost):
+                await lock.__aexit__(None, None, None)
+
+    asyncio.run(main())
