@@ -1,6 +1,7 @@
 package conclave
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"sync/atomic"
@@ -42,15 +43,19 @@ func (l *lineage) opened(ctx context.Context, c *Client, at *node) error {
 	if l == nil {
 		return nil
 	}
-	if !l.begun {
+	if !l.begun && l.origin.id != 0 && l.origin.created != 0 {
 		l.begun = true
 		return nil
 	}
 	now, err := at.identities.read(ctx, c, at)
-	if err == nil && now.differs(l.origin) {
+	if err != nil {
+		return err
+	}
+	if now.differs(l.origin) {
 		return &Error{Reason: reasonClusterReplaced, Message: "the cluster was recreated or restored, so changes may be missing; read the current state again"}
 	}
-	return err
+	l.begun, l.origin = true, clusterIdentity{cmp.Or(l.origin.id, now.id), cmp.Or(l.origin.created, now.created)}
+	return nil
 }
 
 // check is opening and opened for a caller without a connection. It retries.
