@@ -19,8 +19,12 @@ func init() {
 
 // Namespace returns the address of the namespace that issued the token: "name@id", or "default"
 // for the default namespace, which is never recreated. Compare only tokens of the same address.
-func (t *tenure) Namespace() string {
-	address := t.session.client.namespaceAddress()
+func (t *tenure) Namespace() string { return t.session.client.NamespaceAddress() }
+
+// NamespaceAddress returns the address of the client's namespace, in the form of [Hold.Namespace].
+// Before the first call in that namespace has succeeded, it may return only the name.
+func (c *Client) NamespaceAddress() string {
+	address := c.namespaceAddress()
 	if address == "" || strings.HasPrefix(address, defaultNamespace+"@") {
 		return defaultNamespace
 	}

@@ -77,6 +77,22 @@ func (a *App) Endpoints() []string { return slices.Clone(a.endpoints) }
 // Namespace returns the value of --namespace, which may be empty.
 func (a *App) Namespace() string { return a.namespace }
 
+// namespaceAddress returns --namespace as NAME@ID once the client has resolved it. The default namespace
+// cannot be deleted, so it stays as it was given.
+func (a *App) namespaceAddress() string {
+	if a.client == nil || !strings.Contains(a.client.NamespaceAddress(), "@") {
+		return a.namespace
+	}
+	return a.client.NamespaceAddress()
+}
+
+// InheritsNamespace reports whether CONCLAVE_NAMESPACE selects the namespace in use, even if
+// --namespace names it differently.
+func (a *App) InheritsNamespace() bool {
+	inherited := os.Getenv("CONCLAVE_NAMESPACE")
+	return inherited == a.namespace || inherited == a.namespaceAddress()
+}
+
 // Format returns the value of --write-out.
 func (a *App) Format() string { return a.format }
 
@@ -93,11 +109,12 @@ func (a *App) UserName() string { return a.login.name() }
 func (a *App) HasClientCert() bool { return a.tls.files.Cert != "" }
 
 // Environment returns the environment variables that make a nested conclave use the same cluster,
-// namespace and credentials.
+// namespace and credentials. Call it after a request in the namespace: it then passes the address, so
+// that a child's guards and receipts cannot reach a recreated namespace.
 func (a *App) Environment() []string {
 	env := append(a.tls.environment(), "CONCLAVE_ENDPOINTS="+strings.Join(a.endpoints, ","))
 	if a.namespace != "" || os.Getenv("CONCLAVE_NAMESPACE") != "" {
-		env = append(env, "CONCLAVE_NAMESPACE="+a.namespace)
+		env = append(env, "CONCLAVE_NAMESPACE="+a.namespaceAddress())
 	}
 	env = append(env, a.login.variables()...)
 	return env

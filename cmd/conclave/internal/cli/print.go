@@ -57,7 +57,7 @@ func (a *App) NewProgress() *output.Progress {
 // CommandPrefix returns the start of a suggested command line, including -n if that is needed to
 // select the same namespace.
 func (a *App) CommandPrefix() string {
-	if a.namespace == os.Getenv("CONCLAVE_NAMESPACE") {
+	if a.InheritsNamespace() {
 		return "conclave"
 	}
 	return "conclave -n " + output.ShellQuote(a.namespace)

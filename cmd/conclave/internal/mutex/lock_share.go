@@ -121,7 +121,7 @@ func formatHold(ref conclave.HoldRef) string {
 // isNested reports whether this program runs in the command of another one that holds mutexes of
 // the same namespace.
 func isNested(a *cli.App) bool {
-	return os.Getenv(holdsVariable) != "" && a.Namespace() == os.Getenv("CONCLAVE_NAMESPACE")
+	return os.Getenv(holdsVariable) != "" && a.InheritsNamespace()
 }
 
 // withOuterHolds returns a copy of ctx that declares the holds of enclosing lock commands, which

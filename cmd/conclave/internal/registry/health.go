@@ -38,7 +38,7 @@ func (f *trafficFlags) define(cmd *cobra.Command) {
 
 // read validates the flags and returns the health checks. The caller must call stop, which ends a
 // check command that is still running.
-func (f *trafficFlags) read(cmd *cobra.Command, instance conclave.Instance) (checks []conclave.Check, stop func(), err error) {
+func (f *trafficFlags) read(a *cli.App, cmd *cobra.Command, instance conclave.Instance) (checks []conclave.Check, stop func(), err error) {
 	if err := cli.CheckNotNegative(cmd, "drain"); err != nil {
 		return nil, nil, err
 	}
@@ -61,7 +61,7 @@ func (f *trafficFlags) read(cmd *cobra.Command, instance conclave.Instance) (che
 	if f.command == "" {
 		return checks, func() {}, nil
 	}
-	probe := runner.NewProbe(f.command, instanceEnv(instance))
+	probe := runner.NewProbe(f.command, func() []string { return append(a.Environment(), instanceEnv(instance)...) })
 	return append(checks, probe.Run), probe.Close, nil
 }
 

@@ -96,7 +96,7 @@ this waits up to --wait for that session to expire.`,
 			if err != nil {
 				return err
 			}
-			checks, stop, err := flags.traffic.read(cmd, instance)
+			checks, stop, err := flags.traffic.read(a, cmd, instance)
 			if err != nil {
 				return err
 			}

@@ -29,15 +29,15 @@ var probes = struct {
 // Probe is a shell command that runs repeatedly as a health check, possibly beside a Command.
 type Probe struct {
 	line   string
-	env    []string
+	env    func() []string
 	closed context.Context
 	cancel context.CancelFunc
 	// running is held during Run.
 	running sync.Mutex
 }
 
-// NewProbe returns a probe whose environment has env added. The caller must close it.
-func NewProbe(line string, env []string) *Probe {
+// NewProbe returns a probe whose environment has the result of env added. The caller must close it.
+func NewProbe(line string, env func() []string) *Probe {
 	p := &Probe{line: line, env: env}
 	p.closed, p.cancel = context.WithCancel(context.Background())
 	return p
@@ -57,7 +57,7 @@ func (p *Probe) Run(ctx context.Context) error {
 
 	var output limitedBuffer
 	cmd := shellCommand(ctx, p.line)
-	cmd.Env = append(os.Environ(), p.env...)
+	cmd.Env = append(os.Environ(), p.env()...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, probeOutputDelay
 	wait, err := startProbe(cmd)
 	if err == nil {

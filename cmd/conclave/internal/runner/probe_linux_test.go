@@ -22,7 +22,7 @@ func TestProbeResult(t *testing.T) {
 		"yes | head -c 1000000; exit 1": "exit status 1: y",
 		"./missing":                     "exit status 127",
 	} {
-		p := NewProbe(line, []string{"NAME=web"})
+		p := NewProbe(line, func() []string { return []string{"NAME=web"} })
 		err := p.Run(t.Context())
 		p.Close()
 		if (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || len(err.Error()) > 2*maxProbeOutput) {
@@ -59,7 +59,7 @@ func awaitExit(t *testing.T, id int) {
 
 // Background processes would otherwise accumulate with each check.
 func TestProbeLeavesNoProcesses(t *testing.T) {
-	p := NewProbe("sleep 40 & echo $!; exit 1", nil)
+	p := NewProbe("sleep 40 & echo $!; exit 1", func() []string { return nil })
 	defer p.Close()
 	err := p.Run(t.Context())
 	if err == nil {
@@ -93,7 +93,7 @@ func TestProbeCloseKillsItsGroup(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	file := filepath.Join(t.TempDir(), "pid")
-	p := NewProbe(`sleep 40 & echo $! > "$FILE"; wait`, []string{"FILE=" + file})
+	p := NewProbe(`sleep 40 & echo $! > "$FILE"; wait`, func() []string { return []string{"FILE=" + file} })
 	result := make(chan error, 1)
 	go func() { result <- p.Run(t.Context()) }()
 	child := 0
