@@ -209,7 +209,7 @@ func TestImportLeavesSessionsAlone(t *testing.T) {
 	t.Parallel()
 	s := newGuarded(t)
 	s.must("NamespaceService/CreateNamespace", `{"name":"copy"}`)
-	alice := s.user("alice")
+	alice := s.user("alice", `{"thing":"mutex","rights":["write"]}`)
 	session := s.connect(alice, "conclave.v1.LeaseService/GrantLease", `{"namespace":"copy","ttl":"3600s"}`).text("leaseId")
 	importer := s.user("importer", `{"thing":"key","rights":["admin"]}`)
 	s.expect(importer, "TransferService/ImportKeys", `{"namespace":"copy","source":"x","expectedRevision":"1","part":{"revision":"100","first":true,"last":true}}`, "")
@@ -227,7 +227,7 @@ func TestRefusedByOwnerIsOnRecord(t *testing.T) {
 	t.Parallel()
 	s := newGuarded(t)
 	session := s.must("LeaseService/GrantLease", `{"ttl":"3600s"}`).text("leaseId")
-	mallory := s.user("mallory")
+	mallory := s.user("mallory", `{"thing":"mutex","rights":["write"]}`)
 	s.expect(mallory, "LeaseService/RevokeLease", `{"leaseId":"`+session+`"}`, "permission_denied")
 	if log := s.audit(); !strings.Contains(log, `"user":"mallory","what":"session `+session+` is that of another user"`) {
 		t.Errorf("the audit log does not have it:\n%s", log)
