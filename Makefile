@@ -189,7 +189,7 @@ compat: build ## Run etcd's tools and clients, and Kubernetes, against Conclave,
 faults-ci: build ## Inject each fault once and replay the regression seeds; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
 		--spec "test/faults/specs/once.yaml,$$(find test/faults/specs/regress -name '*.yaml' | sort | paste -sd,)" \
-		--at-least-injections 30
+		--at-least-injections 32
 
 faults: build ## Run all fault specs with minimum counts; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
