@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/conclavehq/conclave/test/launch"
@@ -43,6 +45,10 @@ func TestOldSDKPrograms(t *testing.T) {
 		c := startCluster(t, 1, launch.Conclave.Path(t))
 		running := map[string]*launch.Process{}
 		for _, example := range examples {
+			if example.Name() == "demo" {
+				runDemo(t, filepath.Join(dir, example.Name()))
+				continue
+			}
 			cmd := exec.Command(filepath.Join(dir, example.Name()), "-endpoints", c.urls[0])
 			if example.Name() == "filelock" {
 				// Its default of 1 s does not outlast an fsync while other tests link programs.
@@ -65,4 +71,18 @@ func TestOldSDKPrograms(t *testing.T) {
 			t.Error("the examples did not use the node")
 		}
 	})
+}
+
+// runDemo runs the one example that works until it is stopped, against a node of its own.
+func runDemo(t *testing.T, binary string) {
+	c := startCluster(t, 1, launch.Conclave.Path(t))
+	p, err := launch.Start(exec.Command(binary, "-endpoints", c.urls[0]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Kill()
+	c.await("the demo to start", func() bool { return !p.Runs() || strings.Contains(p.Output(), "/console/") })
+	if code, err := p.End(syscall.SIGTERM); code != 0 || err != nil {
+		t.Errorf("demo exited with %d, %v:\n%s", code, err, p.Tail())
+	}
 }
