@@ -35,7 +35,7 @@ func delayLeft(ctx context.Context, a *cli.App, holds conclave.Holds) (time.Dura
 // delayOf returns the reported lock-delay of a broken hold, or 0 if the mutex has none for that hold.
 func delayOf(m *conclave.MutexInfo, hold conclave.HoldRef) time.Duration {
 	for _, share := range m.Sharers {
-		if share.Token == hold.Token && share.Slot == hold.Slot {
+		if share.Slot == hold.Slot { // a delayed slot has no token
 			return share.DelayedFor
 		}
 	}

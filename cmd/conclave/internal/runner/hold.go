@@ -47,8 +47,12 @@ func (t Hold) Keep(ctx context.Context, a *cli.App) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReleaseTimeout)
 	defer cancel()
+	err := t.Release(ctx)
+	if errors.Is(err, conclave.ErrLost) || errors.Is(err, conclave.ErrStaleToken) || errors.Is(err, conclave.ErrNotHeld) || errors.Is(err, conclave.ErrNoLeader) {
+		return cli.Lost(t.Description+" was lost", err) // the report of the loss has not arrived
+	}
 	// Closing the session afterwards releases the hold even if the user's permission was revoked.
-	if err := t.Release(ctx); err != nil && !errors.Is(err, conclave.ErrPermissionDenied) {
+	if err != nil && !errors.Is(err, conclave.ErrPermissionDenied) {
 		a.Notef("%s; it will be released at most %s after the cluster recovers", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
 		t.Session.Detach() // closing it would fail as well
 	}
