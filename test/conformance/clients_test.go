@@ -20,7 +20,7 @@ const goDriver launch.Program = "github.com/conclavehq/conclave/test/conformance
 // client is a library with its driver.
 type client struct {
 	name string
-	// dir has the source. build and run are commands in it; the Go client has neither.
+	// dir has the source. build and run are commands in it; the Go client and the CLI have neither.
 	dir        string
 	build, run []string
 	// extra has the cases of optionalCases that apply to it.
@@ -61,6 +61,9 @@ func run(cmd *exec.Cmd) error {
 // driver builds the client's driver. Outside CI, it skips the test if a tool is missing.
 func (c *client) driver(t *testing.T) command {
 	t.Helper()
+	if c == wrapper {
+		return wrapperDriver(t, launch.Conclave.Path(t))
+	}
 	if c.run == nil {
 		return commandIn(".", goDriver.Path(t))
 	}
@@ -106,7 +109,14 @@ func (c *client) mutated(t *testing.T, m mutant) command {
 		file, overlay, binary := filepath.Join(dir, "mutant.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "driver")
 		replace, err := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(original, m.File): file}})
 		must(t, errors.Join(err, os.WriteFile(file, []byte(text), 0o600), os.WriteFile(overlay, replace, 0o600)))
-		must(t, run(launch.Go(".", "build", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, string(goDriver))))
+		build := func(program launch.Program) {
+			must(t, run(launch.Go(".", "build", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, string(program))))
+		}
+		if c == wrapper {
+			build(launch.Conclave)
+			return wrapperDriver(t, binary)
+		}
+		build(goDriver)
 		return commandIn(".", binary)
 	}
 	must(t, copySource(original, dir))

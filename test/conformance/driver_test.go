@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -63,6 +64,9 @@ func startDriver(t *testing.T, start command, env []string) *driver {
 		d.note("exit", fmt.Append(nil, d.cmd.Wait()))
 	}()
 	t.Cleanup(func() {
+		if d.cmd.SysProcAttr != nil && d.cmd.SysProcAttr.Setsid {
+			_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL) // the processes that it has started
+		}
 		_ = d.cmd.Process.Kill() // it may have exited
 		<-d.exited
 	})

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 // cases has all cases by name.
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
-	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, streamCases, userCases} {
+	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, streamCases, userCases, wrapperCases} {
 		maps.Copy(all, group)
 	}
 	return all
@@ -35,15 +35,19 @@ func TestProduction(t *testing.T) {
 }
 
 func runCases(t *testing.T, c *cluster) {
-	for _, client := range clients {
+	for _, client := range append(clients, wrapper) {
 		t.Run(client.name, func(t *testing.T) {
 			t.Parallel()
 			start := client.driver(t)
 			for _, name := range slices.Sorted(maps.Keys(cases)) {
-				if slices.Contains(optionalCases, name) && !slices.Contains(client.extra, name) || name == "OneLogin" && c.env == nil {
+				if client != wrapper && (wrapperCases[name] != nil || slices.Contains(optionalCases, name) && !slices.Contains(client.extra, name)) ||
+					name == "OneLogin" && c.env == nil {
 					continue
 				}
 				t.Run(name, func(t *testing.T) {
+					if why := notForWrapper[name]; client == wrapper && why != "" {
+						t.Skip("does not apply: ", why)
+					}
 					t.Parallel()
 					r := newRig(t, c, newNamespace(t, c), start)
 					if failure := r.play(cases[name]); failure != "" {
@@ -57,7 +61,7 @@ func runCases(t *testing.T, c *cluster) {
 
 func TestMutants(t *testing.T) {
 	c, _ := productionCluster(t)
-	for _, client := range clients {
+	for _, client := range append(clients, wrapper) {
 		t.Run(client.name, func(t *testing.T) {
 			var mutants []mutant
 			list, err := os.ReadFile(filepath.Join("mutants", client.name+".json"))

@@ -214,7 +214,7 @@ func (c *Call) Reply(res *Response) {
 
 // Reject responds with an error of the API, and does not forward the request.
 func (c *Call) Reject(code connect.Code, info *conclavev1.ErrorInfo) {
-	rejection := connect.NewError(code, errors.New("injected by the proxy"))
+	rejection := connect.NewError(code, errors.New("injected by the proxy: "+info.GetReason().String()))
 	detail, err := connect.NewErrorDetail(info)
 	if err != nil {
 		panic(err)

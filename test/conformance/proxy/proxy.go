@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -68,6 +69,11 @@ func (p *Proxy) Close() {
 }
 
 func (p *Proxy) serve(node int, target string, w http.ResponseWriter, r *http.Request) {
+	if strings.Contains(r.URL.Path, ".PipelineService/") { // the client then sends each call separately
+		w.Header().Set("Connection", "close") // the body does not end
+		w.WriteHeader(http.StatusNotImplemented)
+		return
+	}
 	c, err := newCall(p, node, target, w, r)
 	if err != nil {
 		panic(http.ErrAbortHandler) // the client has left
