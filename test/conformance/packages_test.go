@@ -37,44 +37,56 @@ func onlyFile(t *testing.T, pattern string) string {
 	return files[0]
 }
 
+// checkout is the root of this source tree.
+const checkout = "../.."
+
 // installPython installs what source returns, which gets the interpreter and a temporary directory.
-func installPython(t *testing.T, source func(python, dir string) string) installation {
+// examples is the root of the tree with the examples.
+func installPython(t *testing.T, examples string, source func(python, dir string) string) installation {
 	if _, err := exec.LookPath("hatchling"); err != nil && os.Getenv("CI") == "" {
 		t.Skipf("run make test-clients: %v", err)
 	}
 	dir, python := t.TempDir(), "python3"
-	must(t, os.CopyFS(dir, os.DirFS("../../clients/python/examples")))
+	must(t, os.CopyFS(dir, os.DirFS(filepath.Join(examples, "clients/python/examples"))))
 	must(t, run(commandIn(dir, python, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", "site", source(python, dir))()))
 	onlyFile(t, filepath.Join(dir, "site", "conclave", "py.typed"))
 	return installation{dir, []string{"PYTHONPATH=site"}, func(example string) []string { return []string{python, example + ".py"} }}
 }
 
-var installers = map[string]func(*testing.T) installation{
-	"wheel": func(t *testing.T) installation {
-		return installPython(t, func(python, dir string) string {
-			must(t, run(commandIn(dir, python, "-m", "build", "--no-isolation", "--outdir", "dist", absolute(t, "../../clients/python"))()))
-			return onlyFile(t, filepath.Join(dir, "dist", "*.whl"))
-		})
-	},
-	"git": func(t *testing.T) installation {
-		return installPython(t, func(string, string) string {
-			return "git+file://" + absolute(t, "../..") + "#subdirectory=clients/python"
-		})
-	},
-	"npm": func(t *testing.T) installation {
-		dir, source := t.TempDir(), absolute(t, "../../clients/typescript")
-		if _, err := os.Stat(filepath.Join(source, "node_modules")); err != nil && os.Getenv("CI") == "" {
-			t.Skipf("run make test-clients: %v", err)
-		}
-		must(t, run(commandIn(source, "npm", "pack", "--pack-destination", dir)()))
-		must(t, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600))
-		must(t, run(commandIn(dir, "npm", "install", "--prefer-offline", "--no-audit", "--no-fund", "--engine-strict", onlyFile(t, filepath.Join(dir, "*.tgz")))()))
-		must(t, os.CopyFS(filepath.Join(dir, "examples"), os.DirFS(filepath.Join(source, "examples"))))
-		must(t, run(commandIn(dir, filepath.Join(source, "node_modules/.bin/tsc"), "--strict", "--module", "nodenext", "--target", "es2022",
-			"--lib", "esnext", "--types", "node", "--typeRoots", filepath.Join(source, "node_modules/@types"),
-			"examples/worker.ts", "examples/scheduler.ts", "examples/service.ts")()))
-		return installation{dir, nil, func(example string) []string { return []string{"node", "examples/" + example + ".js"} }}
-	},
+// installers install the package of one source tree, with the examples of another.
+var installers = map[string]func(t *testing.T, source, examples string) installation{"wheel": installWheel, "git": installGit, "npm": installNPM}
+
+func installWheel(t *testing.T, source, examples string) installation {
+	return installPython(t, examples, func(python, dir string) string {
+		must(t, run(commandIn(dir, python, "-m", "build", "--no-isolation", "--outdir", "dist", absolute(t, filepath.Join(source, "clients/python")))()))
+		return onlyFile(t, filepath.Join(dir, "dist", "*.whl"))
+	})
+}
+
+func installGit(t *testing.T, source, examples string) installation {
+	return installPython(t, examples, func(string, string) string {
+		return "git+file://" + absolute(t, source) + "#subdirectory=clients/python"
+	})
+}
+
+func installNPM(t *testing.T, source, examples string) installation {
+	dir, source := t.TempDir(), absolute(t, filepath.Join(source, "clients/typescript"))
+	if _, err := os.Stat(filepath.Join(source, "node_modules")); err != nil && os.Getenv("CI") == "" {
+		t.Skipf("run make test-clients: %v", err)
+	}
+	must(t, run(commandIn(source, "npm", "pack", "--pack-destination", dir)()))
+	must(t, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600))
+	must(t, run(commandIn(dir, "npm", "install", "--prefer-offline", "--no-audit", "--no-fund", "--engine-strict", onlyFile(t, filepath.Join(dir, "*.tgz")))()))
+	must(t, os.CopyFS(filepath.Join(dir, "examples"), os.DirFS(filepath.Join(examples, "clients/typescript/examples"))))
+	must(t, compile(t, dir, "examples/worker.ts", "examples/scheduler.ts", "examples/service.ts"))
+	return installation{dir, nil, func(example string) []string { return []string{"node", "examples/" + example + ".js"} }}
+}
+
+// compile runs the TypeScript compiler in dir.
+func compile(t *testing.T, dir string, args ...string) error {
+	modules := absolute(t, filepath.Join(checkout, "clients/typescript/node_modules"))
+	return run(commandIn(dir, append([]string{filepath.Join(modules, ".bin/tsc"), "--strict", "--module", "nodenext", "--target", "es2022",
+		"--lib", "esnext", "--types", "node", "--typeRoots", filepath.Join(modules, "@types")}, args...)...)())
 }
 
 func some[T any](r *rig, list iter.Seq2[T, error], matches func(T) bool) bool {
@@ -108,28 +120,29 @@ var examples = map[string]func(*rig) bool{
 func TestPackages(t *testing.T) {
 	c, _ := productionCluster(t)
 	for name, install := range installers {
-		t.Run(name, func(t *testing.T) {
-			installed := install(t)
-			for example, done := range examples {
-				t.Run(example, func(t *testing.T) {
-					namespace := newNamespace(t, c)
-					cmd := commandIn(installed.dir, installed.command(example)...)()
-					cmd.Env = slices.Concat(launch.Environment(), c.env, installed.env,
-						[]string{"CONCLAVE_ENDPOINTS=" + strings.Join(c.urls, ","), "CONCLAVE_NAMESPACE=" + namespace})
-					p, err := launch.Start(cmd)
-					must(t, err)
-					defer p.Kill()
-					r := &rig{t: t, ctx: t.Context(), root: c.dial(t, namespace)}
-					if failure := r.play(func(r *rig) {
-						r.until("its first work", func() bool { return !p.Runs() || strings.Contains(p.Output(), "\n") && done(r) })
-						r.require(p.Runs(), "it has exited")
-						code, err := p.End(syscall.SIGTERM)
-						r.require(err == nil && code == 0, "exit code %d: %v", code, err)
-						r.require(!some(r, r.root.Leases(r.brief()), func(*conclave.Lease) bool { return true }), "it has left a session behind")
-					}); failure != "" {
-						t.Errorf("%s\n%s", failure, p.Output())
-					}
-				})
+		t.Run(name, func(t *testing.T) { runExamples(t, c, install(t, checkout, checkout)) })
+	}
+}
+
+func runExamples(t *testing.T, c *cluster, installed installation) {
+	for example, done := range examples {
+		t.Run(example, func(t *testing.T) {
+			namespace := newNamespace(t, c)
+			cmd := commandIn(installed.dir, installed.command(example)...)()
+			cmd.Env = slices.Concat(launch.Environment(), c.env, installed.env,
+				[]string{"CONCLAVE_ENDPOINTS=" + strings.Join(c.urls, ","), "CONCLAVE_NAMESPACE=" + namespace})
+			p, err := launch.Start(cmd)
+			must(t, err)
+			defer p.Kill()
+			r := &rig{t: t, ctx: t.Context(), root: c.dial(t, namespace)}
+			if failure := r.play(func(r *rig) {
+				r.until("its first work", func() bool { return !p.Runs() || strings.Contains(p.Output(), "\n") && done(r) })
+				r.require(p.Runs(), "it has exited")
+				code, err := p.End(syscall.SIGTERM)
+				r.require(err == nil && code == 0, "exit code %d: %v", code, err)
+				r.require(!some(r, r.root.Leases(r.brief()), func(*conclave.Lease) bool { return true }), "it has left a session behind")
+			}); failure != "" {
+				t.Errorf("%s\n%s", failure, p.Output())
 			}
 		})
 	}

@@ -1,0 +1,109 @@
+"""Prints the public names of one installation of conclave that another lacks or has changed incompatibly.
+
+Usage: compatible.py OLD_SITE NEW_SITE
+"""
+
+import ast
+import importlib
+import inspect
+import pkgutil
+import sys
+import textwrap
+import typing
+from inspect import Parameter
+
+POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
+VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
+
+
+def ours(value):
+    return getattr(value, "__module__", "").split(".")[0] == "conclave"
+
+
+def attributes(cls):
+    """Returns the names that a class declares or assigns to self."""
+    names = set(inspect.get_annotations(cls))
+    if not typing.is_typeddict(cls):
+        for node in ast.walk(ast.parse(textwrap.dedent(inspect.getsource(cls)))):
+            if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store):
+                if isinstance(node.value, ast.Name) and node.value.id == "self":
+                    names.add(node.attr)
+    return names
+
+
+def describe(path, value, found):
+    """Adds a name and its members to `found`: a function as itself, and anything else as None."""
+    found[path] = value if inspect.isfunction(value) else None
+    if typing.get_origin(value) is typing.Literal:
+        found.update({f"{path}[{option!r}]": None for option in typing.get_args(value)})
+    if not inspect.isclass(value) or not ours(value):
+        return
+    for base in reversed(value.__mro__):
+        if issubclass(value, BaseException):
+            found[f"{path} as a {base.__name__}"] = None
+        if not ours(base):
+            continue
+        found.update({f"{path}.{name}": None for name in attributes(base) if not name.startswith("_")})
+        for name, member in vars(base).items():
+            member = getattr(member, "__func__", member)
+            if not name.startswith("_") or (name.endswith("__") and inspect.isfunction(member)):
+                describe(f"{path}.{name}", member, found)
+
+
+def load(site):
+    """Returns the public names of an installation, and the names of its internal classes."""
+    for name in [name for name in sys.modules if name.split(".")[0] == "conclave"]:
+        del sys.modules[name]
+    sys.path.insert(0, site)
+    package = importlib.import_module("conclave")
+    assert package.__file__.startswith(site), package.__file__
+    found, classes = {}, set()
+    for name in ["conclave"] + [m.name for m in pkgutil.walk_packages(package.__path__, "conclave.")]:
+        module = importlib.import_module(name)
+        classes |= {v.__name__ for v in vars(module).values() if inspect.isclass(v) and ours(v)}
+        if "._" in name:
+            continue
+        declared = [n for n, v in vars(module).items() if n[0] != "_" and (ours(v) or typing.get_origin(v))]
+        for public in getattr(module, "__all__", declared):
+            describe(f"{name}.{public}", getattr(module, public), found)
+    return found, classes - {path.split(".")[-1] for path in found}
+
+
+def changes(old, new):
+    """Yields why a call of the function `old` could fail or mean something else with `new`."""
+    if new is None or inspect.iscoroutinefunction(old) != inspect.iscoroutinefunction(new):
+        yield "is another kind of member"
+        return
+    before, after = inspect.signature(old).parameters, inspect.signature(new).parameters
+    for position, (name, was) in enumerate(before.items()):
+        now = after.get(name)
+        if was.kind in VARIADIC:
+            if all(p.kind != was.kind for p in after.values()):
+                yield f"has lost {was}"
+        elif now is None or now.kind not in (was.kind, Parameter.POSITIONAL_OR_KEYWORD):
+            yield f"has lost the parameter {name}"
+        elif was.kind in POSITIONAL and list(after).index(name) != position:
+            yield f"has moved the parameter {name}"
+        elif was.default is not was.empty and now.default is now.empty:
+            yield f"requires the parameter {name}"
+        elif isinstance(was.default, (int, float, str)) and now.default != was.default:
+            yield f"has another default for {name}"
+    for name, now in after.items():
+        if name not in before and now.default is now.empty and now.kind not in VARIADIC:
+            yield f"requires the new parameter {name}"
+
+
+def is_internal(path, function, internal):
+    """Reports whether a function is a constructor that applications cannot call."""
+    words = "".join(c if c.isidentifier() else " " for c in str(function.__annotations__)).split()
+    return path.endswith(".__init__") and not internal.isdisjoint(words)
+
+
+old_names, old_internal = load(sys.argv[1])
+new_names, _ = load(sys.argv[2])
+for path, function in sorted(old_names.items()):
+    if path not in new_names:
+        print(path, "is missing")
+    elif function and not is_internal(path, function, old_internal):
+        for change in changes(function, new_names[path]):
+            print(path, change)
