@@ -84,7 +84,7 @@ var lockCases = map[string]func(*rig){
 
 	"WaitLeavesASilentNode": func(r *rig) {
 		first := r.take("m")
-		lock := r.start("lock", fields{"name": "m", "ttl_ms": ttl})
+		lock := r.start("lock", fields{"name": "m", "ttl_ms": r.failoverTTL()})
 		r.waiters("m", 1)
 		calls := r.Calls("AcquireMutex")
 		r.Freeze(calls[len(calls)-1].Node)

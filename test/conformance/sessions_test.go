@@ -145,6 +145,7 @@ var sessionCases = map[string]func(*rig){
 	},
 
 	"SilentNodeKeepsTheSession": func(r *rig) {
+		ttl := r.failoverTTL()
 		hold := r.lock(ttl)
 		r.until("a renewal", func() bool { return len(r.Calls("RenewLease")) > 0 })
 		r.Freeze(r.Calls("RenewLease")[0].Node)

@@ -3,6 +3,7 @@ package conformance
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -64,6 +65,15 @@ func TestWrapperExemptionsAreCases(t *testing.T) {
 			t.Errorf("there is no case %q", name)
 		}
 	}
+}
+
+// failoverTTL returns the TTL of a session that must survive a silent node. A wrapper reserves a quarter
+// of it for its child, so it needs a longer one to have as much time as a library.
+func (r *rig) failoverTTL() time.Duration {
+	if filepath.Base(r.driver.cmd.Path) == filepath.Base(string(cliDriver)) {
+		return 2 * ttl
+	}
+	return ttl
 }
 
 // stubbornLock makes the wrapper hold the mutex "m" for a child that ignores SIGTERM.
