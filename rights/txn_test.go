@@ -3,6 +3,7 @@ package rights
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testtier"
@@ -131,8 +132,12 @@ func (r *txns) role() *queryv1.Role {
 	return role
 }
 
-// permits reports whether permissions have all that is asked for, name by name.
+// permits reports whether permissions have all that is asked for, name by name. Even an empty
+// transaction needs some permission in its namespace.
 func permits(permissions []*logv1.Permission, namespace uint32, all []asked) bool {
+	if !slices.ContainsFunc(permissions, func(p *logv1.Permission) bool { return p.GetNamespaceId() == 0 || p.GetNamespaceId() == namespace }) {
+		return false
+	}
 	for _, a := range all {
 		for _, name := range witnesses {
 			if !grants(a.names, name) {
