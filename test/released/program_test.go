@@ -81,7 +81,9 @@ func (p *program) declared(object *types.TypeName) {
 	if !types.IsInterface(t) {
 		t, receiver = types.NewPointer(t), "(*"+name+")"
 	} else if spelled(t.Underlying()) { // others may implement it
-		fmt.Fprintf(&p.body, "var _ %s = %s(nil)\n", name, types.TypeString(t.Underlying(), p.qualify))
+		// It is written by its methods, because an embedded interface may be internal.
+		methods := types.NewInterfaceType(slices.Collect(t.Underlying().(*types.Interface).Methods()), nil)
+		fmt.Fprintf(&p.body, "var _ %s = %s(nil)\n", name, types.TypeString(methods, p.qualify))
 	}
 	for method := range types.NewMethodSet(t).Methods() {
 		if !method.Obj().Exported() {
@@ -97,15 +99,27 @@ func (p *program) declared(object *types.TypeName) {
 	}
 }
 
-// instance is a generic type or function for strings; others it returns as they are.
+// instance instantiates a generic type or function with strings, or else with the first exported type
+// of its package that satisfies the constraints. It returns other types as they are.
 func instance(t types.Type) types.Type {
 	generic, ok := t.(interface{ TypeParams() *types.TypeParamList })
 	if !ok || generic.TypeParams().Len() == 0 {
 		return t
 	}
-	arguments := slices.Repeat([]types.Type{types.Typ[types.String]}, generic.TypeParams().Len())
-	if made, err := types.Instantiate(nil, t, arguments, true); err == nil {
-		return made
+	candidates := []types.Type{types.Typ[types.String]}
+	if named, ok := t.(*types.Named); ok {
+		scope := named.Obj().Pkg().Scope()
+		for _, name := range scope.Names() {
+			if other, ok := scope.Lookup(name).(*types.TypeName); ok && other.Exported() && other != named.Obj() {
+				candidates = append(candidates, other.Type(), types.NewPointer(other.Type()))
+			}
+		}
+	}
+	for _, candidate := range candidates {
+		arguments := slices.Repeat([]types.Type{candidate}, generic.TypeParams().Len())
+		if made, err := types.Instantiate(nil, t, arguments, true); err == nil {
+			return made
+		}
 	}
 	return t
 }
