@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -122,6 +123,38 @@ func TestLossKillsTheProcessTree(t *testing.T) {
 		if err := errors.Join(read.Close(), write.Close()); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// On a host with many processes, listing them must not delay the kill. Here the list is complete only
+// after the worker has closed its end of a pipe by exiting.
+func TestKillDoesNotWaitForTheProcessList(t *testing.T) {
+	for name, kill := range map[string]func(*processTree, context.Context){
+		"while the command runs": func(all *processTree, _ context.Context) { all.send(syscall.SIGKILL) },
+		"after it has exited":    func(all *processTree, overdue context.Context) { all.end(overdue, overdue) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			cmd := exec.Command("sh", "-c", "sleep 20; echo survived")
+			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+			out, err := cmd.StdoutPipe()
+			if err = errors.Join(err, cmd.Start()); err != nil {
+				t.Fatal(err)
+			}
+			overdue, end := context.WithCancel(t.Context())
+			defer end()
+			defer func() { listProcesses = processes }()
+			listProcesses = func() []process {
+				end()
+				if text, err := io.ReadAll(out); err != nil || len(text) > 0 {
+					t.Errorf("the command printed %q, %v", text, err)
+				}
+				return nil
+			}
+			kill(&processTree{cmd: cmd}, overdue)
+			if cmd.Wait() == nil {
+				t.Error("the command was not killed")
+			}
+		})
 	}
 }
 

@@ -3,7 +3,6 @@ package runner
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -25,21 +24,23 @@ func tie(cmd *exec.Cmd) (done func()) {
 
 // processes returns all processes that this user can see.
 func processes() []process {
-	files, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
+	entries, _ := os.ReadDir("/proc") // without it, the system does not list processes
 	var all []process
-	for _, file := range files {
-		line, err := os.ReadFile(file)
+	for _, entry := range entries {
+		id, err := strconv.Atoi(entry.Name())
+		if err != nil {
+			continue
+		}
+		line, err := os.ReadFile("/proc/" + entry.Name() + "/stat")
 		if err != nil {
 			continue // it has exited
 		}
 		// ID (NAME) STATE PARENT ...: the name may contain anything.
-		id, _, _ := strings.Cut(string(line), " ")
 		rest := strings.Fields(string(line[strings.LastIndexByte(string(line), ')')+1:]))
 		if len(rest) < 2 {
 			continue
 		}
-		p := process{ended: rest[0] == "Z" || rest[0] == "X", stopped: rest[0] == "T"}
-		p.id, _ = strconv.Atoi(id)
+		p := process{id: id, ended: rest[0] == "Z" || rest[0] == "X", stopped: rest[0] == "T"}
 		p.parent, _ = strconv.Atoi(rest[1])
 		all = append(all, p)
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/conclavehq/conclave/internal/pause"
 )
 
 // processTree is a command and the processes that it started.
@@ -86,12 +88,23 @@ func (t *processTree) pass(s syscall.Signal) {
 // send sends a signal to all processes.
 func (t *processTree) send(s syscall.Signal) {
 	t.terminated, t.reachedAll = true, true
+	if s == syscall.SIGKILL {
+		t.killGroup()
+	}
 	members := t.descendants()
 	if len(members) == 0 { // the system does not list them
 		t.pass(s)
 	}
 	for _, p := range members {
 		signalTo(p.id, s)
+	}
+}
+
+// killGroup kills the command's own process group, if it has one. It does not list the processes, which
+// on a busy host can take longer than the time that is left of the hold. Any goroutine may call it.
+func (t *processTree) killGroup() {
+	if t.terminal == nil {
+		signalTo(-t.cmd.Process.Pid, syscall.SIGKILL)
 	}
 }
 
@@ -105,19 +118,26 @@ func signalTo(id int, s syscall.Signal) {
 // end terminates the processes that outlive the command, and kills them when kill is done. It gives up
 // on processes that this user may not kill.
 func (t *processTree) end(hold, kill context.Context) {
-	tick := time.NewTicker(grace / 250)
-	defer tick.Stop()
-	for ; kill.Err() == nil; <-tick.C {
-		if len(t.descendants()) == 0 {
+	const poll = grace / 250
+	defer context.AfterFunc(kill, t.killGroup)()
+	var left []process
+	for {
+		if left = t.descendants(); len(left) == 0 {
 			return
 		}
 		// A forwarded signal has not reached the processes that left the command's group.
-		if !t.terminated || hold.Err() != nil && !t.reachedAll {
+		if kill.Err() == nil && (!t.terminated || hold.Err() != nil && !t.reachedAll) {
 			t.send(syscall.SIGTERM)
 		}
+		if !pause.For(kill, poll) {
+			break
+		}
 	}
-	for began := time.Now(); len(t.descendants()) > 0 && time.Since(began) < grace; <-tick.C {
-		t.send(syscall.SIGKILL)
+	for began := time.Now(); len(left) > 0 && time.Since(began) < grace; left = t.descendants() {
+		for _, p := range left {
+			signalTo(p.id, syscall.SIGKILL)
+		}
+		time.Sleep(poll)
 	}
 }
 
@@ -141,11 +161,14 @@ type process struct {
 	stopped    bool
 }
 
+// listProcesses is a variable so that a test can slow it down.
+var listProcesses = processes
+
 // descendants returns the running processes that descend from this program, except the others and
 // the probes.
 func (t *processTree) descendants() []process {
 	children := map[int][]process{}
-	for _, p := range processes() {
+	for _, p := range listProcesses() {
 		children[p.parent] = append(children[p.parent], p)
 	}
 	var found []process
