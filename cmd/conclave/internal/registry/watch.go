@@ -48,6 +48,7 @@ func watchService(ctx context.Context, a *cli.App, service string, count int) er
 		return err
 	}
 	seen := 0
+	var known []conclave.Instance
 	for update, err := range c.WatchInstances(ctx, service) {
 		switch {
 		case err != nil && ctx.Err() != nil:
@@ -55,9 +56,10 @@ func watchService(ctx context.Context, a *cli.App, service string, count int) er
 		case err != nil:
 			return err
 		}
-		if err := printInstances(a, update); err != nil {
+		if err := printInstances(a, known, update); err != nil {
 			return err
 		}
+		known = update.Instances
 		if seen++; seen == count {
 			return nil
 		}
@@ -65,11 +67,28 @@ func watchService(ctx context.Context, a *cli.App, service string, count int) er
 	return nil
 }
 
-func printInstances(a *cli.App, update conclave.InstancesUpdate) error {
+// vanished returns the removals that a snapshot implies: those during a reconnect.
+func vanished(known []conclave.Instance, update conclave.InstancesUpdate) (removals []conclave.InstanceChange) {
+	if !update.Snapshot {
+		return nil
+	}
+	current := make(map[[2]string]bool, len(update.Instances))
+	for _, i := range update.Instances {
+		current[[2]string{i.Service, i.ID}] = true
+	}
+	for _, i := range known {
+		if !current[[2]string{i.Service, i.ID}] {
+			removals = append(removals, conclave.InstanceChange{Instance: i, Removed: true, Cause: "removed while the watch was interrupted"})
+		}
+	}
+	return removals
+}
+
+func printInstances(a *cli.App, known []conclave.Instance, update conclave.InstancesUpdate) error {
 	if a.Format() == output.JSON {
 		return output.WriteJSON(a.Stdout(), updateView(update))
 	}
-	for _, change := range update.Changes {
+	for _, change := range append(vanished(known, update), update.Changes...) {
 		var err error
 		if change.Removed {
 			_, err = fmt.Fprintf(a.Stdout(), "DOWN %s/%s %s\n", change.Instance.Service, change.Instance.ID, change.Cause)
