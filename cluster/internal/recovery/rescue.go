@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/backup"
@@ -21,7 +22,7 @@ import (
 type RescueRequest struct {
 	// Dirs are the data directories of stopped nodes of one cluster.
 	Dirs []string
-	// Namespace is the only one to save. If it is empty, the whole cluster is saved.
+	// Namespace is the only one to save, by name or address. If it is empty, the whole cluster is saved.
 	Namespace string
 	// DropLost omits the shards that no directory has from a backup of the cluster, with their namespaces.
 	DropLost bool
@@ -60,13 +61,13 @@ func Rescue(ctx context.Context, opts Options, req RescueRequest, program string
 	header.Shards = append([]uint64{api.SystemShard}, last.dataShards(system.id)...)
 	if req.Namespace != "" {
 		i := slices.IndexFunc(last.namespaces, func(ns *logv1.Namespace) bool {
-			return ns.GetName() == req.Namespace && ns.GetState() == logv1.Namespace_STATE_ACTIVE
+			return (ns.GetName() == req.Namespace || catalog.Address(ns) == req.Namespace) && ns.GetState() == logv1.Namespace_STATE_ACTIVE
 		})
 		if i < 0 {
 			return fmt.Errorf("the data in %s has no namespace %q", system.opts.Dir, req.Namespace)
 		}
 		header.Shards = []uint64{last.namespaces[i].GetShardId()}
-		header.Namespace = &backup.Namespace{Name: req.Namespace, ID: last.namespaces[i].GetId(), Protected: last.protected}
+		header.Namespace = &backup.Namespace{Name: last.namespaces[i].GetName(), ID: last.namespaces[i].GetId(), Protected: last.protected}
 	}
 	lost := slices.DeleteFunc(slices.Clone(header.Shards), func(id uint64) bool { return mostComplete(all, last, id) != nil })
 	if err := req.checkLost(last, lost); err != nil {

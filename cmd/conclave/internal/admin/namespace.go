@@ -119,6 +119,24 @@ func newNamespaceListCommand(a *cli.App) *cobra.Command {
 	}
 }
 
+// namespaceName returns the name in an argument. That may be the address of an existing namespace, as in
+// the CONCLAVE_NAMESPACE of a wrapper's child.
+func namespaceName(ctx context.Context, c *conclave.Client, arg string) (string, error) {
+	if !strings.Contains(arg, "@") {
+		return arg, nil
+	}
+	all, err := c.Namespaces(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, n := range all {
+		if n.Address() == arg {
+			return n.Name, nil
+		}
+	}
+	return "", fmt.Errorf("there is no namespace with the address %q; see conclave namespace list", arg)
+}
+
 func newNamespaceDeleteCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:               "delete NAME",
@@ -127,10 +145,14 @@ func newNamespaceDeleteCommand(a *cli.App) *cobra.Command {
 		ValidArgsFunction: a.Complete(namespaceNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				if err := c.DeleteNamespace(ctx, args[0]); err != nil {
+				name, err := namespaceName(ctx, c, args[0])
+				if err != nil {
 					return err
 				}
-				return a.PrintOne(map[string]any{"name": args[0]}, fmt.Sprintf("namespace %s deleted", args[0]), []string{"NAME"}, args[0])
+				if err := c.DeleteNamespace(ctx, name); err != nil {
+					return err
+				}
+				return a.PrintOne(map[string]any{"name": name}, fmt.Sprintf("namespace %s deleted", name), []string{"NAME"}, name)
 			})
 		},
 	}

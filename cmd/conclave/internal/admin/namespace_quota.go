@@ -71,7 +71,11 @@ func newNamespaceSetCommand(a *cli.App) *cobra.Command {
 				return cli.UsageErrorf("set --max-size or --max-writes")
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				n, err := c.SetQuota(ctx, args[0], change)
+				name, err := namespaceName(ctx, c, args[0])
+				if err != nil {
+					return err
+				}
+				n, err := c.SetQuota(ctx, name, change)
 				if err != nil {
 					return err
 				}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"io"
 	"log"
 	"os"
@@ -76,6 +77,12 @@ func (a *App) Endpoints() []string { return slices.Clone(a.endpoints) }
 
 // Namespace returns the value of --namespace, which may be empty.
 func (a *App) Namespace() string { return a.namespace }
+
+// NamespaceName returns the name of the namespace in use, without the ID of an address.
+func (a *App) NamespaceName() string {
+	name, _, _ := strings.Cut(cmp.Or(a.namespace, "default"), "@")
+	return name
+}
 
 // namespaceAddress returns --namespace as NAME@ID once the client has resolved it. The default namespace
 // cannot be deleted, so it stays as it was given.

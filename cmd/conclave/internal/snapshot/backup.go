@@ -189,13 +189,13 @@ func restoreNamespace(ctx context.Context, a *cli.App, path string, bump int64, 
 	case ctx.Err() != nil:
 		return cli.Exit(cli.ExitFailed, "interrupted; nothing was restored")
 	case errors.Is(err, conclave.ErrNamespaceNotEmpty):
-		return fmt.Errorf("namespace %s is in use; set --namespace to a new name, which will be created", client.Namespace())
+		return fmt.Errorf("namespace %s is in use; set --namespace to a new name, which will be created", a.NamespaceName())
 	case err != nil:
 		return err
 	}
-	return a.PrintOne(map[string]any{"namespace": client.Namespace(), "revision": revision},
-		fmt.Sprintf("restored namespace %s, which is at revision %d now; all holds were released", client.Namespace(), revision),
-		[]string{"NAMESPACE", "REVISION"}, client.Namespace(), fmt.Sprint(revision))
+	return a.PrintOne(map[string]any{"namespace": a.NamespaceName(), "revision": revision},
+		fmt.Sprintf("restored namespace %s, which is at revision %d now; all holds were released", a.NamespaceName(), revision),
+		[]string{"NAMESPACE", "REVISION"}, a.NamespaceName(), fmt.Sprint(revision))
 }
 
 // BackupHeader returns the header of a backup file, or nil if the file is a snapshot in another

@@ -76,7 +76,7 @@ func seriesOf(ctx context.Context, a *cli.App, client *conclave.Client, s *savin
 	}
 	label, namespace := "all", "default"
 	if !s.all {
-		namespace = client.Namespace()
+		namespace, _, _ = strings.Cut(client.Namespace(), "@") // a wrapper passes the address
 		label = namespace + "-" + s.format
 	}
 	identity := []any{cluster, s.all, namespace, s.format, s.from, s.every}

@@ -33,7 +33,7 @@ exits with code 3. A login with --user needs a quorum.`,
 				if err != nil {
 					return err
 				}
-				s := newStatus(view, c.Namespace())
+				s := newStatus(view, a.NamespaceName())
 				switch upgrade, err := c.Upgrade(ctx); {
 				case err == nil:
 					s.Upgrade = output.NewUpgrade(upgrade)
