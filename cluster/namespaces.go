@@ -19,6 +19,10 @@ func (c *Cluster) LocalNamespace(name string) (Namespace, bool) {
 	return Namespace{Name: ns.GetName(), ID: ns.GetId(), Shard: ns.GetShardId()}, ns != nil
 }
 
+// HistoryID identifies the revision history of a namespace, and is 0 if this node knows no such
+// namespace. It differs in a restored or recreated cluster. It needs no quorum.
+func (c *Cluster) HistoryID(namespace uint32) uint64 { return c.catalog.HistoryID(namespace) }
+
 // ListNamespaces lists all namespaces by name, including those being deleted.
 func (c *Cluster) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error) {
 	return c.tables.ListNamespaces(ctx)

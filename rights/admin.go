@@ -26,6 +26,9 @@ func (g *Guard) Namespace(ctx context.Context, name string) (cluster.Namespace, 
 	return where, err
 }
 
+// HistoryID identifies the revision history of a namespace.
+func (g *Guard) HistoryID(namespace uint32) uint64 { return g.cluster.HistoryID(namespace) }
+
 // Current reports whether linearizable reads need not wait.
 func (g *Guard) Current() bool { return g.cluster.Current() }
 

@@ -39,7 +39,7 @@ func backup[Req, Res any, P interface {
 		done   int64
 		failed error
 	)
-	_, _, err := receive(ctx, c, nil, method, req, func(part *Res) bool {
+	_, _, err := receive(ctx, c, method, req, func(part *Res) bool {
 		res := P(part)
 		if _, failed = out.Write(res.GetData()); failed != nil {
 			return false

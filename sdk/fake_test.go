@@ -127,9 +127,6 @@ func (f *fakeNode) CreateNamespace(context.Context, *conclavev1.CreateNamespaceR
 }
 
 func (f *fakeNode) ListNamespaces(_ context.Context, req *conclavev1.ListNamespacesRequest) (*conclavev1.ListNamespacesResponse, error) {
-	if f.spaces == nil {
-		return &conclavev1.ListNamespacesResponse{}, nil
-	}
 	return f.spaces(req)
 }
 

@@ -19,26 +19,13 @@ var _ incoming[int] = (*connect.ServerStreamForClient[int])(nil)
 
 // follow reads a stream. It passes each message to next, and opens the stream
 // again at another node when it breaks, until ctx is done, the service refuses,
-// the cluster is replaced, or next returns false. It returns the error that ended
-// it, or nil if next did.
+// or next returns false. It returns the error that ended it, or nil if next did.
 //
 // method opens a stream. open is called before each attempt, so that the request
 // can resume after the last message.
 func follow[Req, Res any, S incoming[Res]](
 	ctx context.Context,
 	c *Client,
-	method func(*services, context.Context, *Req) (S, error),
-	open func() *Req,
-	next func(*Res) bool,
-) error {
-	return followIn(ctx, c, &lineage{}, method, open, next)
-}
-
-// followIn is follow for a stream that may continue what was read before.
-func followIn[Req, Res any, S incoming[Res]](
-	ctx context.Context,
-	c *Client,
-	from *lineage,
 	method func(*services, context.Context, *Req) (S, error),
 	open func() *Req,
 	next func(*Res) bool,
@@ -56,7 +43,7 @@ func followIn[Req, Res any, S incoming[Res]](
 			return err
 		}
 		opened := false
-		at, more, err := receive(ctx, c, from, method, req, func(res *Res) bool {
+		at, more, err := receive(ctx, c, method, req, func(res *Res) bool {
 			opened = true
 			a.client.answered()
 			a.backoff.reset()
@@ -92,7 +79,6 @@ func followIn[Req, Res any, S incoming[Res]](
 func receive[Req, Res any, S incoming[Res]](
 	ctx context.Context,
 	c *Client,
-	from *lineage,
 	method func(*services, context.Context, *Req) (S, error),
 	req *Req,
 	next func(*Res) bool,
@@ -104,7 +90,7 @@ func receive[Req, Res any, S incoming[Res]](
 		received bool
 	)
 	// A node rejects a token in place of the first message.
-	first := func() (err error) {
+	err = c.authenticated(ctx, at, c.requestTimeout, func() (err error) {
 		if stream, err = method(at.long, ctx, req); err != nil {
 			return err
 		}
@@ -112,14 +98,8 @@ func receive[Req, Res any, S incoming[Res]](
 			return nil
 		}
 		return stream.Err()
-	}
-	if err = from.opening(ctx, c, at); err == nil {
-		err = c.authenticated(ctx, at, c.requestTimeout, first)
-	}
+	})
 	if received {
-		err = from.opened(ctx, c, at)
-	}
-	if received && err == nil {
 		for ; received; received = stream.Receive() {
 			if !next(stream.Msg()) {
 				return at, false, nil

@@ -4,36 +4,53 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"time"
 )
 
 // Follow yields all keys with a prefix as puts, and then each change, without end. After all
 // keys there is an EventProgress. Unlike Watch, it starts over by itself when its revision was
 // compacted, and then yields what has changed meanwhile, deletions included. So a program that
-// applies each event to a map always has the current keys. It ends with the error of ctx, or
-// with ErrClusterReplaced.
+// applies each event to a map always has the current keys. In a recreated or restored cluster, it
+// yields all keys again, and revisions may decrease. It ends with the error of ctx.
 func (c *Client) Follow(ctx context.Context, prefix string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		f := following{client: c, prefix: prefix, known: make(map[string]Revision), yield: yield}
-		for f.load(ctx) && f.watch(ctx) {
+		for f.identify(ctx) && f.load(ctx) && f.watch(ctx) {
 		}
 	}
 }
 
 // following is the state of one Follow.
 type following struct {
-	client *Client
-	prefix string
-	from   lineage
-	known  map[string]Revision // the version of each key that was yielded
-	at     Revision            // all changes up to it were yielded
-	yield  func(Event, error) bool
+	client  *Client
+	prefix  string
+	history historyID
+	known   map[string]Revision // the version of each key that was yielded
+	at      Revision            // all changes up to it were yielded
+	yield   func(Event, error) bool
+}
+
+// identify learns the history before any key is read, so that the watch detects every later
+// replacement. It reports whether to go on.
+func (f *following) identify(ctx context.Context) bool {
+	var now historyID
+	for _, err := range f.client.watchIn(ctx, &now, f.prefix, WithPrefix(), WithProgress(time.Minute)) {
+		if err != nil {
+			return f.failed(err)
+		}
+		break
+	}
+	if f.history.check(now) != nil {
+		f.history = now
+		for key := range f.known {
+			f.known[key] = 0 // equal revisions of two histories need not have equal values
+		}
+	}
+	return true
 }
 
 // load yields how the keys differ from the known ones. It reports whether to go on.
 func (f *following) load(ctx context.Context) bool {
-	if err := f.from.check(ctx, f.client); err != nil {
-		return f.failed(withOp(err, "follow %q", f.prefix))
-	}
 	head, err := f.client.Range(ctx, f.prefix, WithPrefix(), WithLimit(1), KeysOnly(), withoutCount())
 	if err != nil {
 		return f.failed(err)
@@ -62,9 +79,9 @@ func (f *following) load(ctx context.Context) bool {
 	return f.yield(Event{Type: EventProgress, Revision: f.at}, nil)
 }
 
-// watch yields changes until they are compacted. It reports whether to go on.
+// watch yields changes until they are compacted or the cluster is replaced. It reports whether to go on.
 func (f *following) watch(ctx context.Context) bool {
-	for event, err := range f.client.watchIn(ctx, &f.from, f.prefix, WithPrefix(), FromRevision(f.at+1)) {
+	for event, err := range f.client.watchIn(ctx, &f.history, f.prefix, WithPrefix(), FromRevision(f.at+1)) {
 		if err != nil {
 			return f.failed(err)
 		}
@@ -82,7 +99,7 @@ func (f *following) watch(ctx context.Context) bool {
 
 // failed reports whether to start over, and yields any other error.
 func (f *following) failed(err error) bool {
-	if errors.Is(err, ErrCompacted) {
+	if errors.Is(err, ErrCompacted) || errors.Is(err, ErrClusterReplaced) {
 		return true
 	}
 	f.yield(Event{}, err)

@@ -34,8 +34,7 @@ type node struct {
 	long  *services
 	// silent is when a call first ended unanswered since the last answer, in Unix
 	// nanoseconds; 0 if none did.
-	silent     atomic.Int64
-	identities identityReader
+	silent atomic.Int64
 
 	mu     sync.Mutex // protects tenant and evict
 	tenant context.Context
@@ -56,7 +55,6 @@ func (s *services) watchKeys(ctx context.Context, req *conclavev1.WatchRequest) 
 func (c *Client) node(url string) *node {
 	address := connection.Address(url)
 	n := &node{url: url, address: address}
-	n.identities.turn = make(chan struct{}, 1)
 	led := func(leader []string) {
 		if c.endpoints.follow(n, leader) {
 			c.considerHint(n, leader)

@@ -59,7 +59,7 @@ var (
 	// ErrTooLarge is returned for a request that exceeds a limit, which the
 	// message names.
 	ErrTooLarge = newSentinel("limit exceeded", reasonTooLarge, "TOO_MANY_OPERATIONS", "TOO_MANY")
-	// ErrClusterReplaced ends a stream that would resume in a recreated or restored
+	// ErrClusterReplaced ends a watch that would resume in a recreated or restored
 	// cluster, whose revisions belong to another history. Read the current state again.
 	ErrClusterReplaced = newSentinel("the cluster was replaced", reasonClusterReplaced)
 	// ErrNamespaceNotFound means that the namespace does not exist.

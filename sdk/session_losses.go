@@ -46,7 +46,7 @@ const warnAfterStreams = 10
 // listen reads one stream until it ends.
 func (s *Session) listen(failures *backoff) (*node, error) {
 	defer s.listening.Store(false)
-	at, _, err := receive(s.ctx, s.client, nil, (*services).WatchLease, &conclavev1.WatchLeaseRequest{
+	at, _, err := receive(s.ctx, s.client, (*services).WatchLease, &conclavev1.WatchLeaseRequest{
 		Namespace: s.client.namespaceAddress(),
 		LeaseId:   int64(s.id),
 	}, func(res *conclavev1.WatchLeaseResponse) bool {

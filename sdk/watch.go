@@ -1,6 +1,7 @@
 package conclave
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"time"
@@ -91,11 +92,22 @@ func WithProgress(every time.Duration) WatchOption {
 // revision to resume from was compacted; start over from the *Error's Revision.
 // It never continues in a recreated or restored cluster; see ErrClusterReplaced.
 func (c *Client) Watch(ctx context.Context, key string, opts ...WatchOption) iter.Seq2[Event, error] {
-	return func(yield func(Event, error) bool) { c.watchIn(ctx, &lineage{}, key, opts...)(yield) }
+	return func(yield func(Event, error) bool) { c.watchIn(ctx, new(historyID), key, opts...)(yield) }
 }
 
-// watchIn is Watch for changes that may continue what was read before.
-func (c *Client) watchIn(ctx context.Context, from *lineage, key string, opts ...WatchOption) iter.Seq2[Event, error] {
+// historyID identifies the history to which revisions belong. It is 0 until a node reports it.
+type historyID uint64
+
+// check returns an error if a response belongs to another history than the earlier ones.
+func (h *historyID) check(reported historyID) error {
+	if *h = cmp.Or(*h, reported); reported != 0 && reported != *h {
+		return &Error{Reason: reasonClusterReplaced, Message: "the cluster was recreated or restored, so changes may be missing; read the current state again"}
+	}
+	return nil
+}
+
+// watchIn is Watch for changes that may continue those of an earlier watch.
+func (c *Client) watchIn(ctx context.Context, history *historyID, key string, opts ...WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := &watch{
 			req: &conclavev1.WatchRequest{Namespace: c.namespaceAddress(), Span: &conclavev1.Span{Key: key}},
@@ -103,10 +115,12 @@ func (c *Client) watchIn(ctx context.Context, from *lineage, key string, opts ..
 		for _, opt := range opts {
 			opt.applyWatch(w)
 		}
-		err := followIn(ctx, c, from, (*services).watchKeys, w.open, func(n *watchNews) bool {
-			return w.yieldNews(n, yield)
+		var replaced error
+		err := follow(ctx, c, (*services).watchKeys, w.open, func(n *watchNews) bool {
+			replaced = history.check(n.history)
+			return replaced == nil && w.yieldNews(n, yield)
 		})
-		if err != nil {
+		if err = cmp.Or(err, replaced); err != nil {
 			yield(Event{}, withOp(err, "watch %q", key))
 		}
 	}
@@ -129,10 +143,11 @@ type watch struct {
 type watchNews struct {
 	events   []Event
 	revision int64
+	history  historyID
 }
 
 func newsFrom(res *conclavev1.WatchResponse) *watchNews {
-	return &watchNews{events: each(res.GetEvents(), eventFrom), revision: res.GetRevision()}
+	return &watchNews{events: each(res.GetEvents(), eventFrom), revision: res.GetRevision(), history: historyID(res.GetHistoryId())}
 }
 
 // open returns the request that resumes after the last message.

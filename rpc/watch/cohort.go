@@ -68,11 +68,7 @@ func (c *cohort) read(ctx context.Context, namespace uint32, watcher *feed.Watch
 	c.start.id = namespace
 	c.pipe.mu.Unlock()
 	if !c.greeted {
-		if c.pipe.Hint != nil {
-			c.pipe.out.hint(c.pipe.Hint(ctx, c.request.GetNamespace()))
-		}
-		// This tells the callers from which revision on they see every change.
-		if err := c.tell(ctx, feed.WatchBatch{Revision: watcher.Progress()}); err != nil {
+		if err := c.greet(ctx, namespace); err != nil {
 			return err
 		}
 	}
@@ -85,6 +81,26 @@ func (c *cohort) read(ctx context.Context, namespace uint32, watcher *feed.Watch
 			return err
 		}
 	}
+}
+
+// greet sends the first response: the history, and the revision after which no change is missed.
+func (c *cohort) greet(ctx context.Context, namespace uint32) error {
+	if c.pipe.Hint != nil {
+		c.pipe.out.hint(c.pipe.Hint(ctx, c.request.GetNamespace()))
+	}
+	first := &conclavev1.WatchResponse{Revision: c.watcher.Progress()}
+	if c.pipe.HistoryID != nil {
+		first.HistoryId = c.pipe.HistoryID(namespace)
+	}
+	ids := c.recipients(first.Revision)
+	if len(ids) == 0 {
+		return errDeserted
+	}
+	encoded, err := wire.Append(nil, first)
+	if err != nil {
+		return err
+	}
+	return c.send(ctx, ids, encoded)
 }
 
 // next sends the next changes, or joins another cohort.

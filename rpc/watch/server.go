@@ -10,7 +10,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// Config configures a Server. All fields but Hint are required.
+// Config configures a Server. All fields but Hint and HistoryID are required.
 type Config struct {
 	// Check validates a request.
 	Check func(*conclavev1.WatchRequest) error
@@ -21,6 +21,8 @@ type Config struct {
 	Hint func(ctx context.Context, namespace string) []string
 	// Edge counts the watches and explains their errors.
 	Edge *edge.Edge
+	// HistoryID returns the history_id for the first response of a watch.
+	HistoryID func(namespace uint32) uint64
 }
 
 // Reader reads a watch of a namespace until it ends.

@@ -37,30 +37,12 @@ func (r *rig) address() string {
 	return ""
 }
 
-// streamsEnd requires that streams do not resume once the responses of a method show another cluster.
-func streamsEnd(r *rig, method string, change func(proto.Message)) {
-	watch, discover := r.start("watch", fields{"key": "k/"}), r.start("discover", fields{"name": "web"})
-	observe := r.start("observe", fields{"name": "e"})
-	discover.event("instances")
-	observe.event("leader")
-	r.streaming("Watch")
-	r.put("k/1")
-	watch.sees("k/1")
+// reconnect breaks all streams while write runs. The later responses of a method are modified.
+func reconnect[M proto.Message](r *rig, method string, write func(), change func(M)) {
 	r.Freeze()
-	r.Handle(method, func(c *proxy.Call) {
-		res := c.Fetch()
-		if res.Message != nil {
-			change(res.Message)
-		}
-		c.Reply(res)
-	})
-	r.put("k/2")
+	r.Handle(method, func(c *proxy.Call) { c.PassChanged(func(m proto.Message) { change(m.(M)) }) })
+	write()
 	r.Reset()
-	for _, stream := range []*operation{watch, discover, observe} {
-		stream.fails("CLUSTER_REPLACED")
-	}
-	watch.never("change")
-	r.start("discover", fields{"name": "web"}).event("instances")
 }
 
 // streamCases are about watches and the registry.
@@ -111,15 +93,39 @@ var streamCases = map[string]func(*rig){
 		r.start("watch", fields{"key": "k/", "revision": first}).fails("COMPACTED")
 	},
 
-	"StreamsInARestoredCluster": func(r *rig) {
-		streamsEnd(r, "GetStatus", func(m proto.Message) { m.(*conclavev1.GetStatusResponse).ClusterId ^= 1 })
+	"WatchInAnotherCluster": func(r *rig) {
+		watch := r.start("watch", fields{"key": "k/"})
+		r.streaming("Watch")
+		// A node of an earlier release reports no history.
+		reconnect(r, "Watch", func() { r.put("k/1") }, func(m *conclavev1.WatchResponse) { m.HistoryId = 0 })
+		watch.sees("k/1")
+		// This also detects IDs that were rounded to 53 bits.
+		reconnect(r, "Watch", func() { r.put("k/2") }, func(m *conclavev1.WatchResponse) { m.HistoryId &^= 1 })
+		watch.fails("CLUSTER_REPLACED")
+		watch.never("change")
 	},
 
-	// The same flags result in the same cluster ID.
-	"StreamsInARecreatedCluster": func(r *rig) {
-		streamsEnd(r, "ListNamespaces", func(m proto.Message) {
-			m.(*conclavev1.ListNamespacesResponse).GetNamespaces()[0].Created.Seconds++
-		})
+	// The revisions of a recreated cluster start again.
+	"ObserverInAnotherCluster": func(r *rig) {
+		r.put("k")
+		observe := r.start("observe", fields{"name": "e"})
+		observe.event("leader")
+		reconnect(r, "ObserveElection", func() {
+			_, err := r.rival().Election("e").Campaign(r.brief(), "rival")
+			r.must(err)
+		}, func(m *conclavev1.ObserveElectionResponse) { m.Revision = 1 })
+		r.require(observe.event("leader").Token != 0, "the observer reports no leader")
+	},
+
+	"DiscoveryInAnotherCluster": func(r *rig) {
+		r.put("k")
+		discover := r.start("discover", fields{"name": "web"})
+		discover.event("instances")
+		reconnect(r, "WatchInstances", func() {
+			_, err := r.rival().Register(r.brief(), conclave.Instance{Service: "web", ID: "a", Address: "10.0.0.7:80"})
+			r.must(err)
+		}, func(m *conclavev1.WatchInstancesResponse) { m.Revision = 1 })
+		r.require(slices.Equal(discover.event("instances").IDs, []string{"a"}), "the new instance is missing")
 	},
 
 	"Discovery": func(r *rig) {

@@ -57,7 +57,6 @@ export async function* watchInstances(
 ): AsyncGenerator<Instance[], void> {
   checkName("the name of a service", service);
   const known = new Map<string, InstanceMessage>();
-  let revision = 0n;
   let yielded: string | undefined;
   const stream = follow(rpc, method.watchInstances, () => ({ service }), { signal, idleMs: 30_000 });
   for await (const { message } of stream) {
@@ -66,10 +65,9 @@ export async function* watchInstances(
       if (instance && removed) known.delete(instance.id);
       else if (instance) known.set(instance.id, instance);
     }
-    if (message.revision < revision) continue; // the node is behind
-    revision = message.revision;
     const instances = [...known.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
-    const state = instances.map(({ id, modRevision }) => `${modRevision}:${id}`).join();
+    // A recreated cluster repeats revisions, but not leases.
+    const state = instances.map(({ id, leaseId, modRevision }) => `${leaseId}:${modRevision}:${id}`).join();
     if (state === yielded) continue; // a new stream repeats the current state
     yielded = state;
     yield instances.map(toInstance);

@@ -134,15 +134,13 @@ export class Election {
     this.#leases.rpc.options.check("observe", options, knownOptions.stream);
     const { signal } = options;
     const request = (): { name: string } => ({ name: this.name });
-    let revision = 0n;
     let yielded: string | undefined;
     for await (const { message } of follow(this.#leases.rpc, method.observeElection, request, {
       signal,
       idleMs: 30_000,
     })) {
-      if (message.revision < revision) continue; // the node is behind
-      revision = message.revision;
-      const state = `${message.leader?.term}/${message.leader?.revision}`;
+      // A recreated cluster repeats terms and revisions, but not leases.
+      const state = `${message.leader?.leaseId}/${message.leader?.term}/${message.leader?.revision}`;
       if (state === yielded) continue;
       yielded = state;
       yield toLeader(message.leader);

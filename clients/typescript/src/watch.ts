@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
+import { createError } from "./errors.js";
 import { KVEvent_Type, type WatchRequestSchema, WatchService } from "./gen/conclave/v1/watch_pb.js";
 import { Entry, type SpanOptions, toSpan } from "./keys.js";
 import type { Rpc } from "./rpc/rpc.js";
@@ -36,7 +37,13 @@ export async function* watch(rpc: Rpc, key: string, options: WatchOptions): Asyn
     return { span, startRevision, previous: options.previous, progressEvery: durationFromMs(progressMs) };
   };
   const stream = follow(rpc, WatchService.method.watch, request, { signal: options.signal, idleMs: 3 * progressMs });
+  let history = 0n; // until a node reports it
   for await (const { message } of stream) {
+    history ||= message.historyId;
+    if (message.historyId && message.historyId !== history) {
+      const text = "the cluster was recreated or restored, so changes may be missing; read the current state again";
+      throw createError("CLUSTER_REPLACED", text);
+    }
     for (const { type, kv, previous } of message.events) {
       if (!kv) continue;
       if (kv.modRevision !== current) [current, yielded, skip] = [kv.modRevision, 0, 0];

@@ -1,6 +1,9 @@
 package catalog
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -36,4 +39,16 @@ func (c *Catalog) Namespaces() []*logv1.Namespace {
 	c.mu.RUnlock()
 	slices.SortFunc(all, func(a, b *logv1.Namespace) int { return strings.Compare(a.GetName(), b.GetName()) })
 	return all
+}
+
+// HistoryID identifies the revision history of a namespace; it is 0 if this node knows no such
+// namespace. A restore changes the cluster ID. A cluster that is recreated with the same flags has the
+// same IDs, but later creation times. Clients compare the result across nodes and releases.
+func (c *Catalog) HistoryID(namespace uint32) uint64 {
+	ns := c.NamespaceByID(namespace)
+	if ns == nil {
+		return 0
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d/%d/%d", c.opts.Identity.ClusterID, namespace, ns.GetCreatedMs()))
+	return binary.BigEndian.Uint64(sum[:]) | 1
 }

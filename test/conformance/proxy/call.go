@@ -81,6 +81,18 @@ func (c *Call) decode(as protoreflect.MessageDescriptor, data []byte) proto.Mess
 	return m
 }
 
+func (c *Call) encode(m proto.Message) []byte {
+	marshal := proto.Marshal
+	if c.isJSON() {
+		marshal = protojson.Marshal
+	}
+	data, err := marshal(m)
+	if err != nil {
+		panic(err)
+	}
+	return data
+}
+
 // Messages returns how many messages of a stream the client has been sent.
 func (c *Call) Messages() int { return int(c.messages.Load()) }
 
@@ -133,12 +145,15 @@ func (c *Call) Pass() {
 }
 
 // PassMessages is Pass for a stream that breaks after n messages.
-func (c *Call) PassMessages(n int) { c.passMessages(n, c.Abort) }
+func (c *Call) PassMessages(n int) { c.passMessages(n, nil, c.Abort) }
 
 // HangAfter is Pass for a stream that stays open and silent after n messages.
-func (c *Call) HangAfter(n int) { c.passMessages(n, c.Hang) }
+func (c *Call) HangAfter(n int) { c.passMessages(n, nil, c.Hang) }
 
-func (c *Call) passMessages(n int, then func()) {
+// PassChanged is Pass for a stream whose messages are modified.
+func (c *Call) PassChanged(change func(proto.Message)) { c.passMessages(-1, change, c.Abort) }
+
+func (c *Call) passMessages(n int, change func(proto.Message), then func()) {
 	res := c.send(c.ctx)
 	defer res.Body.Close()
 	c.hangIfFrozen()
@@ -158,6 +173,12 @@ func (c *Call) passMessages(n int, then func()) {
 		message := make([]byte, binary.BigEndian.Uint32(envelope[1:]))
 		_, err = io.ReadFull(res.Body, message)
 		c.check(err)
+		if change != nil && envelope[0] == 0 { // not the end of the stream
+			decoded := c.decode(c.method.Output(), message)
+			change(decoded)
+			message = c.encode(decoded)
+			binary.BigEndian.PutUint32(envelope[1:], uint32(len(message)))
+		}
 		c.hangIfFrozen()
 		c.check(c.ctx.Err()) // a message that was read just before Reset is lost too
 		_, err = c.w.Write(append(envelope, message...))
@@ -195,15 +216,9 @@ func (c *Call) fetch(ctx context.Context) *Response {
 // Reply sends a response.
 func (c *Call) Reply(res *Response) {
 	c.hangIfFrozen()
-	body, marshal := res.body, proto.Marshal
-	if c.isJSON() {
-		marshal = protojson.Marshal
-	}
+	body := res.body
 	if res.Message != nil {
-		var err error
-		if body, err = marshal(res.Message); err != nil {
-			panic(err)
-		}
+		body = c.encode(res.Message)
 	}
 	maps.Copy(c.w.Header(), res.header)
 	c.w.Header().Del("Content-Length")

@@ -8,7 +8,6 @@ from . import api
 from ._call import Caller
 from ._signal import Signal
 from ._stream import REOPEN_IDLE, Feed, Stream
-from ._values import number
 from .errors import InvalidArgument
 
 Status = Literal["starting", "serving", "warning", "draining", "down"]
@@ -62,13 +61,9 @@ class _View:
     """The instances of a service, according to the responses of a stream."""
 
     def __init__(self) -> None:
-        self._revision = 0
         self._instances: dict[str, Instance] | None = None
 
     def apply(self, response: api.WatchInstancesResponse) -> Iterator[list[Instance]]:
-        if number(response, "revision") < self._revision:
-            return  # the node is behind
-        self._revision = number(response, "revision")
         instances = {} if response.get("snapshot") else dict(self._instances or {})
         for change in response.get("changes", []):
             instance = instance_from(change["instance"])

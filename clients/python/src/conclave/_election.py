@@ -124,15 +124,13 @@ class Election:
 
     def observe(self, *, stop: Stop | None = None) -> Stream[Leader | None]:
         """Yields the current leader or None, and then each change of the leader or its value."""
-        revision, seen = 0, list[Leader | None]()
+        seen = list[Leader | None]()
 
         def changes(response: api.ObserveElectionResponse) -> Iterator[Leader | None]:
-            nonlocal revision
-            if number(response, "revision") >= revision:  # otherwise the node is behind
-                revision, leader = number(response, "revision"), _leader(response.get("leader"))
-                if seen != [leader]:
-                    seen[:] = [leader]
-                    yield leader
+            leader = _leader(response.get("leader"))
+            if seen != [leader]:
+                seen[:] = [leader]
+                yield leader
 
         caller = self._source.caller
         feed = Feed(caller.core, api.OBSERVE_ELECTION, lambda: {"name": self.name}, idle=REOPEN_IDLE)

@@ -10,7 +10,7 @@ from ._call import Caller
 from ._signal import Signal
 from ._stream import Feed, Stream
 from ._values import Payload, from_value, number, to_duration
-from .errors import InvalidArgument
+from .errors import Conflict, InvalidArgument
 
 _PROGRESS_EVERY = 5.0
 _MAX_KEY_BYTES = 4096
@@ -129,6 +129,7 @@ class _Position:
     def __init__(self, span: api.Span, start: int) -> None:
         self._span = span
         self._start = start
+        self._history = 0  # until a node reports it
         self._partial = 0  # the revision of the last event
         self._delivered = 0  # how many of its events were delivered
         self._repeated = 0  # how many of them the stream will repeat
@@ -142,6 +143,13 @@ class _Position:
         }
 
     def events(self, response: api.WatchResponse) -> Iterator[Event]:
+        reported = number(response, "historyId")
+        self._history = self._history or reported
+        if reported and reported != self._history:
+            raise Conflict(
+                "the cluster was recreated or restored, so changes may be missing; read the state again",
+                "CLUSTER_REPLACED",
+            )
         for event in response.get("events", []):
             kv = key_value(event["kv"])
             if kv.mod_revision != self._partial:

@@ -8,7 +8,6 @@ from typing import Any, Generic, Self, TypeVar, cast
 from ._call import addressed
 from ._clock import now
 from ._core import Core
-from ._lineage import Lineage
 from ._log import log
 from ._method import ClientStream, Method, Req, Res, ServerStream
 from ._nodes import Node
@@ -28,8 +27,7 @@ class Feed(Generic[Req, Res]):
 
     `request` is called before each attempt. After `idle` seconds without a response, the stream is
     reopened, which detects a silent node. Without `resumes`, a failure after the first response is final.
-    An `optional` stream does not make the client's other calls fail over again and again. Any other
-    stream that resumes fails in a replaced cluster.
+    An `optional` stream does not make the client's other calls fail over again and again.
     """
 
     def __init__(
@@ -50,7 +48,6 @@ class Feed(Generic[Req, Res]):
         self._idle = idle
         self._resumes = resumes
         self._optional = optional
-        self._lineage = Lineage(core) if resumes and not optional else None
         self._reader: Reader | None = None
         self._started = False
         self._node, self._left = core.nodes.current
@@ -107,12 +104,7 @@ class Feed(Generic[Req, Res]):
             self._reader = self._node.transport.open(self._method.name, [request], token, deadline, signals)
             return self._reader.read(signals, deadline)  # a node rejects a token in place of this response
 
-        if self._lineage is not None and not self._started:
-            self._lineage.begin(self._node, deadline, signals)
-        response = self.core.login.send(self._node, start, deadline, signals)
-        if self._lineage is not None and self._started:
-            self._lineage.check(self._node, retry.attempt_deadline(), signals)
-        return response
+        return self.core.login.send(self._node, start, deadline, signals)
 
     def close(self) -> None:
         reader, self._reader = self._reader, None

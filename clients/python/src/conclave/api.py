@@ -405,9 +405,9 @@ FinalizeUpgradeResponse = TypedDict("FinalizeUpgradeResponse", {"upgrade": Upgra
 WatchRequest = TypedDict("WatchRequest", {"namespace": str, "span": Span, "startRevision": Int64, "previous": bool, "noPuts": bool, "noDeletes": bool, "progressEvery": Duration}, total=False)
 KVEventType = Literal["TYPE_UNSPECIFIED", "TYPE_PUT", "TYPE_DELETE"]
 KVEvent = TypedDict("KVEvent", {"type": KVEventType, "kv": KeyValue, "previous": KeyValue}, total=False)
-WatchResponse = TypedDict("WatchResponse", {"revision": Int64, "events": list[KVEvent]}, total=False)
+WatchResponse = TypedDict("WatchResponse", {"revision": Int64, "events": list[KVEvent], "historyId": Int64}, total=False)
 PollWatchRequest = TypedDict("PollWatchRequest", {"namespace": str, "span": Span, "startRevision": Int64, "previous": bool, "wait": Duration}, total=False)
-PollWatchResponse = TypedDict("PollWatchResponse", {"revision": Int64, "events": list[KVEvent], "nextRevision": Int64}, total=False)
+PollWatchResponse = TypedDict("PollWatchResponse", {"revision": Int64, "events": list[KVEvent], "nextRevision": Int64, "historyId": Int64}, total=False)
 
 LOGIN = Unary[LoginRequest, LoginResponse]("AuthService/Login")
 GET_AUTH = Unary[GetAuthRequest, GetAuthResponse]("AuthService/GetAuth", read_only=True)

@@ -13,7 +13,6 @@ import { checkSignal } from "../util/arguments.js";
 import { Backoff } from "../util/backoff.js";
 import type { Endpoint } from "./endpoints.js";
 import { Failure, toFailure } from "./failure.js";
-import { Lineage } from "./lineage.js";
 import type { Rpc } from "./rpc.js";
 
 export interface OpenStream<I extends DescMessage, O extends DescMessage> {
@@ -46,7 +45,7 @@ export interface FollowOptions {
   signal?: Signal;
   /** The stream is reopened after this time without a message, to detect a silent node. */
   idleMs?: number;
-  /** The stream does not keep the process alive, and relies on other calls to detect a silent node or another cluster. */
+  /** The stream does not keep the process alive, and relies on other calls to detect a silent node. */
   background?: boolean;
 }
 
@@ -59,7 +58,6 @@ export async function* follow<I extends DescMessage, O extends DescMessage>(
 ): AsyncGenerator<{ message: MessageShape<O>; first: boolean }, never> {
   const nodes = rpc.endpoints.all.length;
   const backoff = new Backoff();
-  const lineage = background ? undefined : new Lineage(rpc);
   using call = new Scope(checkSignal(signal), rpc.closing);
   for (let misconfigured = 0; ; ) {
     call.signal.throwIfAborted();
@@ -72,9 +70,7 @@ export async function* follow<I extends DescMessage, O extends DescMessage>(
       const silent = (): Failure => new Failure(createError("UNAVAILABLE", `no response from ${node.url}: timed out`));
       if (!background) stream.abortAfter(rpc.attemptTimeoutMs, silent);
       const input = (): AsyncIterable<MessageInitShape<I>> => createAsyncIterable([prepared.message]);
-      await lineage?.opening(node, stream);
       const { first, rest } = await openStream(rpc, node, method, input, { signal: stream.signal, background });
-      await lineage?.opened(node, stream);
       for (let next = first; !next.done; next = await rest.next()) {
         stream.abortAfter(Infinity); // the consumer may take any time
         yield { message: next.value, first: next === first };

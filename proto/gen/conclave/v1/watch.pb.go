@@ -230,8 +230,12 @@ func (x *WatchRequest) GetProgressEvery() *durationpb.Duration {
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All changes up to this revision have been sent.
-	Revision      int64      `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Events        []*KVEvent `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
+	Revision int64      `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Events   []*KVEvent `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
+	// Identifies the history to which the revisions belong. It changes when the cluster is restored,
+	// or the cluster or the namespace is recreated; a watch must then not resume. The first response
+	// of a watch has it, unless the node runs 0.3.0 or earlier.
+	HistoryId     uint64 `protobuf:"varint,3,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +282,13 @@ func (x *WatchResponse) GetEvents() []*KVEvent {
 		return x.Events
 	}
 	return nil
+}
+
+func (x *WatchResponse) GetHistoryId() uint64 {
+	if x != nil {
+		return x.HistoryId
+	}
+	return 0
 }
 
 type PollWatchRequest struct {
@@ -358,10 +369,12 @@ func (x *PollWatchRequest) GetWait() *durationpb.Duration {
 }
 
 type PollWatchResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Events        []*KVEvent             `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
-	NextRevision  int64                  `protobuf:"varint,3,opt,name=next_revision,json=nextRevision,proto3" json:"next_revision,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Revision     int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Events       []*KVEvent             `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
+	NextRevision int64                  `protobuf:"varint,3,opt,name=next_revision,json=nextRevision,proto3" json:"next_revision,omitempty"`
+	// As in WatchResponse.
+	HistoryId     uint64 `protobuf:"varint,4,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +430,13 @@ func (x *PollWatchResponse) GetNextRevision() int64 {
 	return 0
 }
 
+func (x *PollWatchResponse) GetHistoryId() uint64 {
+	if x != nil {
+		return x.HistoryId
+	}
+	return 0
+}
+
 var File_conclave_v1_watch_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_watch_proto_rawDesc = "" +
@@ -438,20 +458,24 @@ const file_conclave_v1_watch_proto_rawDesc = "" +
 	"\ano_puts\x18\x05 \x01(\bR\x06noPuts\x12\x1d\n" +
 	"\n" +
 	"no_deletes\x18\x06 \x01(\bR\tnoDeletes\x12@\n" +
-	"\x0eprogress_every\x18\a \x01(\v2\x19.google.protobuf.DurationR\rprogressEvery\"Y\n" +
+	"\x0eprogress_every\x18\a \x01(\v2\x19.google.protobuf.DurationR\rprogressEvery\"x\n" +
 	"\rWatchResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12,\n" +
-	"\x06events\x18\x02 \x03(\v2\x14.conclave.v1.KVEventR\x06events\"\xc9\x01\n" +
+	"\x06events\x18\x02 \x03(\v2\x14.conclave.v1.KVEventR\x06events\x12\x1d\n" +
+	"\n" +
+	"history_id\x18\x03 \x01(\x04R\thistoryId\"\xc9\x01\n" +
 	"\x10PollWatchRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12%\n" +
 	"\x04span\x18\x02 \x01(\v2\x11.conclave.v1.SpanR\x04span\x12%\n" +
 	"\x0estart_revision\x18\x03 \x01(\x03R\rstartRevision\x12\x1a\n" +
 	"\bprevious\x18\x04 \x01(\bR\bprevious\x12-\n" +
-	"\x04wait\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\x82\x01\n" +
+	"\x04wait\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\xa1\x01\n" +
 	"\x11PollWatchResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12,\n" +
 	"\x06events\x18\x02 \x03(\v2\x14.conclave.v1.KVEventR\x06events\x12#\n" +
-	"\rnext_revision\x18\x03 \x01(\x03R\fnextRevision2\xa1\x01\n" +
+	"\rnext_revision\x18\x03 \x01(\x03R\fnextRevision\x12\x1d\n" +
+	"\n" +
+	"history_id\x18\x04 \x01(\x04R\thistoryId2\xa1\x01\n" +
 	"\fWatchService\x12@\n" +
 	"\x05Watch\x12\x19.conclave.v1.WatchRequest\x1a\x1a.conclave.v1.WatchResponse0\x01\x12O\n" +
 	"\tPollWatch\x12\x1d.conclave.v1.PollWatchRequest\x1a\x1e.conclave.v1.PollWatchResponse\"\x03\x90\x02\x01B\xab\x01\n" +
