@@ -28,7 +28,7 @@ const (
 // Go, Python and TypeScript workers increment one row while holders are paused and broken, leaders
 // are killed, and the cluster is restored.
 //
-// Promise R2.
+// Promises R2 and R8.
 func TestNoUpdateIsLost(t *testing.T) {
 	t.Parallel()
 	for _, s := range servers {

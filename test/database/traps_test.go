@@ -101,6 +101,8 @@ func (s *scene) useRepeatableRead() {
 }
 
 // The first read sees what the predecessor commits while Advance waits.
+//
+// Promise R8.
 func snapshotFollowsAdvance(s *scene) {
 	s.useRepeatableRead()
 	must(s, s.advanceTo(1))
