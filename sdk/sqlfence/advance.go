@@ -2,15 +2,27 @@ package sqlfence
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
+	"sync"
 )
 
-// advance is the recording of one token. The fence keeps it until its grant ends.
+// advances maps an advanceKey to its *advance. All fences share it, so that those of one database
+// record a token only once.
+var advances sync.Map
+
+type advanceKey struct {
+	db *sql.DB
+	stamp
+}
+
+// advance is the recording of one token. It is kept until its grant ends.
 type advance struct {
+	key  advanceKey
 	done chan struct{}
 	// recorded may be read once done is closed.
 	recorded bool
-	// unwatch stops waiting for the end of the grant.
+	// unwatch stops waiting for the end of the grant. It is set with recorded.
 	unwatch func() bool
 }
 
@@ -49,21 +61,33 @@ func (f *Fence) advance(ctx context.Context, g grant) error {
 
 // join returns the grant's advance, and whether the caller must perform it.
 func (f *Fence) join(g grant) (a *advance, first bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if a := f.advances[g.stamp]; a != nil {
+	if a := f.recorded(g); a != nil {
 		return a, false
 	}
-	a = &advance{done: make(chan struct{})}
-	a.unwatch = context.AfterFunc(g.holder.Context(), func() { f.forget(g.stamp) })
-	f.advances[g.stamp] = a
-	return a, true
+	key := advanceKey{f.db, g.stamp}
+	stored, joined := advances.LoadOrStore(key, &advance{key: key, done: make(chan struct{})})
+	return stored.(*advance), !joined
+}
+
+// recorded returns the grant's advance if that has succeeded, and otherwise nil.
+func (f *Fence) recorded(g grant) *advance {
+	stored, _ := advances.Load(advanceKey{f.db, g.stamp})
+	if a, ok := stored.(*advance); ok {
+		select {
+		case <-a.done:
+			if a.recorded {
+				return a
+			}
+		default:
+		}
+	}
+	return nil
 }
 
 func (f *Fence) record(ctx context.Context, g grant, a *advance) error {
 	defer func() {
 		if !a.recorded {
-			f.forget(g.stamp)
+			a.forget()
 		}
 		close(a.done)
 	}()
@@ -74,15 +98,9 @@ func (f *Fence) record(ctx context.Context, g grant, a *advance) error {
 	if err := statement(ctx, f.db, g); err != nil {
 		return fmt.Errorf("sqlfence: recording the token (this needs the table conclave_fence, and a database of the dialect %q): %w", f.dialect, err)
 	}
-	a.recorded = true
+	a.recorded, a.unwatch = true, context.AfterFunc(g.holder.Context(), a.forget)
 	return nil
 }
 
-func (f *Fence) forget(s stamp) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if a := f.advances[s]; a != nil {
-		a.unwatch()
-		delete(f.advances, s)
-	}
-}
+// forget leaves a later advance of the same grant in place.
+func (a *advance) forget() { advances.CompareAndDelete(a.key, a) }

@@ -19,7 +19,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 )
 
@@ -39,15 +38,11 @@ type Holder interface {
 	Namespace() string
 }
 
-// Fence fences the transactions of one database. It is safe for concurrent use. Create one for each
-// *sql.DB and keep it, because it remembers which holders have advanced.
+// Fence fences the transactions of one database. It is safe for concurrent use.
 type Fence struct {
 	db      *sql.DB
 	dialect Dialect
 	idle    time.Duration
-
-	mu       sync.Mutex // protects advances
-	advances map[stamp]*advance
 }
 
 // Option configures a Fence.
@@ -60,7 +55,7 @@ func WithIdleTimeout(d time.Duration) Option { return func(f *Fence) { f.idle = 
 
 // New returns a fence for db, which must connect to the primary. It sends nothing.
 func New(db *sql.DB, dialect Dialect, opts ...Option) *Fence {
-	f := &Fence{db: db, dialect: dialect, advances: make(map[stamp]*advance)}
+	f := &Fence{db: db, dialect: dialect}
 	for _, opt := range opts {
 		opt(f)
 	}
@@ -82,12 +77,13 @@ func (f *Fence) Tx(ctx context.Context, h Holder, opts *sql.TxOptions, fn func(*
 		if err != nil {
 			return err
 		}
+		before := f.recorded(g)
 		found, err := f.run(ctx, g, opts, fn)
 		if err != nil || found == g.row {
 			return err
 		}
 		// The row may have been deleted. A holder that is still current records its token again.
-		if err := f.reject(ctx, g, found); repeated || !errors.Is(err, errNotAdvanced) {
+		if err := f.reject(ctx, g, found, before); repeated || !errors.Is(err, errNotAdvanced) {
 			return err
 		}
 	}
@@ -127,11 +123,12 @@ func CheckFunc[Row interface{ Scan(...any) error }](ctx context.Context, f *Fenc
 	if f.dialect == Postgres {
 		check = checkPostgres
 	}
+	before := f.recorded(g)
 	found, err := check(g, func(query string, args ...any) scanner { return queryRow(ctx, query, args...) })
 	if err != nil || found == g.row {
 		return err
 	}
-	return f.reject(ctx, g, found)
+	return f.reject(ctx, g, found, before)
 }
 
 type scanner interface{ Scan(...any) error }

@@ -57,14 +57,14 @@ func TestAdvanceRunsOnceAndIsForgottenWithItsGrant(t *testing.T) {
 			t.Fatalf("the first caller got %v", err)
 		}
 		results <- nil
-		if err := errors.Join(<-errs, <-errs, f.advance(t.Context(), g)); err != nil || statements.Load() != 2 {
+		if err := errors.Join(<-errs, <-errs, New(f.db, Postgres).advance(t.Context(), g)); err != nil || statements.Load() != 2 {
 			t.Fatalf("got %v after %d statements, want nil after 2", err, statements.Load())
 		}
 
 		end()
 		synctest.Wait()
-		if len(f.advances) != 0 {
-			t.Errorf("the fence remembers %d ended grants", len(f.advances))
+		for key := range advances.Range {
+			t.Errorf("the ended grant %v is remembered", key)
 		}
 	})
 }

@@ -81,8 +81,8 @@ func (g grant) ended() error {
 func (g grant) idleIn(unit time.Duration) int64 { return int64((g.idle + unit - 1) / unit) }
 
 // reject returns the error for a row that is not the holder's. Only the service can tell a
-// successor's token from that of another cluster.
-func (f *Fence) reject(ctx context.Context, g grant, found row) error {
+// successor's token from that of another cluster. before is the advance that preceded the check, if any.
+func (f *Fence) reject(ctx context.Context, g grant, found row, before *advance) error {
 	err := g.Verify(ctx)
 	if ended := g.ended(); ended != nil {
 		return ended
@@ -96,7 +96,10 @@ func (f *Fence) reject(ctx context.Context, g grant, found row) error {
 	case err != nil:
 		return fmt.Errorf("sqlfence: the database does not have the token of %s %q, and verifying it failed: %w", g.Kind, g.Name, err)
 	}
-	f.forget(g.stamp)
+	if before != nil {
+		before.unwatch()
+		before.forget()
+	}
 	if found == (row{}) || found.origin == g.origin && found.token < g.token {
 		return errNotAdvanced
 	}

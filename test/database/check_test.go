@@ -9,6 +9,7 @@ import (
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
+	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
@@ -114,6 +115,18 @@ func TestDocumentedPrivilegesSuffice(t *testing.T) {
 		defer db.Close()
 		fence := sqlfence.New(db, sqlfence.Dialect(h.db.dialect))
 		must(h, fence.Tx(h.Context(), h.hold, nil, func(tx *sql.Tx) error { return fence.Check(h.Context(), tx, h.hold) }))
+	})
+}
+
+// A second Advance would wait for the outer transaction.
+func TestNestedTxWithAnotherFence(t *testing.T) {
+	eachServer(t, func(h *holder) {
+		ctx, cancel := context.WithTimeout(h.Context(), launch.Patience)
+		defer cancel()
+		must(h, h.fence.Tx(ctx, h.hold, nil, func(*sql.Tx) error {
+			return sqlfence.New(h.db.DB, sqlfence.Dialect(h.db.dialect)).Tx(ctx, h.hold, nil, h.increment)
+		}))
+		h.wantCounter(1)
 	})
 }
 

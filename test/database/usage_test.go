@@ -37,7 +37,11 @@ func names(s *scene) {
 // A holder's first transactions share one Advance, and do not block each other.
 func overlappingTransactions(s *scene) {
 	s.lock()
-	s.do(request{Op: "overlap"})
+	// Without its row, the table is like that of a second database.
+	for range 5 {
+		s.do(request{Op: "overlap"})
+		s.db.exec(s, "DELETE FROM conclave_fence")
+	}
 }
 
 func deletedRow(s *scene) {

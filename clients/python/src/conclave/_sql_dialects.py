@@ -79,6 +79,17 @@ class Connection:
         token, _, origin = (text if isinstance(text, str) else text.decode()).partition(" ")
         return Row(origin, int(token))
 
+    async def read(self, id: int, idle: float) -> Row | None:
+        """Returns the row, from a transaction of its own."""
+        await self.begin(idle)
+        try:
+            found = await self.check(id)
+            await self.rollback()
+        except BaseException as error:
+            await self.abort(error)
+            raise
+        return found
+
     async def end(self, raised: BaseException | None) -> None:
         """Ends the application's block."""
         try:

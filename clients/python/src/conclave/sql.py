@@ -30,8 +30,10 @@ _T = TypeVar("_T")
 _MAX_IDLE = 24 * 24 * 3600.0
 """Below the largest idle timeout of both databases."""
 
-_advances: weakref.WeakKeyDictionary[Tenure, Signal] = weakref.WeakKeyDictionary()
-"""The holders that have recorded their token, or are doing so until their signal fires."""
+_advanced: weakref.WeakSet[Tenure] = weakref.WeakSet()
+"""The holders that have recorded their token in some database."""
+_advancing: dict[Tenure, Signal] = {}
+"""The holders that are recording their token, until their signal fires."""
 
 
 class Stale(LockLost):
@@ -114,9 +116,10 @@ class _Transaction:
     async def _enter(self, asynchronous: bool) -> Any:
         db = wrap(self._fence._connection, self._fence._dialect, asynchronous)
         # The second round records the token in another database, or after its row was deleted.
-        for _ in range(2):
+        for missing in (False, True):
             self._raise_if_ended()
-            await self._advance(db)
+            if missing or self._tenure not in _advanced:
+                await self._advance(db, missing)
             await db.begin(self._idle)
             try:
                 if (found := await db.check(self._id)) == self._row:
@@ -136,19 +139,22 @@ class _Transaction:
                 raise Stale(f"the fencing token is stale: {error}", error.reason) from error
             raise error
 
-    async def _advance(self, db: Connection) -> None:
-        """Records the token once. A second statement would wait for the holder's own transactions."""
-        mine = Signal()
-        while (other := _advances.setdefault(self._tenure, mine)) is not mine:
+    async def _advance(self, db: Connection, missing: bool) -> None:
+        """Records the token once. A second statement would wait for the holder's own transactions.
+
+        So callers take turns, and one that has found the token `missing` reads the row again.
+        """
+        tenure, mine = self._tenure, Signal()
+        while (other := _advancing.setdefault(tenure, mine)) is not mine:
             await db.wait(other)
-            if _advances.get(self._tenure) is other:
-                return
         try:
-            await db.advance(self._id, self._tenure.name, self._row, self._idle)
-        except BaseException:
-            _advances.pop(self._tenure, None)
-            raise
+            self._raise_if_ended()
+            recorded = await db.read(self._id, self._idle) == self._row if missing else tenure in _advanced
+            if not recorded:
+                await db.advance(self._id, tenure.name, self._row, self._idle)
+                _advanced.add(tenure)
         finally:
+            del _advancing[tenure]
             mine.fire()
 
     async def _explain(self, db: Connection, found: Row | None) -> None:
@@ -163,7 +169,6 @@ class _Transaction:
                 message = f"the database has token {found.token} for {self._key}, and the holder has {token}"
                 raise Stale(f"the fencing token is stale: {message}", "STALE_TOKEN") from error
             raise
-        _advances.pop(self._tenure, None)
         if found and (found.origin != origin or found.token > token):
             raise OriginMismatch(
                 f"the fence belongs to another namespace or cluster: {self._key} is held with token {token} "

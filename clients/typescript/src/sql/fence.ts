@@ -30,8 +30,10 @@ const maxIdleMs = 24 * 24 * 3600 * 1000;
 /** A fence has no client, and so no logger. */
 const optionChecker = new OptionChecker((message) => process.emitWarning(message));
 
-/** The holders that have recorded their token, or are doing so. A promise tells whether that succeeded. */
-const advances = new WeakMap<Tenure, Promise<boolean>>();
+/** The holders that have recorded their token in some database. */
+const advanced = new WeakSet<Tenure>();
+/** The end of each holder's latest attempt to record its token. It never rejects. */
+const advancing = new WeakMap<Tenure, Promise<unknown>>();
 
 /**
  * Makes an SQL database reject the transactions of a former lock holder or leader. The database needs the
@@ -69,11 +71,11 @@ export class SqlFence<Database extends SqlDatabase> {
     checkFunction("the callback", callback);
     const id = idOf(hold);
     // The second round records the token in another database, or after its row was deleted.
-    for (let round = 0; round < 2; round++) {
+    for (const missing of [false, true]) {
       throwIfEnded(hold);
-      await this.#advance(hold, id);
+      if (missing || !advanced.has(hold)) await this.#advance(hold, id, missing);
       const outcome = await this.#run(hold, id, async ({ connection }, found) => {
-        if (found?.origin !== hold.namespace || found.token !== hold.token) return { found };
+        if (!isRowOf(hold, found)) return { found };
         return { value: await callback(connection as SqlConnection<Database>) };
       });
       if ("value" in outcome) return outcome.value as T;
@@ -82,22 +84,20 @@ export class SqlFence<Database extends SqlDatabase> {
     throw new ConclaveError("INTERNAL", `the token of "${hold.name}" disappears from the table conclave_fence`);
   }
 
-  /** Records the token once. A second statement would wait for the holder's own transactions. */
-  async #advance(hold: Tenure, id: bigint): Promise<void> {
-    for (let other = advances.get(hold); other; other = advances.get(hold)) {
-      if (await other) return;
-    }
-    const row = { origin: hold.namespace, token: hold.token };
-    const recorded = this.#run(hold, undefined, ({ query }) => this.#dialect.advance(query, id, hold.name, row));
-    const succeeded = recorded.then(
-      () => true,
-      () => {
-        advances.delete(hold);
-        return false;
-      },
-    );
-    advances.set(hold, succeeded);
-    await recorded;
+  /**
+   * Records the token once. A second statement would wait for the holder's own transactions. So callers take turns,
+   * and one that has found the token `missing` reads the row again.
+   */
+  #advance(hold: Tenure, id: bigint, missing: boolean): Promise<void> {
+    const turn = Promise.resolve(advancing.get(hold)).then(async () => {
+      throwIfEnded(hold);
+      if (missing ? await this.#run(hold, id, async (_, found) => isRowOf(hold, found)) : advanced.has(hold)) return;
+      const row = { origin: hold.namespace, token: hold.token };
+      await this.#run(hold, undefined, ({ query }) => this.#dialect.advance(query, id, hold.name, row));
+      advanced.add(hold);
+    });
+    advancing.set(hold, Promise.allSettled([turn]));
+    return turn;
   }
 
   /** Runs a transaction with the idle timeout. With an ID, it first locks that row. */
@@ -120,6 +120,10 @@ export class SqlFence<Database extends SqlDatabase> {
       throw error;
     }
   }
+}
+
+function isRowOf(hold: Tenure, row: Row | undefined): boolean {
+  return row?.origin === hold.namespace && row.token === hold.token;
 }
 
 function idOf({ fencing: { key } }: Tenure): bigint {
@@ -149,7 +153,6 @@ async function explain(hold: Tenure, id: bigint, found: Row | undefined): Promis
     const message = `the fencing token is stale: the database has token ${found.token} for ${what}, and the holder has ${token}`;
     throw new StaleFenceError("STALE_TOKEN", message, { cause });
   }
-  advances.delete(hold);
   if (found && (found.origin !== namespace || found.token > token)) {
     const message = `the fence belongs to another namespace or cluster: ${what} is held with token ${token} of "${namespace}", but the database has token ${found.token} of "${found.origin}"; once all holders from there have stopped, run: DELETE FROM conclave_fence WHERE id = ${id}`;
     throw new FenceOriginError("INVALID_ARGUMENT", message);
