@@ -5,6 +5,7 @@ import inspect
 import json
 import sys
 import threading
+import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from typing import Any
@@ -80,6 +81,20 @@ def respond(value: str = "", error: Exception | None = None) -> None:
     print(json.dumps(response), flush=True)
 
 
+class Preempted:
+    """A connection whose thread is preempted before each statement."""
+
+    def __init__(self, connection: Any) -> None:
+        self._connection = connection
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._connection, name)
+
+    def cursor(self) -> Any:
+        time.sleep(0.02)
+        return self._connection.cursor()
+
+
 class Worker:
     settings: Request
     client: Any = None
@@ -113,6 +128,8 @@ class Worker:
                     await self.serve(inner)
             case "overlap":
                 await self.overlap(request)
+            case "compete":
+                return str(await self.compete(request))
             case "cancel":
                 await self.cancel(request)
             case "sql" if cursor is not None:
@@ -201,6 +218,32 @@ class Worker:
         )
         for connection in connections:
             await result(connection.close())
+
+    async def compete(self, request: Request) -> int:
+        tasks, threads = asyncio.Barrier(OVERLAPPING), threading.Barrier(OVERLAPPING)
+        shared = Preempted(self.connection)
+
+        async def in_task() -> bool:
+            with suppress(conclave.InvalidArgument):
+                async with self.fenced(self.connection, request):
+                    await tasks.wait()
+                return True
+            await tasks.wait()
+            return False
+
+        def in_thread() -> bool:
+            threads.wait()
+            with suppress(conclave.InvalidArgument):
+                with self.transaction(shared):
+                    threads.wait()
+                return True
+            threads.wait()
+            return False
+
+        blocks = (
+            in_task() if self.asynchronous else asyncio.to_thread(in_thread) for _ in range(OVERLAPPING)
+        )
+        return sum(await asyncio.gather(*blocks))
 
 
 asyncio.run(Worker().serve(None))

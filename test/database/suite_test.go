@@ -60,6 +60,7 @@ var cases = []struct {
 	{"wrong dialect", wrongDialect},
 	{"ended hold", endedHold},
 	{"open transaction", openTransaction},
+	{"shared connection", sharedConnection},
 	{"commit inside the block", commitInside},
 	{"ignored error", ignoredError},
 	{"canceled task", canceledTask},

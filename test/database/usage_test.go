@@ -124,6 +124,19 @@ func openTransaction(s *scene) {
 	}
 }
 
+// If two blocks shared a transaction, the commit of one would leave the other unfenced.
+func sharedConnection(s *scene) {
+	if s.w.pooled() {
+		s.Skip("each transaction has its own connection")
+	}
+	s.lock()
+	for range 2 { // before and after Advance
+		if begun := s.do(request{Op: "compete"}); begun != "1" {
+			s.Fatalf("%s blocks ran on one connection at once, want 1", begun)
+		}
+	}
+}
+
 // The statements after an early commit have no fence, so the block must not succeed.
 func commitInside(s *scene) {
 	if s.w.language == "go" && s.db.server == postgres {

@@ -116,14 +116,29 @@ async function unfenced(): Promise<void> {
   await database.query("COMMIT");
 }
 
-async function overlap(): Promise<void> {
-  const pooled = settings.style.endsWith(" pool");
-  const databases = await Promise.all(Array.from({ length: pooled ? 1 : overlapping }, () => connect(settings, 3)));
+function barrier(): () => Promise<void> {
   const waiting: (() => void)[] = [];
-  const meet = (): Promise<void> =>
+  return () =>
     new Promise((resolve) => {
       if (waiting.push(resolve) === overlapping) for (const release of waiting) release();
     });
+}
+
+async function compete(): Promise<number> {
+  const meet = barrier();
+  let begun = 0;
+  const enter = (): Promise<void> => {
+    begun++;
+    return meet();
+  };
+  await Promise.all(Array.from({ length: overlapping }, () => fence(database).transaction(hold, enter).catch(meet)));
+  return begun;
+}
+
+async function overlap(): Promise<void> {
+  const pooled = settings.style.endsWith(" pool");
+  const databases = await Promise.all(Array.from({ length: pooled ? 1 : overlapping }, () => connect(settings, 3)));
+  const meet = barrier();
   const on = (i: number): Database => databases[i % databases.length] as Database;
   await Promise.all(Array.from({ length: overlapping }, (_, i) => fence(on(i)).transaction(hold, meet)));
   await Promise.all(databases.map((each) => each.end()));
@@ -151,6 +166,8 @@ async function handle(request: Request, connection: SqlDatabase | undefined): Pr
       return request.unfenced ? unfenced() : fence(database).transaction(hold, block);
     case "overlap":
       return overlap();
+    case "compete":
+      return compete();
     case "sql":
       return firstValue(connection ?? database, request.text);
   }

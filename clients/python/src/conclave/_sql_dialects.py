@@ -12,6 +12,9 @@ from .errors import Error, InvalidArgument
 _NESTED = "the connection is already in a transaction; commit or roll it back first"
 _ENDED = "the fenced transaction was ended or aborted inside its block, so the fence cannot commit it"
 
+_in_use: dict[int, "Connection"] = {}
+"""The reserved connections, by the identity of the driver's object."""
+
 
 class Row(NamedTuple):
     origin: str
@@ -45,6 +48,17 @@ class Connection:
     def __init__(self, raw: Any, asynchronous: bool) -> None:
         self.raw, self.asynchronous = raw, asynchronous
         self._cursor: Any = None
+
+    def reserve(self) -> None:
+        """Excludes other threads and tasks, whose commit would leave the rest of this block unfenced.
+
+        The driver's status cannot do that, because it changes only once a statement has been sent.
+        """
+        if _in_use.setdefault(id(self.raw), self) is not self:
+            raise InvalidArgument("the connection is already in a transaction of a fence; use another one")
+
+    def free(self) -> None:
+        _in_use.pop(id(self.raw), None)
 
     async def begin(self, idle: float) -> None:
         """Begins a transaction. After an error, the caller has nothing to roll back."""

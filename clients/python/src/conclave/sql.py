@@ -103,7 +103,7 @@ class _Transaction:
     def __exit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        _complete(self._db.end(raised))
+        _complete(self._exit(raised))
 
     async def __aenter__(self) -> Any:
         return await self._enter(asynchronous=True)
@@ -111,10 +111,24 @@ class _Transaction:
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        await self._db.end(raised)
+        await self._exit(raised)
+
+    async def _exit(self, raised: BaseException | None) -> None:
+        try:
+            await self._db.end(raised)
+        finally:
+            self._db.free()
 
     async def _enter(self, asynchronous: bool) -> Any:
         db = wrap(self._fence._connection, self._fence._dialect, asynchronous)
+        db.reserve()
+        try:
+            return await self._begin(db)
+        except BaseException:
+            db.free()
+            raise
+
+    async def _begin(self, db: Connection) -> Any:
         # The second round records the token in another database, or after its row was deleted.
         for missing in (False, True):
             self._raise_if_ended()

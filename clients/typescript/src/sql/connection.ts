@@ -57,6 +57,9 @@ async function requireSingle(connection: Driver, query: Query, dialect: Dialect)
   single.add(connection);
 }
 
+/** The connections with a transaction of a fence. Its rollback could otherwise end the next one. */
+const inUse = new WeakSet<Driver>();
+
 export async function borrow(database: Driver, dialect: Dialect): Promise<Borrowed> {
   const isPgPool = typeof database.totalCount === "number";
   const pooled = await (isPgPool ? database.connect?.() : database.getConnection?.());
@@ -70,6 +73,8 @@ export async function borrow(database: Driver, dialect: Dialect): Promise<Borrow
     });
   };
   if (!pooled) await requireSingle(connection, query, dialect);
+  if (inUse.has(connection)) throw invalid("the connection is already in a transaction of a fence; use a pool");
+  inUse.add(connection);
 
   let broken = false;
   const discard = (): void => {
@@ -85,6 +90,7 @@ export async function borrow(database: Driver, dialect: Dialect): Promise<Borrow
       if (pooled) discard();
     },
     async [Symbol.asyncDispose]() {
+      inUse.delete(connection);
       if (!broken) {
         connection.off?.("error", discard);
         await pooled?.release?.();
