@@ -9,6 +9,7 @@
 //	unlock    releases it
 //	begin     responds from inside a transaction, and serves requests there
 //	sql       returns a statement's first value; with escape, an error leaves the transaction's block
+//	late      runs a statement with what the last block was given, after its end
 //	commit    returns from the block, and responds once the transaction has ended
 //	rollback  the same, but the block fails
 //	overlap   opens three transactions at once, and ends them when all have begun

@@ -100,6 +100,7 @@ class Worker:
     client: Any = None
     connection: Any = None
     hold: Any
+    last: Any
 
     async def serve(self, cursor: Any) -> None:
         """Handles requests until one ends the transaction."""
@@ -124,8 +125,11 @@ class Worker:
             case "begin":
                 block = self.unfenced() if request["unfenced"] else self.fenced(self.connection, request)
                 async with block as inner:
+                    self.last = inner
                     respond()
                     await self.serve(inner)
+            case "late":
+                return await first_value(self.last, request["text"])
             case "overlap":
                 await self.overlap(request)
             case "compete":

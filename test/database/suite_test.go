@@ -62,6 +62,7 @@ var cases = []struct {
 	{"open transaction", openTransaction},
 	{"shared connection", sharedConnection},
 	{"commit inside the block", commitInside},
+	{"statement after the block", statementAfter},
 	{"ignored error", ignoredError},
 	{"canceled task", canceledTask},
 	{"idle block", idleBlock},

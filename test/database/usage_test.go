@@ -153,6 +153,20 @@ func commitInside(s *scene) {
 	s.wantCounter(1)
 }
 
+// Work that outlives its block, such as a branch of a rejected Promise.all, must not write unfenced.
+func statementAfter(s *scene) {
+	if s.w.style == "aio-asyncpg" {
+		s.Skip("the block uses the application's own connection")
+	}
+	s.lock()
+	for _, end := range []request{commit, rollback} {
+		s.do(begin)
+		s.try(end)
+		s.try(request{Op: "late", Text: add.Text}).fails(s, "")
+	}
+	s.wantCounter(0)
+}
+
 // PostgreSQL turns the COMMIT of an aborted transaction into a rollback without an error.
 func ignoredError(s *scene) {
 	s.lock()

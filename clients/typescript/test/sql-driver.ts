@@ -41,6 +41,7 @@ let settings: Request;
 let client: Conclave | undefined;
 let database: Database;
 let hold: Hold | Term;
+let last: SqlDatabase;
 
 /** Pools have one connection by default, so that a test sees the settings that the fence leaves behind. */
 async function connect({ style, port, database }: Request, size = 1): Promise<Database> {
@@ -101,6 +102,7 @@ function respond(value = "", error?: unknown): void {
 }
 
 async function block(connection: SqlDatabase): Promise<void> {
+  last = connection;
   respond();
   await serve(connection);
 }
@@ -168,6 +170,8 @@ async function handle(request: Request, connection: SqlDatabase | undefined): Pr
       return overlap();
     case "compete":
       return compete();
+    case "late":
+      return firstValue(last, request.text);
     case "sql":
       return firstValue(connection ?? database, request.text);
   }

@@ -40,6 +40,7 @@ type worker struct {
 	fence   *sqlfence.Fence
 	session *conclave.Session
 	holder  sqlfence.Holder
+	last    *sql.Tx
 }
 
 func main() {
@@ -97,6 +98,9 @@ func (w *worker) handle(ctx context.Context, r request, tx *sql.Tx) (string, err
 		return "", w.begin(ctx, r)
 	case "overlap":
 		return "", w.overlap(ctx)
+	case "late":
+		_, err := w.last.ExecContext(ctx, r.Text)
+		return "", err
 	case "sql":
 		var value sql.NullString
 		var target querier = w.db
@@ -167,6 +171,7 @@ func (w *worker) lock(ctx context.Context, r request) (_ conclave.Token, err err
 
 func (w *worker) begin(ctx context.Context, r request) error {
 	block := func(tx *sql.Tx) error {
+		w.last = tx
 		w.respond("", nil)
 		return w.serve(ctx, tx)
 	}

@@ -100,3 +100,30 @@ export async function borrow(database: Driver, dialect: Dialect): Promise<Borrow
     },
   };
 }
+
+/**
+ * Runs a callback with a view of the connection that ends with it. Work can outlive the callback, as the other
+ * branches of a rejected Promise.all do, and its statements would be committed without a fence.
+ */
+export async function lend<Connection extends object, T>(
+  connection: Connection,
+  callback: (connection: Connection) => T | PromiseLike<T>,
+): Promise<T> {
+  let ended = false;
+  const view = new Proxy(connection, {
+    get(target, name) {
+      const member = Reflect.get(target, name);
+      if (typeof member !== "function" || name in Object.prototype) return member;
+      return (...args: unknown[]) => {
+        if (ended) throw invalid("the fenced transaction has ended; await all its statements inside the callback");
+        return Reflect.apply(member, target, args);
+      };
+    },
+    set: (target, name, value) => Reflect.set(target, name, value),
+  });
+  try {
+    return await callback(view);
+  } finally {
+    ended = true;
+  }
+}

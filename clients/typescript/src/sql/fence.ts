@@ -7,7 +7,7 @@ import type { Hold } from "../lock.js";
 import { OptionChecker } from "../options.js";
 import { Tenure } from "../tenure.js";
 import { checkFunction, checkMs, invalid } from "../util/arguments.js";
-import { type Borrowed, borrow, checkDatabase, type SqlConnection, type SqlDatabase } from "./connection.js";
+import { type Borrowed, borrow, checkDatabase, lend, type SqlConnection, type SqlDatabase } from "./connection.js";
 import { type Dialect, dialects, NestedError, type Row } from "./dialects.js";
 
 /** The hold or term was lost, so the transaction was not started. */
@@ -76,7 +76,7 @@ export class SqlFence<Database extends SqlDatabase> {
       if (missing || !advanced.has(hold)) await this.#advance(hold, id, missing);
       const outcome = await this.#run(hold, id, async ({ connection }, found) => {
         if (!isRowOf(hold, found)) return { found };
-        return { value: await callback(connection as SqlConnection<Database>) };
+        return { value: await lend(connection, (view) => callback(view as SqlConnection<Database>)) };
       });
       if ("value" in outcome) return outcome.value as T;
       await explain(hold, id, outcome.found);
