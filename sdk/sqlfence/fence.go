@@ -17,6 +17,7 @@ package sqlfence
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"time"
@@ -95,6 +96,27 @@ func (f *Fence) run(ctx context.Context, g grant, opts *sql.TxOptions, fn func(*
 		return runPostgres(ctx, f.db, g, opts, fn)
 	}
 	return runMySQL(ctx, f.db, g, opts, fn)
+}
+
+var errEnded = errors.New("sqlfence: the transaction was ended inside its function, so the fence cannot commit it")
+
+// begin is db.BeginTx for a caller that also needs the connection, and must close it. It skips the
+// broken connections of the pool, as db.BeginTx does.
+func begin(ctx context.Context, db *sql.DB, opts *sql.TxOptions) (*sql.Conn, *sql.Tx, error) {
+	for pooled := db.Stats().OpenConnections; ; pooled-- {
+		conn, err := db.Conn(ctx)
+		if err != nil {
+			return nil, nil, fmt.Errorf("sqlfence: getting a connection: %w", err)
+		}
+		tx, err := conn.BeginTx(ctx, opts)
+		if err == nil {
+			return conn, tx, nil
+		}
+		_ = conn.Close() // a broken one is closed already
+		if pooled == 0 || !errors.Is(err, driver.ErrBadConn) {
+			return nil, nil, fmt.Errorf("sqlfence: beginning a transaction: %w", err)
+		}
+	}
 }
 
 // Querier is a transaction of database/sql, or of a library that builds on it.

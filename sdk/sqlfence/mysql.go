@@ -64,15 +64,11 @@ func checkMySQL(g grant, query queryFunc) (row, error) {
 }
 
 func runMySQL(ctx context.Context, db *sql.DB, g grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (row, error) {
-	conn, err := db.Conn(ctx)
+	conn, tx, err := begin(ctx, db, opts)
 	if err != nil {
-		return row{}, fmt.Errorf("sqlfence: getting a connection: %w", err)
+		return row{}, err
 	}
 	defer conn.Close()
-	tx, err := conn.BeginTx(ctx, opts)
-	if err != nil {
-		return row{}, fmt.Errorf("sqlfence: beginning a transaction: %w", err)
-	}
 	committed := false
 	defer func() {
 		if !committed {
@@ -88,7 +84,7 @@ func runMySQL(ctx context.Context, db *sql.DB, g grant, opts *sql.TxOptions, fn 
 	}
 	if _, err := tx.ExecContext(ctx, mysqlCommit); err != nil {
 		if strings.Contains(err.Error(), "SAVEPOINT conclave_fence") {
-			return found, fmt.Errorf("sqlfence: the transaction was ended inside its function, so the fence cannot commit it: %w", err)
+			return found, fmt.Errorf("%w: %w", errEnded, err)
 		}
 		return found, err
 	}

@@ -1,10 +1,12 @@
 package sqlfence
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -50,10 +52,11 @@ func runPostgres(ctx context.Context, db *sql.DB, g grant, opts *sql.TxOptions, 
 		given = *opts
 	}
 	// A read-only transaction cannot lock a row, so it becomes read-only after the check.
-	tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: given.Isolation})
+	conn, tx, err := begin(ctx, db, &sql.TxOptions{Isolation: given.Isolation})
 	if err != nil {
-		return row{}, fmt.Errorf("sqlfence: beginning a transaction: %w", err)
+		return row{}, err
 	}
+	defer conn.Close()
 	defer func() { _ = tx.Rollback() }() // fails only if the transaction or its connection has ended
 	found, err := lockPostgres(g, func(query string, args ...any) scanner { return tx.QueryRowContext(ctx, query, args...) })
 	if err != nil || found != g.row {
@@ -67,5 +70,29 @@ func runPostgres(ctx context.Context, db *sql.DB, g grant, opts *sql.TxOptions, 
 	if err := fn(tx); err != nil {
 		return found, err
 	}
+	// After a cancellation, database/sql rolls back and closes conn concurrently.
+	if ctx.Err() != nil || isIdlePgx(conn) {
+		return found, cmp.Or(ctx.Err(), errEnded)
+	}
 	return found, tx.Commit()
+}
+
+// isIdlePgx reports whether conn belongs to pgx and has no transaction. pgx would report a successful
+// commit then, even after a ROLLBACK statement. A query would cost a round trip, and reflection avoids
+// linking the driver.
+func isIdlePgx(conn *sql.Conn) (idle bool) {
+	get := func(method reflect.Value) reflect.Value {
+		if !method.IsValid() || method.Type().NumIn() != 0 || method.Type().NumOut() != 1 ||
+			method.Type().Out(0).Kind() != reflect.Pointer {
+			return reflect.ValueOf(struct{}{})
+		}
+		return method.Call(nil)[0]
+	}
+	_ = conn.Raw(func(raw any) error { // if the connection is closed, the commit fails
+		inner := get(get(reflect.ValueOf(raw).MethodByName("Conn")).MethodByName("PgConn"))
+		status, ok := inner.Interface().(interface{ TxStatus() byte })
+		idle = ok && status.TxStatus() == 'I'
+		return nil
+	})
+	return idle
 }

@@ -139,9 +139,6 @@ func sharedConnection(s *scene) {
 
 // The statements after an early commit have no fence, so the block must not succeed.
 func commitInside(s *scene) {
-	if s.w.language == "go" && s.db.server == postgres {
-		s.Skip("*sql.Tx owns the transaction, and rejects statements after its Commit")
-	}
 	s.lock()
 	s.do(begin, statement(pick(s.db.server, "COMMIT", "CREATE TABLE implicit_commit (n int)")))
 	if s.db.server == mariadb || s.w.style == "psycopg" { // the others are now in autocommit mode
