@@ -5,16 +5,26 @@ import { pollDeadlines } from "./lease/deadline.js";
 const maxPending = 1024;
 /** How long lines are held back at most. It exceeds the time from a renewal to hold-until with the default TTL. */
 const maxHoldMs = 10_000;
+/** How long the logger may run before timers and I/O get a turn. */
+const sliceMs = 1;
+
+/** The logs with pending lines. A program often exits because of the loss that they explain. */
+const unwritten = new Set<Log>();
+
+function flushAll(): void {
+  for (const log of unwritten) log.flush();
+}
 
 /**
  * Passes lines to the application's logger, which may block the event loop. The logger is called in a later
- * turn, so a loss is signaled first, and not while a renewal is open.
+ * turn, so a loss is signaled first, and not while a renewal is open. A slow logger gets one line in each turn.
  */
 export class Log implements Logger {
   readonly #logger: Logger;
-  readonly #pending: [keyof Logger, string][] = [];
+  readonly #pending: { level: keyof Logger; message: string; due: number }[] = [];
   #dropped = 0;
   #holds = 0;
+  #scheduled = false;
   #overdue: NodeJS.Timeout | undefined;
 
   constructor(logger: Logger) {
@@ -35,32 +45,61 @@ export class Log implements Logger {
     this.#holds++;
     return {
       [Symbol.dispose]: () => {
-        if (--this.#holds === 0 && this.#pending.length > 0) this.#flushSoon();
+        if (--this.#holds === 0 && this.#pending.length > 0) this.#writeSoon();
       },
     };
   }
 
+  /** Writes all lines at once. */
   flush(): void {
-    clearTimeout(this.#overdue);
-    if (this.#dropped > 0) this.#pending.push(["warn", `${this.#dropped} log lines were dropped`]);
-    this.#dropped = 0;
-    for (const [level, message] of this.#pending.splice(0)) {
-      const called = performance.now();
-      this.#logger[level](message);
-      // After a logger has blocked, the application's callbacks could run before the deadlines' timers.
-      if (performance.now() - called > 1) pollDeadlines();
-    }
+    while (this.#pending.length > 0) this.#writeLine();
   }
 
   #add(level: keyof Logger, message: string): void {
-    if (this.#pending.push([level, message]) > 1) return;
-    this.#overdue = setTimeout(() => this.flush(), maxHoldMs).unref();
-    this.#flushSoon();
+    if (this.#pending.push({ level, message, due: performance.now() + maxHoldMs }) > 1) return;
+    if (unwritten.size === 0) process.on("exit", flushAll);
+    unwritten.add(this);
+    this.#writeSoon();
   }
 
-  #flushSoon(): void {
+  #writeSoon(): void {
+    if (this.#scheduled) return;
+    this.#scheduled = true;
     setImmediate(() => {
-      if (this.#holds === 0) this.flush();
+      this.#scheduled = false;
+      this.#writeSlice();
     });
+  }
+
+  #writeSlice(): void {
+    clearTimeout(this.#overdue);
+    const end = performance.now() + sliceMs;
+    for (let line = this.#pending[0]; line; line = this.#pending[0]) {
+      const now = performance.now();
+      if (this.#holds > 0 && now < line.due) {
+        this.#overdue = setTimeout(() => this.#writeSoon(), line.due - now).unref();
+        return;
+      }
+      if (now > end) {
+        this.#writeSoon();
+        return;
+      }
+      this.#writeLine();
+    }
+  }
+
+  #writeLine(): void {
+    const line = this.#pending.shift();
+    if (!line) return;
+    if (this.#pending.length === 0) {
+      unwritten.delete(this);
+      if (unwritten.size === 0) process.off("exit", flushAll);
+      if (this.#dropped > 0) this.#add("warn", `${this.#dropped} log lines were dropped`);
+      this.#dropped = 0;
+    }
+    const called = performance.now();
+    this.#logger[line.level](line.message);
+    // After a logger has blocked, the application's callbacks could run before the deadlines' timers.
+    if (performance.now() - called > sliceMs) pollDeadlines();
   }
 }
