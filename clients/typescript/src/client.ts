@@ -1,4 +1,4 @@
-import type { DescService } from "@bufbuild/protobuf";
+import type { DescMethod, DescService } from "@bufbuild/protobuf";
 import { createClient } from "@connectrpc/connect";
 import type { ApiClient, ApiOptions } from "./api.js";
 import { type ClientOptions, resolveConfig } from "./config.js";
@@ -178,6 +178,7 @@ export class Conclave implements AsyncDisposable {
       name,
       (request: unknown, options?: ApiOptions) => {
         this.#rpc.options.check(name, options, knownOptions.api);
+        this.#rpc.options.checkRequest(service.method[name] as DescMethod, request);
         return (call as (request: unknown, options?: ApiOptions) => unknown)(request, options);
       },
     ]);

@@ -1,3 +1,4 @@
+import { type DescMethod, isMessage } from "@bufbuild/protobuf";
 import type { ApiOptions } from "./api.js";
 import type { ClientLockOptions } from "./client.js";
 import type { ClientOptions, TlsOptions } from "./config.js";
@@ -53,7 +54,8 @@ export const knownOptions = {
   }),
   tls: names<TlsOptions>({ ca: true, cert: true, key: true }),
   call: names<CallOptions>(call),
-  api: names<ApiOptions>({ ...call, headers: true }),
+  // Connect itself calls the two callbacks.
+  api: [...names<ApiOptions>({ ...call, headers: true }), "onHeader", "onTrailer"],
   stream: ["signal"],
   session: names<SessionOptions & CallOptions>({ ...call, ttlMs }),
   lock: names<ClientLockOptions>({ ...lock, ...call, ttlMs }),
@@ -99,14 +101,30 @@ export class OptionChecker {
   }
 
   /** Warns once about each unknown option of a method. It never logs a value, which may be secret. */
-  check(method: string, options: object | undefined, known: readonly string[]): void {
-    if (typeof options !== "object" || options === null) return;
-    for (const [name, value] of Object.entries(options)) {
-      if (value === undefined || known.includes(name)) continue;
-      const problem = `${method} ignores the unknown option ${JSON.stringify(name)}`;
-      if (this.#reported.has(problem)) continue;
-      this.#reported.add(problem);
-      this.#warn(`${problem}; its options are ${known.join(", ")}`);
+  check(method: string, options: unknown, known: readonly string[]): void {
+    if (options === undefined || options === null) return;
+    if (typeof options !== "object" || Array.isArray(options) || options instanceof AbortSignal) {
+      this.#report(`${method} ignores an argument that is not an object of options`, known);
+      return;
     }
+    // Inherited options apply too, as in Object.create(defaults).
+    for (const name in options) {
+      if (known.includes(name) || Reflect.get(options, name) === undefined) continue;
+      this.#report(`${method} ignores the unknown option ${JSON.stringify(name)}`, known);
+    }
+  }
+
+  /** Checks the top-level fields of a low-level request, where `guard` is a misspelling of `guards`. */
+  checkRequest(method: DescMethod, request: unknown): void {
+    if (method.methodKind === "client_streaming" || method.methodKind === "bidi_streaming" || isMessage(request))
+      return;
+    const fields = method.input.members.map((member) => member.localName);
+    this.check(`the request of ${method.localName}`, request, fields);
+  }
+
+  #report(problem: string, known: readonly string[]): void {
+    if (this.#reported.has(problem)) return;
+    this.#reported.add(problem);
+    this.#warn(`${problem}; its options are ${known.join(", ")}`);
   }
 }

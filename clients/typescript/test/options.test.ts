@@ -56,7 +56,7 @@ async function callAll(c: Conclave, extra: object): Promise<number> {
     c.put("k", "v", plus({})),
     c.range("k", plus({})).next(),
     c.txn({ compare: [plus({ key: "k", version: 0 })], failure: [plus({ get: "k" })] }),
-    c.api(KVService).txn({}, plus({})),
+    c.api(KVService).txn(plus({ guards: [] }), plus({})),
     counter.get(plus({})),
     election.leader(plus({})),
     election.run(() => {}, plus(stopped)),
@@ -84,4 +84,16 @@ test("each unknown option causes one warning", async () => {
   await callAll(c, typo);
   assert.equal(warnings.filter((line) => line.includes('"gaurd"')).length, uses, warnings.join("\n"));
   assert.doesNotMatch(warnings.join(), /secret/);
+});
+
+test("misplaced and inherited options cause a warning, and Connect's callbacks do not", async () => {
+  const warnings: string[] = [];
+  await using c = node.connect({ logger: { debug() {}, warn: (line) => warnings.push(line) } });
+  let called = false;
+  await c.api(KVService).txn({}, { onHeader: () => (called = true) } as never);
+  assert.ok(called);
+  await using _hold = await c.lock("misplaced", 5000 as never);
+  await c.get("k", new AbortController().signal as never);
+  await c.put("k", "v", Object.create({ gaurd: 1 }));
+  assert.match(warnings.join("\n"), /^lock ignores an argument .*\nget ignores an argument .*\nput .*"gaurd".*$/);
 });
