@@ -15,8 +15,47 @@ def block(lock):
         yield hold
 
 
-def test_interleaved_generators(client):
-    lock = client.lock("gpu", slots=3)
+class Wrapper:
+    """An application's own context manager around a lock."""
+
+    def __init__(self, lock):
+        self.lock, self.closed = lock, False
+
+    def __enter__(self):
+        return self.lock.__enter__()
+
+    def __exit__(self, *raised):
+        if not self.closed:
+            self.lock.__exit__(*raised)
+
+    async def __aenter__(self):
+        return await self.lock.__aenter__()
+
+    async def __aexit__(self, *raised):
+        await self.lock.__aexit__(*raised)
+
+    def close(self):
+        self.closed = True
+        self.lock.__exit__(None, None, None)
+
+
+@pytest.fixture(params=["direct", "wrapped"])
+def wrap(request):
+    return lambda lock: Wrapper(Wrapper(lock)) if request.param == "wrapped" else lock
+
+
+def test_wrapper_that_exits_elsewhere(client):
+    lock = client.lock("gpu", slots=2)
+    running, wrapper = Wrapper(lock).__enter__(), Wrapper(lock)
+    with wrapper as kept:
+        wrapper.close()
+    assert running.held and kept.held
+    Wrapper(lock).close()
+    assert not running.held and not kept.held
+
+
+def test_interleaved_generators(client, wrap):
+    lock = wrap(client.lock("gpu", slots=3))
     blocks = [block(lock) for _ in range(3)]
     holds = [next(each) for each in blocks]
     next(blocks[1], None)
@@ -26,8 +65,8 @@ def test_interleaved_generators(client):
     blocks[2].close()
 
 
-def test_nested_blocks(client):
-    lock = client.lock("gpu", slots=2, timeout=5)
+def test_nested_blocks(client, wrap):
+    lock = wrap(client.lock("gpu", slots=2, timeout=5))
     with lock as outer:
         for _ in range(3):
             with pytest.raises(KeyError), lock as inner:
@@ -35,8 +74,8 @@ def test_nested_blocks(client):
             assert outer.held and not inner.held
 
 
-def test_exit_stacks(client, background):
-    lock = client.lock("gpu", slots=3)
+def test_exit_stacks(client, background, wrap):
+    lock = wrap(client.lock("gpu", slots=3))
     stacks = [ExitStack() for _ in range(3)]
     holds = [stack.enter_context(lock) for stack in stacks]
     background(stacks[1].pop_all().close).result()
@@ -66,8 +105,8 @@ def test_direct_calls_from_one_frame(client):
     exact.close()
 
 
-def test_only_the_lost_block_reports_the_loss(client):
-    lock = client.lock("m")
+def test_only_the_lost_block_reports_the_loss(client, wrap):
+    lock = wrap(client.lock("m"))
     first, second = block(lock), block(lock)
     lost = next(first)
     client.call(api.BREAK_MUTEX, {"name": "m", "reason": "test"})
@@ -80,10 +119,10 @@ def test_only_the_lost_block_reports_the_loss(client):
 
 
 @pytest.mark.parametrize("kind", ["lock", "session"])
-def test_asyncio(settings, kind):
+def test_asyncio(settings, kind, wrap):
     async def main():
         async with aio.Client(**settings) as client:
-            shared = client.lock("gpu", slots=4) if kind == "lock" else client.session()
+            shared = wrap(client.lock("gpu", slots=4) if kind == "lock" else client.session())
 
             async def block():
                 async with shared as owner:

@@ -5,6 +5,7 @@ either: frameworks leave a block in another one, and generators interleave withi
 
 - The `with` statements of one frame end in reverse order, wherever the frame runs.
 - An ExitStack calls each exit at the position at which it was pushed.
+- A wrapper or subclass that delegates from its own `__enter__` and `__exit__` is identified by its caller.
 
 Any other block is anonymous. An anonymous exit could be that of any anonymous block, so none of them ends
 until all have exited.
@@ -25,6 +26,8 @@ _STACK_ENTRIES = (
     contextlib.AsyncExitStack.enter_async_context.__code__,
 )
 _STACK_EXITS = (contextlib.ExitStack.__exit__.__code__, contextlib.AsyncExitStack.__aexit__.__code__)
+_ENTRIES = ("__enter__", "__aenter__")
+_EXITS = ("__exit__", "__aexit__")
 
 _lock = threading.RLock()
 """Protects all Blocks. It is reentrant, because the garbage collector may close a generator at any time."""
@@ -34,7 +37,7 @@ if hasattr(os, "register_at_fork"):
 
 def _enters_with(frame: FrameType) -> bool:
     """Reports whether a frame is entering a `with` statement. Unknown bytecode makes a block anonymous."""
-    if not {"__exit__", "__aexit__"}.isdisjoint(frame.f_code.co_names):
+    if any(name in frame.f_code.co_names for name in _EXITS):
         return False  # it may also call the exit of another block
     code = frame.f_code.co_code
 
@@ -55,12 +58,24 @@ def _stack_position(frame: FrameType) -> tuple[object, int]:
     return exits, len(exits or ())
 
 
+def _delegates(frame: FrameType, names: tuple[str, ...]) -> bool:
+    """Reports whether a frame is that of a wrapper's method with one of the names."""
+    return frame.f_code.co_name in names and frame.f_code.co_argcount > 0
+
+
+def _receiver(frame: FrameType) -> int:
+    """Returns the identity of a method's `self`."""
+    return id(frame.f_locals.get(frame.f_code.co_varnames[0]))
+
+
 @dataclass(eq=False)
 class _Entry(Generic[T]):
     value: T
     owner: object = None
     """The frame or the stack's list; None if the block is anonymous."""
     position: int = 0
+    wrappers: tuple[int, ...] = ()
+    """The context managers between the owner and this one."""
 
 
 class Blocks(Generic[T]):
@@ -73,6 +88,8 @@ class Blocks(Generic[T]):
     def enter(self, value: T, caller: FrameType | None) -> None:
         """Records a block. `caller` is the frame that has called `__enter__` or awaits `__aenter__`."""
         entry = _Entry(value)
+        while caller is not None and _delegates(caller, _ENTRIES) and not _enters_with(caller):
+            entry.wrappers, caller = (*entry.wrappers, _receiver(caller)), caller.f_back
         if caller is not None and caller.f_code in _STACK_ENTRIES:
             entry.owner, entry.position = _stack_position(caller)
         elif caller is not None and _enters_with(caller):
@@ -82,15 +99,15 @@ class Blocks(Generic[T]):
 
     def exit(self, caller: FrameType | None) -> tuple[list[T], bool]:
         """Returns the values of the blocks that may be exiting, and whether all of them have exited now."""
-        owner, position = _stack_position(caller) if caller and caller.f_code in _STACK_EXITS else (caller, 0)
         with _lock:
-            for entry in self._open[::-1]:
-                if owner is not None and entry.owner is owner and entry.position == position:
-                    self._open.remove(entry)
-                    return [entry.value], True
+            if (own := self._identify(caller)) is not None:
+                self._open.remove(own)
+                return [own.value], True
             if not self._open:
                 raise RuntimeError("a block was left that had not been entered")
-            candidates = [entry for entry in self._open if entry.owner is None] or self._open.copy()
+            # A wrapper may also exit from another method, such as `close`.
+            candidates = [entry for entry in self._open if entry.owner is None or entry.wrappers]
+            candidates = candidates or self._open.copy()
             for entry in candidates:
                 entry.owner = None
             self._exits += 1
@@ -99,6 +116,20 @@ class Blocks(Generic[T]):
                 for entry in candidates:
                     self._open.remove(entry)
             return [entry.value for entry in candidates], last
+
+    def _identify(self, caller: FrameType | None) -> _Entry[T] | None:
+        wrappers: tuple[int, ...] = ()
+        while caller is not None:
+            stacked = caller.f_code in _STACK_EXITS
+            owner, position = _stack_position(caller) if stacked else (caller, 0)
+            for entry in self._open[::-1]:
+                same_caller = owner is not None and entry.owner is owner and entry.position == position
+                if same_caller and entry.wrappers == wrappers:
+                    return entry
+            if stacked or not _delegates(caller, _EXITS):
+                break
+            wrappers, caller = (*wrappers, _receiver(caller)), caller.f_back
+        return None
 
 
 def caller_of(frame: FrameType | None) -> FrameType | None:
