@@ -179,7 +179,21 @@ func (t *table) cancels(namespace uint32, wait *queryv1.Wait) *logv1.Command {
 	if wait.GetOwner() == 0 {
 		return nil // of before there were users
 	}
-	asked, cancel := &logv1.Command{NamespaceId: namespace}, entry.Internal(&logv1.Command{NamespaceId: namespace}, t.GetFloor())
+	asked, cancel := t.waitCommands(namespace, wait)
+	may := false
+	if u := t.numbered(wait.GetOwner()); u != nil {
+		may = true
+		eachNeed(asked, func(need entry.Need) { may = may && u.may(namespace, need) })
+	}
+	if may {
+		return nil
+	}
+	return cancel
+}
+
+// waitCommands returns a command that needs the same permissions as a wait, and one that cancels it.
+func (t *table) waitCommands(namespace uint32, wait *queryv1.Wait) (asked, cancel *logv1.Command) {
+	asked, cancel = &logv1.Command{NamespaceId: namespace}, entry.Internal(&logv1.Command{NamespaceId: namespace}, t.GetFloor())
 	name, ticket, lease := wait.GetName(), wait.GetTicket(), wait.GetLeaseId()
 	switch wait.GetThing() {
 	case logv1.Thing_THING_MUTEX:
@@ -202,15 +216,7 @@ func (t *table) cancels(namespace uint32, wait *queryv1.Wait) *logv1.Command {
 		asked.Body = &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{Queue: name}}
 		cancel.Body = &logv1.Command_CancelClaim{CancelClaim: &logv1.CancelClaim{Queue: name, Ticket: ticket, LeaseId: lease}}
 	}
-	may := false
-	if u := t.numbered(wait.GetOwner()); u != nil {
-		may = true
-		eachNeed(asked, func(need entry.Need) { may = may && u.may(namespace, need) })
-	}
-	if may {
-		return nil
-	}
-	return cancel
+	return asked, cancel
 }
 
 func partsOf(names []string) []*logv1.LockPart {

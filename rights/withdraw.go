@@ -15,18 +15,16 @@ const withdrawTimeout = 5 * time.Second
 
 // Withdraw ends the wait of a command whose user has lost the permission for it, and releases what
 // was granted meanwhile: the user is not told of that grant, and may not release it. KeepLines misses
-// such a grant, because it is no longer a wait.
+// such a grant, because it is no longer a wait. The permission is not checked again: the call fails
+// even if the user has regained it.
 func (g *Guard) Withdraw(ctx context.Context, shard uint64, cmd *logv1.Command, ticket int64) error {
 	wait := waitOf(cmd)
 	if wait == nil {
 		return nil
 	}
-	wait.Ticket, wait.Owner = ticket, cmd.GetUser()
+	wait.Ticket = ticket
 	t := g.table.Load()
-	cancel := t.cancels(cmd.GetNamespaceId(), wait)
-	if cancel == nil {
-		return nil
-	}
+	_, cancel := t.waitCommands(cmd.GetNamespaceId(), wait)
 	ctx, done := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
 	defer done()
 	// A rejection means that nothing is left to end.
