@@ -2,6 +2,7 @@ package rights
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -42,6 +43,25 @@ func TestOutsiderReachesNoLog(t *testing.T) {
 			}
 			if after := s.applied(); after != before {
 				t.Fatalf("%s: %s reached the log: %s, then %s", name, c, before, after)
+			}
+		}
+		for _, c := range [][2]string{
+			{"etcdserverpb.Lease/LeaseGrant", `{"TTL":"60"}`},
+			{"etcdserverpb.Lease/LeaseKeepAlive", `{"ID":"` + theirs + `"}`},
+			{"etcdserverpb.Lease/LeaseKeepAlive", `{"ID":"404"}`},
+			{"etcdserverpb.Lease/LeaseRevoke", `{"ID":"` + theirs + `"}`},
+			{"etcdserverpb.KV/Txn", `{}`},
+			{"etcdserverpb.KV/Compact", `{"revision":"1"}`},
+			{"v3lockpb.Lock/Lock", `{"name":"bA=="}`},
+			{"v3electionpb.Election/Campaign", `{"name":"bA=="}`},
+		} {
+			if a := s.grpc(token, c[0], c[1]); s.applied() != before {
+				t.Fatalf("%s: %s reached the log: %+v", name, c, a)
+			}
+		}
+		for _, c := range [][2]string{{"PUT", "value=1&ttl=60"}, {"PUT", "dir=true&ttl=60"}, {"PUT", "refresh=true&ttl=60"}, {"POST", "ttl=60"}, {"DELETE", ""}} {
+			if status, body := s.v2(token, c[0], "/v2/keys/a", c[1]); status != http.StatusUnauthorized || s.applied() != before {
+				t.Fatalf("%s: v2 %s was not rejected before the log: %d %s", name, c, status, body)
 			}
 		}
 	}
