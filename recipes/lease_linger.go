@@ -14,6 +14,14 @@ import (
 func linger(tx Tx, leaseID int64, until Clock) {
 	tx.Set(endingKey(tx, leaseID), []byte{endingLingers})
 	setTimer(tx, until, timerCleanup, keys.I64(nil, leaseID))
+	// A worker may have extended its claims after the backup, so they must not time out first.
+	for _, entry := range ownedBy(tx, leaseID, 0) {
+		if p := readPossession(entry); p.kind == ownedClaim {
+			if j, found := findJob(tx, p.name, p.job); found && j.rec.LeaseId == leaseID && Clock(j.rec.DueMs) <= until {
+				j.claimUntil(tx, p.name, until+1)
+			}
+		}
+	}
 }
 
 // lingers reports whether linger has marked a session.

@@ -79,17 +79,22 @@ func ExtendClaim(tx Tx, cmd *logv1.ExtendClaim) (*logv1.ExtendClaimResult, *logv
 	if refusal != nil {
 		return nil, refusal
 	}
-	columns := jobColumns(cmd.GetQueue(), j.id)
-	clearTimer(tx, Clock(j.rec.DueMs), timerClaim, columns)
 	j.rec.ClaimMs = cmp.Or(max(cmd.GetClaimMs(), 0), j.rec.ClaimMs)
-	j.rec.DueMs = int64(later(tx, j.rec.ClaimMs))
 	j.rec.Unconfirmed = false
 	if cmd.GetNote() != "" {
 		j.rec.Note = cmd.GetNote()
 	}
-	setTimer(tx, Clock(j.rec.DueMs), timerClaim, columns)
-	save(tx, jobKey(tx, cmd.GetQueue(), j.id), &j.rec)
+	j.claimUntil(tx, cmd.GetQueue(), later(tx, j.rec.ClaimMs))
 	return &logv1.ExtendClaimResult{}, nil
+}
+
+// claimUntil moves the end of a job's claim, and saves the job.
+func (j *job) claimUntil(tx Tx, queue string, due Clock) {
+	columns := jobColumns(queue, j.id)
+	clearTimer(tx, Clock(j.rec.DueMs), timerClaim, columns)
+	j.rec.DueMs = int64(due)
+	setTimer(tx, due, timerClaim, columns)
+	save(tx, jobKey(tx, queue, j.id), &j.rec)
 }
 
 // ownClaim returns a claimed job if the receipt is current and the caller has the claim.
