@@ -127,10 +127,19 @@ func (p *place) take(ctx context.Context, put *logv1.Put) error {
 // reclaim writes the key again, so that no other call can withdraw it. The key must be the first.
 func (p *place) reclaim(ctx context.Context) (revision int64, err error) {
 	p.found, p.first = true, true
-	result, err := p.cluster.Propose(ctx, p.where.Shard, &logv1.Command{NamespaceId: p.where.ID, Body: &logv1.Command_Txn{Txn: &logv1.Txn{
+	command := &logv1.Command{NamespaceId: p.where.ID, Body: &logv1.Command_Txn{Txn: &logv1.Txn{
 		Compares: []*logv1.Compare{createdAt(p.key, p.created)},
 		Success:  []*logv1.TxnOp{{Op: &logv1.TxnOp_Put{Put: &logv1.Put{Key: []byte(p.key), IgnoreValue: true, IgnoreLease: true}}}},
-	}}})
+	}}}
+	var result *logv1.Result
+	for {
+		result, err = p.cluster.Propose(ctx, p.where.Shard, command)
+		// The call was accepted, and the key stays if it fails. So it waits for the write quota.
+		over, limited := errors.AsType[*cluster.QuotaError](err)
+		if !limited || over.RetryAfter == 0 || !pause.For(ctx, over.RetryAfter) {
+			break
+		}
+	}
 	if err := p.decided(ctx, result, err); err != nil {
 		return 0, err
 	}

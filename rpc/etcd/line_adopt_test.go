@@ -3,10 +3,14 @@ package etcd_test
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -89,5 +93,39 @@ func TestLateWithdrawal(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// throttled is a node that rejects a number of commands because of the write quota.
+type throttled struct {
+	*site
+	rejections atomic.Int32
+}
+
+func (n *throttled) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
+	if n.rejections.Add(-1) >= 0 {
+		return nil, &cluster.QuotaError{Message: "over the write quota", RetryAfter: time.Millisecond}
+	}
+	return n.site.Propose(ctx, shard, cmd)
+}
+
+// A waiting call whose key was written meanwhile gets the lock despite the write quota.
+func TestAdoptionOverWriteQuota(t *testing.T) {
+	s := newSite(t)
+	node := &throttled{site: s}
+	holder := lock(t, s.native, "l", grant(t, s.native, 0, 60).GetID())
+	answer := lockLater(within(t), serveOver(t, node), "l", grant(t, s.native, 0, 60).GetID())
+	for patience := within(t); len(lineOf(t, s.native, "l")) < 2; {
+		if patience.Err() != nil {
+			t.Fatal("the call does not write its key")
+		}
+	}
+	if _, err := pb.NewKVClient(s.native).Put(within(t), &pb.PutRequest{Key: lineOf(t, s.native, "l")[1].GetKey(), IgnoreLease: true}); err != nil {
+		t.Fatal(err)
+	}
+	node.rejections.Store(2)
+	unlock(t, s.native, holder.GetKey())
+	if _, err := take(t, answer); err != nil {
+		t.Errorf("the call failed with %v, and left %v", err, lineOf(t, s.native, "l"))
 	}
 }
