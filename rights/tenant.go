@@ -82,7 +82,8 @@ func (g *Guard) namespaceByID(ctx context.Context, id uint32) (cluster.Namespace
 	}
 	for _, ns := range all {
 		if ns.GetId() == id && ns.GetState() == logv1.Namespace_STATE_ACTIVE {
-			return cluster.Namespace{Name: ns.GetName(), ID: id, Shard: ns.GetShardId()}, nil
+			// Commands need the namespace's record in the node's catalog, which this lookup loads.
+			return g.cluster.Namespace(ctx, fmt.Sprintf("%s@%d", ns.GetName(), id))
 		}
 	}
 	return cluster.Namespace{}, &cluster.RefusedError{Refusal: &logv1.Refusal{

@@ -3,6 +3,7 @@ package backups
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"strings"
@@ -60,6 +61,10 @@ type restoration struct {
 }
 
 func (r *restoration) run(ctx context.Context, s *recovery.Staged, bump int64) error {
+	// The router takes the first revision from the catalog, which may lack a new namespace.
+	if _, err := r.opts.Tables.Namespace(ctx, fmt.Sprintf("%s@%d", r.namespace.Name, r.namespace.ID)); err != nil {
+		return err
+	}
 	// The first part has no records: it claims the namespace, or is rejected.
 	if err := r.send(ctx, &logv1.RestoreNamespace{}); err != nil {
 		return err

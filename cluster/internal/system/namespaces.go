@@ -30,9 +30,11 @@ func (t *Tables) Namespace(ctx context.Context, name string) (api.Namespace, err
 		if err != nil {
 			return api.Namespace{}, err
 		}
-		if slices.ContainsFunc(all, func(n *logv1.Namespace) bool { return n.GetName() == name || catalog.Address(n) == name }) {
+		if slices.ContainsFunc(all, func(n *logv1.Namespace) bool {
+			return (n.GetName() == name || catalog.Address(n) == name) && n.GetState() == logv1.Namespace_STATE_ACTIVE
+		}) {
 			// The router takes the first revision of a namespace from the catalog.
-			if err := t.catalog.Load(ctx); err != nil {
+			if err := t.catalog.Refresh(ctx); err != nil {
 				return api.Namespace{}, api.ErrUnavailable
 			}
 			ns = t.catalog.Namespace(name)
