@@ -8,13 +8,14 @@ import (
 
 // A namespace that reuses a name must not repeat the tokens and job IDs of an earlier one (promise
 // R2). Like a restore, it continues at the wall clock in microseconds. The system shard chooses that
-// revision, commands carry it to the data shard, and the first of them jumps there.
+// revision, commands carry it to the data shard, and the first write jumps there.
 
 // aheadGap is how far a namespace continues above an earlier one that was ahead of the clock. It
 // covers the job IDs of that one, which can be above its revision.
 const aheadGap = 1_000_000_000
 
-// maxRecordedDeletions limits the table of deleted names. After that many, every name counts as used.
+// maxRecordedDeletions limits the table of deleted names. After that many, every name counts as used,
+// and only namespaces that were ahead of the clock are recorded.
 const maxRecordedDeletions = 10_000
 
 // firstRevision returns the revision above which a new namespace begins, 0 if its name is certainly
@@ -50,7 +51,8 @@ func allDeletionsRecorded(r Reader) bool {
 // recordDeletion remembers the name of a namespace that is deleted, and its highest known revision.
 func recordDeletion(tx Tx, name string, revision int64) {
 	numbers := loadNumbers(tx)
-	if !since(tx, format14) || name == defaultNamespace || numbers.GetRecordedDeletions() >= maxRecordedDeletions {
+	dispensable := numbers.GetRecordedDeletions() >= maxRecordedDeletions && revision < tx.WallMS()*1000
+	if !since(tx, format14) || name == defaultNamespace || dispensable {
 		return
 	}
 	save(tx, deletedNameKey(tx, name), &storagev1.DeletedNameRecord{Revision: revision})
@@ -62,19 +64,17 @@ func deletedNameKey(r Reader, name string) []byte {
 	return keys.Name(keys.Prefix(r.Namespace(), keys.DeletedName), name)
 }
 
-// Begin returns the revision from which a command continues. The first one that can issue a token
-// or a job ID jumps to the namespace's first revision. An import does not, because it keeps the
-// revisions of its source, and neither do the commands that accompany it.
+// Begin raises the job IDs of a namespace to its first revision, and returns the revision above which
+// a command writes. That is 0 for an import, which keeps the revisions of its source.
 func Begin(tx Tx, cmd *logv1.Command) Revision {
-	first := Revision(cmd.GetFirstRevision())
-	if first <= tx.Revision() {
-		return tx.Revision()
+	first := cmd.GetFirstRevision()
+	if first == 0 || cmd.GetImportKeys() != nil {
+		return 0
 	}
-	switch cmd.GetBody().(type) {
-	case *logv1.Command_ImportKeys, *logv1.Command_Compact, *logv1.Command_ExpireTimers,
-		*logv1.Command_GrantLease, *logv1.Command_RenewLease, *logv1.Command_RevokeLease:
-		return tx.Revision()
+	// The revision does not show whether this was done: a failed restore keeps it, but removes all records.
+	frequent := cmd.GetPut() != nil || cmd.GetRenewLease() != nil // and creates no job
+	if !frequent && loadRefound(tx).GetLastJobId() < uint64(first) {
+		refoundQueues(tx, &logv1.Refound{Floor: first})
 	}
-	refoundQueues(tx, &logv1.Refound{Floor: int64(first)})
-	return first
+	return Revision(first)
 }

@@ -77,7 +77,7 @@ func (a *applier) replicaCommand(t *tx, command *logv1.Command) (result *logv1.R
 			Index: a.shard.GetAppliedIndex(),
 		}}}
 	case *logv1.Command_RestoreNamespace:
-		result = &logv1.Result{Refusal: a.restore(t, command.GetRestoreNamespace())}
+		result = &logv1.Result{Refusal: a.restore(t, command)}
 		if result.Refusal == nil {
 			result.Body = &logv1.Result_RestoreNamespace{RestoreNamespace: &logv1.RestoreNamespaceResult{}}
 		}

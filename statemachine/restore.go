@@ -31,7 +31,8 @@ func beingRestored(ns keys.Namespace) *logv1.Refusal {
 }
 
 // restore applies a part of a restoration. A part that comes again has no effect.
-func (a *applier) restore(t *tx, part *logv1.RestoreNamespace) *logv1.Refusal {
+func (a *applier) restore(t *tx, command *logv1.Command) *logv1.Refusal {
+	part := command.GetRestoreNamespace()
 	ns, attempt := t.ns, part.GetAttempt()
 	switch known := ns.restoration.GetAttempt() == attempt; {
 	case ns.id == keys.Shard:
@@ -68,6 +69,7 @@ func (a *applier) restore(t *tx, part *logv1.RestoreNamespace) *logv1.Refusal {
 		ns.ahead = head.GetClockMs() - a.shard.GetClockMs()
 		t.revision, t.restarted, t.clock = max(t.revision, head.GetRevision()), true, a.clock(ns)
 		recipes.Rebuild(t)
+		recipes.Begin(t, command) // a schedule can create a job before any request arrives
 		ns.rescheduled, ns.oldSchedules = true, true
 	}
 	return nil

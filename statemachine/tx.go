@@ -29,6 +29,8 @@ type tx struct {
 	// revision is the namespace's, including the one that the command took.
 	revision int64
 	taken    bool
+	// first is the revision above which the command writes; see recipes.Begin.
+	first int64
 	// number counts the KV events under the command's revision.
 	number uint32
 	events []*queryv1.Event
@@ -90,10 +92,7 @@ func (t *tx) Revision() recipes.Revision { return recipes.Revision(t.revision) }
 
 // NextRevision takes the command's revision.
 func (t *tx) NextRevision() recipes.Revision {
-	if !t.taken {
-		t.revision++
-		t.taken = true
-	}
+	t.revision, t.taken = t.pendingRevision(), true
 	return recipes.Revision(t.revision)
 }
 

@@ -71,7 +71,7 @@ func (t *tx) pendingRevision() int64 {
 	if t.taken {
 		return t.revision
 	}
-	return t.revision + 1
+	return max(t.revision, t.first) + 1
 }
 
 // BeginCompaction makes the history before a revision unreadable, and removes a part of it.
