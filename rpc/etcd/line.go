@@ -24,7 +24,7 @@ import (
 //
 // Calls with the same lease share a key, and a withdrawal can be delayed without limit by a
 // partition. So each call writes the key, succeeds only while its write is the latest, and withdraws
-// only that write.
+// only that write. A key that a call has returned needs no more writes; see recentGrants.
 
 const (
 	// sessionTTL is the TTL, in seconds, of the lease for a caller without one.
@@ -54,6 +54,8 @@ type place struct {
 	// seen is the revision at which this call last wrote the key, index a log index not before it.
 	seen  int64
 	index uint64
+	// joined is the revision at which the call created or found the key. Campaign reports it, as etcd does.
+	joined int64
 	// first reports whether no key was before it at that revision.
 	first bool
 	// found reports whether the session already had the place.
@@ -98,7 +100,7 @@ func (p *place) take(ctx context.Context, put *logv1.Put) error {
 			Put: &logv1.Put{Key: []byte(p.key), Value: put.GetValue(), LeaseId: p.lease},
 		}}},
 		Failure: []*logv1.TxnOp{
-			first, {Op: &logv1.TxnOp_Range{Range: &logv1.Range{Key: []byte(p.key), KeysOnly: true}}}, {Op: &logv1.TxnOp_Put{Put: put}},
+			first, {Op: &logv1.TxnOp_Range{Range: &logv1.Range{Key: []byte(p.key), KeysOnly: true}}}, p.adopt(put),
 		},
 	}}}
 	var (
@@ -115,13 +117,34 @@ func (p *place) take(ctx context.Context, put *logv1.Put) error {
 		return err
 	}
 	p.created, p.seen, p.index = result.GetRevision(), result.GetRevision(), result.GetIndex()
+	p.joined = p.seen
 	results := result.GetTxn().GetResults()
 	if !result.GetTxn().GetSucceeded() {
 		p.found, p.created = true, results[1].GetRange().GetKvs()[0].GetCreateRevision()
+		if !results[2].GetTxn().GetSucceeded() { // adopt has written it
+			p.joined--
+		}
 	}
 	before := results[0].GetRange().GetKvs()
 	p.first = len(before) == 0 || before[0].GetCreateRevision() == p.created
 	return nil
+}
+
+// adopt returns the operation for a key that exists. It writes the key, unless a call has returned it and
+// its value stays the same.
+func (p *place) adopt(put *logv1.Put) *logv1.TxnOp {
+	write, created := &logv1.TxnOp{Op: &logv1.TxnOp_Put{Put: put}}, p.grants.find(p)
+	if created == 0 {
+		return write
+	}
+	unchanged := []*logv1.Compare{createdAt(p.key, created)}
+	if !put.GetIgnoreValue() {
+		unchanged = append(unchanged, &logv1.Compare{
+			Key: []byte(p.key), Target: logv1.CompareTarget_COMPARE_TARGET_VALUE,
+			Operator: logv1.CompareOperator_COMPARE_OPERATOR_EQUAL, Value: put.GetValue(),
+		})
+	}
+	return &logv1.TxnOp{Op: &logv1.TxnOp_Txn{Txn: &logv1.Txn{Compares: unchanged, Failure: []*logv1.TxnOp{write}}}}
 }
 
 // reclaim writes the key again, so that no other call can withdraw it. The key must be the first.

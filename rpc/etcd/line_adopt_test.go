@@ -50,7 +50,9 @@ func TestLateWithdrawal(t *testing.T) {
 				node := &partitioned{site: s, begun: make(chan struct{}), healed: make(chan struct{}), applied: make(chan struct{})}
 				conn, heal := serveOver(t, node), sync.OnceFunc(func() { close(node.healed) })
 				defer heal()
-				holder, lease := lock(t, s.native, "l", grant(t, s.native, 0, 60).GetID()), grant(t, s.native, 0, 60).GetID()
+				lease := grant(t, s.native, 0, 60).GetID()
+				unlock(t, s.native, lock(t, s.native, "l", lease).GetKey()) // an earlier grant of the same key
+				holder := lock(t, s.native, "l", grant(t, s.native, 0, 60).GetID())
 				// begin returns once its call has written the key.
 				version := int64(0)
 				begin := func(ctx context.Context, conn *grpc.ClientConn) func() error {
@@ -92,6 +94,21 @@ func TestLateWithdrawal(t *testing.T) {
 					t.Errorf("the keys are %v, want %d", line, want)
 				}
 			})
+		}
+	}
+}
+
+// As in etcd, a holder's repeated call writes only a new value.
+func TestRepeatedCallsLeaveTheKeyUnchanged(t *testing.T) {
+	s := newSite(t)
+	lease := grant(t, s.native, 0, 60).GetID()
+	for i, value := range []string{"a", "a", "b", "b"} {
+		if _, err := take(t, campaignLater(within(t), s.native, "l", value, lease)); err != nil {
+			t.Fatal(err)
+		}
+		lock(t, s.native, "l", lease)
+		if kv := lineOf(t, s.native, "l")[0]; kv.GetVersion() != int64(1+i/2) || string(kv.GetValue()) != value {
+			t.Errorf("after call %d, the key is %v", i, kv)
 		}
 	}
 }

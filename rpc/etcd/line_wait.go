@@ -22,6 +22,11 @@ const renewEvery = sessionTTL * time.Second / 3
 // wait waits until no key is before this one, and returns a revision at which that was
 // so. It watches only the previous key, so that a deletion wakes one waiter, and its own.
 func (p *place) wait(ctx context.Context) (revision int64, err error) {
+	defer func() {
+		if err == nil {
+			p.grants.add(p)
+		}
+	}()
 	if p.first {
 		return p.seen, ctx.Err()
 	}
