@@ -86,7 +86,7 @@ func TestDeniedWaitHoldsNothing(t *testing.T) {
 		{call: "MutexService/AcquireLocks", fields: `"ask":1,"parts":[{"name":%q}]`},
 		{call: "ElectionService/Campaign", fields: `"name":%q`},
 		{"QueueService/ClaimJobs", `"queue":%q`, "QueueService/Enqueue", `"queue":%q`},
-		{"BarrierService/EnterBarrier", `"name":%q,"parties":2`, "BarrierService/EnterBarrier", `"name":%q,"parties":2,"wait":"5s","leaseId":"$holder"`},
+		{"BarrierService/EnterBarrier", `"name":%q,"parties":2`, "BarrierService/EnterBarrier", `"name":%q,"parties":2,"wait":"0.02s","leaseId":"$holder"`},
 	}
 	for round := range 4 {
 		var waits, grants sync.WaitGroup
