@@ -51,7 +51,7 @@ func (s electionServer) Campaign(ctx context.Context, req *v3electionpb.Campaign
 		return nil, s.explain(ctx, err)
 	}
 	// Like etcd, return the revision at which the candidate joined.
-	return &v3electionpb.CampaignResponse{Header: s.header(p.where.Shard, p.joined), Leader: leader}, nil
+	return &v3electionpb.CampaignResponse{Header: s.header(p.where.Shard, p.seen), Leader: leader}, nil
 }
 
 // Proclaim changes the leader's value. The key gets the lease in the request, or keeps
@@ -100,6 +100,9 @@ func (s electionServer) whileLeader(ctx context.Context, req proto.Message, lead
 	}}})
 	if err != nil {
 		return nil, false, err
+	}
+	if op.GetPut() != nil && result.GetTxn().GetSucceeded() {
+		s.safe.add(where.ID, string(leader.GetKey()), result.GetRevision())
 	}
 	return s.header(where.Shard, result.GetRevision()), result.GetTxn().GetSucceeded(), nil
 }

@@ -24,7 +24,7 @@ import (
 //
 // Calls with the same lease share a key, and a withdrawal can be delayed without limit by a
 // partition. So each call writes the key, succeeds only while its write is the latest, and withdraws
-// only that write. A key that a call has returned needs no more writes; see recentGrants.
+// only that write. The exception is a version that no call can withdraw; see safeVersions.
 
 const (
 	// sessionTTL is the TTL, in seconds, of the lease for a caller without one.
@@ -51,15 +51,15 @@ type place struct {
 
 	// created is the key's create revision, 0 while there is none.
 	created int64
-	// seen is the revision at which this call last wrote the key, index a log index not before it.
+	// seen is the revision at which the call created or found the key, index a log index not before it.
 	seen  int64
 	index uint64
-	// joined is the revision at which the call created or found the key. Campaign reports it, as etcd does.
-	joined int64
 	// first reports whether no key was before it at that revision.
 	first bool
 	// found reports whether the session already had the place.
 	found bool
+	// written is the revision at which this call last wrote the key, 0 if it has not.
+	written int64
 }
 
 // join creates a place in a line, or adopts the one that the session already has. put has the
@@ -117,12 +117,14 @@ func (p *place) take(ctx context.Context, put *logv1.Put) error {
 		return err
 	}
 	p.created, p.seen, p.index = result.GetRevision(), result.GetRevision(), result.GetIndex()
-	p.joined = p.seen
+	p.written = p.seen
 	results := result.GetTxn().GetResults()
 	if !result.GetTxn().GetSucceeded() {
 		p.found, p.created = true, results[1].GetRange().GetKvs()[0].GetCreateRevision()
-		if !results[2].GetTxn().GetSucceeded() { // adopt has written it
-			p.joined--
+		if results[2].GetTxn().GetSucceeded() { // adopt has left it unchanged
+			p.written = 0
+		} else {
+			p.seen--
 		}
 	}
 	before := results[0].GetRange().GetKvs()
@@ -130,14 +132,14 @@ func (p *place) take(ctx context.Context, put *logv1.Put) error {
 	return nil
 }
 
-// adopt returns the operation for a key that exists. It writes the key, unless a call has returned it and
+// adopt returns the operation for a key that exists. It writes the key, unless its version is safe and
 // its value stays the same.
 func (p *place) adopt(put *logv1.Put) *logv1.TxnOp {
-	write, created := &logv1.TxnOp{Op: &logv1.TxnOp_Put{Put: put}}, p.grants.find(p)
-	if created == 0 {
+	write, safe := &logv1.TxnOp{Op: &logv1.TxnOp_Put{Put: put}}, p.safe.find(p.where.ID, p.key)
+	if safe == 0 {
 		return write
 	}
-	unchanged := []*logv1.Compare{createdAt(p.key, created)}
+	unchanged := []*logv1.Compare{modifiedAt(p.key, safe)}
 	if !put.GetIgnoreValue() {
 		unchanged = append(unchanged, &logv1.Compare{
 			Key: []byte(p.key), Target: logv1.CompareTarget_COMPARE_TARGET_VALUE,
@@ -169,7 +171,8 @@ func (p *place) reclaim(ctx context.Context) (revision int64, err error) {
 	if !result.GetTxn().GetSucceeded() {
 		return 0, errPlaceLost
 	}
-	return result.GetRevision(), nil
+	p.written = result.GetRevision()
+	return p.written, nil
 }
 
 // withdraw deletes a place that the caller does not get, even if the caller has gone:
@@ -180,17 +183,14 @@ func (p *place) withdraw(ctx context.Context, why error) {
 	switch {
 	case p.granted:
 		command.Body = &logv1.Command_RevokeLease{RevokeLease: &logv1.RevokeLease{LeaseId: p.lease}}
-	case p.created == 0, errors.Is(why, errPlaceLost):
-		return // there is none
+	case p.written == 0, errors.Is(why, errPlaceLost):
+		return // nothing of this call is left
 	case p.found && p.first:
 		return // another call may have returned it
 	default:
 		command.Body = &logv1.Command_Txn{Txn: &logv1.Txn{
-			Compares: []*logv1.Compare{{
-				Key: []byte(p.key), Target: logv1.CompareTarget_COMPARE_TARGET_MOD_REVISION,
-				Operator: logv1.CompareOperator_COMPARE_OPERATOR_EQUAL, Number: p.seen,
-			}},
-			Success: []*logv1.TxnOp{{Op: &logv1.TxnOp_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: []byte(p.key)}}}},
+			Compares: []*logv1.Compare{modifiedAt(p.key, p.written)},
+			Success:  []*logv1.TxnOp{{Op: &logv1.TxnOp_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: []byte(p.key)}}}},
 		}}
 	}
 	// The caller may have lost the right to the place, so it is given up by the node.
@@ -230,4 +230,11 @@ func createdAt(key string, revision int64) *logv1.Compare {
 		Operator: logv1.CompareOperator_COMPARE_OPERATOR_EQUAL,
 		Number:   revision,
 	}
+}
+
+// modifiedAt compares a key's mod revision.
+func modifiedAt(key string, revision int64) *logv1.Compare {
+	compare := createdAt(key, revision)
+	compare.Target = logv1.CompareTarget_COMPARE_TARGET_MOD_REVISION
+	return compare
 }

@@ -23,8 +23,8 @@ const renewEvery = sessionTTL * time.Second / 3
 // so. It watches only the previous key, so that a deletion wakes one waiter, and its own.
 func (p *place) wait(ctx context.Context) (revision int64, err error) {
 	defer func() {
-		if err == nil {
-			p.grants.add(p)
+		if err == nil && p.written != 0 {
+			p.safe.add(p.where.ID, p.key, p.written)
 		}
 	}()
 	if p.first {
@@ -144,7 +144,7 @@ func (p *place) stillThere(ctx context.Context) (revision int64, err error) {
 	switch kvs := answer.GetRange().GetKvs(); {
 	case len(kvs) == 0 || kvs[0].GetCreateRevision() != p.created:
 		return 0, errPlaceLost
-	case kvs[0].GetModRevision() != p.seen:
+	case kvs[0].GetModRevision() != p.written:
 		return p.reclaim(ctx)
 	}
 	return answer.GetRevision(), nil

@@ -68,7 +68,7 @@ type Server struct {
 	gateway  gateway
 	open     inProgress
 	metrics  *metrics
-	grants   recentGrants
+	safe     safeVersions
 	ports    sync.Map // the numbers of the ports that Serve serves
 	// web is the server that Serve was given, which has the native API.
 	web atomic.Pointer[http.Server]
