@@ -8,7 +8,6 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/test/faults/history"
 	"github.com/conclavehq/conclave/test/faults/rig"
-	"github.com/conclavehq/conclave/test/faults/wallclock"
 )
 
 // jumps are how far a wall clock may jump.
@@ -64,10 +63,14 @@ func (s *Scene) hand(n *rig.Node) (*hand, error) {
 			return false
 		}
 	}
-	clock, err := wallclock.Attach(n.PID())
+	h := &hand{node: n.Name(), busy: busy}
+	p, err := n.Process()
+	if err == nil {
+		h.move, err = p.WallClock()
+	}
 	switch {
 	case err == nil:
-		return &hand{node: n.Name(), move: clock.Jump, busy: busy}, nil
+		return h, nil
 	case busy():
 		return nil, nil
 	}

@@ -50,8 +50,10 @@ func powerAll(ctx context.Context, s *Scene) error {
 	s.begin(names(nodes), true)
 	for _, n := range nodes {
 		n.Doom()
-		if err := disk.Freeze(n.PID()); err != nil {
-			return err
+		if p, err := n.Process(); err == nil {
+			if err := p.Freeze(); err != nil {
+				return err
+			}
 		}
 	}
 	for _, n := range nodes {
@@ -76,7 +78,7 @@ func diskErrors(ctx context.Context, s *Scene) error {
 	call := []string{"fdatasync", "fsync", "pwrite64", "write"}[s.Rand.IntN(4)]
 	errno := []unix.Errno{unix.EIO, unix.ENOSPC}[s.Rand.IntN(2)]
 	leads := s.leads(ctx, n)
-	injector, err := n.Disk().Errors(n.PID(), call, errno, "")
+	injector, err := n.Disk().Inject(n.PID(), disk.Injection{Calls: []string{call}, Errno: errno})
 	if err != nil {
 		return err
 	}
@@ -84,18 +86,9 @@ func diskErrors(ctx context.Context, s *Scene) error {
 	return s.untilItEnds(ctx, n, injector, leads, 5*time.Second)
 }
 
-// failing is an injection that has calls of a process fail.
-type failing interface {
-	// Hits is how many calls failed so far.
-	Hits() int
-	Stop() error
-}
-
-var _ failing = (*disk.Injector)(nil)
-
 // untilItEnds waits for a process that a failed call has to end, and starts it again.
 // Nothing was done to one that has made no such call within a time.
-func (s *Scene) untilItEnds(ctx context.Context, n *rig.Node, calls failing, leads bool, within time.Duration) error {
+func (s *Scene) untilItEnds(ctx context.Context, n *rig.Node, calls rig.Injector, leads bool, within time.Duration) error {
 	select {
 	case <-n.Exited():
 	case <-time.After(within):
@@ -120,7 +113,7 @@ func (s *Scene) untilItEnds(ctx context.Context, n *rig.Node, calls failing, lea
 }
 
 // lateEnd has a process that was only just hit end, too.
-func (s *Scene) lateEnd(ctx context.Context, n *rig.Node, calls failing) {
+func (s *Scene) lateEnd(ctx context.Context, n *rig.Node, calls rig.Injector) {
 	if calls.Hits() == 0 {
 		return
 	}

@@ -15,8 +15,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/test/faults/disk"
-	"github.com/conclavehq/conclave/test/faults/rig/link"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
@@ -33,7 +31,8 @@ type Cluster struct {
 	// replicas is the number of replicas of each data shard; 0 without placement.
 	replicas int
 
-	network *link.Network
+	backend Backend
+	network Network
 	nodes   []*Node
 	ask     *asker
 	profile *profile.Profile // nil without TLS and authentication
@@ -75,12 +74,15 @@ func prepare(cfg Config) (*Cluster, error) {
 	for i := range cfg.Nodes {
 		names = append(names, fmt.Sprintf("n%d", i+1))
 	}
-	network, err := link.New(link.Config{Nodes: names, Seed: cfg.Seed})
+	if cfg.Backend == nil {
+		cfg.Backend = &realBackend{}
+	}
+	network, err := cfg.Backend.Connect(names, cfg.Seed)
 	if err != nil {
 		return nil, err
 	}
 	sweepGroups()
-	c := &Cluster{network: network, ask: newAsker(nil), profile: cfg.Profile, lines: cfg.Log}
+	c := &Cluster{backend: cfg.Backend, network: network, ask: newAsker(nil), profile: cfg.Profile, lines: cfg.Log}
 	if c.lines == nil {
 		c.lines = io.Discard
 	}
@@ -99,7 +101,7 @@ func prepare(cfg Config) (*Cluster, error) {
 		if !cfg.Disks {
 			continue
 		}
-		if n.disk, err = disk.Make(n.dir, cfg.DiskBytes); err != nil {
+		if n.disk, err = c.backend.NewDisk(n.name, n.dir, cfg.DiskBytes); err != nil {
 			return nil, errors.Join(fmt.Errorf("the disk of %s: %w", n.name, err), c.Close())
 		}
 		n.dir = filepath.Join(n.disk.Path(), "data")
@@ -130,7 +132,7 @@ func (c *Cluster) start(ctx context.Context, users []profile.User) error {
 func (c *Cluster) Nodes() []*Node { return c.nodes }
 
 // Network is what connects the nodes and the clients.
-func (c *Cluster) Network() *link.Network { return c.network }
+func (c *Cluster) Network() Network { return c.network }
 
 // Node is the one of that name, or nil.
 func (c *Cluster) Node(name string) *Node {

@@ -114,7 +114,7 @@ func TestLeaderIsCutOff(t *testing.T) {
 	must(t, c.Network().Clear())
 	must(t, c.Healthy(ctx))
 	wantEqual(t, c)
-	counts, err := c.Network().Counts()
+	counts, err := c.Network().(*link.Network).Counts()
 	must(t, err)
 	for _, n := range c.Nodes() {
 		if n != old && counts[link.Way{From: old.Name(), To: n.Name()}].Dropped == 0 {

@@ -11,6 +11,8 @@ import (
 
 // Config of a Cluster.
 type Config struct {
+	// Backend provides the machines; nil means real ones.
+	Backend Backend
 	// Binary is the path of the conclave program.
 	Binary string
 	// Dir is where data and logs go. It is made, and left when the cluster is

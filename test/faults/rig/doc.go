@@ -8,6 +8,8 @@
 //	Dir/n1/…          data of a node, or its disk with the data in mnt/data
 //	Dir/logs/n1.log   what all lives of the node logged, as JSON lines
 //
+// A [Backend] can replace the processes, the network and the disks with simulated ones.
+//
 // A program calls [Enter] first of all: it moves the harness into namespaces of its
 // own (package link says why).
 //

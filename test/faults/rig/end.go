@@ -57,12 +57,11 @@ func (n *Node) reaped(l *life) {
 	n.mu.Lock()
 	asked, doomed := l.asked, l.doomed
 	n.mu.Unlock()
-	status, _ := l.cmd.ProcessState.Sys().(syscall.WaitStatus)
-	killed := status.Signaled() && status.Signal() == syscall.SIGKILL
+	killed := l.status.Signaled() && l.status.Signal() == syscall.SIGKILL
 	if doomed || asked == syscall.SIGTERM || asked == syscall.SIGKILL && killed {
 		return
 	}
-	end := End{Node: n.name, At: time.Now(), State: l.cmd.ProcessState.String(), Killed: killed}
+	end := End{Node: n.name, At: time.Now(), State: describe(l.status), Killed: killed}
 	n.lastWords(l.logged, &end)
 	n.cluster.endings.Lock()
 	defer n.cluster.endings.Unlock()

@@ -28,7 +28,7 @@ func TestHarness(t *testing.T) {
 	c, err := Start(t.Context(), cfg)
 	must(t, err)
 	c.Nodes()[1].Pause()
-	fmt.Println("processes", c.Nodes()[0].PID(), c.Nodes()[1].PID(), c.Network().SwitchPID())
+	fmt.Println("processes", c.Nodes()[0].PID(), c.Nodes()[1].PID(), c.backend.(*realBackend).network.SwitchPID())
 	<-within(t, 2*time.Minute).Done()
 }
 

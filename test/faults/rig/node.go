@@ -4,14 +4,13 @@ package rig
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"sync"
 	"syscall"
 
-	"github.com/conclavehq/conclave/test/faults/disk"
 	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
 )
@@ -25,7 +24,7 @@ type Node struct {
 	name, host, members string
 	dir, logPath        string
 	cluster             *Cluster
-	disk                *disk.Disk // nil without disks
+	disk                Disk // nil without disks
 	group               *group
 
 	mu     sync.Mutex // protects what follows
@@ -37,9 +36,10 @@ type Node struct {
 
 // life is one process of a node.
 type life struct {
-	cmd    *exec.Cmd
-	exited chan struct{} // closed when the process has ended and was reaped
-	logged int64         // how long the log was when it began
+	process Process
+	status  syscall.WaitStatus // valid once exited is closed
+	exited  chan struct{}      // closed when the process has ended and was reaped
+	logged  int64              // how long the log was when it began
 
 	// Guarded by the node's mutex:
 	paused bool
@@ -72,16 +72,24 @@ func (n *Node) PeerURL() string { return n.url(peerPort) }
 func (n *Node) Dir() string { return n.dir }
 
 // Disk is what its data is on, or nil.
-func (n *Node) Disk() *disk.Disk { return n.disk }
+func (n *Node) Disk() Disk { return n.disk }
 
-// PID of the process, 0 when there is none.
-func (n *Node) PID() int {
+// Process returns the node's process, or an error if it has none.
+func (n *Node) Process() (Process, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.life == nil || n.life.over() {
-		return 0
+		return nil, fmt.Errorf("node %s: %w", n.name, os.ErrProcessDone)
 	}
-	return n.life.cmd.Process.Pid
+	return n.life.process, nil
+}
+
+// PID of the process, 0 when there is none.
+func (n *Node) PID() int {
+	if p, err := n.Process(); err == nil {
+		return p.PID()
+	}
+	return 0
 }
 
 // SetFlag adds a flag, which wins over earlier ones of that name, for the lives to
@@ -125,7 +133,7 @@ func (n *Node) ExitCode() int {
 	if n.life == nil || !n.life.over() {
 		return -1
 	}
-	return n.life.cmd.ProcessState.ExitCode()
+	return n.life.status.ExitStatus()
 }
 
 // Start starts the process and does not wait for it to serve.
@@ -145,23 +153,22 @@ func (n *Node) StartWith(ctx context.Context, flags ...string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }() // the process has its own
 	before, err := log.Stat()
 	if err != nil {
-		return err
+		return errors.Join(err, log.Close())
 	}
-	l := &life{cmd: n.command(), exited: make(chan struct{}), logged: before.Size()}
-	l.cmd.Args = append(l.cmd.Args, flags...)
-	l.cmd.Stdout, l.cmd.Stderr = log, log
-	if err := n.cluster.network.In(n.name, l.cmd.Start); err != nil {
+	args, env := n.command()
+	process, err := n.cluster.backend.Start(n.name, append(args, flags...), env, log)
+	if err != nil {
 		return fmt.Errorf("starting node %s: %w", n.name, err)
 	}
+	l := &life{process: process, exited: make(chan struct{}), logged: before.Size()}
 	n.life = l
-	n.group.add(l.cmd.Process.Pid)
-	n.cluster.note("%s started, process %d", n.name, l.cmd.Process.Pid)
+	n.group.add(process.PID())
+	n.cluster.note("%s started, process %d", n.name, process.PID())
 	go func() {
-		_ = l.cmd.Wait() // how it ended is in the state of the process
-		n.cluster.note("%s ended: %v", n.name, l.cmd.ProcessState)
+		l.status = process.Wait()
+		n.cluster.note("%s ended: %s", n.name, describe(l.status))
 		n.reaped(l)
 		close(l.exited)
 	}()
@@ -169,21 +176,18 @@ func (n *Node) StartWith(ctx context.Context, flags ...string) error {
 }
 
 // command is what a user would type to start the node.
-func (n *Node) command() *exec.Cmd {
-	cmd := exec.Command(n.binary, "server",
+func (n *Node) command() (args, env []string) {
+	args = []string{n.binary, "server",
 		"--name", n.name,
 		"--data-dir", n.dir,
 		"--listen-client-urls", n.ClientURL(),
 		"--listen-etcd-urls", n.EtcdURL(),
 		"--listen-peer-urls", n.url(peerPort),
 		"--initial-cluster", n.members,
-		"--log-format", "json")
-	cmd.Args = append(cmd.Args, n.extra...)
-	cmd.Env = launch.Environment()
+		"--log-format", "json"}
+	env = launch.Environment()
 	if n.cluster.profile != nil {
-		cmd.Env = append(cmd.Env, profile.MemoryEnv())
+		env = append(env, profile.MemoryEnv())
 	}
-	cmd.Env = append(cmd.Env, n.env...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
-	return cmd
+	return append(args, n.extra...), append(env, n.env...)
 }

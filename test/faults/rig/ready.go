@@ -24,7 +24,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	err := until(ctx, func(ctx context.Context) error {
 		if l.over() {
 			cancel()
-			return fmt.Errorf("the process has ended: %v", l.cmd.ProcessState)
+			return fmt.Errorf("the process has ended: %v", describe(l.status))
 		}
 		return n.cluster.ask.ready(ctx, n)
 	})

@@ -49,7 +49,7 @@ func (n *Node) signal(signal syscall.Signal, then func(*life)) *life {
 		return nil
 	}
 	then(n.life)
-	_ = n.life.cmd.Process.Signal(signal) // it may just have ended
+	n.life.process.Signal(signal)
 	n.cluster.note("%s gets %v", n.name, signal)
 	return n.life
 }
