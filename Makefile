@@ -8,7 +8,7 @@ SHELL       := bash
 .PHONY: help build packages image run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
 .PHONY: test-remote test-hostile test-scale test-harness test-packages compat faults-ci faults race race-build
-.PHONY: test-clients test-clients-full test-database test-database-full bench-database
+.PHONY: test-clients test-clients-full test-database test-database-full bench-database sim test-sim
 .PHONY: lint lint-windows check-generated check-breaking console test-console
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
@@ -90,7 +90,7 @@ LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestG
 TESTED  = $(eval TESTED := $(LIST))$(TESTED)
 PRODUCT = $(filter-out ./test/%,$(TESTED))
 HARNESS = $(filter ./test/faults% ./test/fuzz ./test/soak,$(TESTED))
-SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/process ./test/scale ./test/hostile ./test/console ./test/conformance,$(TESTED))
+SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/sim% ./test/process ./test/scale ./test/hostile ./test/console ./test/conformance,$(TESTED))
 
 # Packages that link a server and have few fast tests are not worth building for `make test`.
 FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./internal/etcdsource ./internal/migrate,$(PRODUCT))
@@ -195,6 +195,12 @@ faults: build ## Run all fault specs with minimum counts; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
 		--spec "$$(find test/faults/specs -name '*.yaml' | sort | paste -sd,)" \
 		--at-least-operations 250000 --at-least-injections 100
+
+sim: ## Simulate clusters under faults, with fixed seeds (docs/simulation.md)
+	go run ./test/faults sim --out $(FAULTS_OUT) $(ARGS)
+
+test-sim: ## Test the simulator: its model, its replays and its controls
+	$(TEST) -p=1 ./test/sim/...
 
 race: ## Run the tests of the concurrent packages under the race detector
 	CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -p=2 -timeout=15m $(CONCURRENT)

@@ -12,12 +12,17 @@ import (
 
 	"github.com/conclavehq/conclave/test/faults/rig"
 	"github.com/conclavehq/conclave/test/faults/spec"
+	"github.com/conclavehq/conclave/test/sim"
 )
 
 // build makes the programs that the runs need and that no flag names.
 func (f *runFlags) build(ctx context.Context, specs []spec.Spec) error {
 	var err error
 	if f.out, err = filepath.Abs(f.out); err != nil {
+		return err
+	}
+	if f.binary == "" && f.sim {
+		f.binary, err = sim.Build(ctx, filepath.Join(f.out, programs), nil)
 		return err
 	}
 	if f.binary == "" {

@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/test/faults/report"
 	"github.com/conclavehq/conclave/test/faults/run"
 	"github.com/conclavehq/conclave/test/faults/spec"
+	"github.com/conclavehq/conclave/test/sim"
 )
 
 // doer does one run; see do.
@@ -90,6 +91,9 @@ func name(s spec.Spec) string {
 }
 
 func do(ctx context.Context, s spec.Spec, dir string, flags runFlags, schedule []spec.Injection) (*report.Result, error) {
+	if flags.sim {
+		return sim.Run(ctx, s, sim.Options{Binary: flags.binary, Out: dir, Commit: commit()})
+	}
 	opt := run.Options{
 		Binary: flags.binary, Previous: flags.previous, Out: dir, Work: workOf(flags, dir),
 		Schedule: schedule, Commit: commit(),
@@ -135,7 +139,11 @@ func tell(r *report.Result, dir string) {
 			fmt.Printf("    %s: %s\n", c.Workload, proof)
 		}
 	}
-	if r.Verdict != report.Passed {
+	switch {
+	case r.Verdict == report.Passed:
+	case r.Spec.Sim != nil:
+		fmt.Println("    replay: go run ./test/faults sim replay " + dir)
+	default:
 		fmt.Println("    again: " + r.Spec.Command())
 	}
 }

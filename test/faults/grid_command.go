@@ -102,6 +102,9 @@ func cardOf(home string, paths []string) (*report.Card, error) {
 			continue
 		}
 		r, err := report.Read(filepath.Join(path, run.ResultFile))
+		if err == nil && r.Spec.Sim != nil {
+			err = errors.New(path + " is a simulated run, and the scorecard counts only real ones")
+		}
 		if err != nil {
 			failed = errors.Join(failed, err)
 			continue

@@ -3,6 +3,7 @@
 //
 //	go run ./test/faults run --fault F01 --seed 42     one run
 //	go run ./test/faults run --fault all --each        one run for each fault
+//	go run ./test/faults sim --seeds 20                simulated runs (docs/simulation.md)
 //	go run ./test/faults check runs/F01-42             judge old runs again
 //	go run ./test/faults replay runs/F01-42            the same schedule once more
 //	go run ./test/faults grid runs/*                   all of them in a table
@@ -25,8 +26,10 @@ import (
 )
 
 func main() {
-	prefetch()
-	rig.Enter()
+	if !simulates(os.Args[1:]) {
+		prefetch()
+		rig.Enter()
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second one ends the program at once
 	err := root().ExecuteContext(ctx)
@@ -65,6 +68,6 @@ func root() *cobra.Command {
 		SilenceUsage:  true,
 	}
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagError(err) })
-	cmd.AddCommand(runCommand(), checkCommand(), replayCommand(), gridCommand(), showCommand(), plantedCommand(), listCommand())
+	cmd.AddCommand(runCommand(), simCommand(), checkCommand(), replayCommand(), gridCommand(), showCommand(), plantedCommand(), listCommand())
 	return cmd
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -56,11 +57,7 @@ func checkOne(dir string) (*report.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	var failed error
-	if len(result.Failures) > 0 {
-		failed = errors.New(result.Failures[0])
-	}
-	err = run.Judge(dir, result, failed)
+	err = run.Judge(dir, result)
 	return result, ended(result, dir, err)
 }
 
@@ -120,7 +117,7 @@ func listCommand() *cobra.Command {
 		Short: "Tell the faults and the workloads",
 		Args:  none,
 		Run: func(*cobra.Command, []string) {
-			for _, f := range fault.All {
+			for _, f := range slices.Concat(fault.All, fault.Simulated) {
 				fmt.Printf("%s  %-14s %-8s %s\n", f.ID, f.Name, f.Family, f.What)
 			}
 			fmt.Printf("\nall   every one of them, in turns\n%-5s no fault\n", spec.None)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -14,7 +15,7 @@ import (
 // runFlags are those of the commands that do runs.
 type runFlags struct {
 	out, dir, work, binary, previous string
-	quiet                            bool
+	quiet, sim                       bool
 }
 
 func (f *runFlags) register(cmd *cobra.Command) {
@@ -49,6 +50,9 @@ func runCommand() *cobra.Command {
 		Short: "Do a run, or one for each of several faults",
 		Args:  none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if flags.sim {
+				s.Sim = &spec.Sim{}
+			}
 			if err := unclear(cmd.Flags(), s, files); err != nil {
 				return err
 			}
@@ -63,6 +67,7 @@ func runCommand() *cobra.Command {
 		},
 	}
 	flags.register(cmd)
+	cmd.Flags().BoolVar(&flags.sim, "sim", false, "simulate the cluster; --binary is then a simulator")
 	cmd.Flags().StringSliceVar(&files, "spec", nil, "YAML files with a spec each, instead of --fault and the flags that go with it")
 	cmd.Flags().Int64Var(&least.operations, "at-least-operations", 0, "fail unless all runs together checked so many")
 	cmd.Flags().IntVar(&least.injections, "at-least-injections", 0, "fail unless all runs together had so many")
@@ -101,11 +106,12 @@ func withSeeds(specs []spec.Spec, seeds int) (all []spec.Spec) {
 func specsOf(s spec.Spec, files []string, each bool) ([]spec.Spec, error) {
 	var specs []spec.Spec
 	for _, file := range files {
-		s, err := spec.Read(file)
+		read, err := spec.Read(file)
 		if err != nil {
 			return nil, err
 		}
-		specs = append(specs, s)
+		read.Sim = cmp.Or(read.Sim, s.Sim)
+		specs = append(specs, read)
 	}
 	if len(specs) > 0 {
 		return specs, nil

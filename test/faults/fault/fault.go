@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/test/faults/rig"
@@ -9,7 +10,7 @@ import (
 
 // Fault is one kind of harm.
 type Fault struct {
-	// ID is F01 to F32, Name a word or two for people and for specs.
+	// ID is F01 to F33, Name a word or two for people and for specs.
 	ID, Name string
 	// What says in one sentence what happens and what must hold.
 	What string
@@ -21,6 +22,8 @@ type Fault struct {
 	DiskBytes int64
 	// Needs is what the machine has to be capable of beside networks and disks.
 	Needs []rig.Capability
+	// Real: it cannot be simulated, because it runs other programs or limits a real resource.
+	Real bool
 	// Flags are added to those of every node.
 	Flags []string
 	// MayEnd: the process of who is harmed may end by itself, with a sentence.
@@ -80,23 +83,23 @@ var All = []Fault{
 	{ID: "F22", Name: "snapshots", Family: "mixed", Every: time.Second, Hold: 2500 * time.Millisecond, Inject: snapshotStorm,
 		Flags: []string{"--snapshot-count", "100"},
 		What:  "logs are compacted every hundred entries, and a node that was away needs snapshots, which are interrupted"},
-	{ID: "F23", Name: "memory", Family: "load", MayEnd: true, Every: 2 * time.Second, Hold: 1500 * time.Millisecond, Inject: memoryLimit,
+	{ID: "F23", Name: "memory", Family: "load", Real: true, MayEnd: true, Every: 2 * time.Second, Hold: 1500 * time.Millisecond, Inject: memoryLimit,
 		Needs: []rig.Capability{rig.Limits},
 		What:  "one node gets too little memory and is killed by the kernel, or crawls"},
-	{ID: "F24", Name: "files", Family: "load", MayEnd: true, Every: 1500 * time.Millisecond, Hold: 1500 * time.Millisecond, Inject: fileLimit,
+	{ID: "F24", Name: "files", Family: "load", Real: true, MayEnd: true, Every: 1500 * time.Millisecond, Hold: 1500 * time.Millisecond, Inject: fileLimit,
 		What: "one node may open no more files: it must not die of it"},
-	{ID: "F25", Name: "backup", Family: "mixed", Every: 2 * time.Second, Hold: 200 * time.Millisecond, Inject: backup,
+	{ID: "F25", Name: "backup", Family: "mixed", Real: true, Every: 2 * time.Second, Hold: 200 * time.Millisecond, Inject: backup,
 		What: "a snapshot is saved under load and restored into a namespace, which must be the state of one revision"},
-	{ID: "F26", Name: "upgrade", Family: "mixed", Every: time.Second, Hold: 400 * time.Millisecond, Inject: upgrade,
+	{ID: "F26", Name: "upgrade", Family: "mixed", Real: true, Every: time.Second, Hold: 400 * time.Millisecond, Inject: upgrade,
 		What: "nodes change one by one between this program and the one before it, forth and back"},
-	{ID: "F27", Name: "overload", Family: "load", Every: 1500 * time.Millisecond, Hold: 2500 * time.Millisecond, Inject: overload,
+	{ID: "F27", Name: "overload", Family: "load", Real: true, Every: 1500 * time.Millisecond, Hold: 2500 * time.Millisecond, Inject: overload,
 		Needs: []rig.Capability{rig.Limits},
 		What:  "a node gets a tenth of a processor, far more calls come than the cluster can do, or a watch is not read while much is written"},
 	{ID: "F28", Name: "soup", Family: "mixed", Disks: true, Every: 500 * time.Millisecond, Hold: 1500 * time.Millisecond, Inject: soup,
 		What: "two or three of the others at a time"},
 	{ID: "F29", Name: "members", Family: "members", MayEnd: true, Every: time.Second, Hold: time.Second, Inject: changeMembers,
 		What: "a node is removed and added again, at once with a vote or as a learner, while others are killed or cut off"},
-	{ID: "F30", Name: "mistakes", Family: "operator", MayEnd: true, Every: time.Second, Hold: 500 * time.Millisecond, Inject: operatorMistake,
+	{ID: "F30", Name: "mistakes", Family: "operator", Real: true, MayEnd: true, Every: time.Second, Hold: 500 * time.Millisecond, Inject: operatorMistake,
 		What: "an operator names the wrong member, starts a node with an empty, stale or foreign directory or with wrong flags, or restores only one node"},
 	{ID: "F31", Name: "sole-voter", Family: "learners", MayEnd: true, Disks: true, Every: time.Second, Hold: 400 * time.Millisecond, Inject: soleVoter,
 		Needs: []rig.Capability{rig.Tracing},
@@ -107,7 +110,7 @@ var All = []Fault{
 
 // Find returns the fault with an id.
 func Find(id string) (Fault, bool) {
-	for _, f := range All {
+	for _, f := range slices.Concat(All, Simulated) {
 		if f.ID == id {
 			return f, true
 		}
@@ -115,10 +118,18 @@ func Find(id string) (Fault, bool) {
 	return Fault{}, false
 }
 
-// Named returns the faults with an id, a name or of a family; "all" are all.
-func Named(name string) []Fault {
+// Available returns the faults of a simulated or a real run.
+func Available(simulated bool) []Fault {
+	if !simulated {
+		return All
+	}
+	return slices.DeleteFunc(slices.Concat(All, Simulated), func(f Fault) bool { return f.Real })
+}
+
+// Named returns the available faults with an id, a name or of a family; "all" are all.
+func Named(name string, simulated bool) []Fault {
 	var found []Fault
-	for _, f := range All {
+	for _, f := range Available(simulated) {
 		if name == "all" || f.ID == name || f.Name == name || f.Family == name {
 			found = append(found, f)
 		}

@@ -20,12 +20,12 @@ func TestCatalogue(t *testing.T) {
 		if !slices.Contains(families, f.Family) {
 			t.Errorf("%s is of the family %q", f.ID, f.Family)
 		}
-		if one := Named(f.Name); len(one) != 1 || one[0].ID != f.ID {
+		if one := Named(f.Name, false); len(one) != 1 || one[0].ID != f.ID {
 			t.Errorf("%q names %v", f.Name, one)
 		}
 	}
-	if len(All) != 32 || len(Named("all")) != 32 || len(Named("network")) != 7 || len(Named("quantum")) != 0 {
-		t.Errorf("%d faults, %d of the network", len(All), len(Named("network")))
+	if len(All) != 32 || len(Named("all", false)) != 32 || len(Named("network", false)) != 7 || len(Named("quantum", false)) != 0 {
+		t.Errorf("%d faults, %d of the network", len(All), len(Named("network", false)))
 	}
 }
 

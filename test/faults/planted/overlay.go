@@ -20,33 +20,41 @@ var patches embed.FS
 // patched finds the files that a patch changes or adds.
 var patched = regexp.MustCompile(`(?m)^\+\+\+ b/(.+)$`)
 
-// Overlay applies the patch of a plant to copies of the files of the module in root, and
-// returns the file that tells `go build -overlay` to read the copies instead. All that
-// it writes is in dir, which has to stay until the build has ended.
-func (p Plant) Overlay(ctx context.Context, root, dir string) (string, error) {
+// Patched applies the patch of a plant to copies in dir of the files of the module in root. It returns the
+// path of each copy by that of its original.
+func (p Plant) Patched(ctx context.Context, root, dir string) (map[string]string, error) {
 	patch, err := patches.ReadFile("patches/" + p.Name + ".patch")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if root, err = filepath.Abs(root); err != nil {
-		return "", err
+		return nil, err
 	}
-	var overlay struct{ Replace map[string]string }
-	overlay.Replace = make(map[string]string)
+	replace := make(map[string]string)
 	for _, m := range patched.FindAllSubmatch(patch, -1) {
 		name := filepath.FromSlash(string(m[1]))
 		original, changed := filepath.Join(root, name), filepath.Join(dir, name)
 		if err = copyIfThere(original, changed); err != nil {
-			return "", err
+			return nil, err
 		}
-		overlay.Replace[original] = changed
+		replace[original] = changed
 	}
 	apply := exec.CommandContext(ctx, "git", "apply", "-")
 	apply.Dir, apply.Stdin = dir, strings.NewReader(string(patch))
 	if out, err := apply.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("the patch of %s does not apply: %w\n%s", p.Name, err, out)
+		return nil, fmt.Errorf("the patch of %s does not apply: %w\n%s", p.Name, err, out)
 	}
-	text, err := json.Marshal(overlay)
+	return replace, nil
+}
+
+// Overlay returns a file that makes `go build -overlay` read the patched copies. All that it writes is in
+// dir, which has to stay until the build has ended.
+func (p Plant) Overlay(ctx context.Context, root, dir string) (string, error) {
+	replace, err := p.Patched(ctx, root, dir)
+	if err != nil {
+		return "", err
+	}
+	text, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		return "", err
 	}

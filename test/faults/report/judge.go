@@ -23,6 +23,11 @@ func (r *Result) Judge(found check.Report, acknowledged map[history.Workload]int
 	}
 	r.fill(found, acknowledged)
 	r.times(found.Outage)
+	r.fail(failed)
+}
+
+// fail records why the run could not be completed; failed may be nil.
+func (r *Result) fail(failed error) {
 	// A failure that was read from a file is only a sentence; then what was known stays.
 	var unwell rig.Unwell
 	r.ByNodes = failed != nil && (r.ByNodes || errors.As(failed, &unwell))

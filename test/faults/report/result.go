@@ -25,6 +25,10 @@ type Result struct {
 	// judgement.
 	Took    time.Duration `yaml:"took"`
 	Verdict Verdict       `yaml:"verdict"`
+	// Trace identifies a simulated run by its goroutine switches, its network traffic and its history.
+	Trace string `yaml:"trace,omitempty"`
+	// CPU is the CPU time of a simulated run, without the checkers. Took is then simulated time.
+	CPU time.Duration `yaml:"cpu,omitempty"`
 	// Failures are what kept the run from being done as its spec says; none if nothing.
 	Failures []string `yaml:"failures,omitempty"`
 	// Unjudged says why no checker has looked at the run; "" = they all have. Then it has

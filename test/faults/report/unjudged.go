@@ -2,6 +2,12 @@ package report
 
 import "github.com/conclavehq/conclave/test/faults/check"
 
+// Await records why a run has failed, if it has, until it is judged.
+func (r *Result) Await(failed error) {
+	r.unjudged(Broken, "the history was not checked")
+	r.fail(failed)
+}
+
 // Interrupt says that the user has ended the run, so that it cannot be judged.
 func (r *Result) Interrupt() { r.unjudged(Interrupted, "interrupted, not judged") }
 

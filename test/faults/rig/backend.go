@@ -47,6 +47,14 @@ type Disk interface {
 	Close() error
 }
 
+// SimulatedDisk can lose power at an exact point.
+type SimulatedDisk interface {
+	Disk
+	// PowerLossAt cuts the power before the node's nth next change of the disk, unless it is canceled. It
+	// reports that call first.
+	PowerLossAt(n int, report func(call string)) (cancel func())
+}
+
 // Injector makes system calls of a process fail.
 type Injector interface {
 	// Hits returns how many calls have failed.

@@ -35,7 +35,8 @@ func TestInterrupted(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir)
 	r := run{spec: spec.Spec{Fault: spec.None}, opt: Options{Out: dir}}
-	result, err := r.judge(errors.Join(errInterrupted, errors.New("no client is left")))
+	result := r.result(errors.Join(errInterrupted, errors.New("no client is left")))
+	err := result.Write(filepath.Join(dir, ResultFile))
 	for range 2 {
 		if err != nil || result.Verdict != report.Interrupted || len(result.Cells) > 0 || result.Unjudged == "" {
 			t.Fatalf("%v: %+v", err, result)
@@ -43,7 +44,7 @@ func TestInterrupted(t *testing.T) {
 		if result, err = report.Read(filepath.Join(dir, ResultFile)); err != nil {
 			t.Fatal(err)
 		}
-		err = Judge(dir, result, nil)
+		err = Judge(dir, result)
 	}
 }
 
@@ -78,7 +79,7 @@ func TestDamagedHistory(t *testing.T) {
 	if err = os.WriteFile(path, whole[:len(whole)-9], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	failed := Judge(dir, result, nil)
+	failed := Judge(dir, result)
 	kept, err := report.Read(filepath.Join(dir, ResultFile))
 	if failed == nil || err != nil || kept.Verdict != report.Broken || !strings.Contains(kept.Unjudged, "cut short") {
 		t.Fatalf("%v: %+v, %v", failed, kept, err)
@@ -86,7 +87,7 @@ func TestDamagedHistory(t *testing.T) {
 	if err = os.WriteFile(path, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err = Judge(dir, kept, nil); err != nil || len(kept.Cells) == 0 || kept.Unjudged != "" {
+	if err = Judge(dir, kept); err != nil || len(kept.Cells) == 0 || kept.Unjudged != "" {
 		t.Errorf("with its history again: %v, %+v", err, kept)
 	}
 }

@@ -18,10 +18,10 @@ import (
 	"github.com/conclavehq/conclave/test/faults/report"
 )
 
-// judge has the checkers look at the run, and keeps what they say.
-func (r *run) judge(failed error) (*report.Result, error) {
+// result describes the run before the checkers have looked at it.
+func (r *run) result(failed error) *report.Result {
 	result := &report.Result{
-		Spec: r.spec, Commit: r.opt.Commit, Binary: digest(r.opt.Binary), Go: runtime.Version(), Kernel: kernel(),
+		Spec: r.spec, Commit: r.opt.Commit, Binary: Digest(r.opt.Binary), Go: runtime.Version(), Kernel: kernel(),
 		Began: r.began.UTC().Truncate(time.Second), ByFault: r.done, Vain: r.vain, Moves: r.moves,
 	}
 	for _, n := range r.done {
@@ -30,16 +30,17 @@ func (r *run) judge(failed error) (*report.Result, error) {
 	result.Took = time.Since(r.began).Round(time.Millisecond)
 	if errors.Is(failed, errInterrupted) {
 		result.Interrupt()
-		return result, result.Write(filepath.Join(r.opt.Out, ResultFile))
+	} else {
+		result.Await(failed)
 	}
-	return result, Judge(r.opt.Out, result, failed)
+	return result
 }
 
 // Judge has the checkers look at the history in a run's directory and writes the
 // result there. It is how an old run is judged again after a checker has changed. When
 // the history cannot be read, the result says so, and so does the error. A run that was
 // interrupted stays as it is.
-func Judge(dir string, result *report.Result, failed error) error {
+func Judge(dir string, result *report.Result) error {
 	if result.Verdict == report.Interrupted {
 		return nil
 	}
@@ -47,6 +48,10 @@ func Judge(dir string, result *report.Result, failed error) error {
 	if err != nil {
 		result.Unreadable(err)
 		return errors.Join(err, result.Write(filepath.Join(dir, ResultFile)))
+	}
+	var failed error
+	if len(result.Failures) > 0 {
+		failed = errors.New(result.Failures[0])
 	}
 	found := check.Run(records, check.Options{})
 	result.Judge(found, acknowledged(records), failed)
@@ -79,7 +84,8 @@ func acknowledged(records []history.Record) map[history.Workload]int64 {
 	return count
 }
 
-func digest(path string) string {
+// Digest returns the start of a file's SHA-256, or "" if it cannot be read.
+func Digest(path string) string {
 	file, err := os.Open(path)
 	if err != nil {
 		return ""

@@ -53,6 +53,8 @@ type Options struct {
 	Log io.Writer
 	// Commit is of the source that Binary was built from.
 	Commit string
+	// Backend is required by a simulated spec, and nil otherwise.
+	Backend rig.Backend
 }
 
 // Files of a run's directory.
@@ -66,6 +68,21 @@ const (
 // Do does a run. The error says why there is no result; what went wrong in the run
 // itself is in the result.
 func Do(ctx context.Context, s spec.Spec, opt Options) (*report.Result, error) {
+	result, err := Perform(ctx, s, opt)
+	if err != nil {
+		return nil, err
+	}
+	if err = Judge(opt.Out, result); err == nil && result.Verdict == report.Passed {
+		err = os.RemoveAll(opt.Work)
+	}
+	return result, err
+}
+
+// Perform is Do without the checkers. [Judge] completes the result.
+func Perform(ctx context.Context, s spec.Spec, opt Options) (*report.Result, error) {
+	if (s.Sim == nil) != (opt.Backend == nil) {
+		return nil, errors.New("the spec is simulated: use run --sim, or sim replay")
+	}
 	if opt.Log == nil {
 		opt.Log = io.Discard
 	}
@@ -76,8 +93,10 @@ func Do(ctx context.Context, s spec.Spec, opt Options) (*report.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := rig.Capable(needs(faults)...); err != nil {
-		return nil, err
+	if s.Sim == nil {
+		if err := rig.Capable(needs(faults)...); err != nil {
+			return nil, err
+		}
 	}
 	if err := prepare(s, opt); err != nil {
 		return nil, err
@@ -92,11 +111,8 @@ func Do(ctx context.Context, s spec.Spec, opt Options) (*report.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := r.judge(failed)
-	if err == nil && result.Verdict == report.Passed {
-		err = os.RemoveAll(opt.Work)
-	}
-	return result, err
+	result := r.result(failed)
+	return result, result.Write(filepath.Join(opt.Out, ResultFile))
 }
 
 // needs is what the machine has to be capable of for some faults.
@@ -196,7 +212,7 @@ func (r *run) start(ctx context.Context) (err error) {
 func (r *run) rig() rig.Config {
 	cfg := rig.Config{
 		Binary: r.opt.Binary, Dir: r.opt.Work, Nodes: r.spec.Nodes, Seed: r.spec.Seed, Log: r.opt.Log,
-		Flags: []string{"--snapshot-count", "2000"},
+		Flags: []string{"--snapshot-count", "2000"}, Backend: r.opt.Backend, Disks: r.spec.Sim != nil,
 	}
 	for _, f := range r.faults {
 		cfg.Disks = cfg.Disks || f.Disks

@@ -59,8 +59,9 @@ func TestJudge(t *testing.T) {
 			t.Fatal(err)
 		}
 		result := &report.Result{Spec: spec.Spec{Fault: spec.None, Workloads: []string{"registers"}}}
+		result.Await(c.failed)
 		for range 2 {
-			if err = Judge(dir, result, c.failed); err != nil || result.Verdict != c.want {
+			if err = Judge(dir, result); err != nil || result.Verdict != c.want {
 				t.Errorf("%s: %s, %v, want %s: %+v", c.what, result.Verdict, err, c.want, result)
 			}
 			if result, err = report.Read(filepath.Join(dir, ResultFile)); err != nil {

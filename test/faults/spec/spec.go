@@ -44,6 +44,8 @@ type Spec struct {
 	Moves int `yaml:"moves,omitempty"`
 	// Flags are added to those of every node.
 	Flags []string `yaml:"flags,omitempty,flow"`
+	// Sim, if present, makes it a simulated run.
+	Sim *Sim `yaml:"sim,omitempty"`
 	// Why is a sentence for the reader, such as what a regression seed once found.
 	Why string `yaml:"why,omitempty"`
 }
@@ -103,6 +105,9 @@ func (s Spec) Check() error {
 	}
 	if s.Profile != Production && s.Profile != Open {
 		return fmt.Errorf("there is no profile %q; use %s or %s", s.Profile, Production, Open)
+	}
+	if err := s.Sim.check(s.Duration); err != nil {
+		return err
 	}
 	_, err := s.Only()
 	return err
@@ -170,8 +175,15 @@ func (s Spec) Faults() ([]fault.Fault, error) {
 	}
 	var faults []fault.Fault
 	for _, name := range strings.Split(s.Fault, ",") {
-		found := fault.Named(strings.TrimSpace(name))
-		if len(found) == 0 {
+		name = strings.TrimSpace(name)
+		found := fault.Named(name, s.Sim != nil)
+		switch {
+		case len(found) > 0:
+		case len(fault.Named(name, false)) > 0:
+			return nil, fmt.Errorf("the fault %q needs real processes, and cannot be simulated", name)
+		case len(fault.Named(name, true)) > 0:
+			return nil, fmt.Errorf("the fault %q needs --sim", name)
+		default:
 			return nil, fmt.Errorf("there is no fault %q; `faults list` tells all", name)
 		}
 		faults = append(faults, found...)

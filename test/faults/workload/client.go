@@ -105,7 +105,7 @@ func (l *Load) hire(w history.Workload, m mix) []*client {
 		if err != nil {
 			continue // pool.open has dialed the same endpoints
 		}
-		c.pace = newPace(max(m.rate*l.cfg.Rate/float64(m.clients), slowestPace))
+		c.pace = newPace(m.rate * l.cfg.Rate / float64(m.clients))
 		clients = append(clients, c)
 	}
 	return clients

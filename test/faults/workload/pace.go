@@ -20,7 +20,7 @@ type pace struct {
 const slowestPace = 0.3
 
 func newPace(perSecond float64) pace {
-	return pace{every: time.Duration(float64(time.Second) / perSecond), due: time.Now()}
+	return pace{every: time.Duration(float64(time.Second) / max(perSecond, slowestPace)), due: time.Now()}
 }
 
 // wait waits until the next step is due, and for at least so long. It is false when

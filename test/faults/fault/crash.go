@@ -1,0 +1,52 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/test/faults/rig"
+)
+
+// Simulated are the faults that only a simulation has.
+var Simulated = []Fault{
+	{ID: "F33", Name: "crash-point", Family: "disk", Disks: true, Every: 500 * time.Millisecond, Hold: 3 * time.Second, Inject: crashPoint,
+		What: "a node loses power at a random disk call of a start, flush, snapshot or move, up to three times in a row"},
+}
+
+// crashPoint is F33. Half of the time the node is down first, so that it may need a snapshot.
+func crashPoint(ctx context.Context, s *Scene) error {
+	n, release, err := s.one(ctx, 0.3)
+	if err != nil {
+		return err
+	}
+	defer release()
+	disk, ok := n.Disk().(rig.SimulatedDisk)
+	if !ok {
+		return errors.New("crash points need a simulation")
+	}
+	s.begin(n.Name(), false)
+	if s.Rand.IntN(2) == 0 {
+		n.Kill()
+		s.wait(ctx)
+	}
+	for range 1 + s.Rand.IntN(3) {
+		if ended(n) {
+			if err := n.Start(ctx); err != nil {
+				return err
+			}
+		}
+		// Short and long sequences of calls are equally likely to be interrupted.
+		cancel := disk.PowerLossAt(1+s.Rand.IntN(4<<s.Rand.IntN(8)), func(call string) {
+			n.Doom()
+			s.target += ", before " + call
+		})
+		pause.Unless(ctx, n.Exited(), s.Hold)
+		cancel()
+		if err := losePower(n); err != nil { // if it has made fewer calls
+			return err
+		}
+	}
+	return s.powerBack(ctx, n)
+}

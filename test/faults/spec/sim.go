@@ -1,0 +1,36 @@
+package spec
+
+import (
+	"fmt"
+	"time"
+)
+
+// Sim describes the machines of a simulated run.
+type Sim struct {
+	// Fsync is the mean duration of an fsync; 1 ms by default.
+	Fsync time.Duration `yaml:"fsync,omitempty"`
+	// Drift is the largest rate error of a node's clocks, in parts per million.
+	Drift int64 `yaml:"drift,omitempty"`
+	// Stutter is the mean length of a node's short stops, of which it has about five per second.
+	Stutter time.Duration `yaml:"stutter,omitempty"`
+	// ReorderingDisks may lose an unsynced sector and keep later ones.
+	ReorderingDisks bool `yaml:"reordering_disks,omitempty"`
+	// LyingDisks ignore the fsyncs of files. They are a control: a power loss must then fail the run.
+	LyingDisks bool `yaml:"lying_disks,omitempty"`
+}
+
+// maxSimulated limits a run's memory, which grows with each killed process.
+const maxSimulated = 10 * time.Minute
+
+func (s *Sim) check(duration time.Duration) error {
+	switch {
+	case s == nil:
+	case duration > maxSimulated:
+		return fmt.Errorf("a simulated run can last %v, not %v; use more seeds", maxSimulated, duration)
+	case min(s.Fsync, s.Stutter) < 0 || max(s.Fsync, s.Stutter) > time.Second:
+		return fmt.Errorf("fsync and stutter must be between 0 and 1s, not %v and %v", s.Fsync, s.Stutter)
+	case s.Drift < 0 || s.Drift > 500_000:
+		return fmt.Errorf("the drift must be between 0 and 500000 parts per million, not %d", s.Drift)
+	}
+	return nil
+}

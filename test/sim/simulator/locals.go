@@ -1,0 +1,45 @@
+//go:build linux && amd64
+
+package main
+
+import (
+	"sync"
+	"unsafe"
+
+	"github.com/conclavehq/conclave/test/sim/world"
+)
+
+// lockTable is Pebble's record of the files that a process has locked.
+type lockTable struct {
+	mu    sync.Mutex
+	files unsafe.Pointer
+}
+
+// These package variables describe one process, so simulated nodes must not share them.
+var (
+	//go:linkname finalizeLock github.com/lni/dragonboat/v4/internal/server.finalizeLock
+	finalizeLock sync.Mutex
+	//go:linkname locksV1 github.com/cockroachdb/pebble/vfs.lockedFiles
+	locksV1 lockTable
+	//go:linkname locksV2 github.com/cockroachdb/pebble/v2/vfs.lockedFiles
+	locksV2 lockTable
+	//go:linkname engineLog github.com/conclavehq/conclave/cluster/internal/replica.engineLog
+	engineLog unsafe.Pointer
+	//go:linkname engineErrors github.com/conclavehq/conclave/cluster/internal/replica.engineErrors
+	engineErrors unsafe.Pointer
+	//go:linkname engineFault github.com/conclavehq/conclave/cluster/internal/replica.engineFault
+	engineFault unsafe.Pointer
+	//go:linkname engineWrite github.com/conclavehq/conclave/cluster/internal/replica.engineWrite
+	engineWrite unsafe.Pointer
+	//go:linkname onDone github.com/conclavehq/conclave/cluster/logfile.onDone
+	onDone unsafe.Pointer
+)
+
+func separateProcesses() {
+	for _, m := range []*sync.Mutex{&finalizeLock, &locksV1.mu, &locksV2.mu} {
+		world.LocalMutex(m)
+	}
+	for _, p := range []*unsafe.Pointer{&locksV1.files, &locksV2.files, &engineLog, &engineErrors, &engineFault, &engineWrite, &onDone} {
+		world.LocalPointer(p)
+	}
+}

@@ -1,0 +1,55 @@
+//go:build linux && amd64
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/node"
+)
+
+// server is `conclave server`, without its settings for the whole process: those of the garbage collector,
+// the standard logger and systemd.
+func server(ctx context.Context, args, env []string, stderr io.Writer) int {
+	if err := serve(ctx, args, env, stderr); err != nil {
+		fmt.Fprintln(stderr, "conclave:", err)
+		return 1
+	}
+	return 0
+}
+
+func serve(ctx context.Context, args, env []string, stderr io.Writer) error {
+	for _, variable := range env {
+		if limit, ok := strings.CutPrefix(variable, "GOMEMLIMIT="); ok {
+			args = append([]string{"--memory-limit", limit}, args...)
+		}
+	}
+	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
+	config.Flags(flags, config.Default())
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	settings, err := config.Load(flags, env, config.Default())
+	if err != nil {
+		return err
+	}
+	logger, err := node.NewLogger(settings, stderr)
+	if err != nil {
+		return err
+	}
+	running, err := node.Start(ctx, node.Options{Settings: settings, Log: logger})
+	switch {
+	case err == nil:
+		return running.Wait(ctx)
+	case errors.Is(err, ctx.Err()):
+		return nil
+	}
+	return fmt.Errorf("cannot start: %w", err)
+}
