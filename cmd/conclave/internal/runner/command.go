@@ -79,6 +79,7 @@ func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 // supervise forwards signals until the command exits, terminates it when ctx is done, and kills it
 // when overdue is. It reports whether it has forwarded a stop signal. It must never block on output.
 func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *processTree, ended <-chan error) (told bool, err error) {
+	defer context.AfterFunc(overdue, all.killGroup)() // this goroutine may be listing processes
 	lost, late := ctx.Done(), overdue.Done()
 	for {
 		select {

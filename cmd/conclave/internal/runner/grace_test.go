@@ -129,9 +129,13 @@ func TestLossKillsTheProcessTree(t *testing.T) {
 // On a host with many processes, listing them must not delay the kill. Here the list is complete only
 // after the worker has closed its end of a pipe by exiting.
 func TestKillDoesNotWaitForTheProcessList(t *testing.T) {
-	for name, kill := range map[string]func(*processTree, context.Context){
-		"while the command runs": func(all *processTree, _ context.Context) { all.send(syscall.SIGKILL) },
-		"after it has exited":    func(all *processTree, overdue context.Context) { all.end(overdue, overdue) },
+	lost, lose := context.WithCancel(t.Context())
+	lose()
+	for name, kill := range map[string]func(context.Context, *processTree, <-chan error){
+		"while the command runs": func(overdue context.Context, all *processTree, ended <-chan error) {
+			_, _ = new(Command).supervise(lost, overdue, cli.New(nil, io.Discard, io.Discard, nil), all, ended) // ended has no error
+		},
+		"after it has exited": func(overdue context.Context, all *processTree, _ <-chan error) { all.end(lost, overdue) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.Command("sh", "-c", "sleep 20; echo survived")
@@ -143,14 +147,16 @@ func TestKillDoesNotWaitForTheProcessList(t *testing.T) {
 			overdue, end := context.WithCancel(t.Context())
 			defer end()
 			defer func() { listProcesses = processes }()
+			ended := make(chan error, 2)
 			listProcesses = func() []process {
 				end()
 				if text, err := io.ReadAll(out); err != nil || len(text) > 0 {
 					t.Errorf("the command printed %q, %v", text, err)
 				}
+				ended <- nil
 				return nil
 			}
-			kill(&processTree{cmd: cmd}, overdue)
+			kill(overdue, &processTree{cmd: cmd}, ended)
 			if cmd.Wait() == nil {
 				t.Error("the command was not killed")
 			}

@@ -88,9 +88,6 @@ func (t *processTree) pass(s syscall.Signal) {
 // send sends a signal to all processes.
 func (t *processTree) send(s syscall.Signal) {
 	t.terminated, t.reachedAll = true, true
-	if s == syscall.SIGKILL {
-		t.killGroup()
-	}
 	members := t.descendants()
 	if len(members) == 0 { // the system does not list them
 		t.pass(s)
@@ -100,12 +97,13 @@ func (t *processTree) send(s syscall.Signal) {
 	}
 }
 
-// killGroup kills the command's own process group, if it has one. It does not list the processes, which
-// on a busy host can take longer than the time that is left of the hold. Any goroutine may call it.
+// killGroup kills the command, and its own process group if it has one. It does not list the processes,
+// which on a busy host can take longer than the time that is left of the hold. Any goroutine may call it.
 func (t *processTree) killGroup() {
 	if t.terminal == nil {
 		signalTo(-t.cmd.Process.Pid, syscall.SIGKILL)
 	}
+	_ = t.cmd.Process.Kill() // it may have exited
 }
 
 // signalTo sends a signal to a process or a group, even if it is paused. It fails only
@@ -119,9 +117,13 @@ func signalTo(id int, s syscall.Signal) {
 // on processes that this user may not kill.
 func (t *processTree) end(hold, kill context.Context) {
 	const poll = grace / 250
-	defer context.AfterFunc(kill, t.killGroup)()
+	spareGroup := context.AfterFunc(kill, t.killGroup)
+	defer spareGroup()
 	var left []process
 	for {
+		if syscall.Kill(-t.cmd.Process.Pid, 0) == syscall.ESRCH {
+			spareGroup() // its ID may be reused
+		}
 		if left = t.descendants(); len(left) == 0 {
 			return
 		}

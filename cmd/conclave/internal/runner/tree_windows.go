@@ -30,3 +30,6 @@ func (t *processTree) end(_, _ context.Context) {}
 func (t *processTree) reap() {}
 
 func (t *processTree) suspend(func() bool) bool { return false }
+
+// killGroup does nothing, because send does not list processes.
+func (*processTree) killGroup() {}
