@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/test/faults/planted"
+	"github.com/conclavehq/conclave/test/faults/report"
 	"github.com/conclavehq/conclave/test/faults/spec"
 	"github.com/conclavehq/conclave/test/sim"
 )
@@ -25,8 +26,20 @@ func simMutantsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			control, err := sim.Build(cmd.Context(), filepath.Join("runs", programs), nil)
+			if err != nil {
+				return err
+			}
 			for _, plant := range plants {
-				if err := detect(cmd.Context(), plant, limit); errors.Is(err, errFound) {
+				s, err := mutantSpec(plant)
+				if err != nil && len(names) == 0 {
+					fmt.Printf("%s: skipped: %v\n", plant.Name, err)
+					continue
+				}
+				if err == nil {
+					err = detect(cmd.Context(), plant, s, control, limit)
+				}
+				if errors.Is(err, errFound) {
 					missed = errFound
 				} else if err != nil {
 					return fmt.Errorf("%s: %w", plant.Name, err)
@@ -39,16 +52,17 @@ func simMutantsCommand() *cobra.Command {
 	return cmd
 }
 
-// detect runs all workloads under a mutant's fault. It returns errFound if the mutant survives.
-func detect(ctx context.Context, plant planted.Plant, limit time.Duration) (err error) {
+// mutantSpec returns a run of all workloads under a mutant's fault.
+func mutantSpec(plant planted.Plant) (spec.Spec, error) {
 	s := spec.Spec{Fault: plant.Fault, Profile: spec.Open, Delay: plant.Delay, Duration: 20 * time.Second, Rate: 0.05, Sim: &spec.Sim{}}
 	if plant.Moves {
 		s.Nodes, s.Moves = 5, 1
 	}
-	if s, err = s.Complete(); err != nil {
-		fmt.Printf("%s: skipped: %v\n", plant.Name, err)
-		return nil
-	}
+	return s.Complete()
+}
+
+// detect returns errFound if a mutant survives. control is a simulator without it.
+func detect(ctx context.Context, plant planted.Plant, s spec.Spec, control string, limit time.Duration) (err error) {
 	dir, err := os.MkdirTemp("", "conclave-planted-")
 	if err != nil {
 		return err
@@ -67,10 +81,18 @@ func detect(ctx context.Context, plant planted.Plant, limit time.Duration) (err 
 		if err != nil {
 			return err
 		}
-		if used += result.CPU; result.Wrong() {
-			fmt.Printf("%s: detected after %v, by seed %d: %.200s\n", plant.Name, used.Round(time.Second), s.Seed, first(result))
-			return nil
+		if used += result.CPU; !result.Wrong() {
+			continue
 		}
+		clean, err := sim.Run(ctx, s, sim.Options{Binary: control, Out: filepath.Join(dir, "control")})
+		if err != nil {
+			return err
+		}
+		if clean.Verdict != report.Passed {
+			return fmt.Errorf("%s --sim also fails without the mutant: %s", s.Command(), first(clean))
+		}
+		fmt.Printf("%s: detected after %v, by seed %d: %.200s\n", plant.Name, used.Round(time.Second), s.Seed, first(result))
+		return nil
 	}
 	fmt.Printf("%s: not detected within %v\n", plant.Name, limit)
 	return errFound

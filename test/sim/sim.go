@@ -149,6 +149,10 @@ func crashed(s spec.Spec, dir string, state *os.ProcessState) (*report.Result, e
 	log, err := os.ReadFile(filepath.Join(dir, LogFile))
 	result, said := &report.Result{Spec: s}, lastWords.Find(log)
 	result.Await(fmt.Errorf("the simulator ended with %v: %s", state, said))
-	result.Trace, result.ByNodes = string(said), bytes.HasPrefix(said, []byte("panic"))
+	result.ByNodes = bytes.HasPrefix(said, []byte("panic")) || bytes.HasPrefix(said, []byte("fatal error"))
+	result.Trace = string(said)
+	for i := range s.Nodes { // their timestamps have nanoseconds
+		result.Trace += "/" + run.Digest(filepath.Join(dir, "nodes", "logs", fmt.Sprintf("n%d.log", i+1)))
+	}
 	return result, err
 }
