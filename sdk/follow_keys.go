@@ -99,7 +99,8 @@ func (f *following) watch(ctx context.Context) bool {
 
 // failed reports whether to start over, and yields any other error.
 func (f *following) failed(err error) bool {
-	if errors.Is(err, ErrCompacted) || errors.Is(err, ErrClusterReplaced) {
+	// A revision that was read can lie in the future only in another cluster.
+	if errors.Is(err, ErrCompacted) || errors.Is(err, ErrFutureRevision) || errors.Is(err, ErrClusterReplaced) {
 		return true
 	}
 	f.yield(Event{}, err)

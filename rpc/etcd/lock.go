@@ -26,7 +26,8 @@ var _ v3lockpb.LockServer = lockServer{}
 
 // Lock waits for a lock, and returns the key that stands for it while the lease lives. A
 // session that already holds the lock gets it again. Without a lease, the lock ends after a
-// minute. A caller that goes away while waiting leaves nothing behind.
+// minute. A caller that goes away while waiting leaves nothing behind, unless the outcome of creating its
+// key was unknown. That key then stays until its lease ends.
 func (s lockServer) Lock(ctx context.Context, req *v3lockpb.LockRequest) (_ *v3lockpb.LockResponse, err error) {
 	defer uncoded(&err)
 	ctx, done := s.untilDrained(ctx)
