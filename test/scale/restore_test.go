@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -45,6 +46,7 @@ func TestRestoreTenants(t *testing.T) {
 	r.run("snapshot", "save", "--all", file)
 	lost := r.lock("green")
 
+	restored := time.Now()
 	r.restore(file, r.Nodes[:4])
 	if p := r.await(settled); len(p.GetNodes()) != 4 || !strings.Contains(r.run("placement", "show"), "7m") {
 		t.Errorf("the placement: %v", p)
@@ -64,6 +66,18 @@ func TestRestoreTenants(t *testing.T) {
 				t.Errorf("%s reads %v through %s: %v", name, got, n.Name, err)
 			}
 		}
+	}
+	// The hold in the backup stays taken for one TTL, because its holder may still be running.
+	mutex := r.client("blue", profile.ReadMutexes).Mutex("held")
+	eventually(t, func() error {
+		info, err := mutex.Info(t.Context())
+		if err == nil && info.Hold != nil {
+			return errors.New("the restored hold has not ended")
+		}
+		return err
+	})
+	if took := time.Since(restored); took < 10*time.Second {
+		t.Errorf("the restored hold ended after %v, before its TTL", took)
 	}
 	for _, name := range []string{"blue", "green"} {
 		if token := r.lock(name); token <= lost {
