@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/test/faults/disk/damage"
 	"github.com/conclavehq/conclave/test/faults/rig"
 )
@@ -40,7 +41,7 @@ func lostData(ctx context.Context, s *Scene) error {
 		if err = s.rollBack(ctx, n, own); err != nil {
 			return err
 		}
-	} else if err = os.Rename(n.Dir(), own); err != nil {
+	} else if err = fileutil.Rename(n.Dir(), own); err != nil {
 		return err
 	}
 	began, err := s.try(ctx, n)
@@ -54,7 +55,7 @@ func lostData(ctx context.Context, s *Scene) error {
 	if err = os.RemoveAll(n.Dir()); err != nil {
 		return err
 	}
-	if err = os.Rename(own, n.Dir()); err != nil {
+	if err = fileutil.Rename(own, n.Dir()); err != nil {
 		return err
 	}
 	return s.revive(ctx, n)
@@ -73,10 +74,10 @@ func (s *Scene) rollBack(ctx context.Context, n *rig.Node, own string) error {
 	}
 	s.wait(ctx)
 	n.Kill()
-	if err := os.Rename(n.Dir(), own); err != nil {
+	if err := fileutil.Rename(n.Dir(), own); err != nil {
 		return err
 	}
-	return os.Rename(old, n.Dir())
+	return fileutil.Rename(old, n.Dir())
 }
 
 // replaceNode is F21.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/test/faults/rig"
 )
@@ -53,7 +54,7 @@ func operatorMistake(ctx context.Context, s *Scene) error {
 	s.begin(n.Name()+": "+m.name, s.leads(ctx, n))
 	n.Kill()
 	own := n.Dir() + ".own"
-	if err := os.Rename(n.Dir(), own); err != nil {
+	if err := fileutil.Rename(n.Dir(), own); err != nil {
 		return err
 	}
 	if err := m.do(ctx, s, n, own); err != nil {
@@ -72,7 +73,7 @@ func operatorMistake(ctx context.Context, s *Scene) error {
 	if err := os.RemoveAll(n.Dir()); err != nil {
 		return err
 	}
-	if err := os.Rename(own, n.Dir()); err != nil {
+	if err := fileutil.Rename(own, n.Dir()); err != nil {
 		return err
 	}
 	return s.revive(ctx, n)
@@ -105,7 +106,7 @@ func wrongMember(ctx context.Context, s *Scene, n *rig.Node, _ string) error {
 
 // staleDirectory starts a node with a copy of its data from before its last start.
 func staleDirectory(ctx context.Context, s *Scene, n *rig.Node, own string) error {
-	if err := os.Rename(own, n.Dir()); err != nil {
+	if err := fileutil.Rename(own, n.Dir()); err != nil {
 		return err
 	}
 	if err := s.rollBack(ctx, n, own); err != nil {
