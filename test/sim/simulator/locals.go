@@ -3,6 +3,10 @@
 package main
 
 import (
+	"io"
+	"log"
+	"os"
+	"reflect"
 	"sync"
 	"unsafe"
 
@@ -35,7 +39,24 @@ var (
 	onDone unsafe.Pointer
 )
 
+// standardLog is the output of Go's standard logger in the caller's process, or nil for standard error.
+var standardLog *io.Writer
+
+type standardLogWriter struct{}
+
+func (standardLogWriter) Write(line []byte) (int, error) {
+	if standardLog == nil {
+		return os.Stderr.Write(line)
+	}
+	return (*standardLog).Write(line)
+}
+
 func separateProcesses() {
+	log.SetFlags(0)
+	log.SetOutput(standardLogWriter{})
+	world.LocalPointer((*unsafe.Pointer)(unsafe.Pointer(&standardLog)))
+	// A node exits under this mutex when Pebble logs a fatal error.
+	world.LocalMutex((*sync.Mutex)(reflect.ValueOf(log.Default()).Elem().FieldByName("outMu").Addr().UnsafePointer()))
 	for _, m := range []*sync.Mutex{&finalizeLock, &locksV1.mu, &locksV2.mu} {
 		world.LocalMutex(m)
 	}

@@ -17,6 +17,9 @@ import (
 	"github.com/conclavehq/conclave/test/sim/world"
 )
 
+// overtime exceeds the timeouts that can prolong a run beyond its duration.
+const overtime = 20 * time.Minute
+
 func main() {
 	if !world.Available() || len(os.Args) != 3 {
 		check(errors.New("start it with: go run ./test/faults sim"))
@@ -29,6 +32,9 @@ func main() {
 	world.Run(cfg, func(w *world.World) int {
 		b.world = w
 		separateProcesses()
+		time.AfterFunc(s.Duration+overtime, func() {
+			check(fmt.Errorf("the harness hangs; replay the run with --stacks-at %v", s.Duration+overtime/2))
+		})
 		result, err := run.Perform(context.Background(), s, run.Options{
 			Backend: b, Out: world.WorkDir, Work: world.WorkDir + "/nodes", Log: os.Stderr,
 		})

@@ -15,8 +15,7 @@ import (
 	"github.com/conclavehq/conclave/node"
 )
 
-// server is `conclave server`, without its settings for the whole process: those of the garbage collector,
-// the standard logger and systemd.
+// server is `conclave server`, without the tuning of the garbage collector and the notifications of systemd.
 func server(ctx context.Context, args, env []string, stderr io.Writer) int {
 	if err := serve(ctx, args, env, stderr); err != nil {
 		fmt.Fprintln(stderr, "conclave:", err)
@@ -44,6 +43,7 @@ func serve(ctx context.Context, args, env []string, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+	standardLog = new(node.StandardLog(logger))
 	running, err := node.Start(ctx, node.Options{Settings: settings, Log: logger})
 	switch {
 	case err == nil:

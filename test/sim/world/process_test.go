@@ -77,6 +77,17 @@ func TestExit(t *testing.T) {
 	})
 }
 
+// A process is killed while one of its goroutines is about to log.
+func TestKilledProcessLeavesOutputUsable(t *testing.T) {
+	out, ok := simtest.Output(t, 1, func(w *world.World) {
+		start(w.NewHost(), func() { fmt.Println("too late") }).Signal(syscall.SIGKILL)
+		elapse(time.Second)
+	})
+	if !ok || strings.Contains(out, "too late") {
+		t.Error(out)
+	}
+}
+
 func TestClocks(t *testing.T) {
 	simtest.Run(t, func(w *world.World) {
 		var monotonic, wall time.Duration

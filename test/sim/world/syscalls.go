@@ -74,7 +74,6 @@ func (c *call) buffer() []byte { return unsafe.Slice((*byte)(c.pointers[1]), c.a
 
 // systemCall performs a call, unless it is about a real file.
 func (w *World) systemCall(number uintptr, args [6]uintptr, pointers [4]unsafe.Pointer) (_ uintptr, errno syscall.Errno, done bool) {
-	w.caller()
 	c, result := &call{number, args, pointers}, 0
 	switch {
 	case number == unix.SYS_CLOCK_GETTIME:
@@ -87,6 +86,8 @@ func (w *World) systemCall(number uintptr, args [6]uintptr, pointers [4]unsafe.P
 		result, errno = w.pathCall(c)
 	case !traps[number].path && int(args[0]) > firstFD:
 		result, errno = w.fileCall(c)
+	case number == unix.SYS_WRITE && w.processes[sched.Self()].ended:
+		result = len(c.buffer()) // blocking here would keep the lock of a file that all processes share
 	default:
 		return 0, 0, false
 	}
@@ -106,6 +107,7 @@ func (w *World) before(d *Disk, c *call, path string) (errno syscall.Errno) {
 }
 
 func (w *World) pathCall(c *call) (int, syscall.Errno) {
+	w.caller()
 	dirFD, name := c.path(0)
 	e, errno := w.lookup(dirFD, name)
 	if errno == 0 {
@@ -152,6 +154,7 @@ func (w *World) pathCall(c *call) (int, syscall.Errno) {
 
 // fileCall performs a call on a descriptor. Hints to the page cache have no effect.
 func (w *World) fileCall(c *call) (int, syscall.Errno) {
+	w.caller()
 	f, offset := w.open[int(c.args[0])], int64(c.args[3])
 	if f == nil {
 		return 0, syscall.EBADF
