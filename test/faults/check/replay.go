@@ -87,6 +87,8 @@ func (a *attempt) compare(conditions []history.Op) bool {
 			holds = found && kv.Value == c.Value
 		case history.IfModRevision:
 			holds = kv.Modified == c.Number
+		case history.IfCreateRevision:
+			holds = kv.Created == c.Number
 		case history.IfVersion:
 			holds = kv.Version == c.Number
 		}

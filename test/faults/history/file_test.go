@@ -68,7 +68,7 @@ func TestNumbersStay(t *testing.T) {
 		{"Partitions", int(Partitions), 18}, {"GroupRested", int(GroupRested), 66},
 		{"Shutdowns", int(Shutdowns), 20}, {"ClockMoved", int(ClockMoved), 72}, {"ShardPlaced", int(ShardPlaced), 73},
 		{"Unknown", int(Unknown), 2}, {"Etcd", int(Etcd), 1},
-		{"Delete", int(Delete), 3}, {"IfVersion", int(IfVersion), 6},
+		{"Delete", int(Delete), 3}, {"IfVersion", int(IfVersion), 6}, {"IfCreateRevision", int(IfCreateRevision), 7},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s is %d and was %d: old histories would be read wrongly", c.name, c.got, c.want)

@@ -257,9 +257,10 @@ const (
 	Put OpType = iota + 1
 	Get
 	Delete
-	IfValue       // the key's value equals Value
-	IfModRevision // the key's mod revision equals Number, 0 = absent
-	IfVersion     // the key's version equals Number, 0 = absent
+	IfValue          // the key's value equals Value
+	IfModRevision    // the key's mod revision equals Number, 0 = absent
+	IfVersion        // the key's version equals Number, 0 = absent
+	IfCreateRevision // the key's create revision equals Number, 0 = absent
 )
 
 // Op is one operation of a transaction with its result, or one comparison.

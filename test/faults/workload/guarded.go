@@ -165,13 +165,12 @@ func (g *foreignGuard) turn() {
 	}
 }
 
-// write writes while the lock's key is the one that was made for the hold. A key of
-// a lock is never changed, so its mod revision is its create revision. It reports
+// write writes while the lock's key is the one that was made for the hold. It reports
 // whether it still may be.
 func (g *foreignGuard) write(name string, hold *foreignHold) bool {
 	r := g.begin(history.GuardedWrite)
 	r.Key, r.Token, r.Then = name, hold.token, g.guardedOps(name, hold.token)
-	r.If = []history.Op{ifModRevision(hold.key, hold.token)}
+	r.If = []history.Op{{Type: history.IfCreateRevision, Key: hold.key, Number: hold.token}}
 	ctx, cancel := g.deadline()
 	defer cancel()
 	res, err := g.etcd.Txn(ctx).If(hold.owner).Then(etcdOpsOf(r.Then)...).Commit()
