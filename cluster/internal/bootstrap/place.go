@@ -74,6 +74,8 @@ func meant(opts *Options, id datadir.Identity, v *view) bool {
 // enterCluster returns this node's identity in a cluster that is known to be the right one.
 func enterCluster(opts *Options, id datadir.Identity, v *view) (datadir.Identity, error) {
 	switch {
+	case v.GetMustJoin() && v.GetReplicaId() == 0:
+		return id, waitError{fmt.Errorf("waiting for a member of %s that has the record of node %q", v.label(), id.Name)}
 	case v.GetMustJoin():
 		id.Join, id.Learner, id.Placed = true, v.GetJoinsAsLearner(), v.GetPlaced()
 		id.Generation, id.ReplicaID = v.GetGeneration(), v.GetReplicaId()

@@ -46,7 +46,7 @@ func moreRecent(a, b *peerv1.IdentifyResponse) bool {
 		case r.GetRemoved():
 			return []uint64{r.GetRemovedGeneration(), 4} // older releases report no generation
 		case r.GetMustJoin():
-			return []uint64{r.GetGeneration(), 2}
+			return []uint64{r.GetGeneration(), 2, r.GetReplicaId()} // 0 if the peer has only heard of the node
 		case r.GetKnown():
 			return []uint64{r.GetGeneration(), 3}
 		case r.GetAwaited():
