@@ -164,6 +164,7 @@ func (p *place) reclaim(ctx context.Context) (revision int64, err error) {
 		if !limited || over.RetryAfter == 0 || !pause.For(ctx, over.RetryAfter) {
 			break
 		}
+		p.config.Log.Debug().Err(err).Msg("cannot write the key of a granted Lock or Campaign call; retrying")
 	}
 	if err := p.decided(ctx, result, err); err != nil {
 		return 0, err
