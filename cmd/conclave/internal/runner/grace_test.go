@@ -129,6 +129,9 @@ func TestLossKillsTheProcessTree(t *testing.T) {
 // On a host with many processes, listing them must not delay the kill. Here the list is complete only
 // after the worker has closed its end of a pipe by exiting.
 func TestKillDoesNotWaitForTheProcessList(t *testing.T) {
+	if !adoptsOrphans {
+		t.Skip("this system must list the processes before it kills any")
+	}
 	lost, lose := context.WithCancel(t.Context())
 	lose()
 	for name, kill := range map[string]func(context.Context, *processTree, <-chan error){

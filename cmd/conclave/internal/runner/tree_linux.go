@@ -11,6 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// adoptsOrphans says that processes remain descendants of this program when their parent exits.
+const adoptsOrphans = true
+
 // tie makes the kernel kill the command if this program is killed, and reparent orphaned processes
 // to this program. The caller must call done after the command has exited.
 func tie(cmd *exec.Cmd) (done func()) {

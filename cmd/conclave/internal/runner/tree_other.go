@@ -10,6 +10,9 @@ import (
 	"strings"
 )
 
+// adoptsOrphans is false, because init becomes the parent of an orphaned process.
+const adoptsOrphans = false
+
 // tie does nothing: only Linux can kill a command with its parent.
 func tie(*exec.Cmd) (done func()) { return func() {} }
 

@@ -100,6 +100,9 @@ func (t *processTree) send(s syscall.Signal) {
 // killGroup kills the command, and its own process group if it has one. It does not list the processes,
 // which on a busy host can take longer than the time that is left of the hold. Any goroutine may call it.
 func (t *processTree) killGroup() {
+	if !adoptsOrphans {
+		return // the remaining processes could no longer be found
+	}
 	if t.terminal == nil {
 		signalTo(-t.cmd.Process.Pid, syscall.SIGKILL)
 	}
