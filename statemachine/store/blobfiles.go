@@ -1,13 +1,19 @@
 package store
 
 import (
+	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
 
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/sstable/blob"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// blobFS ends the process when a blob file cannot be written, as Pebble's background error does for
-// a table. Pebble v2.1 would dereference nil if the file's last write, sync or close failed.
+// blobFS ends the process when a blob file is damaged or cannot be written, as Pebble's events do for a
+// table. Pebble v2.1 would panic without naming the file.
 type blobFS struct {
 	vfs.FS
 	log *logger
@@ -20,6 +26,38 @@ func (b blobFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 		return file, err
 	}
 	return blobFile{file, b.log}, nil
+}
+
+// Open implements vfs.FS. It checks a blob file's footer before Pebble does, because a panic in a
+// compaction cannot be recovered.
+func (b blobFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	if filepath.Ext(name) == ".blob" {
+		err := b.checkFooter(name)
+		if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) {
+			b.log.Fatalf("damaged data: %s: %v", name, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return b.FS.Open(name, opts...)
+}
+
+func (b blobFS) checkFooter(name string) error {
+	file, err := b.FS.Open(name)
+	if err != nil {
+		return err
+	}
+	readable, err := sstable.NewSimpleReadable(file)
+	if err != nil {
+		return errors.Join(err, file.Close())
+	}
+	reader, err := blob.NewFileReader(context.Background(), readable, blob.FileReaderOptions{})
+	if err != nil {
+		_ = file.Close() // it was only read
+		return err
+	}
+	return reader.Close()
 }
 
 // Unwrap implements vfs.FS.

@@ -40,7 +40,7 @@ func (d *DB) checkDamage(err error) {
 	}
 }
 
-var errBlobDamaged = errors.New("a blob file is missing, or its footer is damaged")
+var errBlobDamaged = errors.New("a blob file is missing")
 
 // catchBlobDamage turns the panic with which Pebble v2.1 reports errBlobDamaged into that error. It must
 // be deferred.
