@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/procedures"
 	"github.com/conclavehq/conclave/internal/wire"
@@ -120,13 +121,28 @@ func piped[Req, Res any](ctx context.Context, s *Services, m procedures.Procedur
 
 // alone makes a call as a separate request.
 func alone[Req, Res any](ctx context.Context, s *Services, m procedures.Procedure[Req, Res], req *Req) (*Res, error) {
-	client, ok := s.unary.Load(m.Number)
+	res, err := s.callUnary(ctx, m.Number, m.Path, any(req).(proto.Message), any((*Res)(nil)).(proto.Message))
+	typed, _ := any(res).(*Res) // nil after an error
+	return typed, err
+}
+
+// anyMessage lets all procedures share one instantiation of Connect's client. One for each would be most
+// of the SDK's code and compile time.
+type anyMessage struct{ proto.Message }
+
+// callUnary returns a response of the same type as prototype.
+func (s *Services) callUnary(ctx context.Context, number conclavev1.Procedure, path string, req, prototype proto.Message) (proto.Message, error) {
+	client, ok := s.unary.Load(number)
 	if !ok {
-		client, _ = s.unary.LoadOrStore(m.Number, connect.NewClient[Req, Res](s.http, s.url+m.Path, clientOptions()...))
+		opts := append(clientOptions(), connect.WithResponseInitializer(func(_ connect.Spec, res any) error {
+			res.(*anyMessage).Message = prototype.ProtoReflect().Type().New().Interface()
+			return nil
+		}))
+		client, _ = s.unary.LoadOrStore(number, connect.NewClient[anyMessage, anyMessage](s.http, s.url+path, opts...))
 	}
-	res, err := client.(*connect.Client[Req, Res]).CallUnary(ctx, connect.NewRequest(req))
+	res, err := client.(*connect.Client[anyMessage, anyMessage]).CallUnary(ctx, connect.NewRequest(&anyMessage{req}))
 	if res == nil {
 		return nil, err
 	}
-	return res.Msg, err
+	return res.Msg.Message, err
 }
