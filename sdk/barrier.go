@@ -91,7 +91,7 @@ func (b *Barrier) Do(ctx context.Context, fn func(ctx context.Context, r *Round)
 	done := false
 	defer func() {
 		if !done {
-			_ = r.GiveUp(context.WithoutCancel(ctx))
+			b.session.undone(b.name, r.GiveUp(context.WithoutCancel(ctx)))
 		}
 	}()
 	both, stop := r.deriveContext(ctx)
@@ -142,9 +142,8 @@ func (r *Round) ensureLeft() {
 	s := r.session
 	ctx, cancel := context.WithTimeout(s.ctx, undoPatience)
 	defer cancel()
-	err := s.leave(ctx, r.release(false))
-	if err != nil && ctx.Err() == nil && !isReason(err, reasonNotHeld) {
-		s.client.log.Warn("barrier: leaving failed; the party stays until its session ends", "name", r.barrier.name, "error", err)
+	if err := s.leave(ctx, r.barrier.name, r.release(false)); ctx.Err() == nil {
+		s.undone(r.barrier.name, err)
 	}
 }
 

@@ -63,7 +63,7 @@ func (h *Hold) Guard() Guard { return h.Ref().Guard() }
 // Unlock cancels the hold's context and passes the mutex to the next in line. If
 // the hold was lost, Unlock releases nothing and returns the loss. Unlocking
 // twice does nothing. If ctx ends before the service has answered, Unlock
-// continues in the background.
+// continues in the background; if it fails there, the session is lost.
 func (h *Hold) Unlock(ctx context.Context) error {
 	c, ref := h.session.client, h.Ref()
 	err := h.finish(ctx, func(ctx context.Context, id *requestID) error {
@@ -189,7 +189,7 @@ func (h *Hold) changed(res *conclavev1.ChangeLockResponse, alone bool) error {
 		return nil
 	}
 	s.start(func() {
-		_ = s.client.ReleaseHold(s.ctx, HoldRef{Name: key.name, Slot: int(key.slot), Token: key.token})
+		s.undone(key.name, s.client.ReleaseHold(s.ctx, HoldRef{Name: key.name, Slot: int(key.slot), Token: key.token}))
 	})
 	return nil
 }

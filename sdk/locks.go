@@ -3,6 +3,7 @@ package conclave
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -138,7 +139,7 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 		return err
 	}
 	s := h[0].session
-	left := s.leave(ctx, func(ctx context.Context, id *requestID) error {
+	left := s.leave(ctx, held[0].GetName(), func(ctx context.Context, id *requestID) error {
 		return s.releaseLocks(ctx, id, held)
 	})
 	if err == nil {
@@ -217,7 +218,10 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 	}
 	for _, hold := range holds {
 		if err := hold.grant.err(); err != nil {
-			_ = holds.Unlock(ctx)
+			others := slices.DeleteFunc(holds, func(h *Hold) bool { return h.grant.err() != nil })
+			if failed := others.Unlock(ctx); ctx.Err() == nil {
+				s.undone(hold.Name(), failed)
+			}
 			return nil, err
 		}
 	}

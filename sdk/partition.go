@@ -180,7 +180,7 @@ func (g *Group) join(ctx context.Context) error {
 	_, err := standing[conclavev1.JoinGroupRequest, conclavev1.JoinGroupResponse]{
 		session: s, key: g.line(), method: procedures.JoinGroup, req: req, slot: &req.RequestId,
 		giveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) error {
-			return s.leave(ctx, g.leave)
+			return s.leave(ctx, g.name, g.leave)
 		},
 	}.do(ctx)
 	return err
@@ -196,7 +196,13 @@ func (g *Group) depart(ctx context.Context) error {
 		return nil // the membership ends with the session
 	}
 	undone, left := s.lines.abandon(g.line()), make(chan error, 1)
-	if !s.start(func() { defer undone(); left <- s.leave(s.ctx, g.leave) }) {
+	leave := func() {
+		defer undone()
+		err := s.leave(s.ctx, g.name, g.leave)
+		s.undone(g.name, err) // Do may return another error
+		left <- err
+	}
+	if !s.start(leave) {
 		undone()
 		return nil
 	}

@@ -83,7 +83,7 @@ func (t *tenure) finish(ctx context.Context, leave func(ctx context.Context, id 
 		ctx, stop := outliving(ctx)
 		defer stop()
 		t.session.grants.remove(t.grant, ErrReleased)
-		err = t.session.leave(ctx, leave)
+		err = t.session.leave(ctx, t.session.grants.keyOf(t.grant).name, leave)
 	})
 	return err
 }
@@ -97,7 +97,7 @@ func (t *tenure) lost() error {
 }
 
 // leave releases what has ended in this process.
-func (s *Session) leave(ctx context.Context, leave func(ctx context.Context, id *requestID) error) error {
+func (s *Session) leave(ctx context.Context, name string, leave func(ctx context.Context, id *requestID) error) error {
 	id := s.client.quickIDs.begin()
 	err := leave(ctx, id)
 	if err == nil || ctx.Err() == nil {
@@ -107,7 +107,7 @@ func (s *Session) leave(ctx context.Context, leave func(ctx context.Context, id 
 	// Do not keep the next in line waiting for the TTL.
 	again := func() {
 		defer id.end()
-		_ = leave(s.ctx, id) // on failure the session's end releases it
+		s.undone(name, leave(s.ctx, id))
 	}
 	if !s.start(again) {
 		id.end()

@@ -62,6 +62,20 @@ var userCases = map[string]func(*rig){
 	"DeniedResend":  func(r *rig) { deniedAfterTheGrant(r, false, "AcquireMutex", "CancelAcquire", "ReleaseMutex") },
 	"DeniedRelease": func(r *rig) { deniedAfterTheGrant(r, true, "CancelAcquire", "ReleaseMutex") },
 
+	// The caller has left, so only the client can keep its session from holding the mutex forever.
+	"DeniedBackgroundRelease": func(r *rig) {
+		session := r.session(ttl)
+		hold := r.start("lock", fields{"name": "m", "session": session})
+		hold.ok()
+		r.Handle("ReleaseMutex", func(c *proxy.Call) {
+			c.Reject(connect.CodeResourceExhausted, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_OVERLOADED})
+		})
+		r.start("release", fields{"of": hold}).fails()
+		r.Handle("ReleaseMutex", func(c *proxy.Call) { deny(c, conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED) })
+		r.take("m")
+		session.lostByNow()
+	},
+
 	"UserAddedAgain": func(r *rig) {
 		r.do("add", fields{"name": "c"})
 		r.do("release", fields{"of": r.lock(longTTL)})

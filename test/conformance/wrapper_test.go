@@ -44,6 +44,7 @@ var notForWrapper = map[string]string{
 	"OneLogin":                         oneCall,
 	"UserAddedAgain":                   oneCall,
 	"ClosedSession":                    oneSession,
+	"DeniedBackgroundRelease":          oneSession,
 	"DeniedRelease":                    oneSession,
 	"DeniedResend":                     oneSession,
 	"LateCancel":                       oneSession,

@@ -133,3 +133,22 @@ func TestSessionRejoinsOnlyAfterDoHasReturned(t *testing.T) {
 		t.Errorf("the first Do returned %v, and the second one %v", first, second)
 	}
 }
+
+// Do returns the error of its function, so the caller would not learn that the session is still a member.
+func TestDeniedLeaveLosesTheSession(t *testing.T) {
+	r := newRig(t, false)
+	user := profile.NamedUser("denied-leave", profile.JoinPartitions)
+	r.must(user.Create(r.ctx, r.Root))
+	defer func() { r.must(r.Root.DeleteUser(r.ctx, user.Name)) }()
+	c, err := r.Dial(r.ctx, profile.ClientPort, user)
+	r.must(err)
+	defer func() { r.must(c.Close()) }()
+	s := r.session(c, time.Hour)
+	err = s.Partitions(r.name, 1).Do(r.ctx, func(context.Context, conclave.Partitions) error {
+		r.must(r.Root.RevokeRole(r.ctx, user.Name, user.Name))
+		return io.EOF
+	})
+	if cause := context.Cause(s.Context()); !errors.Is(err, io.EOF) || !errors.Is(cause, conclave.ErrSessionLost) {
+		t.Errorf("Do returned %v; the session ended with %v", err, cause)
+	}
+}

@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { createError, messageOf } from "./errors.js";
+import { createError } from "./errors.js";
 import type { GuardSchema } from "./gen/conclave/v1/types_pb.js";
-import { isGone, occupy } from "./lease/acquire.js";
+import { cleanupFailed, isGone, occupy } from "./lease/acquire.js";
 import { confirm } from "./lease/confirm.js";
 import { describeGrant, type Grant, type GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
@@ -120,7 +120,7 @@ export abstract class Tenure implements Fence, AsyncDisposable {
       grant.end(createError("RELEASED", `${what} was released`));
       const sent = release();
       if (!(await settles(occupy(lease, line, sent), lease.rpc.timeoutMs))) {
-        sent.catch((error) => lease.rpc.log.debug(`releasing ${what} failed: ${messageOf(error)}`));
+        sent.catch((error) => cleanupFailed(lease, line, error));
         const message = `releasing ${what} timed out; it is released when the cluster responds or the session ends`;
         throw createError("OUTCOME_UNKNOWN", message);
       }

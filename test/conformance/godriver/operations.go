@@ -161,7 +161,9 @@ func (o *operation) lock() (_ fields, err error) {
 	}
 	o.release = func() error {
 		defer closeOwn()
-		return o.hold.Unlock(o.ctx)
+		ctx, cancel := context.WithTimeout(o.ctx, millis(10_000)) // the other clients have a default timeout
+		defer cancel()
+		return o.hold.Unlock(ctx)
 	}
 	o.reportLoss(o.hold.Context())
 	return fields{"token": o.hold.Token()}, nil

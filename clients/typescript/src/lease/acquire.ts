@@ -145,12 +145,16 @@ async function undo<I extends DescMessage, O extends DescMessage>(
       });
     await Promise.all(acquisition.keys(response).map(giveBack));
   } catch (error) {
-    lease.loseIfGone(error);
-    if (!lease.alive || isOutcome(error)) return;
-    // Renewals would keep a grant that the application does not know about.
-    const message = `the session was given up: a request for ${acquisition.line} could not be undone: ${messageOf(error)}`;
-    lease.lose(createError("SESSION_LOST", message, { cause: error }));
+    cleanupFailed(lease, acquisition.line, error);
   }
+}
+
+/** Gives the session up if its renewals may keep a grant that the application does not know about. */
+export function cleanupFailed(lease: Lease, line: string, error: unknown): void {
+  lease.loseIfGone(error);
+  if (!lease.alive || isOutcome(error)) return;
+  const message = `the session was given up: a request for ${line} could not be undone: ${messageOf(error)}`;
+  lease.lose(createError("SESSION_LOST", message, { cause: error }));
 }
 
 /** Reports whether an error is the result of a request, and not only of its last attempt. */
