@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/lni/dragonboat/v4/config"
@@ -46,7 +45,8 @@ func Plant(host config.NodeHostConfig, r Replica) (err error) {
 	if err := r.export(source); err != nil {
 		return fmt.Errorf("cannot write the initial state of shard %d: %w", r.Shard, err)
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(source)) }()
+	// A start would take this directory for the log of another host.
+	defer func() { err = errors.Join(err, fileutil.RemoveAll(source)) }()
 	if err := tools.ImportSnapshot(host, source, r.Members, r.ID); err != nil {
 		return fmt.Errorf("cannot initialize the Raft log of shard %d: %w", r.Shard, err)
 	}

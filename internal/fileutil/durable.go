@@ -57,6 +57,14 @@ func Rename(from, to string) error {
 	return syncDir(filepath.Dir(to))
 }
 
+// RemoveAll is os.RemoveAll for a path that must not return after a power loss.
+func RemoveAll(path string) error {
+	if err := os.RemoveAll(path); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(path))
+}
+
 // SyncDir makes the entries of a directory durable.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)

@@ -65,3 +65,15 @@ func TestWriteFile(t *testing.T) {
 		t.Errorf("%v, %v", left, err)
 	}
 }
+
+func TestRemoveAll(t *testing.T) {
+	dir := t.TempDir()
+	if err := MkdirAll(filepath.Join(dir, "a", "b")); err != nil {
+		t.Fatal(err)
+	}
+	synced := watch(t)
+	err := RemoveAll(filepath.Join(dir, "a"))
+	if left, _ := os.ReadDir(dir); err != nil || len(left) > 0 || !slices.Equal(*synced, []string{dir}) {
+		t.Errorf("left %v and synced %q: %v", left, *synced, err)
+	}
+}

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -120,8 +121,5 @@ func Confirm(dir string, hash []byte) error {
 	if current, _, err := read(path); err != nil || !bytes.Equal(current, hash) {
 		return err
 	}
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return fileutil.RemoveAll(path)
 }
