@@ -28,6 +28,10 @@ func (n *node) wipe() {
 // the third, which still has its data.
 func (r *rig) refound() *node {
 	r.t.Helper()
+	// A ready node may not have applied its peers' registrations yet, which tell the clusters apart.
+	if _, err := r.nodes[2].Members(within(r.t)); err != nil {
+		r.t.Fatal(err)
+	}
 	r.nodes[2].kill()
 	r.nodes[0].wipe()
 	r.nodes[1].wipe()
