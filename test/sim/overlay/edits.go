@@ -23,8 +23,8 @@ var edits = []edit{
 	{"runtime/runtime2.go", "\tbubble  *synctestBubble\n", "@sim *simProcess\n"},
 	{"runtime/proc.go", "newg.bubble = callergp.bubble\n", "@newg.sim = callergp.sim\n"},
 	{"runtime/proc.go", "\tgp.timer = nil\n", "@gp.sim = nil\n"},
-	{"runtime/time.go", "\tisFake bool ", "sim *simProcess\n@"},
-	{"runtime/time.go", "\tdelay := now - t.when\n", "@process := t.sim\nif process.isDead() { t.period = 0 }\n"},
+	{"runtime/time.go", "\tisFake bool ", "sim *simProcess\nsimLag int64\n@"},
+	{"runtime/time.go", "\tdelay := now - t.when\n", "@if t.simPostpone() { return }\nprocess := t.sim\nif process.isDead() { t.period = 0 }\n"},
 	{"runtime/time.go", "\t\tgp.bubble = bubble\n", "@gp.sim = process\n"},
 	{"runtime/time.go", "\t\tgp.bubble = nil\n", "@gp.sim = nil\n"},
 
@@ -63,7 +63,7 @@ var edits = []edit{
 	{"runtime/time.go", "func time_runtimeIsBubbled() bool {\n", "@if true { return true }\n"},
 	{"time/time.go", "var startNano int64 = runtimeNano() - 1", "var startNano int64"},
 	{"runtime/synctest.go", `throw("time went backwards")`, "next = bubble.now"},
-	{"runtime/time.go", "\twhen := now + ns\n", "when := now + gp.sim.trueSpan(ns)\n"},
+	{"runtime/time.go", "\twhen := now + ns\n", "when, _ := simAdopt(t, now+ns, 0)\n"},
 	{"runtime/time.go", "\tt.modify(when, period, f, arg, 0)\n\tt.init = true", "when, period = simAdopt(&t.timer, when, period)\n@"},
 	{"runtime/time.go", "\treturn t.reset(when, period)\n", "when, period = simAdopt(&t.timer, when, period)\n@"},
 

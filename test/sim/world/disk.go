@@ -125,6 +125,19 @@ func (d *Disk) loseUnsynced() {
 	}
 	d.journal = nil
 	d.root.loseUnsynced()
+	d.used = 0
+	d.recount(d.root, make(map[*inode]bool))
+}
+
+// recount counts links and used space again, as fsck does: a lost directory takes its files with it.
+func (d *Disk) recount(dir *inode, seen map[*inode]bool) {
+	for _, n := range dir.entries {
+		if !seen[n] {
+			seen[n], n.links = true, 0
+			d.recount(n, seen)
+		}
+		n.addLinks(1)
+	}
 }
 
 // survivors draws how many of n unsynced changes have reached the disk.

@@ -86,6 +86,16 @@ func (p *Process) Signal(signal syscall.Signal) {
 	}
 }
 
+// Suspend stops the process and its monotonic clock for a while, as the sleep of its machine does. Its wall
+// clock and its boot clock keep running. Nothing else may resume it meanwhile.
+func (p *Process) Suspend(d time.Duration) {
+	p.Signal(syscall.SIGSTOP)
+	time.Sleep(time.Nanosecond) // until the stop has taken effect
+	sched.Lag(p.id, int64(d))
+	time.Sleep(d)
+	p.Signal(syscall.SIGCONT)
+}
+
 // MoveWallClock makes the wall clock of the process jump.
 func (p *Process) MoveWallClock(by time.Duration) { sched.MoveWallClock(p.id, int64(by)) }
 

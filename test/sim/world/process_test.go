@@ -16,6 +16,8 @@ import (
 	"time"
 	"unsafe"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/test/sim/simtest"
 	"github.com/conclavehq/conclave/test/sim/world"
@@ -86,6 +88,25 @@ func TestKilledProcessLeavesOutputUsable(t *testing.T) {
 	if !ok || strings.Contains(out, "too late") {
 		t.Error(out)
 	}
+}
+
+func TestSuspend(t *testing.T) {
+	simtest.Run(t, func(w *world.World) {
+		var got string
+		p := start(w.NewHost(), func() {
+			began, unwatched := time.Now(), time.After(20*time.Second)
+			elapse(10 * time.Second)
+			<-unwatched
+			var boot unix.Timespec
+			check(unix.ClockGettime(unix.CLOCK_BOOTTIME, &boot))
+			got = fmt.Sprint(time.Since(began).Round(time.Second), time.Since(began.Round(0)).Round(time.Second), boot.Sec)
+		})
+		elapse(time.Second)
+		p.Suspend(time.Minute)
+		if p.Wait(); got != "20s 1m20s 80" {
+			t.Errorf("monotonic, wall-clock and boot time: %s", got)
+		}
+	})
 }
 
 func TestClocks(t *testing.T) {

@@ -25,9 +25,11 @@ type scheduler interface {
 	Stop(id int, kill bool)
 	Resume(id int)
 	MoveWallClock(id int, by int64)
-	// Now returns true time, and Monotonic the clock of the caller's process.
+	// Lag sets back the monotonic clock of a stopped process, and postpones its timers.
+	Lag(id int, by int64)
+	// Now returns true time, and SinceBoot the caller's clock without its lag.
 	Now() int64
-	Monotonic() int64
+	SinceBoot() int64
 	// TrueSpan converts a duration on the caller's clock to true time.
 	TrueSpan(d int64) int64
 	// Trace returns the number of goroutine switches, and their hash.

@@ -76,8 +76,8 @@ func (c *call) buffer() []byte { return unsafe.Slice((*byte)(c.pointers[1]), c.a
 func (w *World) systemCall(number uintptr, args [6]uintptr, pointers [4]unsafe.Pointer) (_ uintptr, errno syscall.Errno, done bool) {
 	c, result := &call{number, args, pointers}, 0
 	switch {
-	case number == unix.SYS_CLOCK_GETTIME:
-		*(*unix.Timespec)(pointers[1]) = unix.NsecToTimespec(sched.Monotonic())
+	case number == unix.SYS_CLOCK_GETTIME: // for CLOCK_BOOTTIME; the runtime reads the other clocks
+		*(*unix.Timespec)(pointers[1]) = unix.NsecToTimespec(sched.SinceBoot())
 	case number == unix.SYS_SOCKET: // a simulation never reaches a real network
 		errno = syscall.EAFNOSUPPORT
 	case number == unix.SYS_COPY_FILE_RANGE: // Go then reads and writes
