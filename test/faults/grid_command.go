@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,12 +23,12 @@ const (
 func gridCommand() *cobra.Command {
 	record, add := false, false
 	cmd := &cobra.Command{
-		Use:   "grid [RUN...] [SEARCH.yaml...]",
+		Use:   "grid [RUN...] [hunt-SEED.yaml...] [SEARCH.yaml...]",
 		Short: "Show what came of runs, by fault and workload",
 		Long: `Prints a page about runs and searches for planted bugs. Without any, it is about those
 that ` + home + `/` + cardFile + ` has. --record keeps them there, instead of what it had, and
 writes the page beside it; with --add, runs of other faults join those that are there. Searches without
-a run only take the place of those for the same bugs.`,
+a run only take the place of those for the same bugs, and hunts without a run are added.`,
 		Example: `  go run ./test/faults grid runs/*
   go run ./test/faults grid --record runs/* planted/*.yaml   # of planted --out planted`,
 		RunE: func(_ *cobra.Command, paths []string) error {
@@ -90,8 +91,16 @@ func cardOf(home string, paths []string) (*report.Card, error) {
 	}
 	var results []*report.Result
 	var searches []*report.Search
+	var hunts []*report.Hunt
 	var failed error
 	for _, path := range paths {
+		if strings.HasPrefix(filepath.Base(path), huntPrefix) {
+			h, err := report.ReadHunt(path)
+			if failed = errors.Join(failed, err); err == nil {
+				hunts = append(hunts, h)
+			}
+			continue
+		}
 		if filepath.Ext(path) == ".yaml" {
 			s, err := report.ReadSearch(path)
 			if err != nil {
@@ -103,7 +112,7 @@ func cardOf(home string, paths []string) (*report.Card, error) {
 		}
 		r, err := report.Read(filepath.Join(path, run.ResultFile))
 		if err == nil && r.Spec.Sim != nil {
-			err = errors.New(path + " is a simulated run, and the scorecard counts only real ones")
+			err = errors.New(path + " is a simulated run: pass the file of its hunt instead")
 		}
 		if err != nil {
 			failed = errors.Join(failed, err)
@@ -111,8 +120,10 @@ func cardOf(home string, paths []string) (*report.Card, error) {
 		}
 		results = append(results, r)
 	}
-	if len(results) == 0 && len(searches) == 0 {
+	if len(results)+len(searches)+len(hunts) == 0 {
 		return nil, failed
 	}
-	return report.Sum(results, searches), failed
+	card := report.Sum(results, searches)
+	card.Hunts = hunts
+	return card, failed
 }

@@ -90,6 +90,13 @@ func chosen(names []string) ([]planted.Plant, error) {
 	return plants, nil
 }
 
+// searchFor returns a search without runs.
+func searchFor(plant planted.Plant) *report.Search {
+	return &report.Search{
+		Plant: plant.Name, Bug: plant.Bug, Fault: plant.Fault, Control: plant.Control, Expected: plant.Workloads, Commit: commit(),
+	}
+}
+
 // one looks for one bug. The clients are built with it, too: some bugs are theirs.
 func (s *search) one(ctx context.Context, plant planted.Plant) (*report.Search, error) {
 	dir := filepath.Join(s.flags.out, plant.Name)
@@ -98,9 +105,7 @@ func (s *search) one(ctx context.Context, plant planted.Plant) (*report.Search, 
 	if err := buildPlanted(ctx, plant, binary, harness); err != nil {
 		return nil, err
 	}
-	result := &report.Search{
-		Plant: plant.Name, Bug: plant.Bug, Fault: plant.Fault, Control: plant.Control, Expected: plant.Workloads, Commit: commit(),
-	}
+	result := searchFor(plant)
 	began := time.Now()
 	for seed := uint64(1); time.Since(began) < s.limit; seed++ {
 		result.Runs++

@@ -23,6 +23,9 @@ func simulates(args []string) bool {
 	return slices.Index(args, "sim") == 0 || slices.Contains(args, "--sim")
 }
 
+// huntPrefix begins the name of the file with a hunt's totals.
+const huntPrefix = "hunt-"
+
 // hunt runs the simulations of consecutive seeds.
 type hunt struct {
 	out, binary, commit string
@@ -30,10 +33,10 @@ type hunt struct {
 	jobs                int
 	duration, limit     time.Duration
 
-	mu                     sync.Mutex // protects the fields below, and orders the output
-	runs, repeated, failed int
-	done                   totals
-	simulated, cpu         time.Duration
+	began time.Time
+
+	mu   sync.Mutex // protects done, and orders the output
+	done report.Hunt
 }
 
 func simCommand() *cobra.Command {
@@ -44,7 +47,7 @@ func simCommand() *cobra.Command {
 		Args:  none,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return h.all(cmd.Context()) },
 	}
-	cmd.Flags().StringVar(&h.out, "out", "runs", "directory for the runs that fail")
+	cmd.Flags().StringVar(&h.out, "out", "runs", "directory for the totals, and for the runs that fail")
 	cmd.Flags().StringVar(&h.binary, "binary", "", "the simulator (default: built from this source)")
 	cmd.Flags().Uint64Var(&h.first, "seed", 1, "the first seed")
 	cmd.Flags().Uint64Var(&h.seeds, "seeds", 20, "number of consecutive seeds")
@@ -63,7 +66,8 @@ func (h *hunt) all(ctx context.Context) (err error) {
 	if err := spec.Draw(h.first, h.duration).Check(); err != nil {
 		return err
 	}
-	if h.commit = commit(); h.binary == "" {
+	if h.commit = "unknown"; h.binary == "" {
+		h.commit = commit()
 		if h.binary, err = sim.Build(ctx, filepath.Join(h.out, programs), nil); err != nil {
 			return err
 		}
@@ -71,9 +75,10 @@ func (h *hunt) all(ctx context.Context) (err error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	var runs sync.WaitGroup
-	slots, began := make(chan struct{}, h.jobs), time.Now()
+	slots := make(chan struct{}, h.jobs)
+	h.began, h.done = time.Now(), report.Hunt{Commit: h.commit, FirstSeed: h.first, Duration: h.duration}
 	for i := range h.seeds {
-		if slots <- struct{}{}; ctx.Err() != nil || i > 0 && time.Since(began) > h.limit {
+		if slots <- struct{}{}; ctx.Err() != nil || i > 0 && time.Since(h.began) > h.limit {
 			break
 		}
 		runs.Go(func() {
@@ -84,9 +89,8 @@ func (h *hunt) all(ctx context.Context) (err error) {
 		})
 	}
 	runs.Wait()
-	fmt.Printf("in all: %d runs, %d failed, %d repeated exactly; %v simulated in %v of CPU time; %d injections, %d operations checked\n",
-		h.runs, h.failed, h.repeated, h.simulated.Round(time.Second), h.cpu.Round(time.Second), h.done.injections, h.done.operations)
-	if ctx.Err() == nil && h.failed > 0 {
+	fmt.Println("in all:", &h.done)
+	if ctx.Err() == nil && len(h.done.Failed) > 0 {
 		return errFound
 	}
 	return context.Cause(ctx)
@@ -105,12 +109,14 @@ func (h *hunt) one(ctx context.Context, seed uint64) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.runs, h.simulated, h.cpu = h.runs+1, h.simulated+result.Took, h.cpu+result.CPU
-	if h.done.add(result); repeats {
-		h.repeated++
+	if h.done.Add(result); repeats {
+		h.done.Repeated++
+	}
+	h.done.Wall = time.Since(h.began).Round(time.Second)
+	if err := spec.Write(filepath.Join(h.out, fmt.Sprintf("%s%d.yaml", huntPrefix, h.first)), h.done); err != nil {
+		return err
 	}
 	if result.Verdict != report.Passed {
-		h.failed++
 		tell(result, dir)
 		return nil
 	}

@@ -16,53 +16,73 @@ import (
 	"github.com/conclavehq/conclave/test/sim"
 )
 
+// mutantHunt detects mutants in simulation.
+type mutantHunt struct {
+	out   string
+	limit time.Duration
+	// control is a simulator without a mutant, and passed has the commands of its runs.
+	control string
+	passed  map[string]bool
+}
+
 func simMutantsCommand() *cobra.Command {
-	var limit time.Duration
+	m := mutantHunt{passed: make(map[string]bool)}
 	cmd := &cobra.Command{
 		Use:   "mutants [NAME...]",
 		Short: "Measure the CPU time that simulation needs to detect each mutant",
-		RunE: func(cmd *cobra.Command, names []string) (missed error) {
-			plants, err := chosen(names)
-			if err != nil {
-				return err
-			}
-			control, err := sim.Build(cmd.Context(), filepath.Join("runs", programs), nil)
-			if err != nil {
-				return err
-			}
-			for _, plant := range plants {
-				s, err := mutantSpec(plant)
-				if err != nil && len(names) == 0 {
-					fmt.Printf("%s: skipped: %v\n", plant.Name, err)
-					continue
-				}
-				if err == nil {
-					err = detect(cmd.Context(), plant, s, control, limit)
-				}
-				if errors.Is(err, errFound) {
-					missed = errFound
-				} else if err != nil {
-					return fmt.Errorf("%s: %w", plant.Name, err)
-				}
-			}
-			return missed
-		},
+		RunE:  func(cmd *cobra.Command, names []string) error { return m.all(cmd.Context(), names) },
 	}
-	cmd.Flags().DurationVar(&limit, "limit", 3*time.Minute, "CPU time for each mutant")
+	cmd.Flags().DurationVar(&m.limit, "limit", 5*time.Minute, "CPU time for each mutant")
+	cmd.Flags().StringVar(&m.out, "out", "runs", "directory for the results")
 	return cmd
 }
 
-// mutantSpec returns a run of all workloads under a mutant's fault.
-func mutantSpec(plant planted.Plant) (spec.Spec, error) {
-	s := spec.Spec{Fault: plant.Fault, Profile: spec.Open, Delay: plant.Delay, Duration: 20 * time.Second, Rate: 0.05, Sim: &spec.Sim{}}
+func (m *mutantHunt) all(ctx context.Context, names []string) (missed error) {
+	plants, err := chosen(names)
+	if err != nil {
+		return err
+	}
+	if m.control, err = sim.Build(ctx, filepath.Join(m.out, programs), nil); err != nil {
+		return err
+	}
+	for _, plant := range plants {
+		found := searchFor(plant)
+		found.Simulated = true
+		if err := mutantSpec(plant, 1).Check(); err != nil && len(names) == 0 {
+			fmt.Printf("skipped    %s: %v\n", plant.Name, err)
+			continue
+		}
+		if err := m.detect(ctx, plant, found); err != nil {
+			return fmt.Errorf("%s: %w", plant.Name, err)
+		}
+		if fmt.Println(found); found.Took == 0 {
+			missed = errFound
+		}
+		if err := found.Write(filepath.Join(m.out, plant.Name+".yaml")); err != nil {
+			return err
+		}
+	}
+	return missed
+}
+
+// mutantSpec returns a run of the workloads that a mutant concerns, under its fault.
+func mutantSpec(plant planted.Plant, seed uint64) spec.Spec {
+	s := spec.Draw(seed, 20*time.Second)
+	s.Fault, s.Profile, s.Delay, s.Nodes, s.Moves = plant.Fault, spec.Open, plant.Delay, 3, 0
+	if s.Workloads, s.Rate = spec.Names(searchFor(plant).Workloads()), []float64{1, 0.1, 0.3}[seed%3]; s.Workloads == nil {
+		s.Rate /= 10
+	}
 	if plant.Moves {
 		s.Nodes, s.Moves = 5, 1
 	}
-	return s.Complete()
+	if plant.Permissions {
+		s.Profile = spec.Production
+	}
+	return s
 }
 
-// detect returns errFound if a mutant survives. control is a simulator without it.
-func detect(ctx context.Context, plant planted.Plant, s spec.Spec, control string, limit time.Duration) (err error) {
+// detect runs one seed after another. A failure counts only if its spec passes without the mutant.
+func (m *mutantHunt) detect(ctx context.Context, plant planted.Plant, found *report.Search) (err error) {
 	dir, err := os.MkdirTemp("", "conclave-planted-")
 	if err != nil {
 		return err
@@ -76,24 +96,44 @@ func detect(ctx context.Context, plant planted.Plant, s spec.Spec, control strin
 	if err != nil {
 		return err
 	}
-	for used := time.Duration(0); used < limit; s.Seed++ {
-		result, err := sim.Run(ctx, s, sim.Options{Binary: binary, Out: filepath.Join(dir, fmt.Sprint(s.Seed))})
+	for seed, used := uint64(1), time.Duration(0); used < m.limit && found.Took == 0; seed++ {
+		s := mutantSpec(plant, seed)
+		result, err := sim.Run(ctx, s, sim.Options{Binary: binary, Out: filepath.Join(dir, fmt.Sprint(seed))})
 		if err != nil {
 			return err
 		}
-		if used += result.CPU; !result.Wrong() {
+		if used, found.Runs = used+result.CPU, found.Runs+1; !result.Wrong() {
 			continue
 		}
-		clean, err := sim.Run(ctx, s, sim.Options{Binary: control, Out: filepath.Join(dir, "control")})
-		if err != nil {
+		if err := m.checkControl(ctx, s); errors.Is(err, errFound) {
+			found.Broken++
+			continue
+		} else if err != nil {
 			return err
 		}
-		if clean.Verdict != report.Passed {
-			return fmt.Errorf("%s --sim also fails without the mutant: %s", s.Command(), first(clean))
-		}
-		fmt.Printf("%s: detected after %v, by seed %d: %.200s\n", plant.Name, used.Round(time.Second), s.Seed, first(result))
+		found.Took, found.Seed = used.Truncate(time.Second)+time.Second, seed
+		found.Found(result, dir)
+	}
+	return nil
+}
+
+// checkControl returns errFound, and keeps the run, if a spec fails without a mutant.
+func (m *mutantHunt) checkControl(ctx context.Context, s spec.Spec) error {
+	if m.passed[s.Command()] {
 		return nil
 	}
-	fmt.Printf("%s: not detected within %v\n", plant.Name, limit)
-	return errFound
+	dir, err := os.MkdirTemp(m.out, "control-")
+	if err != nil {
+		return err
+	}
+	result, err := sim.Run(ctx, s, sim.Options{Binary: m.control, Out: dir})
+	if err != nil {
+		return err
+	}
+	if result.Verdict != report.Passed {
+		tell(result, dir)
+		return errFound
+	}
+	m.passed[s.Command()] = true
+	return os.RemoveAll(dir)
 }

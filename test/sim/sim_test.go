@@ -42,6 +42,9 @@ func TestSimulator(t *testing.T) {
 	t.Run("replay", binary.replay)
 	t.Run("lying disks", func(t *testing.T) { binary.control(t, "F15", "registers", spec.Sim{}, spec.Sim{LyingDisks: true}) })
 	t.Run("drift", func(t *testing.T) { binary.control(t, "F01", "leases", spec.Sim{Drift: 500}, spec.Sim{Drift: 300_000}) })
+	t.Run("client drift", func(t *testing.T) {
+		binary.control(t, spec.None, "workers", spec.Sim{ClientDrift: 10_000}, spec.Sim{ClientDrift: 400_000})
+	})
 }
 
 func (binary simulator) replay(t *testing.T) {
@@ -102,7 +105,7 @@ func TestCrashIsAResult(t *testing.T) {
 
 // If a variable is renamed, go:linkname silently creates a new one.
 func TestLocalVariablesExist(t *testing.T) {
-	source, err := os.ReadFile("simulator/locals.go")
+	source, err := os.ReadFile("backend/locals.go")
 	must(t, err)
 	links := regexp.MustCompile(`go:linkname \w+ (\S+)\.(\w+)\n`).FindAllStringSubmatch(string(source), -1)
 	if len(links) == 0 {

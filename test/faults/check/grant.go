@@ -20,17 +20,18 @@ import (
 // There is no tolerance: a hold counts only until its context was last seen to be live.
 // That a connected holder learns of a break much sooner is not checked.
 func checkGrants(b *book, t *tally) {
-	names := make(map[string]*contest)
+	names := make(map[[2]string]*contest)
 	var order []*contest
 	for i := range b.records {
 		r := &b.records[i]
 		if r.Grant == nil {
 			continue
 		}
-		c := names[r.Grant.Name]
+		key := [2]string{r.Namespace, r.Grant.Name}
+		c := names[key]
 		if c == nil {
 			c = &contest{tally: t}
-			names[r.Grant.Name], order = c, append(order, c)
+			names[key], order = c, append(order, c)
 		}
 		switch {
 		case r.Kind == history.GrantHeld:

@@ -42,3 +42,22 @@ func TestGrants(t *testing.T) {
 		}
 	}
 }
+
+func TestIncarnations(t *testing.T) {
+	held := func(namespace string, token int64) history.Record {
+		return history.Record{Kind: history.GrantHeld, Namespace: namespace, Call: 5, Return: 9, Succeeded: true,
+			Grant: &history.Grant{Name: "m", Token: token, Exclusive: true}}
+	}
+	for name, test := range map[string]struct {
+		records []history.Record
+		ok      bool
+	}{
+		"higher":             {[]history.Record{held("a@9", 7), held("a@10", 8), held("b@11", 1)}, true},
+		"repeated":           {[]history.Record{held("a@9", 7), held("a@10", 7)}, false},
+		"after a clock jump": {[]history.Record{{Kind: history.ClockMoved, Call: 1}, held("a@9", 7), held("a@10", 2)}, true},
+	} {
+		if report := Run(test.records, Options{}); report.OK() != test.ok {
+			t.Errorf("%s: %v", name, failures(report))
+		}
+	}
+}

@@ -13,6 +13,11 @@ import (
 var Simulated = []Fault{
 	{ID: "F33", Name: "crash-point", Family: "disk", Disks: true, Every: 500 * time.Millisecond, Hold: 3 * time.Second, Inject: crashPoint,
 		What: "a node loses power at a random disk call of a start, flush, snapshot or move, up to three times in a row"},
+	{ID: "F34", Name: "state-limit", Family: "load", Every: 2 * time.Second, Hold: 2 * time.Second, Inject: stateLimit,
+		Flags: []string{"--memory-limit", "128MiB"},
+		What:  "the in-memory state reaches the nodes' limit while clients wait, and shrinks again"},
+	{ID: "F35", Name: "restore-crash", Family: "mixed", Disks: true, Every: time.Second, Inject: restoreCrash,
+		What: "a node loses power while a namespace is saved or restored"},
 }
 
 // crashPoint is F33. Half of the time the node is down first, so that it may need a snapshot.

@@ -255,6 +255,16 @@
 //	ClientClosed   Value (the recipe): a client was closed while its sessions waited, and
 //	               all waits returned
 //
+// Workers: each client is a simulated process, and its records have true time. Key is the name
+// of the round's hold, and Namespace is an address. A round adds its records when it ends.
+//
+//	GrantHeld        as above. An upgrade or a downgrade begins a new record
+//	GrantBroken      its namespace was deleted. Unknown: its user's role was revoked (R7)
+//	TurnFailed       Reason (the error); only for the reader
+//	WorkerDisrupted  Value (how); only for the reader
+//
+// Permissions: a Txn for each write after a revocation, and a Complaint if the user saw it.
+//
 // Of the harness itself (Workload 0):
 //
 //	FaultBegun, FaultEnded   Key (fault), Value (target), Node

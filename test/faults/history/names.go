@@ -1,12 +1,14 @@
 package history
 
+import "slices"
+
 // workloadNames are those of specs and of the scorecard.
 var workloadNames = [...]string{
 	Harness: "harness", Registers: "registers", Lists: "lists", Watches: "watches", Leases: "leases",
 	Mutexes: "mutexes", Guarded: "guarded", Elections: "elections", Queues: "queues",
 	Counters: "counters", Registry: "registry", Namespaces: "namespaces", Compactions: "compactions",
 	Rates: "rates", Locks: "locks", Numbers: "numbers", Schedules: "schedules", Meetings: "meetings",
-	Partitions: "partitions", Breaks: "breaks", Shutdowns: "shutdowns",
+	Partitions: "partitions", Breaks: "breaks", Shutdowns: "shutdowns", Workers: "workers", Permissions: "permissions",
 }
 
 // String is the workload's name.
@@ -31,3 +33,11 @@ var outcomeNames = [...]string{OK: "ok", Refused: "refused", Unknown: "unknown"}
 
 // String is the outcome's name.
 func (o Outcome) String() string { return outcomeNames[min(int(o), len(outcomeNames)-1)] }
+
+// Available returns the workloads that a run can have. Workers needs a simulation, and Permissions needs
+// authentication.
+func Available(simulated, authenticated bool) []Workload {
+	return slices.DeleteFunc(slices.Clone(Workloads), func(w Workload) bool {
+		return w == Workers && !simulated || w == Permissions && !authenticated
+	})
+}

@@ -28,6 +28,8 @@ const (
 	Partitions
 	Breaks
 	Shutdowns
+	Workers
+	Permissions
 )
 
 // Parties is how many a round of a barrier has in [Meetings].
@@ -39,7 +41,7 @@ const PartitionsOf = 16
 // Workloads are all of them, in the order of the scorecard.
 var Workloads = []Workload{Registers, Lists, Watches, Leases, Mutexes, Guarded,
 	Elections, Queues, Counters, Registry, Namespaces, Compactions, Rates, Locks, Numbers, Schedules, Meetings, Partitions,
-	Breaks, Shutdowns}
+	Breaks, Shutdowns, Workers, Permissions}
 
 // Kind says what happened; doc.go lists the fields that each has.
 type Kind uint8
@@ -119,6 +121,8 @@ const (
 	AutoCompaction
 	ClockMoved
 	ShardPlaced
+	WorkerDisrupted
+	TurnFailed
 )
 
 // Outcome is what a client knows of its call in the end.

@@ -27,7 +27,7 @@ var kindNames = [...]string{
 	RoundEntered: "round entered", RoundLeft: "round left",
 	PartitionsWorked: "partitions worked", MembershipEnded: "membership ended", MembershipBroken: "membership broken", GroupRested: "group rested",
 	GrantHeld: "grant held", GrantBroken: "grant broken", ClientClosed: "client closed", ScheduleFired: "schedule fired",
-	AutoCompaction: "AUTO-COMPACTION", ClockMoved: "CLOCK MOVED",
+	AutoCompaction: "AUTO-COMPACTION", ClockMoved: "CLOCK MOVED", WorkerDisrupted: "DISRUPTED", TurnFailed: "turn failed",
 }
 
 // String is the kind's name.

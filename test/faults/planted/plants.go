@@ -25,6 +25,8 @@ type Plant struct {
 	Delay time.Duration
 	// Moves says that it needs a run with placement and moves.
 	Moves bool
+	// Permissions says that it needs authentication.
+	Permissions bool
 	// Package and Test name a test that fails because of the bug.
 	Package, Test string
 	// Control says that it is not one of the bugs that count, but shows that a fault
@@ -301,12 +303,12 @@ var All = []Plant{
 	},
 	{
 		Name: "mutant_78", Bug: "a holder with a write-only role misses a break",
-		Fault: "F01", Workloads: "Breaks", Checker: "grant: held for a TTL after the break",
+		Fault: "F01", Permissions: true, Workloads: "Breaks", Checker: "grant: held for a TTL after the break",
 		Package: "./test/holds", Test: "TestRenewalReportsABreak",
 	},
 	{
 		Name: "mutant_79", Bug: "native streams never open on the etcd port",
-		Fault: "F01", Workloads: "Breaks, Watches", Checker: "grant: held for a TTL after the break; no progress",
+		Fault: "F01", Permissions: true, Workloads: "Breaks, Watches", Checker: "grant: held for a TTL after the break; no progress",
 		Package: "./test/rights", Test: "TestNativeAPIOnEveryPort",
 	},
 	{
@@ -321,7 +323,7 @@ var All = []Plant{
 	},
 	{
 		Name: "mutant_82", Bug: "remote data does not carry the permission floor",
-		Fault: "F01", Moves: true, Workloads: "all", Checker: "none: no workload revokes permissions",
+		Fault: "F08", Moves: true, Permissions: true, Workloads: "Permissions", Checker: "a value is read after the revocation",
 		Package: "./cluster", Test: "TestFloorTravelsWithRemoteData",
 	},
 	{
@@ -338,6 +340,26 @@ var All = []Plant{
 		Name: "mutant_85", Bug: "a replica ID is reused",
 		Fault: "F01", Moves: true, Workloads: "the harness", Checker: "moves do not settle; a node exits",
 		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_86", Bug: "a late withdrawal deletes the key of a live etcd lock",
+		Fault: "F06", Workloads: "Workers", Checker: "grant: two holders",
+		Package: "./rpc/etcd", Test: "TestLateWithdrawal",
+	},
+	{
+		Name: "mutant_87", Bug: "a grant that is withheld after a revocation stays held",
+		Fault: "F11", Permissions: true, Workloads: "Workers", Checker: "a waiter is not served",
+		Package: "./test/rights", Test: "TestDeniedWaitHoldsNothing",
+	},
+	{
+		Name: "mutant_88", Bug: "a failed downgrade takes effect",
+		Fault: "F11", Workloads: "Workers", Checker: "grant: two holders",
+		Package: "./test/conformance", Test: "TestProduction",
+	},
+	{
+		Name: "mutant_89", Bug: "a learner applies what its sole voter has not stored",
+		Fault: "F31", Workloads: "Registers; the harness", Checker: "the learner does not follow; replica hashes",
+		Package: "./cluster", Test: "TestLearnerWaitsForTheSoleVotersDisk",
 	},
 	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",

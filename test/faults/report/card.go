@@ -33,6 +33,8 @@ type Card struct {
 	Control Control `yaml:"control"`
 	// Rows are sorted by fault.
 	Rows []*Row `yaml:"rows"`
+	// Hunts are the simulated runs. The fields above count only real ones.
+	Hunts []*Hunt `yaml:"hunts,omitempty"`
 	// Planted are the searches for planted bugs.
 	Planted []*Search `yaml:"planted,omitempty"`
 }
@@ -138,6 +140,14 @@ func (c *Card) Join(more *Card) error {
 			return fmt.Errorf("the scorecard already has runs of %s: record all of its runs again", row.Fault)
 		}
 	}
+	for _, h := range more.Hunts {
+		if slices.ContainsFunc(c.Hunts, func(old *Hunt) bool {
+			return old.Commit == h.Commit && old.FirstSeed < h.FirstSeed+uint64(h.Runs) && h.FirstSeed < old.FirstSeed+uint64(old.Runs)
+		}) {
+			return fmt.Errorf("the scorecard already has seeds of the hunt from %d at %s", h.FirstSeed, h.Commit)
+		}
+	}
+	c.Hunts = append(c.Hunts, more.Hunts...)
 	c.Runs, c.Passed, c.Hours = c.Runs+more.Runs, c.Passed+more.Passed, math.Round(10*(c.Hours+more.Hours))/10
 	c.Faults = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Faults, more.Faults))))
 	if c.Outage.Times == 0 {

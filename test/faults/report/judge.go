@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/test/faults/check"
 	"github.com/conclavehq/conclave/test/faults/history"
 	"github.com/conclavehq/conclave/test/faults/rig"
+	"github.com/conclavehq/conclave/test/faults/spec"
 )
 
 // proofs is how many violations of a cell are told in the result.
@@ -46,9 +47,6 @@ func (r *Result) idle(acknowledged map[history.Workload]int64) (idle []string) {
 	if err != nil {
 		return []string{err.Error()}
 	}
-	if len(workloads) == 0 {
-		workloads = history.Workloads
-	}
 	for _, w := range workloads {
 		if acknowledged[w] == 0 {
 			idle = append(idle, fmt.Sprintf("nothing of the workload %s was acknowledged", w))
@@ -78,6 +76,7 @@ func (r *Result) idle(acknowledged map[history.Workload]int64) (idle []string) {
 
 // fill makes the cells of what the checkers found.
 func (r *Result) fill(found check.Report, acknowledged map[history.Workload]int64) {
+	available := history.Available(r.Spec.Sim != nil, r.Spec.Profile == spec.Production)
 	byWorkload := map[history.Workload]*Cell{}
 	for _, w := range append([]history.Workload{history.Harness}, history.Workloads...) {
 		byWorkload[w] = &Cell{Workload: w.String(), Acknowledged: acknowledged[w]}
@@ -103,7 +102,7 @@ func (r *Result) fill(found check.Report, acknowledged map[history.Workload]int6
 		}
 	}
 	for _, w := range append([]history.Workload{history.Harness}, history.Workloads...) {
-		if cell := byWorkload[w]; w != history.Harness || cell.Violations+cell.Inconclusive > 0 {
+		if cell := byWorkload[w]; slices.Contains(available, w) || cell.Violations+cell.Inconclusive > 0 {
 			r.Cells = append(r.Cells, *cell)
 		}
 	}

@@ -12,24 +12,26 @@ import (
 
 const preface = `# Scorecard
 
-What clients saw of clusters under faults: real processes and disks, and many workloads at
-once ([how it works](../../docs/fault-testing.md)). ` + "`go run ./test/faults grid --record RUN...`" + `
-writes this page and [scorecard.yaml](scorecard.yaml), which has the exact numbers, the
-commits that ran and the command that repeats each row.
+Results of the [fault harness](../../docs/fault-testing.md). Each row names the commit that ran; those of
+older code are in the git history. ` + "`go run ./test/faults grid --record`" + ` writes this page and
+[scorecard.yaml](scorecard.yaml), which has the exact numbers.
 
-A release needs 20 million operations and 2,000 injections over all faults.
+A release needs 24 simulated hours with 15,000 injections, and a real run of every fault.
+
+## Real runs
 
 `
 
 const legend = `
-## Faults and workloads
-
 Each cell is how many operations a checker decided about: calls and events, each counted
 once. What was wrong or could not be decided is in bold. *Recovery* is the time from the end
 of an injection to the next acknowledged write, the greatest p99 of the runs. In a row of
 several faults, they took turns. ` + "`go run ./test/faults list`" + ` describes each fault.
 
 `
+
+// realWorkloads are those of a real run in the production profile.
+var realWorkloads = history.Available(false, true)
 
 // Page writes the card for people.
 func (c *Card) Page(w io.Writer) error {
@@ -38,6 +40,7 @@ func (c *Card) Page(w io.Writer) error {
 	c.totals(&text)
 	text.WriteString(legend)
 	c.matrix(&text)
+	hunts(&text, c.Hunts)
 	searches(&text, c.Planted)
 	_, err := io.WriteString(w, text.String())
 	return err
@@ -67,31 +70,32 @@ func (c *Card) totals(w *strings.Builder) {
 func (c *Card) production(w *strings.Builder) {
 	var runs, injections, operations int64
 	for _, r := range c.Rows {
-		if r.Profile == spec.Production && r.Workloads == len(history.Workloads) {
+		if r.Profile == spec.Production && r.Workloads == len(realWorkloads) {
 			runs, injections, operations = runs+int64(r.Runs), injections+int64(r.Injections), operations+sum(r.Operations)
 		}
 	}
 	_, _ = fmt.Fprintf(w, "\nIn the production profile with all %d workloads: %d runs, %s injections, %s operations.\n",
-		len(history.Workloads), runs, thousands(injections), thousands(operations))
+		len(realWorkloads), runs, thousands(injections), thousands(operations))
 }
 
 // matrix writes a row for each fault and a column for each workload.
 func (c *Card) matrix(w *strings.Builder) {
-	columns := history.Workloads
+	columns := realWorkloads
 	for _, r := range c.Rows {
 		if _, ok := r.Operations[history.Harness.String()]; ok {
 			// It has a cell only where replicas differ or a node complained.
-			columns = append([]history.Workload{history.Harness}, history.Workloads...)
+			columns = append([]history.Workload{history.Harness}, realWorkloads...)
 			break
 		}
 	}
-	w.WriteString("| fault | profile | workloads | runs | injections | recovery |")
+	w.WriteString("| commit | fault | profile | workloads | runs | injections | recovery |")
 	for _, workload := range columns {
 		_, _ = fmt.Fprintf(w, " %s |", workload)
 	}
-	w.WriteString("\n|---|---|---:|---:|---:|---:|" + strings.Repeat("---:|", len(columns)) + "\n")
+	w.WriteString("\n|---|---|---|---:|---:|---:|---:|" + strings.Repeat("---:|", len(columns)) + "\n")
 	for _, r := range c.Rows {
-		_, _ = fmt.Fprintf(w, "| %s | %s | %d | %s | %d | %s |", title(r.Fault), r.Profile, r.Workloads, r.runs(), r.Injections, r.recovered())
+		_, _ = fmt.Fprintf(w, "| %s | %s | %s | %d | %s | %d | %s |",
+			strings.Join(r.Commits, ", "), title(r.Fault), r.Profile, r.Workloads, r.runs(), r.Injections, r.recovered())
 		for _, workload := range columns {
 			_, _ = fmt.Fprintf(w, " %s |", r.cell(workload.String()))
 		}

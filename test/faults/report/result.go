@@ -55,6 +55,8 @@ type Result struct {
 	Outage Spread `yaml:"outage"`
 	// Outages are all of them, in milliseconds; -1 is one that did not end.
 	Outages []int64 `yaml:"outages,flow,omitempty"`
+	// Waits has the longest duration of each phase after the faults.
+	Waits map[string]time.Duration `yaml:"waits,flow,omitempty"`
 	// Notes are figures of the checkers that are no judgement, each after its checker.
 	Notes []string `yaml:"notes,omitempty"`
 }

@@ -55,7 +55,7 @@ func TestVerdictOfAnIdleRun(t *testing.T) {
 	}
 	r := Result{Spec: spec.Spec{Fault: "none"}}
 	r.Judge(check.Report{}, nil, nil)
-	if r.Verdict != Inconclusive || len(r.Idle) != len(history.Workloads) {
+	if r.Verdict != Inconclusive || len(r.Idle) != len(history.Available(false, r.Spec.Profile == spec.Production)) {
 		t.Errorf("without workloads all are asked for: %s, %q", r.Verdict, r.Idle)
 	}
 }

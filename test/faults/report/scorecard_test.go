@@ -79,7 +79,7 @@ func TestScorecard(t *testing.T) {
 	}
 	text := page(t, card)
 	for _, want := range []string{
-		"| F01 kill-one | open | 2 | 2, **0 passed** | 40 | 80ms | 2,469k, **4 wrong** | – |",
+		"| abc | F01 kill-one | open | 2 | 2, **0 passed** | 40 | 80ms | 2,469k, **4 wrong** | – |",
 		"| 2 | 0 | 0.0 | 2 of 32 | 40 | 2,469,144 | 4 | 0 | 40 | 14 | 0 | 0 |",
 		"8 times: p50 1100 ms, p99 never, max never; 2 times none until the end",
 		"6 of 800 updates were lost",
@@ -161,5 +161,22 @@ func TestControl(t *testing.T) {
 		if at.write(&text); strings.TrimLeft(text.String(), "\n") != c.want {
 			t.Errorf("%q makes %q", c.notes, text.String())
 		}
+	}
+}
+
+func TestSimulatedRunsAreCountedApart(t *testing.T) {
+	h := &Hunt{Commit: "abc", FirstSeed: 7}
+	for _, verdict := range []Verdict{Passed, Violated} {
+		h.Add(&Result{Verdict: verdict, Took: time.Hour, ByFault: map[string]int{"F33": 600}})
+	}
+	card := Sum(nil, nil)
+	if err := card.Join(&Card{Hunts: []*Hunt{h}}); err != nil {
+		t.Fatal(err)
+	}
+	if text := page(t, card); card.Hours != 0 || !strings.Contains(text, "| abc | 7 | 2 | 1 | 0 | 2.0 | 0.0 | 1,200 |") {
+		t.Error(text)
+	}
+	if card.Join(&Card{Hunts: []*Hunt{{Commit: "abc", FirstSeed: 8, Runs: 1}}}) == nil {
+		t.Error("a seed was counted twice")
 	}
 }

@@ -22,6 +22,8 @@ type Search struct {
 	Bug     string `yaml:"name"`
 	Fault   string `yaml:"fault"`
 	Control bool   `yaml:"control,omitempty"`
+	// Simulated says that the runs were. Took is then their CPU time.
+	Simulated bool `yaml:"simulated,omitempty"`
 	// Commit is of the source that ran; "" = not known.
 	Commit string `yaml:"commit,omitempty"`
 	// Expected names the workloads that should find it; "" = not said.
@@ -69,6 +71,17 @@ func expected(sentence string) (names map[string]bool, any bool) {
 		any = any || name == "all"
 	}
 	return names, any || len(names) == 0
+}
+
+// Workloads returns those that should find the bug, or nil if any may.
+func (s *Search) Workloads() (list []history.Workload) {
+	names, any := expected(s.Expected)
+	for _, w := range history.Workloads {
+		if !any && names[w.String()] {
+			list = append(list, w)
+		}
+	}
+	return list
 }
 
 // Elsewhere tells whether none of the workloads that should find it did, so that it
@@ -140,15 +153,19 @@ func searches(w *strings.Builder, all []*Search) {
 				took = append(took, s.Took)
 			}
 		}
-		rows += fmt.Sprintf("| %s | %s | %s | %s | %s |\n", s.Plant, s.Bug, s.Fault, verdict, s.where())
+		kind := "real"
+		if s.Simulated {
+			kind = "simulated"
+		}
+		rows += fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s |\n", s.Commit, s.Plant, s.Bug, kind, s.Fault, verdict, s.where())
 	}
 	slices.Sort(took)
 	median := time.Duration(0)
 	if len(took) > 0 {
 		median = took[len(took)/2]
 	}
-	_, _ = fmt.Fprintf(w, "\n## Planted bugs\n\n`go run ./test/faults planted` builds each bug into the product and runs its fault until a checker\n"+
-		"finds something. %d of %d were found, %d of them in other workloads than expected, the median after %v.\n\n"+
-		"| name | bug | fault | found after | by |\n|---|---|---|---:|---|\n%s",
+	_, _ = fmt.Fprintf(w, "\n## Mutants\n\nEach mutant runs under its fault until a checker finds something. In simulation, only the workloads that it\n"+
+		"concerns run, and the time is CPU time. %d of %d were found, %d of them in other workloads than expected, the median after %v.\n\n"+
+		"| commit | name | bug | run | fault | found after | by |\n|---|---|---|---|---|---:|---|\n%s",
 		found, bugs, elsewhere, median, rows)
 }

@@ -31,7 +31,7 @@ func (c *Cluster) Hashes(ctx context.Context) (all []Hashes, err error) {
 			return err
 		}
 		for _, shard := range out.GetShards() {
-			hosts, err := c.hosts(ctx, shard.GetShardId())
+			hosts, err := c.Hosts(ctx, shard.GetShardId())
 			if err != nil {
 				return err
 			}

@@ -123,8 +123,8 @@ func (a *asker) row(ctx context.Context, n *Node, shard uint64) (*conclavev1.Pla
 	return nil, fmt.Errorf("%s does not know shard %d", n.name, shard)
 }
 
-// hosts returns the nodes that must have a replica of a shard.
-func (c *Cluster) hosts(ctx context.Context, shard uint64) ([]*Node, error) {
+// Hosts returns the nodes that must have a replica of a shard.
+func (c *Cluster) Hosts(ctx context.Context, shard uint64) ([]*Node, error) {
 	if c.Replicas(shard) == len(c.nodes) {
 		return c.nodes, nil
 	}

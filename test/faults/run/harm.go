@@ -24,7 +24,7 @@ func (r *run) harm(ctx context.Context) error {
 		if time.Now().Add(injection.After).After(until) {
 			break
 		}
-		if paused := time.Now(); paused.Sub(checked) > progressEvery {
+		if paused := time.Now(); paused.Sub(checked) > progressEvery || r.load.Stalled() {
 			if err := r.checkProgress(ctx); err != nil {
 				return err
 			}

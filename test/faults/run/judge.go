@@ -22,7 +22,7 @@ import (
 func (r *run) result(failed error) *report.Result {
 	result := &report.Result{
 		Spec: r.spec, Commit: r.opt.Commit, Binary: Digest(r.opt.Binary), Go: runtime.Version(), Kernel: kernel(),
-		Began: r.began.UTC().Truncate(time.Second), ByFault: r.done, Vain: r.vain, Moves: r.moves,
+		Began: r.began.UTC().Truncate(time.Second), ByFault: r.done, Vain: r.vain, Moves: r.moves, Waits: r.waits,
 	}
 	for _, n := range r.done {
 		result.Injections += n
@@ -70,7 +70,7 @@ func acknowledged(records []history.Record) map[history.Workload]int64 {
 		case history.WatchOpened:
 			logs[r.Watcher] = logs[r.Watcher] || r.Truth
 			continue
-		case history.WatchEnded, history.HoldLost, history.TermLost, history.ClaimLost, history.OutsideWrite:
+		case history.WatchEnded, history.HoldLost, history.TermLost, history.ClaimLost, history.OutsideWrite, history.WorkerDisrupted:
 			continue
 		case history.WatchEvent, history.WatchProgress:
 			if logs[r.Watcher] {

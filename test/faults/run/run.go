@@ -53,8 +53,9 @@ type Options struct {
 	Log io.Writer
 	// Commit is of the source that Binary was built from.
 	Commit string
-	// Backend is required by a simulated spec, and nil otherwise.
-	Backend rig.Backend
+	// Backend and Machines are required by a simulated spec, and nil otherwise.
+	Backend  rig.Backend
+	Machines workload.Machines
 }
 
 // Files of a run's directory.
@@ -101,7 +102,10 @@ func Perform(ctx context.Context, s spec.Spec, opt Options) (*report.Result, err
 	if err := prepare(s, opt); err != nil {
 		return nil, err
 	}
-	r := &run{spec: s, opt: opt, faults: faults, began: time.Now(), done: map[string]int{}, vain: map[string]int{}}
+	r := &run{
+		spec: s, opt: opt, faults: faults, began: time.Now(),
+		done: map[string]int{}, vain: map[string]int{}, waits: map[string]time.Duration{},
+	}
 	failed := r.all(ctx)
 	if r.history != nil {
 		err = r.history.Close()
@@ -138,8 +142,9 @@ type run struct {
 	client  *conclave.Client
 	history *history.Writer
 	load    *workload.Load
-	done    map[string]int // injections by fault
-	vain    map[string]int // turns without harm by fault
+	done    map[string]int           // injections by fault
+	vain    map[string]int           // turns without harm by fault
+	waits   map[string]time.Duration // the longest, by phase
 	turns   []turn
 	placed  []uint64 // the data shards, if they move
 	moves   int      // completed
@@ -200,7 +205,7 @@ func (r *run) start(ctx context.Context) (err error) {
 	}
 	r.load, err = workload.Start(ctx, workload.Config{
 		Endpoints: r.cluster.Endpoints(), EtcdEndpoints: r.cluster.EtcdEndpoints(), Profile: cfg.Profile, History: r.history,
-		Seed: r.spec.Seed, Only: only, Rate: r.spec.Rate,
+		Seed: r.spec.Seed, Only: only, Rate: r.spec.Rate, Machines: r.opt.Machines,
 	})
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func (r *run) settle(ctx context.Context) error {
 		return err
 	}
 	if r.placed != nil {
-		if err := r.cluster.Settled(ctx); err != nil {
+		if err := r.within(settling, func() error { return r.cluster.Settled(ctx) }); err != nil {
 			return fmt.Errorf("after the moves: %w", err)
 		}
 	}
@@ -27,7 +27,7 @@ func (r *run) settle(ctx context.Context) error {
 	if err := stop(ctx, r.load); err != nil {
 		return err
 	}
-	if err := r.load.Finish(ctx); err != nil {
+	if err := r.within(draining, func() error { return r.load.Finish(ctx) }); err != nil {
 		return rig.Unwell{Err: fmt.Errorf("the clients cannot finish: %w", err)}
 	}
 	return r.hashes(ctx)
@@ -39,7 +39,7 @@ func (r *run) checkProgress(ctx context.Context) error {
 	if err := r.cluster.Network().Clear(); err != nil {
 		return err
 	}
-	if err := r.cluster.Healthy(ctx); err != nil {
+	if err := r.within(health, func() error { return r.cluster.Healthy(ctx) }); err != nil {
 		return fmt.Errorf("the cluster is not whole again after the faults: %w", err)
 	}
 	now := r.history.Now()

@@ -18,26 +18,30 @@ func Draw(seed uint64, duration time.Duration) Spec {
 	s := Spec{
 		Seed: seed, Duration: duration,
 		Profile: oneOf(r, Production, Open, Open),
-		Nodes:   oneOf(r, 3, 3, 3, 3, 4, 5),
+		Nodes:   oneOf(r, 3, 3, 3, 3, 3, 3, 4, 5),
 		Rate:    oneOf(r, 0.01, 0.01, 0.02, 0.05),
-		Delay:   oneOf(r, 0, 0, ms, 5*ms, 20*ms),
-		Flags:   []string{"--snapshot-count", oneOf(r, "100", "500", "2000")},
+		Delay:   oneOf(r, 0, 0, ms, 5*ms, 20*ms, 40*ms),
+		Flags:   []string{"--snapshot-count", oneOf(r, "100", "100", "500", "2000")},
 		Sim: &Sim{
 			Fsync:   oneOf(r, ms/10, ms, ms, 5*ms),
 			Drift:   oneOf[int64](r, 0, 100, 500),
 			Stutter: oneOf(r, 0, 0, ms, 10*ms),
+
+			ClientDrift:     9000,
+			ReorderingDisks: r.IntN(4) == 0,
 		},
+	}
+	if r.IntN(16) == 0 { // rarely, because it takes several times the CPU time
+		s.Rate = 0.2
 	}
 	if s.Nodes > Replicas {
 		s.Moves = r.IntN(2)
 	}
-	workloads := some(r, history.Workloads, 2+r.IntN(3))
-	if slices.Contains(workloads, history.Watches) && !slices.Contains(workloads, history.Registers) {
-		workloads = append(workloads, history.Registers) // its writes are the events
+	workloads := some(r, history.Available(false, s.Profile == Production), 2+r.IntN(3))
+	if r.IntN(2) == 0 {
+		workloads = append(workloads[r.IntN(2):], history.Workers)
 	}
-	for _, w := range workloads {
-		s.Workloads = append(s.Workloads, w.String())
-	}
+	s.Workloads = Names(workloads)
 	var faults []string
 	for _, f := range fault.Available(true) {
 		if s.Moves == 0 || !slices.Contains(withoutPlacement, f.ID) {
@@ -46,6 +50,17 @@ func Draw(seed uint64, duration time.Duration) Spec {
 	}
 	s.Fault = strings.Join(some(r, faults, 2+r.IntN(4)), ",")
 	return s
+}
+
+// Names returns the value of Spec.Workloads for some workloads and those that they depend on.
+func Names(workloads []history.Workload) (names []string) {
+	for _, w := range workloads {
+		names = append(names, w.String())
+	}
+	if slices.Contains(workloads, history.Watches) && !slices.Contains(workloads, history.Registers) {
+		names = append(names, history.Registers.String()) // its writes are the events
+	}
+	return names
 }
 
 // withoutPlacement are the faults that replace or remove a member, and expect it to have every shard.

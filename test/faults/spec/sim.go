@@ -11,6 +11,8 @@ type Sim struct {
 	Fsync time.Duration `yaml:"fsync,omitempty"`
 	// Drift is the largest rate error of a node's clocks, in parts per million.
 	Drift int64 `yaml:"drift,omitempty"`
+	// ClientDrift is the same for the processes of the workload workers. T5 tolerates 1% in all.
+	ClientDrift int64 `yaml:"client_drift,omitempty"`
 	// Stutter is the mean length of a node's short stops, of which it has about five per second.
 	Stutter time.Duration `yaml:"stutter,omitempty"`
 	// ReorderingDisks may lose an unsynced sector and keep later ones.
@@ -29,8 +31,8 @@ func (s *Sim) check(duration time.Duration) error {
 		return fmt.Errorf("a simulated run can last %v, not %v; use more seeds", maxSimulated, duration)
 	case min(s.Fsync, s.Stutter) < 0 || max(s.Fsync, s.Stutter) > time.Second:
 		return fmt.Errorf("fsync and stutter must be between 0 and 1s, not %v and %v", s.Fsync, s.Stutter)
-	case s.Drift < 0 || s.Drift > 500_000:
-		return fmt.Errorf("the drift must be between 0 and 500000 parts per million, not %d", s.Drift)
+	case min(s.Drift, s.ClientDrift) < 0 || max(s.Drift, s.ClientDrift) > 500_000:
+		return fmt.Errorf("the drift must be between 0 and 500000 parts per million, not %d and %d", s.Drift, s.ClientDrift)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ package spec
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -157,11 +158,18 @@ const None = "none"
 
 // Only is which workloads run.
 func (s Spec) Only() ([]history.Workload, error) {
+	available := history.Available(s.Sim != nil, s.Profile == Production)
+	if len(s.Workloads) == 0 {
+		return available, nil
+	}
 	var only []history.Workload
 	for _, name := range s.Workloads {
 		w, ok := history.WorkloadNamed(name)
 		if !ok {
 			return nil, fmt.Errorf("there is no workload %q", name)
+		}
+		if !slices.Contains(available, w) {
+			return nil, fmt.Errorf("the workload %q cannot run here: workers needs --sim, and permissions the production profile", name)
 		}
 		only = append(only, w)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -27,11 +28,13 @@ type Config struct {
 	History *history.Writer
 	// Seed decides what clients do, but not how their calls interleave.
 	Seed uint64
-	// Only are the workloads to run; none means all. The log of namespace
+	// Only are the workloads to run; none means all available ones. The log of namespace
 	// "default" is watched in any case.
 	Only []history.Workload
 	// Rate multiplies how much each workload does in a second. Default 1.
 	Rate float64
+	// Machines is nil outside of a simulation.
+	Machines Machines
 	// Dial replaces how clients connect, e.g. from within a network namespace.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -61,6 +64,9 @@ type Load struct {
 	deletes  deletions // of "default"
 	slots    []*slot   // of watchers that come and go
 	finishes []finish
+
+	healthySince atomic.Int64 // 0 while there are faults
+	stalled      atomic.Int32 // the number of rounds that wait for a healthy cluster
 
 	awaited   atomic.Uint64 // a bit for each workload that RequireProgress waits for
 	numbers   atomic.Int32  // of clients
@@ -108,17 +114,16 @@ func Start(ctx context.Context, cfg Config) (*Load, error) {
 
 // runs reports whether a workload was asked for.
 func (l *Load) runs(w history.Workload) bool {
-	for _, only := range l.cfg.Only {
-		if only == w {
-			return true
-		}
+	if len(l.cfg.Only) == 0 {
+		return slices.Contains(history.Available(l.cfg.Machines != nil, l.cfg.Profile != nil), w)
 	}
-	return len(l.cfg.Only) == 0
+	return slices.Contains(l.cfg.Only, w)
 }
 
 // Stop lets all clients end after their current call, and waits for that. Watchers
-// go on.
+// go on. The cluster must be healthy.
 func (l *Load) Stop() {
+	l.healthySince.Store(int64(l.history.Now()))
 	l.stop()
 	l.clients.Wait()
 }

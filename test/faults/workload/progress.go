@@ -12,7 +12,7 @@ import (
 )
 
 // goals are the records that show the progress of each workload. SDK clients must produce
-// each of them on both ports.
+// each of them on both ports. Workers checks its own progress, in each round.
 var goals = []struct {
 	workload history.Workload
 	kind     history.Kind
@@ -42,6 +42,7 @@ var goals = []struct {
 	{workload: history.Partitions, kind: history.GuardedWrite},
 	{workload: history.Breaks, kind: history.GrantBroken},
 	{workload: history.Shutdowns, kind: history.ClientClosed},
+	{workload: history.Permissions, kind: history.Txn},
 }
 
 // milestone is a goal for one kind of client on one port, or for one recipe.
@@ -95,7 +96,9 @@ func (l *Load) milestones() (all []milestone) {
 func (l *Load) RequireProgress(ctx context.Context, timeout time.Duration) error {
 	defer l.awaited.Store(0)
 	began, missing := l.history.Now(), l.milestones()
-	for waited := time.Duration(0); len(missing) > 0 && waited < timeout; waited = l.history.Now() - began {
+	l.healthySince.Store(int64(began))
+	defer l.healthySince.Store(0)
+	for waited := time.Duration(0); (len(missing) > 0 || l.Stalled()) && waited < timeout; waited = l.history.Now() - began {
 		if !pause.For(ctx, 20*time.Millisecond) {
 			return ctx.Err()
 		}
@@ -114,6 +117,10 @@ func (l *Load) RequireProgress(ctx context.Context, timeout time.Duration) error
 	}
 	return nil
 }
+
+// Stalled reports whether a workload needs RequireProgress now. More faults could hide its cause, for
+// example by ending a session that has leaked a lock.
+func (l *Load) Stalled() bool { return l.stalled.Load() > 0 }
 
 // yield is how long a client pauses to leave CPU time to others, above all to the workloads that
 // RequireProgress waits for: a lack of CPU time must not look like a stuck workload.

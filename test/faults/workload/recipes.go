@@ -20,6 +20,10 @@ type recipe struct {
 	rival acquireFunc
 	// find returns the current grant, or nil.
 	find func(ctx context.Context, admin *conclave.Client, name string) (*target, error)
+	// changes says that its holds can be upgraded and downgraded.
+	changes bool
+	// etcd, if set, replaces all other functions.
+	etcd etcdCall
 }
 
 type acquireFunc func(ctx context.Context, s *conclave.Session, name string) (*grant, error)
@@ -29,6 +33,8 @@ type grant struct {
 	token   conclave.Token
 	ctx     context.Context
 	release func(context.Context) error
+	hold    *conclave.Hold              // only of a single mutex
+	finish  func(context.Context) error // only of a job
 }
 
 // target is a hold as an administrator sees it.
@@ -57,7 +63,7 @@ func grantOf(hold *conclave.Hold, err error) (*grant, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &grant{hold.Token(), hold.Context(), hold.Unlock}, nil
+	return &grant{token: hold.Token(), ctx: hold.Context(), release: hold.Unlock, hold: hold}, nil
 }
 
 func lockMutex(ctx context.Context, s *conclave.Session, name string) (*grant, error) {
@@ -78,7 +84,7 @@ func lockTwo(ctx context.Context, s *conclave.Session, name string) (*grant, err
 	if err != nil {
 		return nil, err
 	}
-	return &grant{holds[1].Token(), holds.Context(), holds.Unlock}, nil
+	return &grant{token: holds[1].Token(), ctx: holds.Context(), release: holds.Unlock}, nil
 }
 
 func findHold(ctx context.Context, admin *conclave.Client, name string) (*target, error) {
@@ -98,7 +104,7 @@ func campaign(ctx context.Context, s *conclave.Session, name string) (*grant, er
 	if err != nil {
 		return nil, err
 	}
-	return &grant{term.Number(), term.Context(), func(ctx context.Context) error { return term.Resign(ctx) }}, nil
+	return &grant{token: term.Number(), ctx: term.Context(), release: func(ctx context.Context) error { return term.Resign(ctx) }}, nil
 }
 
 func findTerm(ctx context.Context, admin *conclave.Client, name string) (*target, error) {
@@ -124,7 +130,7 @@ func joinGroup(ctx context.Context, s *conclave.Session, name string) (*grant, e
 	}
 	go func() {
 		left <- s.Partitions(name, 1).Do(membership, func(share context.Context, mine conclave.Partitions) error {
-			granted <- &grant{mine[0].Token, share, release}
+			granted <- &grant{token: mine[0].Token, ctx: share, release: release}
 			<-share.Done()
 			leave()
 			return nil
@@ -162,7 +168,7 @@ func enterBarrier(parties int) acquireFunc {
 		if err != nil {
 			return nil, err
 		}
-		return &grant{round.Number(), round.Context(), round.LeaveNow}, nil
+		return &grant{token: round.Number(), ctx: round.Context(), release: round.LeaveNow}, nil
 	}
 }
 
@@ -184,12 +190,16 @@ func enqueueJob(ctx context.Context, admin *conclave.Client, name string) error 
 
 // claimJob claims the only job of a queue. Releasing it passes it to the next worker.
 func claimJob(ctx context.Context, s *conclave.Session, name string) (*grant, error) {
-	jobs, err := s.Worker(name).Claim(ctx, 1)
+	jobs, err := s.Worker(name).Claim(ctx, 1, conclave.WithClaimFor(contestTimeout))
 	if err != nil {
 		return nil, err
 	}
 	job := jobs[0]
-	return &grant{job.Receipt, job.Context(), func(ctx context.Context) error { return job.Nack(ctx, conclave.RetryIn(0)) }}, nil
+	return &grant{
+		token: job.Receipt, ctx: job.Context(),
+		release: func(ctx context.Context) error { return job.Nack(ctx, conclave.RetryIn(0)) },
+		finish:  func(ctx context.Context) error { return job.Ack(ctx) },
+	}, nil
 }
 
 func findClaim(ctx context.Context, admin *conclave.Client, name string) (found *target, _ error) {

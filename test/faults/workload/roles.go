@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -13,7 +14,17 @@ var (
 	// administrator breaks holds, tries their tokens as guards, and cleans up after others.
 	administrator = profile.NamedUser("administrator", profile.WriteKeys, profile.AdminServices,
 		profile.AdminMutexes, profile.AdminElections, profile.AdminBarriers, profile.AdminPartitions, profile.AdminQueues)
+	clusterAdministrator = profile.UserFor(profile.AdminCluster, profile.ReadKeys, profile.WriteKeys)
+	// secretReader gets and loses the permission for single keys. Its task only gives it a role.
+	secretReader = profile.NamedUser("secret-reader", profile.ReadRates)
+	workerTasks  = []profile.Task{profile.Lock, profile.Campaign, profile.JoinPartitions, profile.Work}
+	steadyWorker = profile.NamedUser("worker", workerTasks...)
 )
+
+// revocableWorker returns the user whose role one crew revokes.
+func revocableWorker(lane int) profile.User {
+	return profile.NamedUser(fmt.Sprint("worker-", lane), workerTasks...)
+}
 
 // users has the smallest role for the SDK clients of each workload. The holders and waiters
 // of Breaks and Shutdowns have the role of their recipe.
@@ -28,7 +39,7 @@ var users = map[history.Workload]profile.User{
 	history.Queues:      profile.UserFor(profile.Work, profile.WriteKeys),
 	history.Counters:    keyUser,
 	history.Registry:    profile.UserFor(profile.Register, profile.ReadServices),
-	history.Namespaces:  profile.UserFor(profile.AdminCluster, profile.ReadKeys, profile.WriteKeys),
+	history.Namespaces:  clusterAdministrator,
 	history.Compactions: profile.UserFor(profile.AdminKeys),
 	history.Rates:       profile.UserFor(profile.TakeTokens),
 	history.Locks:       profile.UserFor(profile.Lock, profile.ReadMutexes, profile.ReadKeys, profile.WriteKeys),
@@ -38,6 +49,8 @@ var users = map[history.Workload]profile.User{
 	history.Partitions:  profile.UserFor(profile.JoinPartitions, profile.ReadPartitions, profile.ReadKeys, profile.WriteKeys),
 	history.Breaks:      administrator,
 	history.Shutdowns:   administrator,
+	history.Workers:     clusterAdministrator,
+	history.Permissions: clusterAdministrator,
 }
 
 // userOf returns the user of a workload's clients.
@@ -49,7 +62,10 @@ func userOf(w history.Workload, via history.Via) profile.User {
 }
 
 func usersByName() map[string]profile.User {
-	all := make(map[string]profile.User)
+	all := map[string]profile.User{secretReader.Name: secretReader, steadyWorker.Name: steadyWorker}
+	for lane := range crews {
+		all[revocableWorker(lane).Name] = revocableWorker(lane)
+	}
 	for _, u := range users {
 		all[u.Name] = u
 	}

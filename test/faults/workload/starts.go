@@ -25,4 +25,6 @@ var starts = map[history.Workload]func(l *Load) finish{
 	history.Partitions:  partitions,
 	history.Breaks:      breaks,
 	history.Shutdowns:   shutdowns,
+	history.Workers:     workers,
+	history.Permissions: permissions,
 }

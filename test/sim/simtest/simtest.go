@@ -5,6 +5,7 @@
 package simtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -22,9 +23,10 @@ import (
 )
 
 const (
-	seedVariable = "CONCLAVE_TEST_SEED"
+	// seedVariable has the first seed of Run, and seedsVariable their number. Both default to 1.
+	seedVariable, seedsVariable = "CONCLAVE_TEST_SEED", "CONCLAVE_TEST_SEEDS"
 	// timeout limits the real time of one simulation.
-	timeout = 2 * time.Minute
+	timeout = 10 * time.Minute
 	// passed ends the output of a simulation whose test has run and passed.
 	passed = "the simulation passed"
 )
@@ -51,9 +53,29 @@ func Main(m *testing.M) {
 // subtests.
 func Run(t *testing.T, body func(*world.World)) {
 	t.Helper()
-	if out, ok := Output(t, 1, body); !ok {
-		t.Fatal(out)
+	if !world.Available() {
+		t.Parallel()
 	}
+	for i := range number(seedsVariable) {
+		out, ok := Output(t, Seed()+i, body)
+		if !ok {
+			t.Fatalf("%s\nreplay it with %s=%d", out, seedVariable, Seed()+i)
+		}
+		if testing.Verbose() {
+			t.Log(out)
+		}
+	}
+}
+
+// Seed returns the seed of the running simulation.
+func Seed() uint64 { return number(seedVariable) }
+
+func number(variable string) uint64 {
+	n, err := strconv.ParseUint(cmp.Or(os.Getenv(variable), "1"), 10, 64)
+	if err != nil || n == 0 {
+		panic(variable + " must be a positive integer")
+	}
+	return n
 }
 
 // Output is Run with a seed. It returns what the simulation has printed, and whether it has passed.
@@ -78,11 +100,7 @@ func Output(t *testing.T, seed uint64, body func(*world.World)) (out string, ok 
 
 // simulate does not return.
 func simulate(t *testing.T, body func(*world.World)) {
-	seed, err := strconv.ParseUint(os.Getenv(seedVariable), 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	world.Run(world.Config{Seed: seed}, func(w *world.World) int {
+	world.Run(world.Config{Seed: Seed()}, func(w *world.World) int {
 		var test sync.WaitGroup
 		test.Go(func() { body(w) }) // t.Fatal ends this goroutine
 		if test.Wait(); t.Failed() {

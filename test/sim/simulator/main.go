@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/test/faults/run"
 	"github.com/conclavehq/conclave/test/faults/spec"
+	"github.com/conclavehq/conclave/test/sim/backend"
 	"github.com/conclavehq/conclave/test/sim/world"
 )
 
@@ -27,16 +28,15 @@ func main() {
 	var s spec.Spec
 	stopAt, err := strconv.ParseInt(os.Args[2], 10, 64)
 	check(errors.Join(err, spec.Decode([]byte(os.Args[1]), &s)))
-	b := &backend{settings: *s.Sim}
-	cfg := world.Config{Seed: s.Seed, StopAt: time.Duration(stopAt), Stopped: func() { check(b.export()) }}
+	var b *backend.Backend
+	cfg := world.Config{Seed: s.Seed, StopAt: time.Duration(stopAt), Stopped: func() { check(b.Export()) }}
 	world.Run(cfg, func(w *world.World) int {
-		b.world = w
-		separateProcesses()
+		b = backend.New(w, *s.Sim)
 		time.AfterFunc(s.Duration+overtime, func() {
 			check(fmt.Errorf("the harness hangs; replay the run with --stacks-at %v", s.Duration+overtime/2))
 		})
 		result, err := run.Perform(context.Background(), s, run.Options{
-			Backend: b, Out: world.WorkDir, Work: world.WorkDir + "/nodes", Log: os.Stderr,
+			Backend: b, Machines: b, Out: world.WorkDir, Work: world.WorkDir + "/nodes", Log: os.Stderr,
 		})
 		check(err)
 		result.Trace = w.Trace()

@@ -1,6 +1,6 @@
 //go:build linux && amd64
 
-package main
+package backend
 
 import (
 	"cmp"
@@ -21,20 +21,21 @@ import (
 type nodeDisk struct {
 	*world.Disk
 	host *world.Host
-	// dir is the real directory for export, and healthy the SyncTime without a throttle.
+	// dir is the real directory for Export, and healthy the SyncTime without a throttle.
 	dir     string
 	healthy time.Duration
 }
 
-func (b *backend) NewDisk(node, dir string, bytes int64) (rig.Disk, error) {
+// NewDisk implements rig.Backend.
+func (b *Backend) NewDisk(node, dir string, bytes int64) (rig.Disk, error) {
 	d := b.hosts[node].NewDisk(node, bytes)
 	d.SyncTime, d.Lies, d.Reorders = cmp.Or(b.settings.Fsync, d.SyncTime), b.settings.LyingDisks, b.settings.ReorderingDisks
 	b.disks = append(b.disks, &nodeDisk{Disk: d, host: b.hosts[node], dir: dir, healthy: d.SyncTime})
 	return b.disks[len(b.disks)-1], nil
 }
 
-// export copies the files of all disks to real directories.
-func (b *backend) export() (err error) {
+// Export copies the files of all disks to real directories.
+func (b *Backend) Export() (err error) {
 	for _, d := range b.disks {
 		err = errors.Join(err, os.CopyFS(d.dir, os.DirFS(d.Path())))
 	}

@@ -1,6 +1,7 @@
 //go:build linux && amd64
 
-package main
+// Package backend gives the fault harness simulated machines, for nodes and for clients.
+package backend
 
 import (
 	"context"
@@ -16,23 +17,36 @@ import (
 	"github.com/conclavehq/conclave/test/sim/world"
 )
 
-// backend implements rig.Backend.
-type backend struct {
+// Backend implements rig.Backend and workload.Machines.
+type Backend struct {
 	settings spec.Sim
 	world    *world.World
 	network
+	nodes []*world.Host
 	disks []*nodeDisk
 }
 
-func (b *backend) Connect(nodes []string, _ uint64) (rig.Network, error) {
+// New returns the backend of one cluster.
+func New(w *world.World, settings spec.Sim) *Backend {
+	separated.Do(separateProcesses)
+	return &Backend{settings: settings, world: w}
+}
+
+// Connect implements rig.Backend.
+func (b *Backend) Connect(nodes []string, _ uint64) (rig.Network, error) {
 	b.hosts = map[string]*world.Host{link.Clients: b.world.Home()}
 	for _, name := range nodes {
 		b.hosts[name] = b.world.NewHost()
+		b.nodes = append(b.nodes, b.hosts[name])
 	}
 	return &b.network, nil
 }
 
-func (b *backend) Start(node string, args, env []string, output *os.File) (rig.Process, error) {
+// Host returns the machine of a node.
+func (b *Backend) Host(node string) *world.Host { return b.hosts[node] }
+
+// Start implements rig.Backend.
+func (b *Backend) Start(node string, args, env []string, output *os.File) (rig.Process, error) {
 	stderr := struct{ io.Writer }{output} // the logger would close a file before it exits
 	return process{output: output, Process: b.hosts[node].Start(world.Program{
 		Name:    node,
@@ -61,6 +75,6 @@ func (p process) WallClock() (func(time.Duration) error, error) {
 }
 
 func (p process) Wait() syscall.WaitStatus {
-	defer func() { check(p.output.Close()) }()
+	defer func() { _ = p.output.Close() }() // writes are not buffered
 	return p.Process.Wait()
 }

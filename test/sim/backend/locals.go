@@ -1,6 +1,6 @@
 //go:build linux && amd64
 
-package main
+package backend
 
 import (
 	"io"
@@ -50,6 +50,8 @@ func (standardLogWriter) Write(line []byte) (int, error) {
 	}
 	return (*standardLog).Write(line)
 }
+
+var separated sync.Once
 
 func separateProcesses() {
 	log.SetFlags(0)

@@ -1,0 +1,81 @@
+package report
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/conclavehq/conclave/test/faults/spec"
+)
+
+// Hunt sums up the simulated runs of consecutive seeds at one commit.
+type Hunt struct {
+	Commit    string        `yaml:"commit"`
+	FirstSeed uint64        `yaml:"first_seed"`
+	Duration  time.Duration `yaml:"duration"` // of the faults in each run
+	Runs      int           `yaml:"runs"`
+	Failed    []uint64      `yaml:"failed,flow,omitempty"` // seeds
+	// Repeated is the number of runs that were replayed with an equal trace.
+	Repeated  int           `yaml:"repeated"`
+	Simulated time.Duration `yaml:"simulated"`
+	CPU       time.Duration `yaml:"cpu"`
+	Wall      time.Duration `yaml:"wall"`
+	// ByFault counts the injections. The disruptions of client processes are not among them.
+	ByFault    map[string]int `yaml:"by_fault,flow"`
+	Moves      int            `yaml:"moves"`
+	Operations int64          `yaml:"operations"`
+	// Waits has the maxima of Result.Waits in the runs that passed.
+	Waits map[string]time.Duration `yaml:"waits,flow"`
+}
+
+// Add counts a run.
+func (h *Hunt) Add(r *Result) {
+	if h.Runs++; h.ByFault == nil {
+		h.ByFault, h.Waits = make(map[string]int), make(map[string]time.Duration)
+	}
+	h.Simulated, h.CPU, h.Moves, h.Operations = h.Simulated+r.Took, h.CPU+r.CPU, h.Moves+r.Moves, h.Operations+r.Operations()
+	for id, n := range r.ByFault {
+		h.ByFault[id] += n
+	}
+	if r.Verdict != Passed {
+		h.Failed = append(h.Failed, r.Spec.Seed)
+		return
+	}
+	for name, took := range r.Waits {
+		h.Waits[name] = max(h.Waits[name], took)
+	}
+}
+
+// String returns the totals.
+func (h *Hunt) String() string {
+	return fmt.Sprintf("%d runs, %d failed, %d repeated exactly; %v simulated in %v of CPU time; %d injections, %d operations checked",
+		h.Runs, len(h.Failed), h.Repeated, h.Simulated.Round(time.Second), h.CPU.Round(time.Second), sum(h.ByFault), h.Operations)
+}
+
+// ReadHunt reads the file of a hunt.
+func ReadHunt(path string) (*Hunt, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var h Hunt
+	if err := spec.Decode(text, &h); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return &h, nil
+}
+
+// hunts writes the table of simulated runs.
+func hunts(w *strings.Builder, all []*Hunt) {
+	if len(all) == 0 {
+		return
+	}
+	w.WriteString("\n## Simulated runs\n\nEach seed draws its own nodes, workloads and faults ([simulation](../../docs/simulation.md)).\n\n" +
+		"| commit | first seed | runs | failed | replayed exactly | simulated hours | wall-clock hours | injections | moves | operations checked |\n" +
+		"|---|" + strings.Repeat("---:|", 9) + "\n")
+	for _, h := range all {
+		_, _ = fmt.Fprintf(w, "| %s | %d | %d | %d | %d | %.1f | %.1f | %s | %s | %s |\n", h.Commit, h.FirstSeed, h.Runs, len(h.Failed), h.Repeated,
+			h.Simulated.Hours(), h.Wall.Hours(), thousands(int64(sum(h.ByFault))), thousands(int64(h.Moves)), thousands(h.Operations))
+	}
+}
