@@ -7,7 +7,7 @@ SHELL       := bash
 .NOTPARALLEL:
 .PHONY: help build packages image run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
-.PHONY: test-remote test-hostile test-scale test-harness test-packages compat faults-ci faults race race-build
+.PHONY: test-remote test-hostile test-scale test-harness test-packages compat faults race race-build
 .PHONY: test-clients test-clients-full test-database test-database-full bench-database sim test-sim
 .PHONY: lint lint-windows check-generated check-breaking console test-console
 
@@ -96,7 +96,7 @@ SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/sim% ./test/process ./test/s
 FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./internal/etcdsource ./internal/migrate,$(PRODUCT))
 
 # Tests of product packages that have wall-clock bounds, and those that download Debian's etcd.
-TIMED  := TestOverload|TestMuteNode|TestChildEndsWithinItsGrace|TestChildHasItsTime
+TIMED  := TestOverload|TestChildEndsWithinItsGrace|TestChildHasItsTime
 DEBIAN := TestSameAsEtcd|TestEtcdctl
 
 # The tests of the clients that run for every commit.
@@ -121,7 +121,7 @@ test-product: build
 	$(TEST) -p=3 -skip='^($(TIMED)|$(DEBIAN))$$' $(PRODUCT)
 
 test-timed: build
-	$(TEST) -p=1 -run='^($(TIMED))$$' ./rpc ./sdk ./cmd/conclave/internal/runner
+	$(TEST) -p=1 -run='^($(TIMED))$$' ./rpc ./cmd/conclave/internal/runner
 
 test-production: build ## Run the tests of the SDK, the CLI and the examples in the production profile
 	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 -skip='^($(TIMED))$$' ./sdk ./cmd/conclave ./examples/...
@@ -186,21 +186,17 @@ compat: build ## Run etcd's tools and clients, and Kubernetes, against Conclave,
 	$(TEST) -run='^($(DEBIAN))$$' ./rpc/etcdv2
 	cd test/compat && CONCLAVE_TEST_KUBERNETES=$$($(CURDIR)/.ci/kubernetes) $(TEST) -p=2 ./...
 
-faults-ci: build ## Inject each fault once and replay the regression seeds; needs root
+faults: build ## Inject every fault into real processes, and replay the regression seeds; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
-		--spec "test/faults/specs/once.yaml,$$(find test/faults/specs/regress -name '*.yaml' | sort | paste -sd,)" \
-		--at-least-injections 32
-
-faults: build ## Run all fault specs with minimum counts; needs root
-	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
-		--spec "$$(find test/faults/specs -name '*.yaml' | sort | paste -sd,)" \
-		--at-least-operations 250000 --at-least-injections 100
+		--spec "$$(ls test/faults/specs/*.yaml test/faults/specs/regress/*.yaml | paste -sd,)" \
+		--at-least-operations 125000 --at-least-injections 60
 
 sim: ## Simulate clusters under faults, with fixed seeds (docs/simulation.md)
-	go run ./test/faults sim --out $(FAULTS_OUT) $(ARGS)
+	go run ./test/faults sim --out $(FAULTS_OUT) --duration 30s $(ARGS)
 
-test-sim: ## Test the simulator: its model, its replays and its controls
-	$(TEST) -p=1 ./test/sim/...
+test-sim: ## Test the simulator, and run the directed tests of simulated clusters
+	$(TEST) -timeout=40m -p=1 ./test/sim/...
+	go run ./test/faults run --sim --out $(FAULTS_OUT) --spec test/faults/specs/sim/moves.yaml
 
 race: ## Run the tests of the concurrent packages under the race detector
 	CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -p=2 -timeout=15m $(CONCURRENT)

@@ -20,7 +20,7 @@ import (
 // before, because it still believed to lead. A linearizable read here is answered
 // after a majority has said so, whoever is asked: no node that is cut off answers
 // one, neither the leader in the moment before it steps down nor a follower.
-// TestRegressionEtcd20418LeaderIsPaused in test/process does it with SIGSTOP.
+// TestRegressionEtcd20418LeaderIsPaused in test/sim/cases does it with SIGSTOP.
 func TestRegressionEtcd20418NoReadWithoutAMajority(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		w := newNetwork()

@@ -19,7 +19,7 @@ func TestWrongCommandLines(t *testing.T) {
 	if err := spec.Write(filepath.Join(old, run.SpecFile), spec.Spec{Fault: "F01"}); err != nil {
 		t.Fatal(err)
 	}
-	const file = "specs/ci-disk.yaml"
+	const file = "specs/once.yaml"
 	for _, c := range []struct{ line, says string }{
 		{"run --spec " + file + " --fault F01 --seed 4", "--spec cannot have --fault, --seed beside it"},
 		{"run --spec=", "--spec names no file"},

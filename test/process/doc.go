@@ -9,6 +9,5 @@
 // The harness: package launch, node_test.go (one process and its lives),
 // cluster_test.go (several, and what to ask them), command_test.go (conclave as a
 // user types it), child_test.go (a client in a process of its own, to be killed
-// and paused), wait_test.go. The load and the judge of what came of it:
-// load_*_test.go, history_test.go, check_*_test.go.
+// and paused), wait_test.go.
 package process

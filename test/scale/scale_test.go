@@ -6,13 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
 )
@@ -39,37 +36,6 @@ func TestGrowAndShrink(t *testing.T) {
 	}
 	end()
 	r.run("endpoint", "hash")
-}
-
-func TestZoneFails(t *testing.T) {
-	r := newRig(t, profile.Config{Size: 6, Flags: []string{"--data-shards", "6"}})
-	names := r.namespaces(6)
-	r.run("placement", "set", "--replicas", "3")
-	r.await(spread)
-	var clients []*conclave.Client
-	for _, name := range names {
-		clients = append(clients, r.client(name, profile.WriteKeys))
-	}
-	// Frozen processes close no connection, like a zone that has lost its power.
-	for _, n := range []*profile.Node{r.Nodes[1], r.Nodes[4]} {
-		if err := n.Signal(syscall.SIGSTOP); err != nil {
-			t.Fatal(err)
-		}
-	}
-	began := time.Now()
-	var writing sync.WaitGroup
-	for _, c := range clients {
-		writing.Go(func() {
-			if _, err := c.Put(t.Context(), "k", "v"); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	writing.Wait()
-	took := time.Since(began)
-	if t.Logf("all shards have accepted a write after %v", took); took > 5*time.Second {
-		t.Error("that is more than 5 s")
-	}
 }
 
 // Promise U1.

@@ -5,4 +5,4 @@ duration: 10m
 every: 300ms
 hold: 600ms
 delay: 2ms
-why: each fault once, for make faults-ci
+why: each fault once, which checks the simulation's model
