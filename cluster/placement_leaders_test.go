@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -25,6 +26,16 @@ func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
 	a, down := r.nodes[0], r.nodes[3]
 	a.put("k", "v")
 	down.kill()
+	eventually(t, func() error { // otherwise the planner may keep its replicas
+		for _, n := range r.nodes[:3] {
+			for _, peer := range n.Placement().Nodes {
+				if peer.Reachable == (peer.Name == down.config.Name) {
+					return fmt.Errorf("node %s sees %+v", n.config.Name, peer)
+				}
+			}
+		}
+		return nil
+	})
 	r.place(cluster.PlacementChange{Replicas: 3, Balance: new(false)})
 	r.placed(r.nodes[:3]...)
 	for i := range 100 { // so that it needs a snapshot, and registers before it has caught up
