@@ -24,7 +24,7 @@ import (
 )
 
 // stride is the number of consecutive seeds that together try every disk call.
-const stride = 16
+const stride = 32
 
 // crashing runs an operation with a power loss of a node ahead, and reports whether that was reached.
 type crashing func(n *rig.Node, operation func()) (crashed bool)
