@@ -190,14 +190,24 @@ func TestWatchOfTheForgotten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := c.Compact(ctx, last); err != nil {
-		t.Fatal(err)
-	}
+	compactEverywhere(t, c, last)
 	for _, err := range c.Watch(ctx, "forgotten", conclave.FromRevision(last-2)) {
 		e, ok := errors.AsType[*conclave.Error](err)
 		if !ok || !errors.Is(err, conclave.ErrCompacted) || e.Revision != last {
 			t.Errorf("%v", err)
 		}
+	}
+}
+
+// compactEverywhere returns once all replicas have applied a compaction. Until then, a watch at a follower
+// can still read the older changes.
+func compactEverywhere(t *testing.T, c *conclave.Client, revision conclave.Revision) {
+	t.Helper()
+	if err := c.Compact(t.Context(), revision); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.CompareHashes(t.Context()); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -113,9 +113,7 @@ func TestFollow(t *testing.T) {
 				t.Fatal(err)
 			}
 			put("config/c", "3")
-			if err := c.Compact(ctx, gone.Revision+1); err != nil {
-				t.Fatal(err)
-			}
+			compactEverywhere(t, c, gone.Revision+1)
 		}
 		if event.KV.Key == "config/end" {
 			break

@@ -90,6 +90,8 @@ var streamCases = map[string]func(*rig){
 		first := r.put("k/1")
 		r.put("k/1")
 		r.must(r.root.Compact(r.brief(), r.put("k/1")))
+		_, err := r.root.CompareHashes(r.brief()) // waits until every replica has applied the compaction
+		r.must(err)
 		r.start("watch", fields{"key": "k/", "revision": first}).fails("COMPACTED")
 	},
 
