@@ -12,9 +12,10 @@ SHELL       := bash
 .PHONY: lint lint-windows check-generated check-breaking console test-console
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
-# compiles all dependencies again.
+# compiles all dependencies again. The binary is stripped, so the compiler need not write DWARF.
+BUILDFLAGS         := -trimpath -gcflags=all=-dwarf=false -ldflags=-w
 export CGO_ENABLED := 0
-export GOFLAGS     := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
+export GOFLAGS     := $(filter-out $(BUILDFLAGS),$(GOFLAGS)) $(BUILDFLAGS)
 
 # Packages in which several goroutines share state. The others gain nothing
 # from the race detector and cost minutes under it.
@@ -252,7 +253,7 @@ ci: ## Run what CI runs; needs root on Debian
 	.ci/run
 
 ci-full: ## Run ci, and then everything else
-	.ci/run --full
+	.ci/run --keep-going --full
 
 # npm carries buf as a prebuilt binary: no install script runs.
 $(BUF): tools/buf/package-lock.json
