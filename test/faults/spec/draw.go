@@ -49,6 +49,8 @@ func Draw(seed uint64, duration time.Duration) Spec {
 		}
 	}
 	s.Fault = strings.Join(some(r, faults, 2+r.IntN(4)), ",")
+	// Short intervals inject the next fault while clients and nodes still recover.
+	s.Every, s.Hold = oneOf(r, 0, 0, 100*ms, 500*ms), oneOf(r, 0, 0, 0, 800*ms)
 	return s
 }
 
