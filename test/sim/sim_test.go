@@ -78,6 +78,9 @@ func (binary simulator) replay(t *testing.T) {
 	}
 }
 
+// controlSeeds limits the search for a failure. A single run need not have the race that shows it.
+const controlSeeds = 30
+
 // control requires that a run passes in a legal world, and fails in one that breaks an assumption.
 func (binary simulator) control(t *testing.T, fault, workload string, legal, broken spec.Sim) {
 	t.Parallel()
@@ -86,9 +89,12 @@ func (binary simulator) control(t *testing.T, fault, workload string, legal, bro
 		t.Errorf("with %+v: %+v", legal, result)
 	}
 	s.Sim = &broken
-	if result, _ := binary.run(t, s); !result.Wrong() {
-		t.Errorf("with %+v: %+v", broken, result)
+	for s.Seed = 1; s.Seed <= controlSeeds; s.Seed++ {
+		if result, _ := binary.run(t, s); result.Wrong() {
+			return
+		}
 	}
+	t.Errorf("%d runs pass with %+v", controlSeeds, broken)
 }
 
 // A panic of a node ends the simulator. It counts against the product, unlike a failure of the simulator.

@@ -71,7 +71,7 @@ func TestPlantsAreAlive(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-timeout=2m", "-vet=off",
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-failfast", "-timeout=2m", "-vet=off",
 				"-overlay", overlay, "-run", "^"+p.Test+"$", p.Package)
 			cmd.Dir = root
 			out, err := cmd.CombinedOutput()

@@ -58,6 +58,9 @@ func (k *crew) disrupt(length time.Duration) {
 	if k.recipe.etcd == nil && k.load.cfg.Profile != nil && k.chance(2) {
 		kinds[0] = disruption{"revoke", (*crew).revoke}
 	}
+	if k.chance(2) { // only the holder's own clock can end its hold in time
+		kinds = append(kinds, disruption{"expiry", func(k *crew, w *worker, d time.Duration) { k.cut(w, k.ttl+d, 1) }})
+	}
 	for end := k.now() + length; k.now() < end && k.rest(k.between(0, time.Second)); {
 		w, kind := k.victim(), kinds[k.rand.IntN(len(kinds))]
 		if w == nil {

@@ -142,6 +142,8 @@ func (w *worker) keep(ctx, hold context.Context, r *history.Record) error {
 	defer func() { w.state = releasing }()
 	look, end := time.NewTicker(lookEvery), time.After(rand.N(w.longest))
 	defer look.Stop()
+	// Most holds are shorter than the TTL. A persistent one outlasts a disruption, so its session can expire.
+	persistent := w.chance(2)
 	for more := true; ; {
 		now := w.now()
 		if isClosed(hold.Done()) || !w.passive && hold.Err() != nil {
@@ -158,9 +160,11 @@ func (w *worker) keep(ctx, hold context.Context, r *history.Record) error {
 		case <-look.C:
 			more = ctx.Err() == nil && !isClosed(w.ending)
 		case <-end:
-			more = false
+			if more = persistent && w.disrupted; more {
+				end = time.After(rand.N(w.longest))
+			}
 		case <-w.yield:
-			more = false
+			more = persistent && w.disrupted
 		}
 	}
 }
