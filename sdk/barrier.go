@@ -142,7 +142,7 @@ func (r *Round) ensureLeft() {
 	s := r.session
 	ctx, cancel := context.WithTimeout(s.ctx, undoPatience)
 	defer cancel()
-	if err := s.leave(ctx, r.barrier.name, r.release(false)); ctx.Err() == nil {
+	if err := s.leave(ctx, r.release(false), r.barrier.line()); ctx.Err() == nil {
 		s.undone(r.barrier.name, err)
 	}
 }

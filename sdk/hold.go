@@ -118,6 +118,7 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 	change := standing[conclavev1.ChangeLockRequest, conclavev1.ChangeLockResponse]{
 		session: s,
 		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: h.mutex.name, hold: h},
+		blocks:  []lineKey{mutexLine(h.mutex.name)},
 		method:  procedures.ChangeLock,
 		req:     req,
 		slot:    &req.RequestId,
@@ -160,7 +161,12 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 func (h *Hold) forfeit() {
 	s, ref := h.session, h.Ref()
 	s.grants.remove(h.grant, &Error{Reason: reasonLost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
-	s.start(func() { s.undone(ref.Name, s.client.ReleaseHold(s.ctx, ref)) })
+	s.discard(ref)
+}
+
+// discard releases a hold that has ended for the application.
+func (s *Session) discard(ref HoldRef) {
+	s.releaseInBackground(func() error { return s.client.ReleaseHold(s.ctx, ref) }, mutexLine(ref.Name))
 }
 
 // undoUpgrade shares the mutex again after an upgrade whose caller has left.
@@ -188,9 +194,7 @@ func (h *Hold) changed(res *conclavev1.ChangeLockResponse, alone bool) error {
 	if s.grants.rename(h.grant, key) {
 		return nil
 	}
-	s.start(func() {
-		s.undone(key.name, s.client.ReleaseHold(s.ctx, HoldRef{Name: key.name, Slot: int(key.slot), Token: key.token}))
-	})
+	s.discard(HoldRef{Name: key.name, Slot: int(key.slot), Token: key.token})
 	return nil
 }
 

@@ -139,9 +139,9 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 		return err
 	}
 	s := h[0].session
-	left := s.leave(ctx, held[0].GetName(), func(ctx context.Context, id *requestID) error {
+	left := s.leave(ctx, func(ctx context.Context, id *requestID) error {
 		return s.releaseLocks(ctx, id, held)
-	})
+	}, each(held, func(ref *conclavev1.HoldRef) lineKey { return mutexLine(ref.GetName()) })...)
 	if err == nil {
 		err = left
 	}
@@ -184,6 +184,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 	acquire := standing[conclavev1.AcquireLocksRequest, conclavev1.AcquireLocksResponse]{
 		session: s,
 		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: l.mutexes[0].name, ask: req.Ask},
+		blocks:  each(l.mutexes, func(m *Mutex) lineKey { return mutexLine(m.name) }),
 		method:  procedures.AcquireLocks,
 		req:     req,
 		slot:    &req.RequestId,

@@ -180,7 +180,7 @@ func (g *Group) join(ctx context.Context) error {
 	_, err := standing[conclavev1.JoinGroupRequest, conclavev1.JoinGroupResponse]{
 		session: s, key: g.line(), method: procedures.JoinGroup, req: req, slot: &req.RequestId,
 		giveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) error {
-			return s.leave(ctx, g.name, g.leave)
+			return s.leave(ctx, g.leave, g.line())
 		},
 	}.do(ctx)
 	return err
@@ -198,7 +198,7 @@ func (g *Group) depart(ctx context.Context) error {
 	undone, left := s.lines.abandon(g.line()), make(chan error, 1)
 	leave := func() {
 		defer undone()
-		err := s.leave(s.ctx, g.name, g.leave)
+		err := s.leave(s.ctx, g.leave, g.line())
 		s.undone(g.name, err) // Do may return another error
 		left <- err
 	}

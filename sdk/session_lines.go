@@ -17,6 +17,9 @@ type lineKey struct {
 	hold *Hold  // for upgrades and downgrades
 }
 
+// mutexLine returns the key that every request for a mutex enters.
+func mutexLine(name string) lineKey { return lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: name} }
+
 // lines tracks a session's requests by wait queue, so that undoing an abandoned request never
 // releases what another request was granted.
 type lines struct {
@@ -26,7 +29,7 @@ type lines struct {
 
 type lineUse struct {
 	active    int           // requests whose callers wait
-	abandoned int           // requests that are being undone
+	abandoned int           // requests that are being undone, and releases in the background
 	undone    chan struct{} // closed when abandoned returns to 0
 }
 
@@ -63,7 +66,7 @@ func (l *lines) enterMutexes(ctx context.Context, names []string) (leave func(),
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		key := lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: name}
+		key := mutexLine(name)
 		if !l.enter(ctx, key) {
 			return leave, false
 		}
@@ -75,22 +78,32 @@ func (l *lines) enterMutexes(ctx context.Context, names []string) (leave func(),
 // leave ends an active request.
 func (l *lines) leave(key lineKey) { l.update(key, func(u *lineUse) { u.active-- }) }
 
-// abandon turns an active request into an abandoned one. The caller must call undone.
-func (l *lines) abandon(key lineKey) (undone func()) {
-	l.update(key, func(u *lineUse) {
-		u.active--
-		if u.abandoned++; u.abandoned == 1 {
-			u.undone = make(chan struct{})
-		}
-	})
-	return func() {
+// block keeps new requests out of wait queues until the caller calls undone.
+func (l *lines) block(keys ...lineKey) (undone func()) {
+	for _, key := range keys {
 		l.update(key, func(u *lineUse) {
-			if u.abandoned--; u.abandoned == 0 {
-				close(u.undone)
-				u.undone = nil
+			if u.abandoned++; u.abandoned == 1 {
+				u.undone = make(chan struct{})
 			}
 		})
 	}
+	return func() {
+		for _, key := range keys {
+			l.update(key, func(u *lineUse) {
+				if u.abandoned--; u.abandoned == 0 {
+					close(u.undone)
+					u.undone = nil
+				}
+			})
+		}
+	}
+}
+
+// abandon turns an active request into an abandoned one, which also blocks more wait queues. The caller
+// must call undone.
+func (l *lines) abandon(key lineKey, more ...lineKey) (undone func()) {
+	defer l.leave(key)
+	return l.block(append(slices.Clip(more), key)...)
 }
 
 // busy reports whether there is an active request.

@@ -83,7 +83,8 @@ func (t *tenure) finish(ctx context.Context, leave func(ctx context.Context, id 
 		ctx, stop := outliving(ctx)
 		defer stop()
 		t.session.grants.remove(t.grant, ErrReleased)
-		err = t.session.leave(ctx, t.session.grants.keyOf(t.grant).name, leave)
+		key := t.session.grants.keyOf(t.grant)
+		err = t.session.leave(ctx, leave, lineKey{kind: key.kind, name: key.name})
 	})
 	return err
 }
@@ -97,7 +98,7 @@ func (t *tenure) lost() error {
 }
 
 // leave releases what has ended in this process.
-func (s *Session) leave(ctx context.Context, name string, leave func(ctx context.Context, id *requestID) error) error {
+func (s *Session) leave(ctx context.Context, leave func(ctx context.Context, id *requestID) error, lines ...lineKey) error {
 	id := s.client.quickIDs.begin()
 	err := leave(ctx, id)
 	if err == nil || ctx.Err() == nil {
@@ -105,14 +106,28 @@ func (s *Session) leave(ctx context.Context, name string, leave func(ctx context
 		return err
 	}
 	// Do not keep the next in line waiting for the TTL.
-	again := func() {
+	again := func() error {
 		defer id.end()
-		s.undone(name, leave(s.ctx, id))
+		return leave(s.ctx, id)
 	}
-	if !s.start(again) {
+	if !s.releaseInBackground(again, lines...) {
 		id.end()
 	}
 	return err
+}
+
+// releaseInBackground starts a release, unless the session has ended. Later requests for its wait queues
+// wait for it, because they would find the session's own grant.
+func (s *Session) releaseInBackground(release func() error, lines ...lineKey) (started bool) {
+	unblock := s.lines.block(lines...)
+	started = s.start(func() {
+		defer unblock()
+		s.undone(lines[0].name, release())
+	})
+	if !started {
+		unblock()
+	}
+	return started
 }
 
 // outliving returns a copy of ctx that survives the release of a grant for up to

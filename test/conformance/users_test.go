@@ -64,16 +64,17 @@ var userCases = map[string]func(*rig){
 
 	// The caller has left, so only the client can keep its session from holding the mutex forever.
 	"DeniedBackgroundRelease": func(r *rig) {
-		session := r.session(ttl)
-		hold := r.start("lock", fields{"name": "m", "session": session})
-		hold.ok()
-		r.Handle("ReleaseMutex", func(c *proxy.Call) {
-			c.Reject(connect.CodeResourceExhausted, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_OVERLOADED})
-		})
-		r.start("release", fields{"of": hold}).fails()
+		session := releasingInBackground(r)
 		r.Handle("ReleaseMutex", func(c *proxy.Call) { deny(c, conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED) })
 		r.take("m")
 		session.lostByNow()
+	},
+
+	"LockAfterBackgroundRelease": func(r *rig) {
+		again := r.start("lock", fields{"name": "m", "session": releasingInBackground(r)})
+		r.elapse(ttl / 4)
+		r.Handle("ReleaseMutex", (*proxy.Call).Pass)
+		again.ok()
 	},
 
 	"UserAddedAgain": func(r *rig) {
@@ -98,4 +99,16 @@ var userCases = map[string]func(*rig){
 		r.do("add", fields{"name": "c"})
 		r.counted(3)
 	},
+}
+
+// releasingInBackground returns a session whose release of the mutex m has timed out, and is being retried.
+func releasingInBackground(r *rig) *operation {
+	session := r.session(ttl)
+	hold := r.start("lock", fields{"name": "m", "session": session})
+	hold.ok()
+	r.Handle("ReleaseMutex", func(c *proxy.Call) {
+		c.Reject(connect.CodeResourceExhausted, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_OVERLOADED})
+	})
+	r.start("release", fields{"of": hold}).fails()
+	return session
 }

@@ -47,6 +47,7 @@ var notForWrapper = map[string]string{
 	"DeniedBackgroundRelease":          oneSession,
 	"DeniedRelease":                    oneSession,
 	"DeniedResend":                     oneSession,
+	"LockAfterBackgroundRelease":       oneSession,
 	"LateCancel":                       oneSession,
 	"RenewalsPassWaits":                oneSession,
 	"SlowGrantOfTheLease":              "a wrapper shows no session without a hold",
