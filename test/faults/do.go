@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/test/faults/fault"
@@ -119,9 +120,12 @@ func workOf(flags runFlags, dir string) string {
 
 // tell says in a few lines what came of a run.
 func tell(r *report.Result, dir string) {
-	fmt.Printf("%-12s %s in %v: %d injections, %d operations checked; recovery p99 %v, outage p50 %v p99 %v (%d)  %s\n",
-		r.Verdict, r.Spec.Fault, r.Took.Round(time.Second), r.Injections, r.Operations(),
-		r.Recovery.P99, r.Outage.P50, r.Outage.P99, r.Outage.Count, dir)
+	times := ""
+	if r.Spec.Sim == nil { // a drawn run may have no steady writer
+		times = fmt.Sprintf("; recovery p99 %v, outage p50 %v p99 %v (%d)", r.Recovery.P99, r.Outage.P50, r.Outage.P99, r.Outage.Count)
+	}
+	fmt.Printf("%-12s %s in %v: %d injections, %d operations checked%s  %s\n",
+		r.Verdict, r.Spec.Fault, r.Took.Round(time.Second), r.Injections, r.Operations(), times, dir)
 	if r.Spec.Moves > 0 {
 		fmt.Printf("    %d moves completed\n", r.Moves)
 	}
@@ -142,7 +146,7 @@ func tell(r *report.Result, dir string) {
 	switch {
 	case r.Verdict == report.Passed:
 	case r.Spec.Sim != nil:
-		fmt.Println("    replay: go run ./test/faults sim replay " + dir)
+		fmt.Printf("    replay: go run ./test/faults sim replay '%s'\n", strings.ReplaceAll(dir, "'", `'\''`))
 	default:
 		fmt.Println("    again: " + r.Spec.Command())
 	}

@@ -23,7 +23,7 @@ const (
 func gridCommand() *cobra.Command {
 	record, add := false, false
 	cmd := &cobra.Command{
-		Use:   "grid [RUN...] [hunt-SEED.yaml...] [SEARCH.yaml...]",
+		Use:   "grid [RUN...] [hunt-SEED-TIME.yaml...] [SEARCH.yaml...]",
 		Short: "Show what came of runs, by fault and workload",
 		Long: `Prints a page about runs and searches for planted bugs. Without any, it is about those
 that ` + home + `/` + cardFile + ` has. --record keeps them there, instead of what it had, and
@@ -124,6 +124,5 @@ func cardOf(home string, paths []string) (*report.Card, error) {
 		return nil, failed
 	}
 	card := report.Sum(results, searches)
-	card.Hunts = hunts
-	return card, failed
+	return card, errors.Join(failed, card.AddHunts(hunts))
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -106,11 +105,10 @@ func withSeeds(specs []spec.Spec, seeds int) (all []spec.Spec) {
 func specsOf(s spec.Spec, files []string, each bool) ([]spec.Spec, error) {
 	var specs []spec.Spec
 	for _, file := range files {
-		read, err := spec.Read(file)
+		read, err := spec.ReadFor(file, s.Sim)
 		if err != nil {
 			return nil, err
 		}
-		read.Sim = cmp.Or(read.Sim, s.Sim)
 		specs = append(specs, read)
 	}
 	if len(specs) > 0 {

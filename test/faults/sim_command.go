@@ -26,6 +26,9 @@ func simulates(args []string) bool {
 // huntPrefix begins the name of the file with a hunt's totals.
 const huntPrefix = "hunt-"
 
+// nameTime is the layout of the time in a file name.
+const nameTime = "0102T150405"
+
 // hunt runs the simulations of consecutive seeds.
 type hunt struct {
 	out, binary, commit string
@@ -66,7 +69,7 @@ func (h *hunt) all(ctx context.Context) (err error) {
 	if err := spec.Draw(h.first, h.duration).Check(); err != nil {
 		return err
 	}
-	if h.commit = "unknown"; h.binary == "" {
+	if h.commit = report.UnknownCommit; h.binary == "" {
 		h.commit = commit()
 		if h.binary, err = sim.Build(ctx, filepath.Join(h.out, programs), nil); err != nil {
 			return err
@@ -98,13 +101,18 @@ func (h *hunt) all(ctx context.Context) (err error) {
 
 // one runs a seed, and keeps its directory only if it fails.
 func (h *hunt) one(ctx context.Context, seed uint64) error {
-	dir := filepath.Join(h.out, fmt.Sprintf("sim-%d-%s", seed, time.Now().UTC().Format("0102T150405")))
+	dir := filepath.Join(h.out, fmt.Sprintf("sim-%d-%s", seed, time.Now().UTC().Format(nameTime)))
 	result, err := sim.Run(ctx, spec.Draw(seed, h.duration), sim.Options{Binary: h.binary, Out: dir, Commit: h.commit})
 	repeats := seed%h.twice == 0
 	if err == nil && repeats {
 		_, _, err = sim.Replay(ctx, dir, 0)
 	}
-	if err != nil {
+	switch {
+	case ctx.Err() != nil:
+		return os.RemoveAll(dir)
+	case errors.Is(err, sim.ErrDiverged):
+		result.Verdict, result.Failures, repeats = report.Broken, append(result.Failures, err.Error()), false
+	case err != nil:
 		return err
 	}
 	h.mu.Lock()
@@ -113,7 +121,7 @@ func (h *hunt) one(ctx context.Context, seed uint64) error {
 		h.done.Repeated++
 	}
 	h.done.Wall = time.Since(h.began).Round(time.Second)
-	if err := spec.Write(filepath.Join(h.out, fmt.Sprintf("%s%d.yaml", huntPrefix, h.first)), h.done); err != nil {
+	if err := spec.Write(filepath.Join(h.out, fmt.Sprintf("%s%d-%s.yaml", huntPrefix, h.first, h.began.UTC().Format(nameTime))), h.done); err != nil {
 		return err
 	}
 	if result.Verdict != report.Passed {
@@ -139,7 +147,10 @@ func simReplayCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if tell(result, dir); result.Verdict != report.Passed {
+			if tell(result, dir); stopAt != 0 {
+				return fmt.Errorf("--stacks-at %v was not reached: the run has ended after %v", stopAt, result.Took)
+			}
+			if result.Verdict != report.Passed {
 				return errFound
 			}
 			return nil

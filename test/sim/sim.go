@@ -37,6 +37,9 @@ const (
 // ErrStopped means that a run has reached Options.StopAt.
 var ErrStopped = errors.New("the run was stopped")
 
+// ErrDiverged means that a replay differs from its run.
+var ErrDiverged = errors.New("the replay has diverged")
+
 // Build builds the simulator into a directory, and returns its path. patched replaces source files as in
 // `go build -overlay`, and may be nil.
 func Build(ctx context.Context, dir string, patched map[string]string) (string, error) {
@@ -99,13 +102,17 @@ func Replay(ctx context.Context, dir string, stopAt time.Duration) (_ *report.Re
 	}
 	again, err := Run(ctx, first.Spec, Options{Binary: filepath.Join(dir, binaryFile), Commit: first.Commit, Out: out, StopAt: stopAt})
 	if err == nil && again.Trace != first.Trace {
-		err = fmt.Errorf("the replay in %s has the trace %s instead of %s", out, again.Trace, first.Trace)
+		err = fmt.Errorf("%w: %s has the trace %s instead of %s", ErrDiverged, out, again.Trace, first.Trace)
 	}
 	return again, out, err
 }
 
 // keep puts the simulator into the directory of a run, because any change of the source changes all runs.
 func keep(binary, dir string) error {
+	binary, err := filepath.EvalSymlinks(binary)
+	if err != nil {
+		return fmt.Errorf("cannot find the simulator: %w", err)
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil || os.Link(binary, filepath.Join(dir, binaryFile)) == nil {
 		return err
 	}

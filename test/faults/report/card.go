@@ -140,14 +140,9 @@ func (c *Card) Join(more *Card) error {
 			return fmt.Errorf("the scorecard already has runs of %s: record all of its runs again", row.Fault)
 		}
 	}
-	for _, h := range more.Hunts {
-		if slices.ContainsFunc(c.Hunts, func(old *Hunt) bool {
-			return old.Commit == h.Commit && old.FirstSeed < h.FirstSeed+uint64(h.Runs) && h.FirstSeed < old.FirstSeed+uint64(old.Runs)
-		}) {
-			return fmt.Errorf("the scorecard already has seeds of the hunt from %d at %s", h.FirstSeed, h.Commit)
-		}
+	if err := c.AddHunts(more.Hunts); err != nil {
+		return err
 	}
-	c.Hunts = append(c.Hunts, more.Hunts...)
 	c.Runs, c.Passed, c.Hours = c.Runs+more.Runs, c.Passed+more.Passed, math.Round(10*(c.Hours+more.Hours))/10
 	c.Faults = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Faults, more.Faults))))
 	if c.Outage.Times == 0 {

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,6 +52,25 @@ func (h *Hunt) Add(r *Result) {
 func (h *Hunt) String() string {
 	return fmt.Sprintf("%d runs, %d failed, %d repeated exactly; %v simulated in %v of CPU time; %d injections, %d operations checked",
 		h.Runs, len(h.Failed), h.Repeated, h.Simulated.Round(time.Second), h.CPU.Round(time.Second), sum(h.ByFault), h.Operations)
+}
+
+// UnknownCommit is the commit of a binary that the harness has not built.
+const UnknownCommit = "unknown"
+
+// AddHunts adds hunts to a card. It rejects those that would count a run twice, or whose code is unknown.
+func (c *Card) AddHunts(hunts []*Hunt) error {
+	for _, h := range hunts {
+		if h.Commit == UnknownCommit {
+			return fmt.Errorf("the hunt from seed %d has no commit: run it without --binary", h.FirstSeed)
+		}
+		if slices.ContainsFunc(c.Hunts, func(old *Hunt) bool {
+			return old.Commit == h.Commit && old.FirstSeed < h.FirstSeed+uint64(h.Runs) && h.FirstSeed < old.FirstSeed+uint64(old.Runs)
+		}) {
+			return fmt.Errorf("the scorecard already has seeds of the hunt from %d at %s", h.FirstSeed, h.Commit)
+		}
+		c.Hunts = append(c.Hunts, h)
+	}
+	return nil
 }
 
 // ReadHunt reads the file of a hunt.

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +14,10 @@ import (
 )
 
 // Read reads a spec from a file.
-func Read(path string) (Spec, error) {
+func Read(path string) (Spec, error) { return ReadFor(path, nil) }
+
+// ReadFor is Read with a default for Spec.Sim.
+func ReadFor(path string, sim *Sim) (Spec, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return Spec{}, err
@@ -25,6 +29,7 @@ func Read(path string) (Spec, error) {
 	if err != nil {
 		return Spec{}, fmt.Errorf("%s: %w", path, err)
 	}
+	s.Sim = cmp.Or(s.Sim, sim)
 	if s, err = s.Complete(); err != nil {
 		return Spec{}, fmt.Errorf("%s: %w", path, err)
 	}
