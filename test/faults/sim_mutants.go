@@ -72,6 +72,7 @@ func mutantSpec(plant planted.Plant, seed uint64) spec.Spec {
 	if s.Workloads, s.Rate = spec.Names(searchFor(plant).Workloads()), []float64{1, 0.1, 0.3}[seed%3]; s.Workloads == nil {
 		s.Rate /= 10
 	}
+	s.Flags, s.Every, s.Hold = nil, 0, 0 // the fault has its own
 	if plant.Moves {
 		s.Nodes, s.Moves = 5, 1
 	}

@@ -13,6 +13,7 @@ import (
 //   - every hold has a valid token, and the service accepts it as a guard while its holder
 //     believes in it, unless it was broken;
 //   - nobody gets a hold during a conflicting one, unless one of them was broken;
+//   - a later conflicting hold of another session has a higher token, unless it was broken;
 //   - a guarded write that starts after a break was acknowledged is rejected;
 //   - no holder believes in a hold one TTL after its break was acknowledged, even if the
 //     grant's response arrived after the break.
@@ -87,7 +88,11 @@ func (c *contest) hold(i int) {
 	for _, o := range c.holds {
 		other := &c.records[o]
 		switch {
-		case o == i, !g.Exclusive && !other.Grant.Exclusive, other.Call < r.Call, other.Call > r.Return:
+		case o == i, !g.Exclusive && !other.Grant.Exclusive, other.Call < r.Call:
+		case other.Call > r.Return:
+			if other.Succeeded && other.Lease != r.Lease && other.Grant.Token <= g.Token && !c.mayBeBroken(other, other.Call) {
+				c.violation([]int{o, i}, "the %s %q was held with the token %d after %d", g.Recipe, g.Name, other.Grant.Token, g.Token)
+			}
 		case !other.Succeeded && other.Grant.Token < g.Token: // a late response, already known to be lost
 		case !c.mayBeBroken(r, other.Call) && !c.mayBeBroken(other, other.Call):
 			c.violation([]int{o, i}, "the %s %q had two holders without a break, with the tokens %d and %d", g.Recipe, g.Name, g.Token, other.Grant.Token)

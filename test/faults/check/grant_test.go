@@ -12,7 +12,7 @@ func TestGrants(t *testing.T) {
 	type records = []history.Record
 	record := func(kind history.Kind, outcome history.Outcome, reason string) func(token int64, from, to time.Duration) history.Record {
 		return func(token int64, from, to time.Duration) history.Record {
-			return history.Record{Kind: kind, Outcome: outcome, Reason: reason, Call: from, Return: to, TTL: 100, Succeeded: to > from,
+			return history.Record{Kind: kind, Outcome: outcome, Reason: reason, Call: from, Return: to, TTL: 100, Lease: int64(from), Succeeded: to > from,
 				Grant: &history.Grant{Name: "m", Token: token, Exclusive: true}}
 		}
 	}
@@ -29,6 +29,7 @@ func TestGrants(t *testing.T) {
 		"overlap of a TTL":      {records{held(1, 0, 120), broken(1, 10, 20)}, "still held"},
 		"grant after its break": {records{broken(1, 10, 20), held(1, 110, 130)}, "still held"},
 		"write after a break":   {records{broken(1, 10, 20), accepted(1, 21, 22)}, "accepted after the break"},
+		"repeated token":        {records{held(2, 0, 10), held(2, 20, 30)}, "token 2 after 2"},
 		"zero token":            {records{held(0, 5, 5)}, "token 0"},
 		"no grant":              {records{held(1, 0, 50), rejected(1, 10, 20)}, "without a grant"},
 		"two holders":           {records{held(1, 0, 50), held(2, 40, 40)}, "two holders"},

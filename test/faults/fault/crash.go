@@ -12,7 +12,8 @@ import (
 // Simulated are the faults that only a simulation has.
 var Simulated = []Fault{
 	{ID: "F33", Name: "crash-point", Family: "disk", Disks: true, Every: 500 * time.Millisecond, Hold: 3 * time.Second, Inject: crashPoint,
-		What: "a node loses power at a random disk call of a start, flush, snapshot or move, up to three times in a row"},
+		Flags: frequentSnapshots,
+		What:  "a node loses power at a random disk call of a start, flush, snapshot or move, up to three times in a row"},
 	{ID: "F34", Name: "state-limit", Family: "load", Every: 2 * time.Second, Hold: 2 * time.Second, Inject: stateLimit,
 		Flags: []string{"--memory-limit", "128MiB"},
 		What:  "the in-memory state reaches the nodes' limit while clients wait, and shrinks again"},
@@ -20,7 +21,7 @@ var Simulated = []Fault{
 		What: "a node loses power while a namespace is saved or restored"},
 }
 
-// crashPoint is F33. Half of the time the node is down first, so that it may need a snapshot.
+// crashPoint is F33. Half of the time the node is down first, so that it needs a snapshot.
 func crashPoint(ctx context.Context, s *Scene) error {
 	n, release, err := s.one(ctx, 0.3)
 	if err != nil {
@@ -34,7 +35,9 @@ func crashPoint(ctx context.Context, s *Scene) error {
 	s.begin(n.Name(), false)
 	if s.Rand.IntN(2) == 0 {
 		n.Kill()
-		s.wait(ctx)
+		if err := s.outdate(ctx); err != nil {
+			return err
+		}
 	}
 	for range 1 + s.Rand.IntN(3) {
 		if ended(n) {
@@ -43,7 +46,7 @@ func crashPoint(ctx context.Context, s *Scene) error {
 			}
 		}
 		// Short and long sequences of calls are equally likely to be interrupted.
-		cancel := disk.PowerLossAt(1+s.Rand.IntN(4<<s.Rand.IntN(8)), func(call string) {
+		cancel := disk.PowerLossAt(1+s.Rand.IntN(64<<s.Rand.IntN(4)), func(call string) {
 			n.Doom()
 			s.target += ", before " + call
 		})

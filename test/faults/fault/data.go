@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -78,6 +79,27 @@ func (s *Scene) othersGoOn(ctx context.Context) error {
 	return fmt.Errorf("the other nodes do not go on: %w", err)
 }
 
+// frequentSnapshots are the flags of the faults that call outdate.
+var frequentSnapshots = []string{"--snapshot-count", "100"}
+
+// outdate lets the fault last, and then writes so many entries that a node that is down needs a snapshot.
+// A light load alone writes too few.
+func (s *Scene) outdate(ctx context.Context) error {
+	s.wait(ctx)
+	c, err := s.aside(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	var writes sync.WaitGroup
+	for i := 0; i < 300 && pause.For(ctx, 7*time.Millisecond); i++ {
+		writes.Go(func() { _, _ = c.Put(ctx, "k", "v") }) // a concurrent fault may fail it
+	}
+	writes.Wait()
+	return c.Close()
+}
+
 // snapshotStorm is F22: a node stays away until it needs a snapshot, and is killed
 // while it gets one, now and then twice.
 func snapshotStorm(ctx context.Context, s *Scene) error {
@@ -88,12 +110,14 @@ func snapshotStorm(ctx context.Context, s *Scene) error {
 	defer release()
 	s.begin(n.Name(), s.leads(ctx, n))
 	n.Kill()
-	s.wait(ctx)
+	if err := s.outdate(ctx); err != nil {
+		return err
+	}
 	for range s.Rand.IntN(3) {
 		if err = n.Start(ctx); err != nil {
 			return err
 		}
-		pause.For(ctx, time.Duration(50+s.Rand.IntN(800))*time.Millisecond)
+		pause.For(ctx, time.Duration(50+s.Rand.IntN(100<<s.Rand.IntN(4)))*time.Millisecond)
 		n.Kill()
 	}
 	return s.revive(ctx, n)

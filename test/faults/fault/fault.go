@@ -81,7 +81,7 @@ var All = []Fault{
 	{ID: "F21", Name: "replace", Family: "process", Every: 2 * time.Second, Hold: time.Second, Inject: replaceNode,
 		What: "a node loses its disk and is replaced by the documented procedure under load"},
 	{ID: "F22", Name: "snapshots", Family: "mixed", Every: time.Second, Hold: 2500 * time.Millisecond, Inject: snapshotStorm,
-		Flags: []string{"--snapshot-count", "100"},
+		Flags: frequentSnapshots,
 		What:  "logs are compacted every hundred entries, and a node that was away needs snapshots, which are interrupted"},
 	{ID: "F23", Name: "memory", Family: "load", Real: true, MayEnd: true, Every: 2 * time.Second, Hold: 1500 * time.Millisecond, Inject: memoryLimit,
 		Needs: []rig.Capability{rig.Limits},

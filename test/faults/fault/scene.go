@@ -35,6 +35,8 @@ type Scene struct {
 	Binary, Previous string
 	// Dir is for files of the harness.
 	Dir string
+	// Restart is the longest wait for restarted nodes. Concurrent scenes are not included.
+	Restart time.Duration
 
 	target string
 	parts  int // injections of the scenes that this one is made of
@@ -169,6 +171,7 @@ func (s *Scene) revive(ctx context.Context, nodes ...*rig.Node) error {
 			}
 		}
 	}
+	defer func(began time.Time) { s.Restart = max(s.Restart, time.Since(began)) }(time.Now())
 	for _, n := range nodes {
 		if err := n.WaitReady(ctx); err != nil {
 			return fmt.Errorf("%s is not back: %w; it logged last: %v", n.Name(), err, n.LastLog(5))

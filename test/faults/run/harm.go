@@ -56,6 +56,7 @@ func (r *run) inject(ctx context.Context, i int, injection spec.Injection, taken
 	}
 	began := time.Now()
 	err := f.Inject(ctx, scene)
+	r.took(restart, scene.Restart)
 	n := scene.End()
 	r.turns = append(r.turns, turn{fault: f, target: scene.Target(), from: began, to: time.Now()})
 	if n == 0 {

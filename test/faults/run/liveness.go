@@ -15,6 +15,8 @@ type phase struct {
 }
 
 var (
+	// restart: the nodes that a fault has stopped are ready again.
+	restart = phase{"restart", 15 * time.Second}
 	// health: every node has caught up, and serves linearizable reads.
 	health = phase{"health", 15 * time.Second}
 	// settling: every move has completed, and the old replicas are deleted.
@@ -23,17 +25,24 @@ var (
 	draining = phase{"drain", 30 * time.Second}
 )
 
-// within runs a phase, and records its duration. Exceeding its bound is a violation.
+// within runs a phase, and records its duration.
 func (r *run) within(p phase, wait func() error) error {
 	began := r.history.Now()
-	err := wait()
-	took := (r.history.Now() - began).Round(time.Millisecond)
-	r.waits[p.name] = max(r.waits[p.name], took)
-	if err == nil && r.spec.Sim != nil && took > p.simulated {
+	if err := wait(); err != nil {
+		return err
+	}
+	r.took(p, r.history.Now()-began)
+	return nil
+}
+
+// took records the duration of a completed phase. Exceeding its bound is a violation.
+func (r *run) took(p phase, d time.Duration) {
+	d = d.Round(time.Millisecond)
+	r.waits[p.name] = max(r.waits[p.name], d)
+	if now := r.history.Now(); r.spec.Sim != nil && d > p.simulated {
 		r.history.Add(history.Record{
-			Kind: history.Complaint, Key: p.name, Call: began, Return: began + took,
-			Reason: fmt.Sprintf("took %v after the faults, and the bound is %v", took, p.simulated),
+			Kind: history.Complaint, Key: p.name, Call: now, Return: now,
+			Reason: fmt.Sprintf("took %v after the faults, and the bound is %v", d, p.simulated),
 		})
 	}
-	return err
 }

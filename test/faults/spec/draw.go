@@ -49,6 +49,9 @@ func Draw(seed uint64, duration time.Duration) Spec {
 		}
 	}
 	s.Fault = strings.Join(some(r, faults, 2+r.IntN(4)), ",")
+	if strings.Contains(s.Fault, "F22") || strings.Contains(s.Fault, "F33") {
+		s.Flags = nil // they set the snapshot interval
+	}
 	// Short intervals inject the next fault while clients and nodes still recover.
 	s.Every, s.Hold = oneOf(r, 0, 0, 100*ms, 500*ms), oneOf(r, 0, 0, 0, 800*ms)
 	return s

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/profile"
@@ -33,6 +34,7 @@ type grant struct {
 	token   conclave.Token
 	ctx     context.Context
 	release func(context.Context) error
+	guard   conclave.Condition          // nil for a barrier, and if hold has it
 	hold    *conclave.Hold              // only of a single mutex
 	finish  func(context.Context) error // only of a job
 }
@@ -56,7 +58,7 @@ var recipes = []recipe{
 	{name: "term", user: profile.UserFor(profile.Campaign), exclusive: true, acquire: campaign, rival: campaign, find: findTerm},
 	{name: "partition", user: profile.UserFor(profile.JoinPartitions), exclusive: true, acquire: joinGroup, rival: joinGroup, find: findPartition},
 	{name: "barrier", user: profile.UserFor(profile.EnterBarriers), acquire: enterBarrier(1), find: findRound},
-	{name: "claim", user: profile.UserFor(profile.Work), exclusive: true, offer: enqueueJob, acquire: claimJob, rival: claimJob, find: findClaim},
+	{name: "claim", user: profile.UserFor(profile.Work), exclusive: true, offer: enqueueJob, acquire: claimJob(contestTimeout), rival: claimJob(contestTimeout), find: findClaim},
 }
 
 func grantOf(hold *conclave.Hold, err error) (*grant, error) {
@@ -84,7 +86,7 @@ func lockTwo(ctx context.Context, s *conclave.Session, name string) (*grant, err
 	if err != nil {
 		return nil, err
 	}
-	return &grant{token: holds[1].Token(), ctx: holds.Context(), release: holds.Unlock}, nil
+	return &grant{token: holds[1].Token(), guard: holds[1].Guard(), ctx: holds.Context(), release: holds.Unlock}, nil
 }
 
 func findHold(ctx context.Context, admin *conclave.Client, name string) (*target, error) {
@@ -104,7 +106,7 @@ func campaign(ctx context.Context, s *conclave.Session, name string) (*grant, er
 	if err != nil {
 		return nil, err
 	}
-	return &grant{token: term.Number(), ctx: term.Context(), release: func(ctx context.Context) error { return term.Resign(ctx) }}, nil
+	return &grant{token: term.Number(), guard: term.Guard(), ctx: term.Context(), release: func(ctx context.Context) error { return term.Resign(ctx) }}, nil
 }
 
 func findTerm(ctx context.Context, admin *conclave.Client, name string) (*target, error) {
@@ -121,7 +123,17 @@ func findTerm(ctx context.Context, admin *conclave.Client, name string) (*target
 // joinGroup joins a group with one partition and waits for that partition. The membership
 // ends with the first share, with the release, or with the session.
 func joinGroup(ctx context.Context, s *conclave.Session, name string) (*grant, error) {
-	membership, leave := context.WithCancel(context.WithoutCancel(ctx))
+	return during(ctx, func(ctx context.Context, hold func(*grant)) error {
+		return s.Partitions(name, 1).Do(ctx, func(share context.Context, mine conclave.Partitions) error {
+			hold(&grant{token: mine[0].Token, guard: mine[0].Guard(), ctx: share})
+			return nil
+		})
+	})
+}
+
+// during returns the grant of a call that holds it only while a callback runs. hold blocks until the grant ends.
+func during(ctx context.Context, call func(ctx context.Context, hold func(*grant)) error) (*grant, error) {
+	calling, leave := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, leave)()
 	granted, left := make(chan *grant), make(chan error, 1)
 	release := func(context.Context) error {
@@ -129,11 +141,11 @@ func joinGroup(ctx context.Context, s *conclave.Session, name string) (*grant, e
 		return <-left
 	}
 	go func() {
-		left <- s.Partitions(name, 1).Do(membership, func(share context.Context, mine conclave.Partitions) error {
-			granted <- &grant{token: mine[0].Token, ctx: share, release: release}
-			<-share.Done()
+		left <- call(calling, func(g *grant) {
+			g.release = release
+			granted <- g
+			<-g.ctx.Done()
 			leave()
-			return nil
 		})
 	}()
 	select {
@@ -189,17 +201,19 @@ func enqueueJob(ctx context.Context, admin *conclave.Client, name string) error 
 }
 
 // claimJob claims the only job of a queue. Releasing it passes it to the next worker.
-func claimJob(ctx context.Context, s *conclave.Session, name string) (*grant, error) {
-	jobs, err := s.Worker(name).Claim(ctx, 1, conclave.WithClaimFor(contestTimeout))
-	if err != nil {
-		return nil, err
+func claimJob(claimFor time.Duration) acquireFunc {
+	return func(ctx context.Context, s *conclave.Session, name string) (*grant, error) {
+		jobs, err := s.Worker(name).Claim(ctx, 1, conclave.WithClaimFor(claimFor))
+		if err != nil {
+			return nil, err
+		}
+		job := jobs[0]
+		return &grant{
+			token: job.Receipt, guard: job.Guard(), ctx: job.Context(),
+			release: func(ctx context.Context) error { return job.Nack(ctx, conclave.RetryIn(0)) },
+			finish:  func(ctx context.Context) error { return job.Ack(ctx) },
+		}, nil
 	}
-	job := jobs[0]
-	return &grant{
-		token: job.Receipt, ctx: job.Context(),
-		release: func(ctx context.Context) error { return job.Nack(ctx, conclave.RetryIn(0)) },
-		finish:  func(ctx context.Context) error { return job.Ack(ctx) },
-	}, nil
 }
 
 func findClaim(ctx context.Context, admin *conclave.Client, name string) (found *target, _ error) {

@@ -18,7 +18,8 @@ var (
 	// secretReader gets and loses the permission for single keys. Its task only gives it a role.
 	secretReader = profile.NamedUser("secret-reader", profile.ReadRates)
 	workerTasks  = []profile.Task{profile.Lock, profile.Campaign, profile.JoinPartitions, profile.Work}
-	steadyWorker = profile.NamedUser("worker", workerTasks...)
+	// steadyWorker can also make guarded writes.
+	steadyWorker = profile.NamedUser("worker", append(workerTasks, profile.WriteKeys, profile.ReadMutexes, profile.ReadElections, profile.ReadPartitions)...)
 )
 
 // revocableWorker returns the user whose role one crew revokes.

@@ -43,6 +43,8 @@ type Machine interface {
 	PowerLoss()
 	// Cut holds back or passes the data to and from the node with an index.
 	Cut(node int, requests, responses bool)
+	// DelayResponses delays the data from all nodes.
+	DelayResponses(by time.Duration)
 	// Reset resets all its connections.
 	Reset()
 }
@@ -81,12 +83,14 @@ type crew struct {
 	ending chan struct{}
 	// disruptions are those in progress.
 	disruptions sync.WaitGroup
-	// revoked is the first request to revoke the role, if any.
-	revoked *history.Record
+	// revocations are the periods in which the role may have been revoked.
+	revocations []*period
 	// drops are the requests to delete a namespace, by its address.
 	drops    []history.Record
 	dropping bool
 }
+
+type period struct{ from, to time.Duration }
 
 func newCrew(c *client, lane int, origin time.Duration) *crew {
 	all := slices.Concat(slices.DeleteFunc(slices.Clone(recipes), func(r recipe) bool { return r.rival == nil }), workerRecipes)
@@ -186,8 +190,12 @@ func (k *crew) end() {
 				continue
 			}
 			breaks := slices.DeleteFunc(slices.Clone(k.drops), func(drop history.Record) bool { return drop.Namespace != r.Namespace })
-			if w.revocable && k.revoked != nil {
-				breaks = append(breaks, *k.revoked)
+			for _, p := range k.revocations {
+				if w.revocable && w.requested[r] <= p.to {
+					b := k.begin(history.GrantBroken)
+					b.Call, b.Return, b.Outcome = p.from, p.from, history.Unknown
+					breaks = append(breaks, b)
+				}
 			}
 			for _, b := range breaks {
 				if b.Namespace, b.Grant = r.Namespace, r.Grant; b.Call <= r.Return {

@@ -44,6 +44,13 @@ var ofMachines = []disruption{
 	{"wall clock", func(k *crew, w *worker, _ time.Duration) { w.machine.MoveWallClock(k.between(-time.Hour, time.Hour)) }},
 	{"reset", func(_ *crew, w *worker, _ time.Duration) { w.machine.Reset() }},
 	{"partition", func(k *crew, w *worker, d time.Duration) { k.cut(w, d, 1) }},
+	// A deadline that is counted from a response instead of its request is now too late.
+	{"slow responses", func(k *crew, w *worker, d time.Duration) {
+		w.machine.DelayResponses(k.between(0, k.ttl/2))
+		defer w.machine.DelayResponses(0)
+		pause.For(k.load.life, k.ttl)
+		k.cut(w, d, 1)
+	}},
 	{"partial partition", func(k *crew, w *worker, d time.Duration) { k.cut(w, d, 2) }},
 }
 
@@ -118,10 +125,12 @@ func (k *crew) cut(w *worker, d time.Duration, oneIn int) {
 }
 
 // administer makes a call whose failure has no consequence: crew.run restores everything in the end.
-func (k *crew) administer(call func(ctx context.Context) error) {
+func (k *crew) administer(call func(ctx context.Context) error) (succeeded bool) {
 	ctx, cancel := k.deadline()
 	defer cancel()
-	k.count(call(ctx))
+	err := call(ctx)
+	k.count(err)
+	return err == nil
 }
 
 // limit puts the namespace over its size quota or its write rate.
@@ -137,14 +146,13 @@ func (k *crew) limit(_ *worker, d time.Duration) {
 
 // revoke takes the role from the user of half of the workers.
 func (k *crew) revoke(_ *worker, d time.Duration) {
-	if k.revoked == nil {
-		k.revoked = new(k.begin(history.GrantBroken))
-		k.revoked.Return, k.revoked.Outcome = k.now(), history.Unknown
-	}
-	name := revocableWorker(k.lane).Name
-	k.administer(func(ctx context.Context) error { return k.sdk.RevokeRole(ctx, name, name) })
+	name, p := revocableWorker(k.lane).Name, &period{k.now(), math.MaxInt64}
+	k.revocations = append(k.revocations, p)
+	revoked := k.administer(func(ctx context.Context) error { return k.sdk.RevokeRole(ctx, name, name) })
 	pause.For(k.load.life, d/8)
-	k.administer(k.grantRole)
+	if k.administer(k.grantRole) && revoked { // otherwise the revocation may still take effect
+		p.to = k.now()
+	}
 }
 
 func (k *crew) grantRole(ctx context.Context) error {

@@ -17,7 +17,7 @@ import (
 	"github.com/conclavehq/conclave/test/faults/history"
 )
 
-// etcdCall is a blocking call of etcd's API. It returns the revision of its response.
+// etcdCall is a blocking call of etcd's API. It returns the revision that serves as a fencing token.
 type etcdCall func(ctx context.Context, conn *grpc.ClientConn, name string, lease int64) (int64, error)
 
 func etcdLock(ctx context.Context, conn *grpc.ClientConn, name string, lease int64) (int64, error) {
@@ -27,7 +27,7 @@ func etcdLock(ctx context.Context, conn *grpc.ClientConn, name string, lease int
 
 func etcdCampaign(ctx context.Context, conn *grpc.ClientConn, name string, lease int64) (int64, error) {
 	res, err := v3electionpb.NewElectionClient(conn).Campaign(ctx, &v3electionpb.CampaignRequest{Name: []byte(name), Lease: lease, Value: []byte("v")})
-	return res.GetHeader().GetRevision(), err
+	return res.GetLeader().GetRev(), err
 }
 
 // etcdWorker calls etcd's Lock or Campaign, and retries it at other nodes with the same lease. Each turn

@@ -41,6 +41,9 @@ type worker struct {
 	state   string
 	address string // of the namespace of its latest session
 	records []*history.Record
+	// began is the start of its current turn, and requested that of the turn of each hold.
+	began     time.Duration
+	requested map[*history.Record]time.Duration
 
 	// These are set by the crew.
 	yield            chan struct{}
@@ -59,6 +62,7 @@ func (k *crew) start(last bool) *worker {
 	w := &worker{
 		crew: k, number: k.load.numbers.Add(1), last: last, revocable: !last && k.chance(2),
 		passive: k.recipe.etcd == nil && k.chance(2), state: waiting, yield: make(chan struct{}, 1),
+		requested: make(map[*history.Record]time.Duration),
 	}
 	w.machine = k.load.cfg.Machines.Spawn(fmt.Sprint("c", w.number), w.main)
 	k.workers = append(k.workers, w)
@@ -76,7 +80,7 @@ func (w *worker) main(ctx context.Context) {
 	}
 	defer p.close()
 	for pause.For(ctx, w.between(10*time.Millisecond, 200*time.Millisecond)) && (w.last || !isClosed(w.ending)) {
-		w.state = waiting
+		w.state, w.began = waiting, w.now()
 		wait, cancel := w.patience(ctx)
 		err := p.turn(ctx, wait)
 		cancel()
@@ -131,6 +135,7 @@ func (w *worker) record(kind history.Kind) *history.Record {
 // held records the start of a hold.
 func (w *worker) held(token, lease int64, exclusive bool) *history.Record {
 	r := w.record(history.GrantHeld)
+	w.requested[r] = w.began
 	r.Grant, r.Lease, r.TTL = &history.Grant{Recipe: w.recipe.name, Name: w.name, Token: token, Exclusive: exclusive}, lease, w.ttl
 	return r
 }

@@ -3,18 +3,35 @@ package workload
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/faults/history"
 )
 
 // workerRecipes are used only by workers, in addition to the recipes that have a rival.
 var workerRecipes = []recipe{
 	{name: "changing-lock", acquire: lockUpgradable, rival: lockMutex, changes: true},
+	{name: "short-claim", exclusive: true, offer: enqueueJob, acquire: claimJob(shortClaim), rival: claimJob(shortClaim)},
+	{name: "lead", exclusive: true, acquire: leadTerm, rival: campaign},
 	{name: "etcd-lock", etcd: etcdLock},
 	{name: "etcd-campaign", etcd: etcdCampaign},
+}
+
+// shortClaim is below every TTL, so that a claim can expire before its session.
+const shortClaim = 800 * time.Millisecond
+
+func leadTerm(ctx context.Context, s *conclave.Session, name string) (*grant, error) {
+	return during(ctx, func(ctx context.Context, hold func(*grant)) error {
+		return s.Election(name).Lead(ctx, "leader", func(ctx context.Context, t *conclave.Term) error {
+			hold(&grant{token: t.Number(), guard: t.Guard(), ctx: ctx})
+			return nil
+		})
+	})
 }
 
 func lockUpgradable(ctx context.Context, s *conclave.Session, name string) (*grant, error) {
@@ -77,9 +94,13 @@ func (w *sdkWorker) turn(ctx, wait context.Context) error {
 	}
 	g, err := acquire(wait, w.session, w.name)
 	if err != nil {
+		w.checkFailedWait(wait, err)
 		return err
 	}
 	lost := w.use(ctx, g, exclusive)
+	if lost != nil {
+		w.checkFence(ctx, g)
+	}
 	ctx, cancel := w.patience(ctx)
 	defer cancel()
 	if w.last && g.finish != nil {
@@ -90,6 +111,41 @@ func (w *sdkWorker) turn(ctx, wait context.Context) error {
 		_ = w.session.Close(ctx) // the session expires otherwise
 	}
 	return cmp.Or(lost, err)
+}
+
+// endsWait has the reasons for which a wait may fail although its context and its session are live.
+var endsWait = []string{"NAMESPACE_NOT_FOUND", "PERMISSION_DENIED", "NO_SPACE", "QUOTA_EXCEEDED"}
+
+// checkFailedWait requires that a wait survives all faults (R4).
+func (w *sdkWorker) checkFailedWait(wait context.Context, err error) {
+	_, reason := judge(err)
+	if reason == "WAIT_CANCELED" && w.revocable && len(w.revocations) > 0 { // by the revocation
+		return
+	}
+	if wait.Err() == nil && w.session.Context().Err() == nil && !slices.Contains(endsWait, reason) {
+		w.record(history.Complaint).Reason = fmt.Sprintf("the wait of a live session ended with %s: %v", reason, err)
+	}
+}
+
+// checkFence uses the guard of a lost grant, which must fail once another session had an exclusive hold (R3).
+func (w *sdkWorker) checkFence(ctx context.Context, g *grant) {
+	token, guard := g.token, g.guard
+	if g.hold != nil {
+		token, guard = g.hold.Token(), g.hold.Guard()
+	}
+	if guard == nil || !slices.ContainsFunc(w.workers, func(other *worker) bool {
+		return other != w.worker && slices.ContainsFunc(other.records, func(r *history.Record) bool {
+			return r.Kind == history.GrantHeld && r.Namespace == w.address && r.Grant.Exclusive && r.Grant.Token > int64(token)
+		})
+	}) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_, err := w.sdk.Txn().If(guard).Then(conclave.OpPut("fenced", "")).Commit(ctx)
+	if w.report(err); err == nil {
+		w.record(history.Complaint).Reason = fmt.Sprintf("a write with the token %d was accepted after a later grant", token)
+	}
 }
 
 // use keeps a grant. It upgrades and downgrades it if the recipe permits that.

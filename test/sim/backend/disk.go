@@ -60,7 +60,7 @@ func (d *nodeDisk) Inject(_ int, in disk.Injection) (rig.Injector, error) {
 		return nil, fmt.Errorf("cannot simulate the injection %+v", in)
 	}
 	i := &injector{disk: d.Disk}
-	d.Before = func(call, _ string) syscall.Errno {
+	d.Before = func(call, _ string, _ bool) syscall.Errno {
 		if !slices.Contains(in.Calls, call) {
 			return 0
 		}
@@ -72,8 +72,8 @@ func (d *nodeDisk) Inject(_ int, in disk.Injection) (rig.Injector, error) {
 }
 
 func (d *nodeDisk) PowerLossAt(n int, report func(call string)) (cancel func()) {
-	d.Before = func(call, path string) syscall.Errno {
-		if !isCrashPoint(call, path) {
+	d.Before = func(call, path string, inert bool) syscall.Errno {
+		if inert || !isCrashPoint(call, path) {
 			return 0
 		}
 		if n--; n == 0 {
@@ -85,12 +85,12 @@ func (d *nodeDisk) PowerLossAt(n int, report func(call string)) (cancel func()) 
 	return func() { d.Before = nil }
 }
 
-// isCrashPoint reports whether a call may change the disk. It omits appends to write-ahead logs, which
-// outnumber all others, and which any power loss interrupts.
+// isCrashPoint reports whether a call may change the disk. It omits writes of write-ahead logs and of the
+// applied index, which outnumber all others, and which any power loss interrupts.
 func isCrashPoint(call, path string) bool {
 	switch call {
 	case "write", "pwrite64", "fdatasync":
-		return !strings.HasSuffix(path, ".log")
+		return !strings.HasSuffix(path, ".log") && !strings.HasSuffix(path, ".applied")
 	case "openat", "mkdirat", "unlinkat", "renameat", "linkat", "fsync", "ftruncate", "fallocate":
 		return true
 	}

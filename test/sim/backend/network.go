@@ -16,6 +16,7 @@ import (
 type network struct {
 	hosts    map[string]*world.Host
 	distance time.Duration
+	clients  []*client
 }
 
 // each calls do for the directions between two endpoints, either of which may be link.All.
@@ -33,13 +34,17 @@ func (n *network) each(from, to string, do func(from, to *world.Host)) error {
 }
 
 func (n *network) Set(from, to string, r link.Rule) error {
-	return n.each(from, to, func(from, to *world.Host) {
+	err := n.each(from, to, func(from, to *world.Host) {
 		l := world.Link{Cut: r.Cut, Delay: r.Delay, Jitter: r.Jitter, Loss: r.Loss, BytesPerSecond: r.BytesPerSecond}
 		if clients := n.hosts[link.Clients]; from != clients && to != clients {
 			l.Delay += n.distance
 		}
 		from.SetLink(to, l)
 	})
+	for _, c := range n.clients {
+		c.relink()
+	}
+	return err
 }
 
 func (n *network) SetAll(rules map[link.Way]link.Rule) (err error) {

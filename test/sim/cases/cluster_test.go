@@ -28,6 +28,7 @@ type cluster struct {
 	*rig.Cluster
 	t       *testing.T
 	ctx     context.Context
+	world   *world.World
 	backend *backend.Backend
 	client  *conclave.Client
 }
@@ -38,7 +39,7 @@ func simulate(t *testing.T, cfg rig.Config, test func(*cluster)) {
 	simtest.Run(t, func(w *world.World) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 		defer cancel()
-		c := &cluster{t: t, ctx: ctx, backend: backend.New(w, spec.Sim{})}
+		c := &cluster{t: t, ctx: ctx, world: w, backend: backend.New(w, spec.Sim{})}
 		cfg.Backend, cfg.Dir, cfg.Disks, cfg.DiskBytes = c.backend, world.WorkDir+"/nodes", true, 1<<30
 		var err error
 		c.Cluster, err = rig.Start(ctx, cfg)

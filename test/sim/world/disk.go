@@ -30,9 +30,10 @@ type Disk struct {
 	// Lies makes the disk ignore fsyncs of files. It is a control, which the checkers must detect.
 	Lies bool
 	// Before, if set, is called before each system call on the disk, except those of the first process.
-	// It gets the call's name, such as "fdatasync", and the path with which the file was opened. It may
-	// sleep, cut the power, or return an error for the call.
-	Before func(call, path string) syscall.Errno
+	// It gets the call's name, such as "fdatasync", and the path with which the file was opened. inert is
+	// set if it only opens an existing file, or finds nothing to create or remove. Before may sleep, cut the
+	// power, or return an error for the call.
+	Before func(call, path string, inert bool) syscall.Errno
 
 	path    string
 	root    *inode

@@ -151,7 +151,7 @@ func TestCrashBeforeACall(t *testing.T) {
 		lock := func() error {
 			return syscall.Flock(int(must(os.Open(disk.Path())).Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		}
-		disk.Before = func(call, _ string) syscall.Errno {
+		disk.Before = func(call, _ string, _ bool) syscall.Errno {
 			if call == "mkdirat" {
 				host.PowerLoss()
 			}

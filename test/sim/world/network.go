@@ -64,6 +64,9 @@ func (w *World) Home() *Host { return w.hosts[0] }
 // Address returns the host's IP address.
 func (h *Host) Address() netip.Addr { return h.address }
 
+// Link returns the state of the direction from h to another host.
+func (h *Host) Link(to *Host) Link { return h.links[to.address] }
+
 // SetLink changes the direction from h to another host. If it becomes better, delayed data arrives with
 // the next retransmission.
 func (h *Host) SetLink(to *Host, link Link) {

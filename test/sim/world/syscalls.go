@@ -98,12 +98,25 @@ func (w *World) systemCall(number uintptr, args [6]uintptr, pointers [4]unsafe.P
 }
 
 // before gives the disk's hook its turn.
-func (w *World) before(d *Disk, c *call, path string) (errno syscall.Errno) {
+func (w *World) before(d *Disk, c *call, path string, inert bool) (errno syscall.Errno) {
 	if d.Before != nil && sched.Self() != 0 {
-		errno = d.Before(traps[c.number].name, path)
+		errno = d.Before(traps[c.number].name, path, inert)
 		w.caller()
 	}
 	return errno
+}
+
+// inert reports whether a call cannot change anything, given whether its path exists.
+func (c *call) inert(exists bool) bool {
+	switch {
+	case c.number == unix.SYS_MKDIRAT:
+		return exists
+	case c.number != unix.SYS_OPENAT:
+		return !exists
+	case exists:
+		return c.args[2]&syscall.O_TRUNC == 0
+	}
+	return c.args[2]&syscall.O_CREAT == 0
 }
 
 func (w *World) pathCall(c *call) (int, syscall.Errno) {
@@ -111,7 +124,7 @@ func (w *World) pathCall(c *call) (int, syscall.Errno) {
 	dirFD, name := c.path(0)
 	e, errno := w.lookup(dirFD, name)
 	if errno == 0 {
-		errno = w.before(e.dir.disk, c, name)
+		errno = w.before(e.dir.disk, c, name, c.inert(e.target != nil))
 	}
 	if errno == 0 {
 		e, errno = w.lookup(dirFD, name) // the hook may have slept
@@ -159,7 +172,7 @@ func (w *World) fileCall(c *call) (int, syscall.Errno) {
 	if f == nil {
 		return 0, syscall.EBADF
 	}
-	if errno := w.before(f.disk, c, f.path); errno != 0 {
+	if errno := w.before(f.disk, c, f.path, false); errno != 0 {
 		return 0, errno
 	}
 	switch c.number {
