@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// callOffAfter is how long the node of a joining replica may be silent.
+// callOffAfter is how long the node of a joining replica may be silent, unless RepairAfter is shorter.
 const callOffAfter = time.Minute
 
 const outageReason = "more than a third of the nodes do not respond"
@@ -62,7 +62,7 @@ func (st *state) callOff(s *shard) {
 		case r.Role != Joining:
 		case r.Lost:
 			st.retire(r, lostReason(r))
-		case r.node.Silent >= callOffAfter:
+		case r.node.Silent > 0 && r.node.Silent >= min(callOffAfter, st.view.RepairAfter):
 			st.retire(r, silentReason(r))
 		case !r.node.Eligible:
 			st.retire(r, fmt.Sprintf("node %s no longer accepts replicas", r.Node))

@@ -101,6 +101,7 @@ func TestPlan(t *testing.T) {
 		{"zones", viewOf("a/x b/x c/y d/y e/z", "a b c"), nil, "1: add e for 11"},
 		{"zone before count", viewOf("a/x b/y c/z d/x e/z", "a b c", "a b e"), []edit{dead("c")}, "1: add e for 12"},
 		{"joining", joiner(), []edit{role(3, Joining), silent("d", 59*time.Second), draining("a")}, ""},
+		{"joining, quick repair", joiner(), []edit{role(3, Joining), silent("d", time.Second), func(v *View) { v.RepairAfter = time.Second }}, "1: retire 13"},
 		{"joining, silent", joiner(), []edit{role(3, Joining), silent("d", time.Minute)}, "1: retire 13"},
 		{"joining, lost", joiner(), []edit{role(3, Joining), lost(3)}, "1: retire 13"},
 		{"joining, draining", joiner(), []edit{role(3, Joining), draining("d")}, "1: retire 13"},
