@@ -40,10 +40,12 @@ func TestSimulator(t *testing.T) {
 	must(t, err)
 	binary := simulator(path)
 	t.Run("replay", binary.replay)
-	t.Run("lying disks", func(t *testing.T) { binary.control(t, "F15", "registers", spec.Sim{}, spec.Sim{LyingDisks: true}) })
-	t.Run("drift", func(t *testing.T) { binary.control(t, "F01", "leases", spec.Sim{Drift: 500}, spec.Sim{Drift: 300_000}) })
+	t.Run("lying disks", func(t *testing.T) { binary.control(t, 1, "F15", "registers", spec.Sim{}, spec.Sim{LyingDisks: true}) })
+	t.Run("drift", func(t *testing.T) {
+		binary.control(t, 1, "F01", "leases", spec.Sim{Drift: 500}, spec.Sim{Drift: 300_000})
+	})
 	t.Run("client drift", func(t *testing.T) {
-		binary.control(t, spec.None, "workers", spec.Sim{ClientDrift: 10_000}, spec.Sim{ClientDrift: 400_000})
+		binary.control(t, 30, spec.None, "workers", spec.Sim{ClientDrift: 10_000}, spec.Sim{ClientDrift: 400_000})
 	})
 }
 
@@ -78,23 +80,21 @@ func (binary simulator) replay(t *testing.T) {
 	}
 }
 
-// controlSeeds limits the search for a failure. A single run need not have the race that shows it.
-const controlSeeds = 30
-
-// control requires that a run passes in a legal world, and fails in one that breaks an assumption.
-func (binary simulator) control(t *testing.T, fault, workload string, legal, broken spec.Sim) {
+// control requires that a run passes in a legal world, and fails in one that breaks an assumption. It tries
+// so many seeds, because a rare race does not occur in every run.
+func (binary simulator) control(t *testing.T, seeds uint64, fault, workload string, legal, broken spec.Sim) {
 	t.Parallel()
 	s := spec.Spec{Fault: fault, Workloads: []string{workload}, Profile: spec.Open, Rate: 0.1, Sim: &legal}
 	if result, _ := binary.run(t, s); result.Verdict != report.Passed {
 		t.Errorf("with %+v: %+v", legal, result)
 	}
 	s.Sim = &broken
-	for s.Seed = 1; s.Seed <= controlSeeds; s.Seed++ {
+	for s.Seed = 1; s.Seed <= seeds; s.Seed++ {
 		if result, _ := binary.run(t, s); result.Wrong() {
 			return
 		}
 	}
-	t.Errorf("%d runs pass with %+v", controlSeeds, broken)
+	t.Errorf("%d runs pass with %+v", seeds, broken)
 }
 
 // A panic of a node ends the simulator. It counts against the product, unlike a failure of the simulator.
