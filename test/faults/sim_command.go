@@ -108,10 +108,12 @@ func (h *hunt) one(ctx context.Context, seed uint64) error {
 		_, _, err = sim.Replay(ctx, dir, 0)
 	}
 	switch {
-	case ctx.Err() != nil:
-		return os.RemoveAll(dir)
 	case errors.Is(err, sim.ErrDiverged):
 		result.Verdict, result.Failures, repeats = report.Broken, append(result.Failures, err.Error()), false
+	case ctx.Err() != nil && result == nil:
+		return os.RemoveAll(dir)
+	case ctx.Err() != nil && result.Verdict != "": // the run is complete, but maybe not its replay
+		repeats = repeats && err == nil
 	case err != nil:
 		return err
 	}
