@@ -131,10 +131,19 @@ func (s kvServer) Compact(ctx context.Context, req *pb.CompactionRequest) (*pb.C
 	return &pb.CompactionResponse{Header: s.header(where.Shard, result.GetRevision())}, nil
 }
 
+// minWriteTimeout is the time that a write must have left. If this node's clock is faster than the
+// client's, a timeout expires here first, and etcd's Go client then repeats the write with the remainder.
+// The value covers NTP's largest rate correction, 500 ppm, for a timeout of 6 s.
+const minWriteTimeout = 3 * time.Millisecond
+
 // propose proposes a command. Errors are etcd's.
 func (s *Server) propose(ctx context.Context, req proto.Message, cmd *logv1.Command) (cluster.Namespace, *logv1.Result, error) {
 	if proto.Size(req) > s.config.Tuning.MaxRequestBytes {
 		return cluster.Namespace{}, nil, rpctypes.ErrGRPCRequestTooLarge
+	}
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < minWriteTimeout {
+		<-ctx.Done()
+		return cluster.Namespace{}, nil, s.explain(ctx, ctx.Err())
 	}
 	where, err := s.where(ctx)
 	if err != nil {
