@@ -46,7 +46,7 @@ var All = []Fault{
 	{ID: "F04", Name: "pause-many", Family: "process", Every: 2 * time.Second, Hold: 2 * time.Second, Inject: pauseMany,
 		What: "SIGSTOP of a majority or of all nodes"},
 	{ID: "F05", Name: "rolling", Family: "process", Every: time.Second, Hold: 400 * time.Millisecond, Inject: rolling,
-		What: "the leadership is handed around in a storm, nodes are restarted politely one after the other"},
+		What: "rapid leader transfers, a transfer whose target stops responding, or a rolling restart"},
 	{ID: "F06", Name: "isolate-one", Family: "network", Every: 1500 * time.Millisecond, Hold: 2500 * time.Millisecond, Inject: isolateOne,
 		What: "one node, mostly the leader, is cut off from the others, with or without its clients"},
 	{ID: "F07", Name: "split", Family: "network", Every: 1500 * time.Millisecond, Hold: 2500 * time.Millisecond, Inject: split,

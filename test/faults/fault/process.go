@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/test/faults/rig"
+	"github.com/conclavehq/conclave/test/faults/rig/link"
 )
 
 // killOne is F01.
@@ -75,8 +77,11 @@ func pauseMany(ctx context.Context, s *Scene) error {
 
 // rolling is F05.
 func rolling(ctx context.Context, s *Scene) error {
-	if s.Rand.IntN(3) > 0 {
+	switch s.Rand.IntN(5) {
+	case 0, 1:
 		return transfers(ctx, s)
+	case 2, 3:
+		return failedTransfer(ctx, s)
 	}
 	return s.restartAll(ctx, "restart of", s.shuffled(), func(n *rig.Node) string { return n.Name() })
 }
@@ -150,6 +155,40 @@ func transfers(ctx context.Context, s *Scene) error {
 		return s.nothing()
 	}
 	return nil
+}
+
+// failedTransfer pauses the target of a leader transfer after it has reported that it is ready. Raft then
+// drops proposals until it aborts the transfer, and the leader keeps its term.
+func failedTransfer(ctx context.Context, s *Scene) error {
+	target, release, err := s.one(ctx, 0)
+	if err != nil {
+		return err
+	}
+	defer release()
+	leader, err := s.leader(ctx)
+	if err != nil || leader == target {
+		return errNothing
+	}
+	s.begin("failed transfer to "+target.Name(), false)
+	delay := time.Duration(300+s.Rand.IntN(300)) * time.Millisecond
+	if err := s.Cluster.Network().Set(target.Name(), leader.Name(), link.Rule{Delay: delay}); err != nil {
+		return err
+	}
+	var pausing sync.WaitGroup
+	pausing.Go(func() {
+		pause.For(ctx, delay)
+		target.Pause()
+		pause.For(ctx, time.Second)
+		target.Resume()
+	})
+	call, cancel := context.WithTimeout(ctx, time.Second)
+	_ = s.Client.MoveLeader(call, target.Name(), rig.DefaultShard) // expected to time out
+	cancel()
+	pausing.Wait()
+	if err := s.Cluster.Network().Set(target.Name(), leader.Name(), link.Rule{}); err != nil {
+		return err
+	}
+	return s.revive(ctx, target)
 }
 
 // soup is F28: some of those that leave a majority alone, at a time.
