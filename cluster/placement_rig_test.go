@@ -16,6 +16,16 @@ import (
 func newPlacedRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 	t.Helper()
 	r := newRig(t, size, change...)
+	// The planner retires the replicas of an unreachable node first, which would leave an uneven layout.
+	eventually(t, func() error {
+		for _, n := range r.nodes {
+			seen := n.Placement().Nodes
+			if len(seen) != size || slices.ContainsFunc(seen, func(other cluster.PlacedNode) bool { return !other.Reachable }) {
+				return fmt.Errorf("node %s does not reach all nodes: %+v", n.config.Name, seen)
+			}
+		}
+		return nil
+	})
 	r.place(cluster.PlacementChange{Replicas: 3, Balance: new(false)})
 	r.placed()
 	return r
