@@ -170,7 +170,8 @@ func failedTransfer(ctx context.Context, s *Scene) error {
 		return errNothing
 	}
 	s.begin("failed transfer to "+target.Name(), false)
-	delay := time.Duration(300+s.Rand.IntN(300)) * time.Millisecond
+	// With this delay, Raft aborts the transfer just after the leader has begun to propose again.
+	delay := time.Duration(320+s.Rand.IntN(130)) * time.Millisecond
 	if err := s.Cluster.Network().Set(target.Name(), leader.Name(), link.Rule{Delay: delay}); err != nil {
 		return err
 	}

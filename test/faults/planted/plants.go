@@ -98,7 +98,7 @@ var All = []Plant{
 	},
 	{
 		Name: "mutant_13", Bug: "progress runs ahead of the events",
-		Fault: "F18", Workloads: "Watches", Checker: "watch: bookmarkable",
+		Fault: "F04", Workloads: "Watches", Checker: "watch: bookmarkable",
 		Package: "./statemachine/feed", Test: "TestRegressionEtcd15220ProgressIsNotAheadOfEvents",
 	},
 	{
@@ -313,7 +313,7 @@ var All = []Plant{
 	},
 	{
 		Name: "mutant_80", Bug: "a dropped batch is proposed again behind later ones",
-		Fault: "F05", Delay: 10 * time.Millisecond, Workloads: "Registers, Counters via etcd", Checker: "a write twice in the log; exactly-once sums",
+		Fault: "F05", Delay: 20 * time.Millisecond, Workloads: "Registers, Counters via etcd", Checker: "a write twice in the log; exactly-once sums",
 		Package: "./statemachine", Test: "TestBatchesKeepTheirOrder",
 	},
 	{
@@ -333,7 +333,7 @@ var All = []Plant{
 	},
 	{
 		Name: "mutant_84", Bug: "a replica is deleted on a local read of the table",
-		Fault: "F01", Moves: true, Workloads: "the harness", Checker: "a node exits with lost data",
+		Fault: "F22", Moves: true, Workloads: "Counters; the harness", Checker: "a node exits with lost data",
 		Package: "./cluster", Test: "TestOldTableDeletesNoReplica",
 	},
 	{
