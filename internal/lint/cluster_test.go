@@ -29,6 +29,7 @@ var clusterOrder = []struct {
 	{"diskspace", "api datadir replica catalog peers"},
 	{"quota", "api replica catalog"},
 	{"statelimit", "api replica quota diskspace"},
+	{"admission", ""},
 	{"router", "api replica catalog peers locator reader statelimit"},
 	{"leadership", "api replica catalog peers locator"},
 	{"failover", "replica catalog peers"},

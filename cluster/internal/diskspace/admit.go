@@ -69,7 +69,7 @@ func (l *ledger) withoutSpace(state replica.State, commands [][]byte) (rejected 
 	rejected = make([]bool, len(commands))
 	short := l.short.Load()
 	for i, command := range commands {
-		if short && grows(command) {
+		if short && Grows(command) {
 			rejected[i] = true
 			continue
 		}
@@ -130,9 +130,9 @@ func (l *ledger) refund(bytes int64) {
 	l.mu.granted.now = max(0, l.mu.granted.now-bytes)
 }
 
-// grows reports whether a command may make the state larger: see marks.proto. The
+// Grows reports whether a command may make the state larger: see marks.proto. The
 // default namespace is exempt, because a new cluster cannot start without it.
-func grows(encoded []byte) bool {
+func Grows(encoded []byte) bool {
 	var command logv1.Command
 	return entry.MarksOf(encoded).Grows &&
 		(command.UnmarshalVT(encoded) != nil || command.GetCreateNamespace().GetName() != api.DefaultNamespace)

@@ -64,7 +64,7 @@ func (m *Monitor) Submit(next Submitter, to *replica.Replica, places []leader.Pl
 func (t *tenant) admit(command []byte, now time.Time) (tookToken bool, err error) {
 	ns := t.record.Load()
 	maxBytes, maxWrites := ns.GetQuota().GetMaxBytes(), ns.GetQuota().GetMaxWrites()
-	if used := t.size.used.Load(); maxBytes > 0 && used > maxBytes && t.size.exceeded.Load() && !exempt(command) {
+	if used := t.size.used.Load(); maxBytes > 0 && used > maxBytes && t.size.exceeded.Load() && !Exempt(command) {
 		t.rejectedBySize.Add(1)
 		return false, &api.QuotaError{Message: fmt.Sprintf(
 			"namespace %q uses %d bytes and is over its size quota of %d; delete and compact, or raise --max-size", ns.GetName(), used, maxBytes)}
@@ -73,7 +73,7 @@ func (t *tenant) admit(command []byte, now time.Time) (tookToken bool, err error
 		return false, nil
 	}
 	wait := t.writes.take(maxWrites, now)
-	if wait == 0 || exempt(command) {
+	if wait == 0 || Exempt(command) {
 		return wait == 0, nil
 	}
 	t.rejectedByWrites.Add(1)
@@ -81,8 +81,8 @@ func (t *tenant) admit(command []byte, now time.Time) (tookToken bool, err error
 		"namespace %q is over its write quota of %d per second (--max-writes)", ns.GetName(), maxWrites)}
 }
 
-// exempt reports whether a command is admitted although it is marked as growing the state.
-func exempt(encoded []byte) bool {
+// Exempt reports whether a command is admitted although it is marked as growing the state.
+func Exempt(encoded []byte) bool {
 	var command logv1.Command
 	if command.UnmarshalVTUnsafe(encoded) != nil {
 		return false

@@ -29,7 +29,7 @@ func (g Gate) Submit(to *replica.Replica, places []leader.Place, commands [][]by
 	rejected := make([]bool, len(commands))
 	var admitted [][]byte
 	for i, command := range commands {
-		if rejected[i] = rejects(worst.pressure, command); !rejected[i] {
+		if rejected[i] = Rejects(worst.pressure, command); !rejected[i] {
 			admitted = append(admitted, command)
 		}
 	}
@@ -48,9 +48,9 @@ func (g Gate) Submit(to *replica.Replica, places []leader.Place, commands [][]by
 	return places, nil
 }
 
-// rejects reports whether a command is rejected under pressure: it may grow the state (see
+// Rejects reports whether a command is rejected under pressure: it may grow the state (see
 // marks.proto), and is not known to grow only what is on disk.
-func rejects(p pressure, encoded []byte) bool {
+func Rejects(p pressure, encoded []byte) bool {
 	if !entry.MarksOf(encoded).Grows {
 		return false
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
@@ -38,46 +37,5 @@ func TestReportsOfPeers(t *testing.T) {
 	m.check(time.Now().Add(2 * reportLasts))
 	if got := m.Alarms(); len(got) != 0 || m.worst(2) != nil {
 		t.Errorf("without a limit and after the reports expired: %v", got)
-	}
-}
-
-func TestRejects(t *testing.T) {
-	txn := func(ops ...*logv1.TxnOp) *logv1.Command {
-		nested := &logv1.TxnOp{Op: &logv1.TxnOp_Txn{Txn: &logv1.Txn{Failure: ops}}}
-		return &logv1.Command{Body: &logv1.Command_Txn{Txn: &logv1.Txn{Success: []*logv1.TxnOp{nested}}}}
-	}
-	put := func(lease int64) *logv1.TxnOp {
-		return &logv1.TxnOp{Op: &logv1.TxnOp_Put{Put: &logv1.Put{LeaseId: lease}}}
-	}
-	ack := &logv1.TxnOp{Op: &logv1.TxnOp_AckJob{AckJob: &logv1.AckJob{}}}
-	for _, c := range []struct {
-		command *logv1.Command
-		from    pressure // none: never
-	}{
-		{&logv1.Command{Body: &logv1.Command_Put{Put: &logv1.Put{}}}, none},
-		{&logv1.Command{Body: &logv1.Command_Put{Put: &logv1.Put{LeaseId: 1}}}, full},
-		{&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{}}}, full},
-		{&logv1.Command{Body: &logv1.Command_AcquireMutex{AcquireMutex: &logv1.AcquireMutex{}}}, full},
-		{&logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{}}}, critical},
-		{&logv1.Command{Body: &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{}}}, none},
-		{&logv1.Command{Body: &logv1.Command_DeleteRange{DeleteRange: &logv1.DeleteRange{}}}, none},
-		{&logv1.Command{Body: &logv1.Command_RestoreNamespace{RestoreNamespace: &logv1.RestoreNamespace{}}}, full},
-		{&logv1.Command{Body: &logv1.Command_RestoreNamespace{RestoreNamespace: &logv1.RestoreNamespace{Abandon: true}}}, none},
-		{&logv1.Command{Body: &logv1.Command_CreateNamespace{CreateNamespace: &logv1.CreateNamespace{Name: "default"}}}, none},
-		{&logv1.Command{Body: &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{Status: logv1.InstanceStatus_INSTANCE_STATUS_DRAINING}}}, none},
-		{&logv1.Command{Body: &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{Metadata: map[string]string{"k": "v"}}}}, full},
-		{txn(put(0), ack), none},
-		{txn(put(0), put(1)), full},
-		{txn(&logv1.TxnOp{Op: &logv1.TxnOp_Enqueue{Enqueue: &logv1.Enqueue{}}}), full},
-	} {
-		encoded, err := c.command.MarshalVT()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, p := range []pressure{full, critical} {
-			if got, want := rejects(p, encoded), c.from != none && p >= c.from; got != want {
-				t.Errorf("%v at %v: rejected is %t", c.command, p, got)
-			}
-		}
 	}
 }

@@ -1,0 +1,88 @@
+package admission
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"text/tabwriter"
+
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/quota"
+	"github.com/conclavehq/conclave/cluster/internal/statelimit"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+var update = flag.Bool("update", false, "rewrite testdata/table.golden")
+
+// variants are the commands whose fields matter.
+var variants = []string{
+	`put{lease_id:1}`,
+	`txn{success{txn{failure{put{lease_id:1}}}}}`,
+	`txn{success{ack_job{}} success{put{}}}`,
+	`grant_lease{card{}}`,
+	`grant_lease{} request_id{}`,
+	`grant_lease{card{purpose:"etcd v2 TTL"}}`,
+	`update_instance{status:INSTANCE_STATUS_DOWN}`,
+	`update_instance{metadata{key:"k"}}`,
+	`update_instance{metadata{key:"k" value:"v"}}`,
+	`restore_namespace{abandon:true}`,
+	`create_namespace{name:"default"}`,
+}
+
+// encode encodes a command in the text format.
+func encode(t *testing.T, text string) []byte {
+	t.Helper()
+	var command logv1.Command
+	if err := prototext.Unmarshal([]byte(text), &command); err != nil {
+		t.Fatal(err)
+	}
+	encoded, err := command.MarshalVT()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return encoded
+}
+
+// eachOf returns a command for each field of a oneof.
+func eachOf(m protoreflect.ProtoMessage, oneof protoreflect.Name, format string) (commands []string) {
+	fields := m.ProtoReflect().Descriptor().Oneofs().ByName(oneof).Fields()
+	for i := range fields.Len() {
+		commands = append(commands, fmt.Sprintf(format, fields.Get(i).Name()))
+	}
+	return commands
+}
+
+// verdicts returns a command's row of the table.
+func verdicts(command []byte) (row []string) {
+	overQuota := entry.MarksOf(command).Grows && !quota.Exempt(command)
+	for _, rejected := range []bool{diskspace.Grows(command), statelimit.Rejects(1, command), statelimit.Rejects(2, command), overQuota, overQuota} {
+		row = append(row, map[bool]string{false: "ok", true: "rejected"}[rejected])
+	}
+	return row
+}
+
+// Promise S5.
+func TestEveryCommandUnderEveryLimit(t *testing.T) {
+	const golden = "testdata/table.golden"
+	var got bytes.Buffer
+	table := tabwriter.NewWriter(&got, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "COMMAND\tDISK\tMEMORY\tMEMORY+1/8\tSIZE QUOTA\tWRITE QUOTA")
+	for _, command := range slices.Concat(eachOf(&logv1.Command{}, "body", "%s{}"), eachOf(&logv1.TxnOp{}, "op", "txn{failure{%s{}}}"), variants) {
+		fmt.Fprintf(table, "%s\t%s\n", command, strings.Join(verdicts(encode(t, command)), "\t"))
+	}
+	err := table.Flush()
+	if err == nil && *update {
+		err = os.WriteFile(golden, got.Bytes(), 0o644)
+	}
+	if want, _ := os.ReadFile(golden); err != nil || !bytes.Equal(got.Bytes(), want) {
+		t.Errorf("the table differs from %s; run this test with -update, and review the change (%v)", golden, err)
+	}
+}
