@@ -38,11 +38,9 @@ func (c *Cluster) Standing(shard uint64) Standing {
 // EtcdURLs returns the URLs of a node for etcd clients: those of its port for them, if this node
 // knows any, and otherwise its client URLs.
 func (c *Cluster) EtcdURLs(node *logv1.Node) []string {
-	var urls []string
-	if node.GetName() == c.id.Name {
-		urls = c.cfg.EtcdURLs
-	} else if p := c.peers.Get(node.GetName()); p != nil {
-		urls = p.EtcdURLs()
+	urls := c.cfg.EtcdURLs
+	if node.GetName() != c.id.Name {
+		urls = c.peers.Reports().Of(node.GetName()).Status.GetEtcdUrls()
 	}
 	if len(urls) == 0 {
 		return node.GetClientUrls()

@@ -45,7 +45,8 @@ func (c *Cluster) assemble() {
 		Tick: cfg.Tick, HeartbeatTicks: cfg.HeartbeatTicks, ElectionTicks: cfg.ElectionTicks,
 		SnapshotEntries: cfg.SnapshotEntries, CompactionOverhead: cfg.CompactionOverhead, SnapshotBytes: cfg.SnapshotBytes,
 		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),
-		Mux: c.port.Mux(), Now: cfg.Clock.Now, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
+		Progress: func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
+		Mux:      c.port.Mux(), Now: cfg.Clock.Now, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
 	})
 	c.catalog = cfg.newCatalog(c.id, c.replicas)
 	c.client = peers.NewClient(cfg.network(), c.catalog, cfg.ClusterToken)

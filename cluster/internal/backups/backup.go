@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/locator"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
@@ -149,7 +150,7 @@ func (b *Backups) BackupBytes(name string) (bytes int64) {
 		switch local, ok := b.opts.Replicas.Replica(shard); {
 		case !ok:
 			status, _ := b.opts.Locator.Report(b.opts.Locator.Leader(shard).Node)
-			bytes += locator.StatusOf(status, shard).GetStateBytes()
+			bytes += peers.ShardOf(status, shard).GetStateBytes()
 		case name == "":
 			bytes += local.State().SnapshotBytes()
 		default:

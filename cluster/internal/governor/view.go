@@ -6,7 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
-	"github.com/conclavehq/conclave/cluster/internal/locator"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/planner"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -75,13 +75,13 @@ func (g *Governor) shard(row *logv1.Shard, statuses map[string]*peerv1.StatusRes
 		ID: row.GetId(), System: row.GetId() == api.SystemShard, Creating: row.GetState() == logv1.Shard_STATE_CREATING,
 		Leader: g.Locator.Leader(row.GetId()).Node,
 	}
-	shard.Pinned = locator.StatusOf(statuses[shard.Leader], shard.ID).GetPinned()
+	shard.Pinned = peers.ShardOf(statuses[shard.Leader], shard.ID).GetPinned()
 	for _, r := range row.GetReplicas() {
 		shard.Replicas = append(shard.Replicas, planner.Replica{
 			ID: r.GetId(), Node: r.GetNode(), Role: roles[r.GetRole()], Replaces: r.GetReplaces(),
 			Lost: g.Catalog.Node(r.GetNode()).GetGeneration() != r.GetGeneration(),
 		})
-		shard.Bytes = max(shard.Bytes, locator.StatusOf(statuses[r.GetNode()], shard.ID).GetStateBytes())
+		shard.Bytes = max(shard.Bytes, peers.ShardOf(statuses[r.GetNode()], shard.ID).GetStateBytes())
 	}
 	return shard
 }

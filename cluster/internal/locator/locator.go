@@ -1,4 +1,4 @@
-// Package locator knows which node leads each shard, and what each node last reported. A serving
+// Package locator knows which node leads each shard. A serving
 // replica on this node knows its leader. For other shards, the locator relies on the status that all
 // nodes poll from each other, and asks the shard's nodes at once when a caller needs a leader.
 //
@@ -7,7 +7,6 @@ package locator
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/internal/pause"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
@@ -54,15 +52,8 @@ type Locator struct {
 	// detour calls this node; it is nil without Options.Detour.
 	detour *peers.Peer
 
-	mu      sync.Mutex // protects what follows
-	reports map[string]report
-	claims  map[uint64]*claim
-}
-
-// report is the latest status of a node, and when it was requested.
-type report struct {
-	status *peerv1.StatusResponse
-	at     time.Time
+	mu     sync.Mutex // protects what follows
+	claims map[uint64]*claim
 }
 
 // claim is the last node that was reported to lead a shard.
@@ -79,13 +70,12 @@ func (c *claim) set(node string) {
 	}
 }
 
-// New returns a locator that hears the statuses of all peers that the pool gets afterwards.
+// New returns a locator that knows only the leaders of local replicas until Run.
 func New(opts Options) *Locator {
 	l := &Locator{
 		opts: opts, self: opts.Catalog.Identity().Name, started: time.Now(),
-		reports: make(map[string]report), claims: make(map[uint64]*claim),
+		claims: make(map[uint64]*claim),
 	}
-	opts.Peers.OnStatus(l.hear)
 	if opts.Detour {
 		l.detour = opts.Peers.Self()
 	}
@@ -100,32 +90,27 @@ func (l *Locator) Peer(name string) *peers.Peer {
 	return l.opts.Peers.Get(name)
 }
 
-// hear records the status of a node.
-func (l *Locator) hear(node string, asked time.Time, status *peerv1.StatusResponse) {
+// hear processes the status of a node that follows last.
+func (l *Locator) hear(node string, last, status *peerv1.StatusResponse) {
 	followed := make(map[uint64]string) // before the lock, because the catalog has its own
 	for _, s := range status.GetShards() {
 		if !s.GetIsLeader() && s.GetLeaderReplicaId() != 0 {
 			followed[s.GetShardId()] = l.opts.Catalog.NameOf(s.GetLeaderReplicaId())
 		}
 	}
-	l.record(node, asked, status, followed)
+	l.record(node, last, status, followed)
 }
 
-// record stores a status. followed has the leaders that the node follows, by shard.
-func (l *Locator) record(node string, asked time.Time, status *peerv1.StatusResponse, followed map[uint64]string) {
+// record updates the claims. followed has the leaders that the node follows, by shard.
+func (l *Locator) record(node string, last, status *peerv1.StatusResponse, followed map[uint64]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	last := l.reports[node]
-	if asked.Before(last.at) {
-		return
-	}
-	l.reports[node] = report{status, asked}
-	if theirs := status.GetEtcdNamespace(); theirs != "" && l.opts.EtcdNamespace != "" && theirs != l.opts.EtcdNamespace && theirs != last.status.GetEtcdNamespace() {
+	if theirs := status.GetEtcdNamespace(); theirs != "" && l.opts.EtcdNamespace != "" && theirs != l.opts.EtcdNamespace && theirs != last.GetEtcdNamespace() {
 		l.opts.Log.Warn().Str("peer", node).Str("theirs", theirs).Str("ours", l.opts.EtcdNamespace).
 			Msg("the node has another --etcd-namespace, so etcd clients get different data from it: set the same value on all nodes")
 	}
-	for _, s := range last.status.GetShards() {
-		if c := l.claims[s.GetShardId()]; c != nil && c.node == node && !StatusOf(status, s.GetShardId()).GetIsLeader() {
+	for _, s := range last.GetShards() {
+		if c := l.claims[s.GetShardId()]; c != nil && c.node == node && !peers.ShardOf(status, s.GetShardId()).GetIsLeader() {
 			c.set("")
 		}
 	}
@@ -154,60 +139,57 @@ func (l *Locator) claimLocked(shard uint64) *claim {
 	return c
 }
 
-// StatusOf returns a node's status of a shard, nil if it has no replica.
-func StatusOf(node *peerv1.StatusResponse, shard uint64) *peerv1.ShardStatus {
-	if i := slices.IndexFunc(node.GetShards(), func(s *peerv1.ShardStatus) bool { return s.GetShardId() == shard }); i >= 0 {
-		return node.GetShards()[i]
-	}
-	return nil
-}
-
 // Report returns the last status of another node, which may be nil, and for how long the node has not
 // responded. That is 0 while its status is current.
 func (l *Locator) Report(node string) (status *peerv1.StatusResponse, silent time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	last, ok := l.reports[node]
-	switch {
-	case !ok:
+	switch last := l.opts.Peers.Reports().Of(node); {
+	case last.Status == nil:
 		return nil, max(1, time.Since(l.started))
-	case l.expired(last):
-		return last.status, time.Since(last.at)
+	case last.Current(l.opts.ElectionTimeout + pollAllowance):
+		return last.Status, 0
+	default:
+		return last.Status, time.Since(last.Asked)
 	}
-	return last.status, 0
 }
 
-func (l *Locator) expired(r report) bool {
-	return time.Since(r.at) > l.opts.ElectionTimeout+pollAllowance
-}
-
-// Run forgets leaders that have stopped responding, and deleted shards, until ctx is done.
+// Run follows the statuses of the other nodes until ctx is done.
 func (l *Locator) Run(ctx context.Context) {
+	var heard peers.Reports
+	var expiry <-chan time.Time
 	for {
-		changed := l.opts.Catalog.Changed()
-		if l.Distributed() {
-			break
+		changed, reports := l.opts.Peers.Changed(), l.opts.Peers.Reports()
+		for _, r := range reports {
+			if last := heard.Of(r.Node).Status; last != r.Status {
+				l.hear(r.Node, last, r.Status)
+			}
+		}
+		if heard = reports; expiry == nil && (len(reports) > 0 || l.detour != nil) {
+			expiry = time.Tick(expirePause)
 		}
 		select {
 		case <-changed:
+		case <-expiry:
+			l.expire()
 		case <-ctx.Done():
 			return
 		}
 	}
-	for pause.For(ctx, expirePause) {
-		if l.detour != nil {
-			l.ask(l.detour)
+}
+
+// expire forgets leaders that have stopped responding, and deleted shards.
+func (l *Locator) expire() {
+	if l.detour != nil {
+		l.ask(l.detour)
+	}
+	table := l.opts.Catalog.Table()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for shard, c := range l.claims {
+		if table.Deleted(shard) {
+			close(c.moved)
+			delete(l.claims, shard)
+		} else if _, silent := l.Report(c.node); silent > 0 {
+			c.set("")
 		}
-		table := l.opts.Catalog.Table()
-		l.mu.Lock()
-		for shard, c := range l.claims {
-			if table.Deleted(shard) {
-				close(c.moved)
-				delete(l.claims, shard)
-			} else if c.node != "" && l.expired(l.reports[c.node]) {
-				c.set("")
-			}
-		}
-		l.mu.Unlock()
 	}
 }

@@ -16,14 +16,10 @@ const StatusTimeout = time.Second
 
 // Peer is another node of the cluster. It is safe for concurrent use.
 type Peer struct {
-	name     string
-	client   *Client
-	replicas *replica.Host
-	calls    *forwardLanes
-	// heard gets each status of the node.
-	heard func(node string, asked time.Time, status *peerv1.StatusResponse)
-	// etcdURLs are from the node's last status; nil before the first one.
-	etcdURLs atomic.Pointer[[]string]
+	name   string
+	client *Client
+	pool   *Pool
+	calls  *forwardLanes
 	// uptime is that of the node's last status, in milliseconds. disturbed holds a token after a status
 	// that failed or may have come from another process.
 	uptime    atomic.Int64
@@ -85,8 +81,7 @@ func (p *Peer) Forward(ctx context.Context, shard uint64, proposals []Proposal, 
 	return Forwarded{group}, err
 }
 
-// Status returns the node's status. It also records the progress of its replicas and its URLs for
-// etcd clients.
+// Status returns the node's status, and records it in the pool.
 func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, StatusTimeout)
 	defer cancel()
@@ -101,28 +96,13 @@ func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.S
 	if err != nil {
 		return nil, err
 	}
-	p.heard(p.name, asked, response)
-	for _, theirs := range response.GetShards() {
-		if r, ok := p.replicas.Replica(theirs.GetShardId()); ok {
-			r.SetProgress(p.name, theirs.GetAppliedIndex())
-		}
-	}
-	urls := response.GetEtcdUrls()
-	p.etcdURLs.Store(&urls)
+	p.pool.record(p, NodeStatus{p.name, response, asked})
 	return response, nil
 }
 
 // Disturbed receives a value when the node has failed to return its status, or may have restarted. It
 // is for one receiver.
 func (p *Peer) Disturbed() <-chan struct{} { return p.disturbed }
-
-// EtcdURLs returns the URLs of the node's port for etcd clients, as of its last status.
-func (p *Peer) EtcdURLs() []string {
-	if urls := p.etcdURLs.Load(); urls != nil {
-		return *urls
-	}
-	return nil
-}
 
 // Reclaim has the node defragment if it is low on disk space, and waits until it has.
 func (p *Peer) Reclaim(ctx context.Context) error {

@@ -5,11 +5,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
 // Pool has a Peer for each other member. It is the catalog's Observer, and safe for concurrent use.
@@ -24,20 +23,16 @@ type Pool struct {
 	mu       sync.Mutex // protects what follows
 	peers    map[string]*Peer
 	watchers []func(context.Context, *Peer)
-	heard    func(string, time.Time, *peerv1.StatusResponse)
+	// reports may be read without mu. changed is closed and replaced with it.
+	reports atomic.Pointer[Reports]
+	changed chan struct{}
 }
 
 // NewPool returns an empty pool whose goroutines end when ctx is done; see Wait.
 func NewPool(ctx context.Context, client *Client, replicas *replica.Host) *Pool {
-	return &Pool{client: client, catalog: client.catalog, replicas: replicas, running: ctx, peers: make(map[string]*Peer),
-		heard: func(string, time.Time, *peerv1.StatusResponse) {}}
-}
-
-// OnStatus passes each status of a peer that is added later to a function, with the time of the request.
-func (p *Pool) OnStatus(heard func(node string, asked time.Time, status *peerv1.StatusResponse)) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.heard = heard
+	p := &Pool{client: client, catalog: client.catalog, replicas: replicas, running: ctx, peers: make(map[string]*Peer), changed: make(chan struct{})}
+	p.reports.Store(new(Reports))
+	return p
 }
 
 // Watch runs a function in a goroutine for each peer that is added later. Its context is done when
@@ -78,7 +73,7 @@ func (p *Pool) SetPeer(name, url string) {
 func (p *Pool) startLocked(name, url string) (context.Context, *Peer) {
 	ctx, stop := context.WithCancel(p.running)
 	peer := &Peer{
-		name: name, client: p.client, replicas: p.replicas, heard: p.heard, running: ctx, stop: stop,
+		name: name, client: p.client, pool: p, running: ctx, stop: stop,
 		disturbed: make(chan struct{}, 1), idleReads: make(chan *readStream, maxIdleReads),
 	}
 	peer.setURL(url)
@@ -104,6 +99,7 @@ func (p *Pool) RemovePeer(name string) {
 	if peer := p.peers[name]; peer != nil {
 		peer.stop()
 		delete(p.peers, name)
+		p.publishLocked(slices.DeleteFunc(slices.Clone(p.Reports()), func(r NodeStatus) bool { return r.Node == name }))
 	}
 }
 

@@ -18,10 +18,6 @@ const (
 	cutTimeout = 30 * time.Second
 )
 
-// SetProgress records the applied index of another node's replica, so that the log entries
-// that it needs are retained.
-func (r *Replica) SetProgress(node string, applied uint64) { r.keeper.hear(node, applied, time.Now()) }
-
 // CompactLog makes the state durable and removes all log entries but the last keep, even if
 // another replica needs them. A failure is logged, and the caller may try again later.
 func (r *Replica) CompactLog(ctx context.Context, keep uint64) {
@@ -52,7 +48,7 @@ func (r *Replica) keepLog(ctx context.Context) {
 
 // cutOption returns how much of a log that begins at first is removed.
 func (r *Replica) cutOption(first uint64, behind *zerolog.Logger) dragonboat.SnapshotOption {
-	to, dropped := r.keeper.cutTo(first, r.appliedSize(), r.machine.SnapshotBytes(), time.Now())
+	to, dropped := r.keeper.cutTo(first, r.appliedSize(), r.machine.SnapshotBytes(), r.host.opts.Progress(r.shard))
 	if dropped {
 		behind.Warn().Msg("the Raft log is too large to retain for a lagging node; that node needs another snapshot")
 	}

@@ -38,6 +38,8 @@ type Options struct {
 	// Now returns the wall clock, and Format the newest command format that all nodes support.
 	Now    func() time.Time
 	Format func() uint32
+	// Progress returns the applied indexes of the reachable replicas of a shard, by node.
+	Progress func(shard uint64) map[string]uint64
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context
 	Log      zerolog.Logger

@@ -63,7 +63,7 @@ func cutLongestLogs(ctx context.Context, all []*Replica, budget int64) {
 	}
 	for i := range cuts {
 		cut, r := &cuts[i], cuts[i].replica
-		cut.to, cut.frees = r.keeper.shorten(r.FirstLogIndex(), r.appliedSize(), keep, r.machine.SnapshotBytes(), time.Now())
+		cut.to, cut.frees = r.keeper.shorten(r.FirstLogIndex(), r.appliedSize(), keep, r.machine.SnapshotBytes(), r.host.opts.Progress(r.shard))
 	}
 	slices.SortFunc(cuts, func(a, b logCut) int { return cmp.Compare(b.frees, a.frees) })
 	for _, cut := range cuts {

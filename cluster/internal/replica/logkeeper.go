@@ -1,18 +1,10 @@
 package replica
 
-import (
-	"sync"
-	"time"
-)
+import "sync"
 
-const (
-	// heardLasts is how long a report about another node's replicas is valid, so that
-	// the log is not kept for a dead node.
-	heardLasts = 5 * time.Second
-	// alwaysKept is how many bytes of the log may always be kept: as overhead, and for replicas
-	// that are behind.
-	alwaysKept = 64 << 20
-)
+// alwaysKept is how many bytes of the log may always be kept: as overhead, and for replicas
+// that are behind.
+const alwaysKept = 64 << 20
 
 // logKeeper decides how much of a shard's Raft log stays when the state has it.
 //
@@ -29,17 +21,10 @@ const (
 type logKeeper struct {
 	overhead uint64
 
-	mu       sync.Mutex
-	replicas map[string]follower // by node
-	sizes    []logSize           // ascending
-}
-
-// follower is the replica of another node.
-type follower struct {
-	applied uint64
-	until   time.Time // when this report expires
-	// rebuilds is set from when the replica needs a snapshot until it has caught up.
-	rebuilds bool
+	mu sync.Mutex
+	// rebuilding has the nodes whose replica has needed a snapshot, and has not caught up since.
+	rebuilding map[string]bool
+	sizes      []logSize // ascending
 }
 
 // logSize is how many bytes of entries this process had applied up to an index.
@@ -48,22 +33,11 @@ type logSize struct {
 	bytes int64
 }
 
-// hear records how far the replica of another node has applied the log.
-func (k *logKeeper) hear(node string, applied uint64, now time.Time) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.replicas == nil {
-		k.replicas = make(map[string]follower)
-	}
-	f := k.replicas[node]
-	f.applied, f.until = applied, now.Add(heardLasts)
-	k.replicas[node] = f
-}
-
 // cutTo returns the last entry that may be removed from a log that begins at first, and
 // records its size at the last applied entry. dropped reports whether a replica needs some
-// of the removed entries, because they take more than limit bytes.
-func (k *logKeeper) cutTo(first uint64, applied logSize, limit int64, now time.Time) (to uint64, dropped bool) {
+// of the removed entries, because they take more than limit bytes. followers has the applied indexes of
+// the other replicas, by node.
+func (k *logKeeper) cutTo(first uint64, applied logSize, limit int64, followers map[string]uint64) (to uint64, dropped bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.recordLocked(first, applied)
@@ -74,18 +48,14 @@ func (k *logKeeper) cutTo(first uint64, applied logSize, limit int64, now time.T
 			unneeded = max(unneeded, s.index)
 		}
 	}
-	for node, f := range k.replicas {
-		if now.After(f.until) {
-			delete(k.replicas, node)
-			continue
-		}
-		unneeded = min(unneeded, f.applied)
-		f.rebuilds = f.applied < to && (f.rebuilds || f.applied+1 < first)
-		k.replicas[node] = f
-		if f.rebuilds {
-			needed = min(needed, f.applied)
+	rebuilding := make(map[string]bool)
+	for node, index := range followers {
+		unneeded = min(unneeded, index)
+		if index < to && (k.rebuilding[node] || index+1 < first) {
+			rebuilding[node], needed = true, min(needed, index)
 		}
 	}
+	k.rebuilding = rebuilding
 	if needed < to && applied.bytes-k.sizeLocked(max(needed, first)) > max(limit, alwaysKept) {
 		return to, true
 	}
@@ -113,7 +83,7 @@ func (k *logKeeper) measure(first uint64, applied logSize, step int64) int64 {
 // shorten returns the last entry to remove so that at most keep bytes remain, and how many bytes that
 // frees. Entries that another replica needs remain too, unless they exceed the limit of cutTo. It
 // must follow measure.
-func (k *logKeeper) shorten(first uint64, applied logSize, keep, limit int64, now time.Time) (to uint64, frees int64) {
+func (k *logKeeper) shorten(first uint64, applied logSize, keep, limit int64, followers map[string]uint64) (to uint64, frees int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	to = applied.index
@@ -122,9 +92,9 @@ func (k *logKeeper) shorten(first uint64, applied logSize, keep, limit int64, no
 			to = min(to, s.index)
 		}
 	}
-	for _, f := range k.replicas {
-		if !now.After(f.until) && applied.bytes-k.sizeLocked(max(f.applied, first)) <= max(limit, alwaysKept) {
-			to = min(to, f.applied)
+	for _, index := range followers {
+		if applied.bytes-k.sizeLocked(max(index, first)) <= max(limit, alwaysKept) {
+			to = min(to, index)
 		}
 	}
 	if to < first {

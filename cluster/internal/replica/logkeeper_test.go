@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"testing"
-	"time"
 )
 
 // The log is kept for a replica from when it needs a snapshot until it has caught up, but
@@ -11,11 +10,10 @@ import (
 func TestCutsOfTheLog(t *testing.T) {
 	const overhead, first, applied = 100, 5_000, 10_000
 	usual := uint64(applied - overhead)
-	now := time.Now()
 	for name, c := range map[string]struct {
 		replica uint64 // how far it is
 		since   uint64 // how far it was when it needed a snapshot, 0 if it did not
-		heard   time.Duration
+		dead    bool
 		bytes   int64
 		// overhead is how many entries stay, 0 for the usual number.
 		overhead uint64
@@ -29,18 +27,16 @@ func TestCutsOfTheLog(t *testing.T) {
 		"rebuilding":                {replica: 10, since: 10, want: 10},
 		"catching up":               {replica: 6_000, since: 10, want: 6_000},
 		"caught up":                 {replica: usual, since: 10, want: usual},
-		"dead while rebuilding":     {replica: 10, since: 10, heard: -2 * heardLasts, want: usual},
+		"dead while rebuilding":     {replica: 10, since: 10, dead: true, want: usual},
 		"rebuilding for very long":  {replica: 10, since: 10, bytes: alwaysKept + 1, want: usual, dropped: true},
 		"catching up for very long": {replica: 5_500, since: 10, bytes: 2*alwaysKept + 1, want: usual, dropped: true},
 	} {
 		k := logKeeper{overhead: cmp.Or(c.overhead, overhead)}
-		k.cutTo(1, logSize{index: first}, 0, now)
+		k.cutTo(1, logSize{index: first}, 0, nil)
 		if c.since > 0 {
-			k.hear("n", c.since, now)
-			k.cutTo(first, logSize{index: first + 1}, 0, now)
+			k.cutTo(first, logSize{index: first + 1}, 0, follower(c.since, false))
 		}
-		k.hear("n", c.replica, now.Add(c.heard))
-		to, dropped := k.cutTo(first, logSize{index: applied, bytes: c.bytes}, 0, now)
+		to, dropped := k.cutTo(first, logSize{index: applied, bytes: c.bytes}, 0, follower(c.replica, c.dead))
 		if to != c.want || dropped != c.dropped {
 			t.Errorf("%s: cut to %d (%v), want %d (%v)", name, to, dropped, c.want, c.dropped)
 		}
@@ -50,16 +46,16 @@ func TestCutsOfTheLog(t *testing.T) {
 // The node's budget shortens a log to a size, but not beyond what a reachable replica can still use.
 func TestShortenedLog(t *testing.T) {
 	const first, keep = 101, 20 << 20
-	now, applied := time.Now(), logSize{index: 200, bytes: 100 << 20} // 1 MiB per entry
+	applied := logSize{index: 200, bytes: 100 << 20} // 1 MiB per entry
 	for name, c := range map[string]struct {
 		replica uint64
-		heard   time.Duration
+		dead    bool
 		state   int64
 		want    uint64
 	}{
 		"up to date":                 {replica: 200, want: 180},
 		"behind":                     {replica: 150, want: 150},
-		"dead":                       {replica: 150, heard: -2 * heardLasts, want: 180},
+		"dead":                       {replica: 150, dead: true, want: 180},
 		"a snapshot costs less":      {replica: 120, want: 180},
 		"a snapshot costs more":      {replica: 120, state: 1 << 30, want: 120},
 		"rebuilding from a snapshot": {replica: 10, state: 1 << 30},
@@ -70,9 +66,15 @@ func TestShortenedLog(t *testing.T) {
 				t.Fatalf("%d entries have %d bytes", i, size)
 			}
 		}
-		k.hear("n", c.replica, now.Add(c.heard))
-		if to, frees := k.shorten(first, applied, keep, c.state, now); to != c.want || frees != int64(max(c.want, 100)-100)<<20 {
+		if to, frees := k.shorten(first, applied, keep, c.state, follower(c.replica, c.dead)); to != c.want || frees != int64(max(c.want, 100)-100)<<20 {
 			t.Errorf("%s: cut to %d, which frees %d MiB; want %d", name, to, frees>>20, c.want)
 		}
 	}
+}
+
+func follower(applied uint64, dead bool) map[string]uint64 {
+	if dead {
+		return nil
+	}
+	return map[string]uint64{"n": applied}
 }

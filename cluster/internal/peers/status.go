@@ -1,0 +1,96 @@
+package peers
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// ReportLasts is how long a status affects admission and log retention, so that a dead node does not block the others.
+const ReportLasts = 5 * time.Second
+
+// NodeStatus is the latest status of a node. It must not be changed.
+type NodeStatus struct {
+	Node   string
+	Status *peerv1.StatusResponse
+	// Asked is when the status was requested.
+	Asked time.Time
+}
+
+// Current reports whether there is a status that is at most maxAge old.
+func (r NodeStatus) Current(maxAge time.Duration) bool {
+	return r.Status != nil && time.Since(r.Asked) <= maxAge
+}
+
+// Reports is the status table at one moment, sorted by node. It is replaced, never changed.
+type Reports []NodeStatus
+
+// Of returns the report of a node. Its status is nil if there is none.
+func (all Reports) Of(node string) NodeStatus {
+	if i, found := all.search(node); found {
+		return all[i]
+	}
+	return NodeStatus{Node: node}
+}
+
+func (all Reports) search(node string) (int, bool) {
+	return slices.BinarySearchFunc(all, node, func(r NodeStatus, node string) int { return cmp.Compare(r.Node, node) })
+}
+
+// with returns the table with a report, unless it has one that was requested later.
+func (all Reports) with(r NodeStatus) Reports {
+	i, found := all.search(r.Node)
+	switch {
+	case !found:
+		return slices.Insert(slices.Clone(all), i, r)
+	case r.Asked.Before(all[i].Asked):
+		return all
+	}
+	return slices.Replace(slices.Clone(all), i, i+1, r)
+}
+
+// Reports returns the latest status of each peer, whoever requested it. It takes no lock.
+func (p *Pool) Reports() Reports { return *p.reports.Load() }
+
+// Changed returns a channel that is closed when Reports next changes.
+func (p *Pool) Changed() <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.changed
+}
+
+// record stores a status, unless its peer was removed meanwhile.
+func (p *Pool) record(from *Peer, r NodeStatus) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if from.running.Err() == nil {
+		p.publishLocked(p.Reports().with(r))
+	}
+}
+
+func (p *Pool) publishLocked(all Reports) {
+	p.reports.Store(&all)
+	close(p.changed)
+	p.changed = make(chan struct{})
+}
+
+// Progress returns the applied index in a shard of each node that has a current report of it.
+func (p *Pool) Progress(shard uint64) map[string]uint64 {
+	applied := make(map[string]uint64)
+	for _, r := range p.Reports() {
+		if s := ShardOf(r.Status, shard); s != nil && r.Current(ReportLasts) {
+			applied[r.Node] = s.GetAppliedIndex()
+		}
+	}
+	return applied
+}
+
+// ShardOf returns a node's status of a shard, nil if it has no replica.
+func ShardOf(node *peerv1.StatusResponse, shard uint64) *peerv1.ShardStatus {
+	if i := slices.IndexFunc(node.GetShards(), func(s *peerv1.ShardStatus) bool { return s.GetShardId() == shard }); i >= 0 {
+		return node.GetShards()[i]
+	}
+	return nil
+}
