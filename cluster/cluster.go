@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/internal/admission"
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/backups"
 	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
@@ -26,7 +27,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/remote"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
-	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/internal/system"
 	"github.com/conclavehq/conclave/cluster/internal/upgrade"
 	"github.com/conclavehq/conclave/cluster/transport"
@@ -55,7 +55,7 @@ type Cluster struct {
 	locator    *locator.Locator
 	reader     *reader.Reader
 	disk       *diskspace.Monitor
-	memory     *statelimit.Monitor
+	gate       *admission.Gate
 	quota      *quota.Monitor
 	router     *router.Router
 	leadership *leadership.Transfers
@@ -114,7 +114,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	}
 	c.started = time.Now()
 	c.port.Serve(peerport.Node{
-		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Memory: c.memory, Router: c.router, Leadership: c.leadership,
+		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Gate: c.gate, Router: c.router, Leadership: c.leadership,
 		Failover: c.failover, Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs, Started: c.started,
 		Peers: c.peers, EtcdNamespace: c.cfg.EtcdNamespace,
 		Remote: &remote.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping},
@@ -126,7 +126,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
 	c.cfg.Clock.join(c.replicas)
 	c.life.run(c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run, c.upgrade.Run)
-	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.memory.Run, c.failover.Run)
+	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.gate.Run, c.failover.Run)
 	return nil
 }
 

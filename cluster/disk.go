@@ -32,13 +32,14 @@ func (c *Cluster) Defragment(ctx context.Context) error {
 // Disarm defragments all nodes that have a NOSPACE alarm. When it returns, the alarms of those that
 // are within their quota again have ended on all reachable nodes.
 func (c *Cluster) Disarm(ctx context.Context) error {
-	return c.disk.Disarm(ctx)
+	noSpace, _ := c.gate.Alarms()
+	return c.disk.Disarm(ctx, noSpace)
 }
 
 // freeBytes returns the disk space that new replicas may use, negative if it is unknown.
 func (c *Cluster) freeBytes() int64 {
 	switch usage := c.disk.Usage(); {
-	case usage.Short || c.memory.Pressure() != 0:
+	case usage.Short || c.gate.Pressure() != 0:
 		return 0
 	case usage.Least == 0:
 		return -1

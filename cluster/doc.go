@@ -1,6 +1,6 @@
 // Package cluster runs a node: its Raft replicas, the route to the leader of each shard, and its
 // membership. It orders and carries commands. It interprets them only where the cluster's own state
-// requires it: to batch them, to reject growth on a full disk, and to rewrite new fields for nodes
+// requires it: to batch them, to reject growth at a limit, and to rewrite new fields for nodes
 // of an older version.
 //
 // This package is a facade. It starts and stops the components and delegates to them. Each lives in
@@ -13,13 +13,13 @@
 //	raftdb        the store of the Raft log
 //	replica       Dragonboat, and this node's replicas
 //	catalog       the cached node, namespace and shard tables
-//	peers         clients for the other nodes
-//	locator       the leader of each shard, and the last status of each node
+//	peers         clients for the other nodes, and their latest statuses
+//	locator       the leader of each shard
 //	remote        the protocol for using another node's replica
 //	reader        queries and events of any shard, from this node or another
-//	diskspace     free space, quota, write admission
-//	quota         the limits of namespaces, write admission
-//	statelimit    in-memory state against its limit, write admission
+//	diskspace     this node's free space and quota
+//	quota         the sizes and write rates of namespaces
+//	admission     which commands are logged at a limit
 //	router        commands to their leader, queries to a replica
 //	leadership    leadership transfers
 //	failover      early elections after a leader's process has ended

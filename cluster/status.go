@@ -34,11 +34,12 @@ type Status struct {
 
 // Status returns this node's view of itself and its shards, without asking other nodes.
 func (c *Cluster) Status() Status {
+	noSpace, noMemory := c.gate.Alarms()
 	return Status{
 		Name: c.id.Name, ClusterID: c.id.ClusterID, ReplicaID: c.id.ReplicaID, Version: c.cfg.Version,
 		Placed: c.catalog.Placed(), Shards: c.shards(), Members: c.catalog.Nodes(), Unstarted: c.catalog.Unstarted(),
 		Conflicts: c.registrar.Conflicts(), Successor: c.registrar.Successor(),
-		NoSpace: c.disk.Alarms(), NoMemory: c.memory.Alarms(), KeyHistory: c.disk.KeyHistory(),
+		NoSpace: noSpace, NoMemory: noMemory, KeyHistory: c.disk.KeyHistory(),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/internal/admission"
 	"github.com/conclavehq/conclave/cluster/internal/backups"
 	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
@@ -24,7 +25,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
-	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/internal/system"
 	"github.com/conclavehq/conclave/cluster/internal/upgrade"
 	"github.com/conclavehq/conclave/cluster/transport"
@@ -56,14 +56,13 @@ func (c *Cluster) assemble() {
 		Detour: os.Getenv(detourVariable) != "", EtcdNamespace: cfg.EtcdNamespace, Stopping: stopping, Log: cfg.Log,
 	})
 	c.reader = reader.New(stopping, c.life.running, c.replicas, c.catalog, c.locator, cfg.Log)
-	c.memory = statelimit.New(statelimit.Options{
-		Name: cfg.Name, Limit: cfg.StateMemory, Used: c.replicas.StateMemory, Hosts: c.catalog.Hosts, Log: cfg.Log,
-	})
-	disk := cfg.diskspace(stopping)
-	disk.OnStatus = c.memory.Hear
-	c.disk = diskspace.New(disk, c.replicas, c.catalog, c.peers)
+	c.disk = diskspace.New(cfg.diskspace(stopping), c.replicas, c.catalog, c.peers)
 	c.quota = quota.New(c.replicas, c.catalog)
-	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, statelimit.Gate{Memory: c.memory, Quota: c.quota, Disk: c.disk})
+	c.gate = admission.New(admission.Options{
+		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory,
+		Disk: c.disk.Last, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Log: cfg.Log,
+	})
+	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, c.gate)
 	c.leadership = leadership.New(c.replicas, c.catalog, c.peers, c.locator)
 	electionTimeout := cfg.electionTimeout()
 	c.failover = failover.New(failover.Options{
@@ -94,7 +93,6 @@ func (c *Cluster) assemble() {
 		FreeBytes: c.freeBytes, Stopping: stopping, Log: cfg.Log,
 	})
 
-	c.peers.Watch(c.disk.WatchPeer)
 	c.peers.Watch(c.registrar.WatchPeer)
 	c.guard.Follow(c.catalog)
 }

@@ -28,9 +28,8 @@ var clusterOrder = []struct {
 	{"reader", "api replica catalog peers locator remote"},
 	{"diskspace", "api datadir replica catalog peers"},
 	{"quota", "api replica catalog"},
-	{"statelimit", "api replica quota diskspace"},
-	{"admission", ""},
-	{"router", "api replica catalog peers locator reader statelimit"},
+	{"admission", "api replica peers diskspace quota"},
+	{"router", "api replica catalog peers locator reader admission"},
 	{"leadership", "api replica catalog peers locator"},
 	{"failover", "replica catalog peers"},
 	{"membership", "api replica catalog peers locator router leadership"},
@@ -42,7 +41,7 @@ var clusterOrder = []struct {
 	{"recovery", "api datadir replica catalog peers"},
 	{"backups", "api replica catalog locator reader diskspace router system recovery"},
 	{"bootstrap", "api datadir catalog peers"},
-	{"peerport", "api replica catalog peers remote diskspace statelimit router leadership failover registration recovery bootstrap"},
+	{"peerport", "api replica catalog peers remote diskspace admission router leadership failover registration recovery bootstrap"},
 }
 
 func TestClusterImportOrder(t *testing.T) {

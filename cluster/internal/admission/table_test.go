@@ -13,9 +13,6 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/conclavehq/conclave/cluster/internal/diskspace"
-	"github.com/conclavehq/conclave/cluster/internal/quota"
-	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -62,9 +59,12 @@ func eachOf(m protoreflect.ProtoMessage, oneof protoreflect.Name, format string)
 
 // verdicts returns a command's row of the table.
 func verdicts(command []byte) (row []string) {
-	overQuota := entry.MarksOf(command).Grows && !quota.Exempt(command)
-	for _, rejected := range []bool{diskspace.Grows(command), statelimit.Rejects(1, command), statelimit.Rejects(2, command), overQuota, overQuota} {
-		row = append(row, map[bool]string{false: "ok", true: "rejected"}[rejected])
+	for _, reached := range []limits{diskLimit, memoryLimit, memoryLimits, sizeQuota, writeQuota} {
+		verdict := "ok"
+		if entry.MarksOf(command).Grows && new(batch).blocking(&candidate{encoded: command}, reached) != 0 {
+			verdict = "rejected"
+		}
+		row = append(row, verdict)
 	}
 	return row
 }

@@ -1,6 +1,4 @@
-// Package diskspace tracks the free disk space and the quota of all nodes, rejects writes that
-// would fill a disk, and reclaims space.
+// Package diskspace measures this node's free disk space and its state against the quota, and reclaims space.
 //
-// It may import api, datadir, replica, catalog and peers. Monitor.Run owns its goroutines, and the
-// peer pool runs Monitor.WatchPeer for each other node.
+// It may import api, datadir, replica, catalog and peers. Monitor.Run owns its goroutines.
 package diskspace

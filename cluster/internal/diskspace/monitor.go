@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -32,8 +33,6 @@ type Options struct {
 	Quota int64
 	// HistoryBounded is set if the key history is compacted regularly.
 	HistoryBounded bool
-	// OnStatus receives each status that WatchPeer gets, so that one poll serves other components too.
-	OnStatus func(node string, status *peerv1.StatusResponse)
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context
 	Log      zerolog.Logger
@@ -64,23 +63,28 @@ type Monitor struct {
 	// behind is log, limited to one message in 30 seconds that this node cannot catch up.
 	log, behind zerolog.Logger
 
-	ledger ledger
+	// last is replaced while checking is held. state is the value for its next field State.
+	last  atomic.Pointer[Measurement]
+	state atomic.Int64
+	// overQuota is updated while measuring is held.
+	overQuota           atomic.Bool
+	measuring, checking sync.Mutex
 	// lowSpace holds a token when reclaimWhileLow should free space.
 	lowSpace chan struct{}
 	// defragmenting is the pass that calls of Defragment share.
 	defragmenting singleflight.Group
-	// polling has a *sync.Mutex for each peer name; see poll.
-	polling    sync.Map
-	keyHistory historyWatch
+	keyHistory    historyWatch
 }
 
-// New returns a monitor that accepts all writes until Run or WatchPeer finds a full disk.
+// New returns a monitor that reports an unwatched disk until Run.
 func New(opts Options, replicas *replica.Host, known *catalog.Catalog, pool *peers.Pool) *Monitor {
-	return &Monitor{
+	m := &Monitor{
 		opts: opts, replicas: replicas, catalog: known, peers: pool,
 		log: opts.Log, behind: opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second}),
 		lowSpace: make(chan struct{}, 1),
 	}
+	m.last.Store(new(Measurement))
+	return m
 }
 
 // Run watches this node's disk and key history, and reclaims space, until ctx is done.
@@ -93,14 +97,10 @@ func (m *Monitor) Run(ctx context.Context) {
 }
 
 // Usage returns the space on this node's disk as of the last check.
-func (m *Monitor) Usage() Usage {
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
-	return m.ledger.mu.own
-}
+func (m *Monitor) Usage() Usage { return m.Last().Usage }
 
-// Alarms returns the sorted names of the nodes that are low on disk space or over their quota.
-func (m *Monitor) Alarms() []string { return m.ledger.shortNodes() }
+// Last returns the result of the last check.
+func (m *Monitor) Last() *Measurement { return m.last.Load() }
 
 // ServeStatus carries out the parts of another node's status request that concern disk space, and
 // fills in those parts of the response.
@@ -108,10 +108,9 @@ func (m *Monitor) ServeStatus(ctx context.Context, req *peerv1.StatusRequest, re
 	if err := m.serveAlarm(ctx, req); err != nil {
 		return err
 	}
-	own := m.Usage()
-	response.NoSpace = own.Short
-	if spare, watched := own.spare(); watched {
-		response.SpareBytes, response.FreeBytes = &spare, &own.Free
+	own := m.Last()
+	if response.NoSpace = own.Short; own.Spare != nil {
+		response.SpareBytes, response.FreeBytes = own.Spare, &own.Free
 	}
 	if r, ok := m.replicas.Replica(req.GetSnapshotShardId()); ok {
 		response.SnapshotBytes = r.State().SnapshotBytes()

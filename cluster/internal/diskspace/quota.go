@@ -38,10 +38,10 @@ func (m *Monitor) watchQuota(ctx context.Context) {
 
 // measureQuota compares the state with the quota. checkDisk acts on the result.
 func (m *Monitor) measureQuota(ctx context.Context) {
-	m.ledger.measuring.Lock()
-	defer m.ledger.measuring.Unlock()
+	m.measuring.Lock()
+	defer m.measuring.Unlock()
 	over := func() bool { return m.StateBytes() > m.opts.Quota }
-	if !m.ledger.overQuota.Load() {
+	if !m.overQuota.Load() {
 		// Overwritten records and uncompressed writes in memory must not raise an alarm that
 		// would end a moment later. So flush first, then rewrite tables for a limited time.
 		ctx, cancel := context.WithTimeout(ctx, beforeAlarmTimeout)
@@ -55,7 +55,7 @@ func (m *Monitor) measureQuota(ctx context.Context) {
 			}
 		}
 	}
-	m.ledger.overQuota.Store(over())
+	m.overQuota.Store(over())
 }
 
 // catchUp waits until this node has applied what was acknowledged before the call, if there is a quorum.
@@ -101,7 +101,7 @@ func (m *Monitor) announceSpace(ctx context.Context) {
 // serveAlarm carries out the parts of another node's status request that concern the alarm.
 func (m *Monitor) serveAlarm(ctx context.Context, req *peerv1.StatusRequest) error {
 	if p := m.peers.Get(req.GetRecheckNode()); p != nil {
-		return m.poll(ctx, p)
+		return p.Refresh(ctx)
 	}
 	if req.GetReclaim() && m.Usage().Short {
 		return m.Defragment(ctx)
@@ -109,10 +109,9 @@ func (m *Monitor) serveAlarm(ctx context.Context, req *peerv1.StatusRequest) err
 	return nil
 }
 
-// Disarm defragments all nodes that have a NOSPACE alarm. When it returns, the alarms of those that
+// Disarm defragments the named nodes, which have a NOSPACE alarm. When it returns, the alarms of those that
 // are within their quota again have ended on all reachable nodes.
-func (m *Monitor) Disarm(ctx context.Context) error {
-	names := m.ledger.shortNodes()
+func (m *Monitor) Disarm(ctx context.Context, names []string) error {
 	failed := make([]error, len(names))
 	var working sync.WaitGroup
 	for i, name := range names {
@@ -129,7 +128,7 @@ func (m *Monitor) disarm(ctx context.Context, name string) error {
 	}
 	err := p.Reclaim(ctx)
 	if err == nil {
-		err = m.poll(ctx, p)
+		err = p.Refresh(ctx)
 	}
 	if err != nil {
 		m.log.Warn().Err(err).Str("peer", name).Msg("cannot defragment the node to end its NOSPACE alarm")

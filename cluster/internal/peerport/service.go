@@ -6,6 +6,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/conclavehq/conclave/cluster/internal/admission"
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
@@ -16,7 +17,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/remote"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
-	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/cluster/leader"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -30,7 +30,7 @@ type Node struct {
 	Peers      *peers.Pool
 	Remote     *remote.Server
 	Disk       *diskspace.Monitor
-	Memory     *statelimit.Monitor
+	Gate       *admission.Gate
 	Router     *router.Router
 	Leadership *leadership.Transfers
 	Failover   *failover.Monitor
@@ -81,7 +81,7 @@ func (s service) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1
 	if err := s.node.Disk.ServeStatus(ctx, req, response); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
-	response.MemoryPressure, response.UptimeMs = s.node.Memory.Pressure(), time.Since(s.node.Started).Milliseconds()
+	response.MemoryPressure, response.UptimeMs = s.node.Gate.Pressure(), time.Since(s.node.Started).Milliseconds()
 	response.Shards, response.EtcdNamespace = s.node.Peers.Report(), s.node.EtcdNamespace
 	response.Binary = s.node.Registrar.Binary()
 	return response, nil

@@ -3,5 +3,5 @@
 // to it, and the table of their latest statuses.
 //
 // It may import api, datadir, replica and catalog. Pool owns the goroutines of each peer: two
-// forwarders, a reader for each while its stream is open, and the functions given to Pool.Watch.
+// forwarders, a reader for each while its stream is open, the status poll, and the functions given to Pool.Watch.
 package peers

@@ -64,6 +64,7 @@ func (p *Pool) SetPeer(name, url string) {
 	}
 	ctx, peer := p.startLocked(name, url)
 	p.peers[name] = peer
+	p.work.Go(func() { peer.poll(ctx) })
 	for _, watch := range p.watchers {
 		p.work.Go(func() { watch(ctx, peer) })
 	}

@@ -2,9 +2,11 @@ package peers
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
@@ -59,6 +61,22 @@ func (p *Pool) Changed() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.changed
+}
+
+// pollPause is the time between two requests for a peer's status.
+const pollPause = 500 * time.Millisecond
+
+// poll keeps the peer's status current until ctx is done.
+func (p *Peer) poll(ctx context.Context) {
+	for pause.For(ctx, pollPause) {
+		_ = p.Refresh(ctx) // readers see a failure as the age of the status
+	}
+}
+
+// Refresh updates the peer's status in the pool.
+func (p *Peer) Refresh(ctx context.Context) error {
+	_, err := p.Status(ctx, &peerv1.StatusRequest{})
+	return err
 }
 
 // record stores a status, unless its peer was removed meanwhile.

@@ -1,8 +1,6 @@
-// Package quota enforces the limits of namespaces: their size, and their writes per second.
-//
-// Both are soft limits on the commands that may grow the state (see marks.proto). The shard's leader
-// checks them before it logs a command, and apply ignores them. Every replica measures its own
-// state, so a new leader knows the sizes, but it starts with full token buckets.
+// Package quota measures namespaces against their soft limits: their size, and their writes per second.
+// Package admission enforces them. Every replica measures its own state, so a new leader knows the sizes,
+// but it starts with full token buckets.
 package quota
 
 import (
@@ -26,21 +24,12 @@ type Monitor struct {
 	replicas *replica.Host
 	catalog  *catalog.Catalog
 	// tenants is nil if there are none. The map is replaced, never changed.
-	tenants atomic.Pointer[map[uint32]*tenant]
+	tenants atomic.Pointer[map[uint32]*Tenant]
 	// shards has the same tenants by the ID of their shard. It belongs to Run.
 	shards map[uint64]*shard
 }
 
-// tenant is a namespace that the monitor follows.
-type tenant struct {
-	record atomic.Pointer[logv1.Namespace]
-	size   size
-	writes bucket
-	// rejectedBySize and rejectedByWrites count the commands that this node rejected.
-	rejectedBySize, rejectedByWrites atomic.Int64
-}
-
-// New returns a monitor that admits everything until Run.
+// New returns a monitor that has no tenants until Run.
 func New(replicas *replica.Host, known *catalog.Catalog) *Monitor {
 	return &Monitor{replicas: replicas, catalog: known}
 }
@@ -71,7 +60,10 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-func (m *Monitor) current() map[uint32]*tenant {
+// Tenant returns a namespace that the monitor follows, or nil.
+func (m *Monitor) Tenant(id uint32) *Tenant { return m.current()[id] }
+
+func (m *Monitor) current() map[uint32]*Tenant {
 	if tenants := m.tenants.Load(); tenants != nil {
 		return *tenants
 	}
@@ -81,7 +73,7 @@ func (m *Monitor) current() map[uint32]*tenant {
 // follow replaces the set of tenants. Those that stay keep their measurements and tokens, and are
 // only due if their size limit has changed.
 func (m *Monitor) follow(namespaces []*logv1.Namespace) {
-	before, now := m.current(), make(map[uint32]*tenant)
+	before, now := m.current(), make(map[uint32]*Tenant)
 	shards := make(map[uint64]*shard)
 	for _, ns := range namespaces {
 		if ns.GetState() != logv1.Namespace_STATE_ACTIVE || ns.GetQuota() == nil && !ns.GetOwnShard() {
@@ -89,14 +81,14 @@ func (m *Monitor) follow(namespaces []*logv1.Namespace) {
 		}
 		t := before[ns.GetId()]
 		if t == nil {
-			t = new(tenant)
+			t = new(Tenant)
 		}
 		s := shards[ns.GetShardId()]
 		if s == nil {
 			if s = m.shards[ns.GetShardId()]; s == nil {
-				s = &shard{due: make(map[uint32]*tenant)}
+				s = &shard{due: make(map[uint32]*Tenant)}
 			}
-			s.tenants, shards[ns.GetShardId()] = make(map[uint32]*tenant), s
+			s.tenants, shards[ns.GetShardId()] = make(map[uint32]*Tenant), s
 		}
 		now[ns.GetId()], s.tenants[ns.GetId()] = t, t
 		if old := t.record.Swap(ns); old == nil || old.GetQuota().GetMaxBytes() != ns.GetQuota().GetMaxBytes() {

@@ -20,9 +20,9 @@ type changing interface {
 
 // shard decides which tenants of a shard are measured. It belongs to Run.
 type shard struct {
-	tenants map[uint32]*tenant
+	tenants map[uint32]*Tenant
 	// due has the tenants that the next round measures even if they do not change.
-	due map[uint32]*tenant
+	due map[uint32]*Tenant
 	// local is the replica that was measured, nil if the node has none.
 	local *replica.Replica
 	// stale has the tenants that are left to measure for the version files.
@@ -40,7 +40,7 @@ func (s *shard) setReplica(local *replica.Replica) {
 
 // takeDue returns the tenants to measure in this round. Its cost does not depend on the number of
 // idle ones. state is nil without a replica.
-func (s *shard) takeDue(state replica.State) map[uint32]*tenant {
+func (s *shard) takeDue(state replica.State) map[uint32]*Tenant {
 	if changes, ok := state.(changing); ok {
 		for id := range changes.TakeChanged() {
 			s.markDue(id)
@@ -60,7 +60,7 @@ func (s *shard) takeDue(state replica.State) map[uint32]*tenant {
 		return nil
 	}
 	due := s.due
-	s.due = make(map[uint32]*tenant)
+	s.due = make(map[uint32]*Tenant)
 	return due
 }
 

@@ -35,7 +35,7 @@ func limitedNamespaces() (all []*logv1.Namespace) {
 func TestOnlyChangedTenantsAreDue(t *testing.T) {
 	var m Monitor
 	state := &reporting{}
-	want := func(after string, count int) map[uint32]*tenant {
+	want := func(after string, count int) map[uint32]*Tenant {
 		t.Helper()
 		due := m.shards[2].takeDue(state)
 		if len(due) != count {
@@ -58,7 +58,7 @@ func TestOnlyChangedTenantsAreDue(t *testing.T) {
 	m.shards[2].setReplica(new(replica.Replica))
 	want("a new replica", manyTenants)
 
-	refreshed := make(map[uint32]*tenant)
+	refreshed := make(map[uint32]*Tenant)
 	for range manyTenants / refreshedAtOnce {
 		state.files++
 		maps.Copy(refreshed, want("a flush", refreshedAtOnce))

@@ -61,7 +61,7 @@ func (s *shard) measure(ctx context.Context, local *replica.Replica, reclaims *s
 
 // measure updates a tenant's size, and starts a reclaim if one is due. It reports whether to measure
 // again even without a change: while the size is unknown, or above the limit.
-func (t *tenant) measure(ctx context.Context, local *replica.Replica, reclaims *sync.WaitGroup) (again bool) {
+func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *sync.WaitGroup) (again bool) {
 	ns := t.record.Load()
 	var usage *queryv1.GetUsageResult
 	if local != nil {

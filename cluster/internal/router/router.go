@@ -4,11 +4,11 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/conclavehq/conclave/cluster/internal/admission"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/cluster/internal/statelimit"
 	"github.com/conclavehq/conclave/internal/stats"
 )
 
@@ -18,7 +18,7 @@ type Router struct {
 	catalog  *catalog.Catalog
 	locator  *locator.Locator
 	reader   *reader.Reader
-	gate     statelimit.Gate
+	gate     *admission.Gate
 	stopping context.Context
 
 	// draining is closed when other nodes should end their streams of commands, and streams
@@ -33,6 +33,6 @@ type Router struct {
 func (r *Router) Proposals() *stats.Proposals { return &r.proposals }
 
 // New returns a router. Its calls return api.ErrStopped once stopping is done.
-func New(stopping context.Context, replicas *replica.Host, known *catalog.Catalog, leaders *locator.Locator, reads *reader.Reader, gate statelimit.Gate) *Router {
+func New(stopping context.Context, replicas *replica.Host, known *catalog.Catalog, leaders *locator.Locator, reads *reader.Reader, gate *admission.Gate) *Router {
 	return &Router{replicas: replicas, catalog: known, locator: leaders, reader: reads, gate: gate, stopping: stopping, draining: make(chan struct{})}
 }

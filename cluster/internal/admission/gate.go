@@ -1,0 +1,175 @@
+package admission
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/quota"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/leader"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+// Options configures a Gate. Its functions must be safe for concurrent use.
+type Options struct {
+	// Name is this node's name.
+	Name string
+	// MemoryLimit is how many bytes of state this node may keep in memory, 0 for no limit. MemoryUsed
+	// returns how many it keeps.
+	MemoryLimit int64
+	MemoryUsed  func() int64
+	// Disk, Reports and Tenant return the latest measurements. Each write calls them, so they take no lock.
+	Disk    func() *diskspace.Measurement
+	Reports func() peers.Reports
+	Tenant  func(namespace uint32) *quota.Tenant
+	// Hosts reports whether a node has a replica of a shard.
+	Hosts func(node string, shard uint64) bool
+	Log   zerolog.Logger
+}
+
+// Shard is the replica that proposes commands.
+type Shard interface {
+	Shard() uint64
+	State() replica.State
+	Leader() *leader.Leader
+}
+
+// Gate is safe for concurrent use.
+type Gate struct {
+	opts Options
+	// pressure is this node's peerv1.MemoryPressure.
+	pressure atomic.Int32
+	deletes  deleteGrants
+}
+
+// New returns a gate that ignores this node's memory until Run.
+func New(opts Options) *Gate { return &Gate{opts: opts} }
+
+// Submit has a replica propose encoded commands, as leader.Leader.Submit does. Those that a limit rejects
+// have the outcome api.ErrNoSpace, *api.MemoryError or *api.QuotaError.
+func (g *Gate) Submit(to Shard, places []leader.Place, commands [][]byte) ([]leader.Place, error) {
+	b := batch{gate: g, to: to, nodes: g.nodesOf(to.Shard())}
+	var rejections []error // nil until there is one
+	admitted := commands
+	for i, command := range commands {
+		switch err := b.check(command); {
+		case err != nil:
+			if rejections == nil {
+				rejections, admitted = make([]error, len(commands)), slices.Clone(commands[:i])
+			}
+			rejections[i] = err
+		case rejections != nil:
+			admitted = append(admitted, command)
+		}
+	}
+	// Even without commands, this fails on a replica that does not lead, and whose view is not binding.
+	all, err := to.Leader().Submit(places, admitted, nil)
+	if err != nil {
+		b.refund()
+	}
+	if err != nil || rejections == nil {
+		return all, err
+	}
+	queued := slices.Clone(all[len(places):])
+	for _, rejection := range rejections {
+		if rejection != nil {
+			places = append(places, leader.Rejected(rejection))
+		} else {
+			places, queued = append(places, queued[0]), queued[1:]
+		}
+	}
+	return places, nil
+}
+
+// batch is one call of Submit.
+type batch struct {
+	gate  *Gate
+	to    Shard
+	nodes nodes
+	// charged has a tenant for each write token that was taken, and granted the bytes reserved for deletes.
+	charged []*quota.Tenant
+	granted int64
+}
+
+// check returns why a command is rejected, or nil. It decodes the command only if it reaches a limit.
+func (b *batch) check(encoded []byte) error {
+	tenant := b.gate.opts.Tenant(entry.NamespaceOf(encoded))
+	c := candidate{encoded: encoded}
+	if (tenant != nil || b.nodes.reached != 0) && entry.MarksOf(encoded).Grows {
+		if err := b.checkGrowth(&c, tenant); err != nil {
+			return err
+		}
+	}
+	if !b.nodes.tight {
+		return nil
+	}
+	switch moved := movedBytes(b.to.State(), encoded); {
+	case moved <= smallDelete:
+	case b.gate.deletes.grant(moved, b.nodes.spare, time.Now()):
+		b.granted += moved
+	default:
+		return api.ErrNoSpace
+	}
+	return nil
+}
+
+// checkGrowth checks a command that may grow the state. tenant may be nil.
+func (b *batch) checkGrowth(c *candidate, tenant *quota.Tenant) error {
+	reached := b.nodes.reached
+	if tenant.OverSize() {
+		reached |= sizeQuota
+	}
+	switch blocking := b.blocking(c, reached); {
+	case blocking&memoryLimits != 0:
+		return &api.MemoryError{Node: b.nodes.fullest}
+	case blocking&sizeQuota != 0:
+		return tenant.RejectBySize()
+	case blocking&diskLimit != 0:
+		return api.ErrNoSpace
+	}
+	if taken, wait := tenant.TakeWrite(); taken {
+		b.charged = append(b.charged, tenant)
+	} else if wait > 0 && b.blocking(c, writeQuota) != 0 {
+		return tenant.RejectByWrites(wait)
+	}
+	return nil
+}
+
+// blocking returns those of the reached limits that reject a command.
+func (b *batch) blocking(c *candidate, reached limits) limits {
+	if reached == 0 {
+		return 0
+	}
+	return reached & classify(c.decode())
+}
+
+// refund returns what was taken for commands that were not queued.
+func (b *batch) refund() {
+	for _, tenant := range b.charged {
+		tenant.RefundWrite()
+	}
+	b.gate.deletes.refund(b.granted)
+}
+
+// candidate is a command that is decoded at most once.
+type candidate struct {
+	encoded []byte
+	decoded *logv1.Command
+}
+
+// decode returns the command. A malformed one has no fields, so all limits apply to it.
+func (c *candidate) decode() *logv1.Command {
+	if c.decoded == nil {
+		if c.decoded = new(logv1.Command); c.decoded.UnmarshalVTUnsafe(c.encoded) != nil {
+			c.decoded.Reset()
+		}
+	}
+	return c.decoded
+}

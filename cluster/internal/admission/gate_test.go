@@ -1,0 +1,138 @@
+package admission
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lni/dragonboat/v4"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/quota"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/leader"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// rig is a gate with fixed measurements, and a shard whose leader queues commands but decides none.
+type rig struct {
+	*Gate
+	t       *testing.T
+	disk    diskspace.Measurement
+	reports peers.Reports
+	state   measured
+	leader  *leader.Leader
+	claims  chan []byte
+}
+
+func newRig(t *testing.T) *rig {
+	r := &rig{t: t, claims: make(chan []byte), state: measured{keyBytes: func(uint32, []byte, []byte) int64 { return 80 << 20 }}}
+	r.Gate = New(Options{
+		Name: "self", Disk: func() *diskspace.Measurement { return &r.disk }, Reports: func() peers.Reports { return r.reports },
+		Tenant: func(uint32) *quota.Tenant { return nil }, Hosts: func(node string, _ uint64) bool { return node != "elsewhere" },
+	})
+	r.leader = leader.New(r, r.state, leader.Config{MaxOps: 1 << 20, MaxBytes: 1 << 30})
+	return r
+}
+
+func (r *rig) Shard() uint64                          { return 2 }
+func (r *rig) State() replica.State                   { return r.state }
+func (r *rig) Leader() *leader.Leader                 { return r.leader }
+func (r *rig) Leads() (uint64, <-chan struct{})       { return 1, nil }
+func (r *rig) ResultC() chan dragonboat.RequestResult { return nil }
+func (r *rig) Release()                               {}
+
+func (r *rig) Propose(claim []byte) (leader.Proposal, error) {
+	r.claims <- claim
+	return r, nil
+}
+
+func (r *rig) lead() {
+	var running sync.WaitGroup
+	running.Go(func() { r.leader.Run(r.t.Context()) })
+	r.t.Cleanup(running.Wait)
+	<-r.claims
+}
+
+// submit returns a "+" for each command that is queued, and a "-" for each that lacks space.
+func (r *rig) submit(commands ...string) (outcomes string) {
+	r.t.Helper()
+	var all [][]byte
+	for _, command := range commands {
+		all = append(all, encode(r.t, command))
+	}
+	places, err := r.Submit(r, make([]leader.Place, 0, len(all)), all)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	for _, place := range places {
+		select {
+		case <-place.Done():
+			if _, err := place.Outcome(); errors.Is(err, api.ErrNoSpace) {
+				outcomes += "-"
+			}
+		default:
+			outcomes += "+"
+		}
+	}
+	return outcomes
+}
+
+func TestCommandsThatAreNotQueuedAreRefunded(t *testing.T) {
+	r := newRig(t)
+	r.disk.Spare = new(int64(100 << 20))
+	if _, err := r.Submit(r, nil, [][]byte{encode(t, "delete_range{}")}); !errors.Is(err, leader.ErrNotApplied) {
+		t.Fatalf("a replica that does not lead: %v", err)
+	}
+	r.lead()
+	if got := r.submit("delete_range{}", "delete_range{}", "put{}"); got != "+-+" {
+		t.Errorf("outcomes %s", got)
+	}
+}
+
+func TestWorstNodeOfAShard(t *testing.T) {
+	r, now := newRig(t), time.Now()
+	r.disk = diskspace.Measurement{State: 100, Spare: new(int64(500))}
+	worst := &peerv1.StatusResponse{NoSpace: true, MemoryPressure: critical, SpareBytes: new(int64(1))}
+	r.reports = peers.Reports{
+		{Node: "dead", Status: worst, Asked: now.Add(-2 * peers.ReportLasts)},
+		{Node: "elsewhere", Status: worst, Asked: now},
+		{Node: "old", Status: &peerv1.StatusResponse{}, Asked: now},
+	}
+	for _, step := range []struct {
+		node   string
+		status *peerv1.StatusResponse
+		want   nodes
+	}{
+		{"x", &peerv1.StatusResponse{SpareBytes: new(int64(200))}, nodes{spare: math.MaxInt64}},
+		{"y", &peerv1.StatusResponse{SpareBytes: new(int64(199)), MemoryPressure: full}, nodes{memoryLimit, "y", true, 199}},
+		{"z", worst, nodes{diskLimit | memoryLimits, "z", true, 1}},
+	} {
+		r.reports = append(r.reports, peers.NodeStatus{Node: step.node, Status: step.status, Asked: now})
+		if got := r.nodesOf(2); got != step.want {
+			t.Errorf("with %s: %+v, want %+v", step.node, got, step.want)
+		}
+	}
+	if got := fmt.Sprint(r.Alarms()); got != "[elsewhere z] [elsewhere y z]" {
+		t.Errorf("alarms: %s", got)
+	}
+}
+
+func TestPressureFollowsTheState(t *testing.T) {
+	var used int64
+	g := New(Options{MemoryLimit: 1600, MemoryUsed: func() int64 { return used }})
+	for _, step := range []struct {
+		used int64
+		want peerv1.MemoryPressure
+	}{{1599, none}, {1600, full}, {1799, full}, {1800, critical}, {1700, critical}, {1699, full}, {1500, full}, {1499, none}, {1599, none}} {
+		used = step.used
+		if g.measureMemory(); g.Pressure() != step.want {
+			t.Fatalf("with %d bytes: %v, want %v", used, g.Pressure(), step.want)
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package admission
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/internal/pause"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// checkPause is how often a node measures its in-memory state.
+const checkPause = 100 * time.Millisecond
+
+const (
+	none     = peerv1.MemoryPressure_MEMORY_PRESSURE_UNSPECIFIED
+	full     = peerv1.MemoryPressure_MEMORY_PRESSURE_FULL
+	critical = peerv1.MemoryPressure_MEMORY_PRESSURE_CRITICAL
+)
+
+// nodes is the worst state among the nodes that have a replica of a shard, since each must store what is logged.
+type nodes struct {
+	reached limits
+	// fullest is the node with the highest memory pressure.
+	fullest string
+	// tight is set if a command could delete more than spare, the bytes that may move to the history.
+	tight bool
+	spare int64
+}
+
+// nodesOf returns the state of a shard of which this node has a replica.
+func (g *Gate) nodesOf(shard uint64) nodes {
+	disk := g.opts.Disk()
+	// No delete moves more than the whole state. Twice that also covers the writes until the next measurement.
+	tight := func(spare *int64) bool { return spare != nil && (disk.State == 0 || *spare < 2*disk.State) }
+	worst, highest := nodes{spare: math.MaxInt64}, none
+	add := func(name string, short bool, pressure peerv1.MemoryPressure, spare *int64) {
+		if short {
+			worst.reached |= diskLimit
+		}
+		if pressure > highest {
+			worst.fullest, highest = name, pressure
+		}
+		if tight(spare) {
+			worst.tight, worst.spare = true, min(worst.spare, *spare)
+		}
+	}
+	add(g.opts.Name, disk.Short, g.Pressure(), disk.Spare)
+	for _, r := range g.opts.Reports() {
+		if s := r.Status; (s.NoSpace || s.MemoryPressure != none || tight(s.SpareBytes)) && g.binding(r) && g.opts.Hosts(r.Node, shard) {
+			add(r.Node, s.NoSpace, s.MemoryPressure, s.SpareBytes)
+		}
+	}
+	if highest >= critical {
+		worst.reached |= memoryLimits
+	} else if highest == full {
+		worst.reached |= memoryLimit
+	}
+	return worst
+}
+
+// binding reports whether a status is a current one of another node.
+func (g *Gate) binding(r peers.NodeStatus) bool {
+	return r.Node != g.opts.Name && r.Current(peers.ReportLasts)
+}
+
+// Alarms returns the sorted names of the nodes that are low on disk space or over their quota, and of
+// those at their memory limit.
+func (g *Gate) Alarms() (noSpace, noMemory []string) {
+	add := func(name string, short bool, pressure peerv1.MemoryPressure) {
+		if short {
+			noSpace = append(noSpace, name)
+		}
+		if pressure != none {
+			noMemory = append(noMemory, name)
+		}
+	}
+	add(g.opts.Name, g.opts.Disk().Alarm, g.Pressure())
+	for _, r := range g.opts.Reports() {
+		if g.binding(r) {
+			add(r.Node, r.Status.GetNoSpace(), r.Status.GetMemoryPressure())
+		}
+	}
+	slices.Sort(noSpace)
+	slices.Sort(noMemory)
+	return noSpace, noMemory
+}
+
+// Pressure returns this node's memory pressure as of the last measurement.
+func (g *Gate) Pressure() peerv1.MemoryPressure { return peerv1.MemoryPressure(g.pressure.Load()) }
+
+// Run measures this node's in-memory state, and logs the alarms of the other nodes, until ctx is done.
+func (g *Gate) Run(ctx context.Context) {
+	var hadNoSpace, hadNoMemory []string
+	for ok := true; ok; ok = pause.For(ctx, checkPause) {
+		g.measureMemory()
+		noSpace, noMemory := g.Alarms()
+		g.logChanges(hadNoSpace, noSpace, "is low on disk space or over its quota")
+		g.logChanges(hadNoMemory, noMemory, "is at its memory limit")
+		hadNoSpace, hadNoMemory = noSpace, noMemory
+	}
+}
+
+// measureMemory updates the pressure. A level ends a little below where it begins, so that it does not
+// change with every command.
+func (g *Gate) measureMemory() {
+	limit := g.opts.MemoryLimit
+	if limit <= 0 {
+		return
+	}
+	before, now, used := g.Pressure(), none, g.opts.MemoryUsed()
+	switch excess, slack := limit/8, limit/16; {
+	case used >= limit+excess, before == critical && used >= limit+excess-slack:
+		now = critical
+	case used >= limit, before != none && used >= limit-slack:
+		now = full
+	}
+	g.pressure.Store(int32(now))
+	if before == none && now != none {
+		g.opts.Log.Error().Int64("state_bytes", used).Int64("state_limit_bytes", limit).Msg((&api.MemoryError{Node: g.opts.Name}).Error())
+	} else if before != none && now == none {
+		g.opts.Log.Info().Msg("the node's in-memory state is below its limit again")
+	}
+}
+
+func (g *Gate) logChanges(before, now []string, alarm string) {
+	for _, node := range slices.Concat(before, now) {
+		switch {
+		case node == g.opts.Name:
+		case !slices.Contains(before, node):
+			g.opts.Log.Warn().Str("peer", node).Msg("a node " + alarm + ": its shards reject writes that grow the state")
+		case !slices.Contains(now, node):
+			g.opts.Log.Info().Str("peer", node).Msg("the node no longer reports that it " + alarm)
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package diskspace
+
+import "time"
+
+// freeLasts is how long a disk must have free space before writes resume: rewriting files
+// frees some for moments.
+const freeLasts = time.Second
+
+// Usage is the space on this node's disk.
+type Usage struct {
+	// Free is how many bytes can still be written, less what waits in memory, and Least
+	// how many must stay free. Both are 0 if the disk is not watched.
+	Free, Least int64
+	// LogFull reports whether the disk of the Raft log has too little, if it is another one.
+	LogFull bool
+	// OverQuota reports whether the state is larger than it may be.
+	OverQuota bool
+	// Short reports whether this node has too little, or is over its quota.
+	Short bool
+}
+
+// Measurement is the result of one check. It does not change.
+type Measurement struct {
+	Usage
+	// Alarm is Short, but ends only after the other nodes know that.
+	Alarm bool
+	// Spare is how many bytes deletes may move to the history; nil if the disk is not watched.
+	Spare *int64
+	// State is at least the size of this node's replicas on disk; 0 if unknown.
+	State int64
+
+	// lowOnDisk is set if the node is short for another reason than its quota. lacked is when it last
+	// had too little.
+	lowOnDisk bool
+	lacked    time.Time
+}
+
+// next returns the measurement that follows this one, and decides whether the node is short:
+//
+//	normal ──free < least──▶ short ──free ≥ 5/4 least, for a second──▶ normal
+func (m *Measurement) next(u Usage, state int64, now time.Time) *Measurement {
+	next := &Measurement{Usage: u, State: state, lacked: m.lacked}
+	if u.LogFull || u.Free < u.Least || m.lowOnDisk && u.Free < u.Least+u.Least/4 {
+		next.lacked = now
+	}
+	next.lowOnDisk = now.Sub(next.lacked) < freeLasts
+	next.Short = next.lowOnDisk || u.OverQuota
+	next.Alarm = next.Short
+	if u.Least > 0 { // half, because compactions write new tables before they remove the old ones
+		next.Spare = new((u.Free - u.Least/2) / 2)
+	}
+	return next
+}

@@ -1,0 +1,60 @@
+package quota
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// Tenant is a namespace that the monitor follows. It is safe for concurrent use.
+type Tenant struct {
+	record atomic.Pointer[logv1.Namespace]
+	size   size
+	writes bucket
+	// rejectedBySize and rejectedByWrites count the commands that this node rejected.
+	rejectedBySize, rejectedByWrites atomic.Int64
+}
+
+func (t *Tenant) quota() *logv1.Quota {
+	if t == nil {
+		return nil
+	}
+	return t.record.Load().GetQuota()
+}
+
+// OverSize reports whether the namespace is over its size quota. The tenant may be nil.
+func (t *Tenant) OverSize() bool {
+	limit := t.quota().GetMaxBytes()
+	return limit > 0 && t.size.used.Load() > limit && t.size.exceeded.Load()
+}
+
+// TakeWrite takes a token of the write quota, or returns the time until the next one. It does neither
+// without such a quota. The tenant may be nil.
+func (t *Tenant) TakeWrite() (taken bool, wait time.Duration) {
+	rate := t.quota().GetMaxWrites()
+	if rate <= 0 {
+		return false, 0
+	}
+	wait = t.writes.take(rate, time.Now())
+	return wait == 0, wait
+}
+
+// RefundWrite returns a token.
+func (t *Tenant) RefundWrite() { t.writes.refund() }
+
+// RejectBySize counts a rejection by the size quota, and returns its error.
+func (t *Tenant) RejectBySize() error {
+	t.rejectedBySize.Add(1)
+	return &api.QuotaError{Message: fmt.Sprintf("namespace %q uses %d bytes and is over its size quota of %d; delete and compact, or raise --max-size",
+		t.record.Load().GetName(), t.size.used.Load(), t.quota().GetMaxBytes())}
+}
+
+// RejectByWrites counts a rejection by the write quota, and returns its error.
+func (t *Tenant) RejectByWrites(wait time.Duration) error {
+	t.rejectedByWrites.Add(1)
+	return &api.QuotaError{RetryAfter: wait, Message: fmt.Sprintf(
+		"namespace %q is over its write quota of %d per second (--max-writes)", t.record.Load().GetName(), t.quota().GetMaxWrites())}
+}
