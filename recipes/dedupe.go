@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
 // Limits of what is kept per client. A client that acknowledges its answers
@@ -72,6 +74,16 @@ func (c *dedupeClient) recall(cmd *logv1.Command, sequence uint64) *logv1.Result
 			"too many answers are kept for this client; it has to say which ones it has")
 	}
 	return nil
+}
+
+// FindRequest reports whether Once would answer a request ID without applying its command.
+func FindRequest(r Reader, q *queryv1.FindRequest) (*queryv1.FindRequestResult, *logv1.Refusal) {
+	var client storagev1.DedupeClientRecord
+	if strings.IndexByte(q.GetClient(), 0) >= 0 || !load(r, dedupeClientKey(r, q.GetClient()), &client) {
+		return &queryv1.FindRequestResult{}, nil
+	}
+	_, kept := keptIn(r.Get(dedupeGroupKey(r, q.GetClient(), q.GetSequence())), q.GetSequence()%dedupeGroup)
+	return &queryv1.FindRequestResult{Decided: kept || q.GetSequence() < client.GetDoneBelow()}, nil
 }
 
 // expireDedupeClient removes a client that sent no request for an hour.

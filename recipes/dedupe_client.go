@@ -30,7 +30,7 @@ type dedupeClient struct {
 }
 
 func openDedupeClient(tx Tx, name string) *dedupeClient {
-	c := &dedupeClient{tx: tx, name: name, key: keys.Name(keys.Prefix(tx.Namespace(), keys.DedupeClient), name)}
+	c := &dedupeClient{tx: tx, name: name, key: dedupeClientKey(tx, name)}
 	c.known = load(tx, c.key, &c.DedupeClientRecord)
 	return c
 }
@@ -45,9 +45,17 @@ func (c *dedupeClient) save() {
 	save(c.tx, c.key, &c.DedupeClientRecord)
 }
 
-// groupKey returns the key of the record for a sequence's result.
+func dedupeClientKey(r Reader, client string) []byte {
+	return keys.Name(keys.Prefix(r.Namespace(), keys.DedupeClient), client)
+}
+
+// dedupeGroupKey returns the key of the record for a sequence's result.
+func dedupeGroupKey(r Reader, client string, sequence uint64) []byte {
+	return keys.U64(keys.Name(keys.Prefix(r.Namespace(), keys.DedupeResults), client), sequence&^(dedupeGroup-1))
+}
+
 func (c *dedupeClient) groupKey(sequence uint64) []byte {
-	return keys.U64(keys.Name(keys.Prefix(c.tx.Namespace(), keys.DedupeResults), c.name), sequence&^(dedupeGroup-1))
+	return dedupeGroupKey(c.tx, c.name, sequence)
 }
 
 func (c *dedupeClient) largeKey(sequence uint64) []byte {

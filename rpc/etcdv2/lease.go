@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -15,7 +16,7 @@ import (
 const (
 	// purpose marks the cards of the leases that this API grants; their identity
 	// is the node that the TTL was given to.
-	purpose = "etcd v2 TTL"
+	purpose = leases.V2Purpose
 	// maxTTL is that of a lease, and more than a time.Duration can hold of most.
 	maxTTL = 9_000_000_000 * time.Second
 	// leastTTL stands in for a TTL of 0 seconds, which ends as soon as can be.

@@ -1,10 +1,14 @@
 package admission
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/internal/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 // limits is a set of limits.
@@ -39,20 +43,56 @@ func classify(command *logv1.Command) limits {
 	case *logv1.Command_GrantLease:
 		return allLimits &^ memoryLimit
 	case *logv1.Command_UpdateInstance:
-		if len(body.UpdateInstance.GetMetadata()) == 0 {
-			return diskLimit
+		if !addsMetadata(body.UpdateInstance) {
+			return 0
 		}
 	case *logv1.Command_RestoreNamespace:
 		if body.RestoreNamespace.GetAbandon() {
-			return diskLimit
+			return 0
 		}
 		return allLimits &^ quotas // only an administrator of the cluster restores
 	case *logv1.Command_CreateNamespace:
 		if body.CreateNamespace.GetName() == api.DefaultNamespace {
-			return quotas // a new cluster cannot start without it
+			return 0 // a new cluster cannot start without it
 		}
 	}
 	return allLimits
+}
+
+// blocking returns those of the reached limits that reject a command.
+func (b *batch) blocking(c *candidate, reached limits) limits {
+	if reached == 0 {
+		return 0
+	}
+	command := c.decode()
+	reached &= classify(command)
+	if reached == 0 || b.resent(c) || leases.IsSession(command) && b.gate.sessions.take(b.to, command, time.Now()) {
+		return 0
+	}
+	return reached
+}
+
+// resent reports whether a request has been decided, so that applying it only returns its result. If its
+// first attempt is still in flight, the client's next retry finds it.
+func (b *batch) resent(c *candidate) bool {
+	id := c.decode().GetRequestId()
+	if id == nil {
+		return false
+	}
+	answer, err := b.to.State().Query(context.Background(), &queryv1.Query{
+		NamespaceId: c.decode().GetNamespaceId(),
+		Body:        &queryv1.Query_FindRequest{FindRequest: &queryv1.FindRequest{Client: id.GetClient(), Sequence: id.GetSequence()}},
+	})
+	return err == nil && answer.GetFindRequest().GetDecided()
+}
+
+func addsMetadata(update *logv1.UpdateInstance) bool {
+	for _, value := range update.GetMetadata() {
+		if value != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // growsMemory reports whether either branch of a transaction adds a job, or a key to a lease.

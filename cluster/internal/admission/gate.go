@@ -47,6 +47,7 @@ type Gate struct {
 	// pressure is this node's peerv1.MemoryPressure.
 	pressure atomic.Int32
 	deletes  deleteGrants
+	sessions reserve
 }
 
 // New returns a gate that ignores this node's memory until Run.
@@ -114,7 +115,7 @@ func (b *batch) check(encoded []byte) error {
 	case moved <= smallDelete:
 	case b.gate.deletes.grant(moved, b.nodes.spare, time.Now()):
 		b.granted += moved
-	default:
+	case !b.resent(&c):
 		return api.ErrNoSpace
 	}
 	return nil
@@ -140,14 +141,6 @@ func (b *batch) checkGrowth(c *candidate, tenant *quota.Tenant) error {
 		return tenant.RejectByWrites(wait)
 	}
 	return nil
-}
-
-// blocking returns those of the reached limits that reject a command.
-func (b *batch) blocking(c *candidate, reached limits) limits {
-	if reached == 0 {
-		return 0
-	}
-	return reached & classify(c.decode())
 }
 
 // refund returns what was taken for commands that were not queued.

@@ -1,9 +1,11 @@
 package admission
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -16,7 +18,9 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/quota"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/leader"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 // rig is a gate with fixed measurements, and a shard whose leader queues commands but decides none.
@@ -90,7 +94,7 @@ func TestCommandsThatAreNotQueuedAreRefunded(t *testing.T) {
 		t.Fatalf("a replica that does not lead: %v", err)
 	}
 	r.lead()
-	if got := r.submit("delete_range{}", "delete_range{}", "put{}"); got != "+-+" {
+	if got := r.submit("delete_range{}", "delete_range{}", "put{}", `delete_range{} request_id{client:"resent"}`); got != "+-++" {
 		t.Errorf("outcomes %s", got)
 	}
 }
@@ -135,4 +139,46 @@ func TestPressureFollowsTheState(t *testing.T) {
 			t.Fatalf("with %d bytes: %v, want %v", used, g.Pressure(), step.want)
 		}
 	}
+}
+
+// Query knows the requests of the client "resent", and the leases with a positive ID.
+func (measured) Query(_ context.Context, q *queryv1.Query) (*queryv1.Answer, error) {
+	if q.GetGetLease().GetLeaseId() < 0 {
+		return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_LEASE_NOT_FOUND}}, nil
+	}
+	return &queryv1.Answer{Body: &queryv1.Answer_FindRequest{FindRequest: &queryv1.FindRequestResult{Decided: q.GetFindRequest().GetClient() == "resent"}}}, nil
+}
+
+// Promise S6.
+func TestReserveOfSessions(t *testing.T) {
+	r, last := newRig(t), 0
+	r.lead()
+	r.disk.Short = true
+	open := func(namespace, sign, n, want int) {
+		t.Helper()
+		var grants []string
+		for range n {
+			last++
+			grants = append(grants, fmt.Sprintf("namespace_id:%d grant_lease{lease_id:%d card{}}", namespace, sign*last))
+		}
+		if got := strings.Count(r.submit(grants...), "+"); got != want {
+			t.Fatalf("%d of %d sessions in namespace %d, want %d", got, n, namespace, want)
+		}
+	}
+	began := time.Now()
+	open(1, -1, 3, 3)
+	open(1, 1, namespaceReserve, namespaceReserve-3)
+	r.sessions.sweep(t.Context(), r.atLimit, began) // the first three may still commit
+	open(1, 1, 1, 0)
+	r.sessions.sweep(t.Context(), r.atLimit, time.Now().Add(time.Minute))
+	open(1, 1, 4, 3)
+	for namespace := 2; namespace <= nodeReserve/namespaceReserve; namespace++ {
+		open(namespace, 1, namespaceReserve, namespaceReserve)
+	}
+	open(99, 1, 1, 0)
+
+	r.disk.Short = false
+	r.sessions.sweep(t.Context(), r.atLimit, time.Now().Add(time.Hour))
+	r.disk.Short = true
+	open(1, 1, namespaceReserve+1, namespaceReserve)
 }

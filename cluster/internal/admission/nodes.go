@@ -62,6 +62,12 @@ func (g *Gate) nodesOf(shard uint64) nodes {
 	return worst
 }
 
+// atLimit reports whether a namespace of a shard is at any limit.
+func (g *Gate) atLimit(shard uint64, namespace uint32) bool {
+	tenant := g.opts.Tenant(namespace)
+	return g.nodesOf(shard).reached != 0 || tenant.OverSize() || tenant.Throttled()
+}
+
 // binding reports whether a status is a current one of another node.
 func (g *Gate) binding(r peers.NodeStatus) bool {
 	return r.Node != g.opts.Name && r.Current(peers.ReportLasts)
@@ -92,11 +98,12 @@ func (g *Gate) Alarms() (noSpace, noMemory []string) {
 // Pressure returns this node's memory pressure as of the last measurement.
 func (g *Gate) Pressure() peerv1.MemoryPressure { return peerv1.MemoryPressure(g.pressure.Load()) }
 
-// Run measures this node's in-memory state, and logs the alarms of the other nodes, until ctx is done.
+// Run measures this node's in-memory state, frees the reserve and logs the alarms of other nodes, until ctx is done.
 func (g *Gate) Run(ctx context.Context) {
 	var hadNoSpace, hadNoMemory []string
 	for ok := true; ok; ok = pause.For(ctx, checkPause) {
 		g.measureMemory()
+		g.sessions.sweep(ctx, g.atLimit, time.Now())
 		noSpace, noMemory := g.Alarms()
 		g.logChanges(hadNoSpace, noSpace, "is low on disk space or over its quota")
 		g.logChanges(hadNoMemory, noMemory, "is at its memory limit")

@@ -21,6 +21,8 @@ var update = flag.Bool("update", false, "rewrite testdata/table.golden")
 
 // variants are the commands whose fields matter.
 var variants = []string{
+	`campaign{} request_id{client:"new"}`,
+	`campaign{} request_id{client:"resent"}`,
 	`put{lease_id:1}`,
 	`txn{success{txn{failure{put{lease_id:1}}}}}`,
 	`txn{success{ack_job{}} success{put{}}}`,
@@ -58,25 +60,27 @@ func eachOf(m protoreflect.ProtoMessage, oneof protoreflect.Name, format string)
 }
 
 // verdicts returns a command's row of the table.
-func verdicts(command []byte) (row []string) {
+func verdicts(t *testing.T, command []byte) (row []string) {
 	for _, reached := range []limits{diskLimit, memoryLimit, memoryLimits, sizeQuota, writeQuota} {
-		verdict := "ok"
-		if entry.MarksOf(command).Grows && new(batch).blocking(&candidate{encoded: command}, reached) != 0 {
+		r, verdict := newRig(t), "ok"
+		if entry.MarksOf(command).Grows && (&batch{gate: r.Gate, to: r}).blocking(&candidate{encoded: command}, reached) != 0 {
 			verdict = "rejected"
+		} else if len(r.sessions.taken) > 0 {
+			verdict = "reserve"
 		}
 		row = append(row, verdict)
 	}
 	return row
 }
 
-// Promise S5.
+// Promise S5. Promise S6.
 func TestEveryCommandUnderEveryLimit(t *testing.T) {
 	const golden = "testdata/table.golden"
 	var got bytes.Buffer
 	table := tabwriter.NewWriter(&got, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "COMMAND\tDISK\tMEMORY\tMEMORY+1/8\tSIZE QUOTA\tWRITE QUOTA")
 	for _, command := range slices.Concat(eachOf(&logv1.Command{}, "body", "%s{}"), eachOf(&logv1.TxnOp{}, "op", "txn{failure{%s{}}}"), variants) {
-		fmt.Fprintf(table, "%s\t%s\n", command, strings.Join(verdicts(encode(t, command)), "\t"))
+		fmt.Fprintf(table, "%s\t%s\n", command, strings.Join(verdicts(t, encode(t, command)), "\t"))
 	}
 	err := table.Flush()
 	if err == nil && *update {

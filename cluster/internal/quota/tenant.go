@@ -14,6 +14,8 @@ type Tenant struct {
 	record atomic.Pointer[logv1.Namespace]
 	size   size
 	writes bucket
+	// throttled is when the bucket was last empty, nil if it never was.
+	throttled atomic.Pointer[time.Time]
 	// rejectedBySize and rejectedByWrites count the commands that this node rejected.
 	rejectedBySize, rejectedByWrites atomic.Int64
 }
@@ -38,8 +40,22 @@ func (t *Tenant) TakeWrite() (taken bool, wait time.Duration) {
 	if rate <= 0 {
 		return false, 0
 	}
-	wait = t.writes.take(rate, time.Now())
+	if wait = t.writes.take(rate, time.Now()); wait > 0 {
+		t.throttled.Store(new(time.Now()))
+	}
 	return wait == 0, wait
+}
+
+// throttleLasts is how long a namespace counts as throttled after its bucket was empty.
+const throttleLasts = 10 * time.Second
+
+// Throttled reports whether the namespace has recently exceeded its write quota at this node. The tenant may be nil.
+func (t *Tenant) Throttled() bool {
+	if t.quota().GetMaxWrites() <= 0 {
+		return false
+	}
+	at := t.throttled.Load()
+	return at != nil && time.Since(*at) < throttleLasts
 }
 
 // RefundWrite returns a token.

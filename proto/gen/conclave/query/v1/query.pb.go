@@ -123,6 +123,7 @@ type Query struct {
 	//	*Query_ListNamespaces
 	//	*Query_GetPlacement
 	//	*Query_GetUsage
+	//	*Query_FindRequest
 	//	*Query_GetStatus
 	//	*Query_GetRights
 	//	*Query_GetHead
@@ -466,6 +467,15 @@ func (x *Query) GetGetUsage() *GetUsage {
 	return nil
 }
 
+func (x *Query) GetFindRequest() *FindRequest {
+	if x != nil {
+		if x, ok := x.Body.(*Query_FindRequest); ok {
+			return x.FindRequest
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetGetStatus() *GetStatus {
 	if x != nil {
 		if x, ok := x.Body.(*Query_GetStatus); ok {
@@ -744,6 +754,10 @@ type Query_GetUsage struct {
 	GetUsage *GetUsage `protobuf:"bytes,161,opt,name=get_usage,json=getUsage,proto3,oneof"`
 }
 
+type Query_FindRequest struct {
+	FindRequest *FindRequest `protobuf:"bytes,162,opt,name=find_request,json=findRequest,proto3,oneof"`
+}
+
 type Query_GetStatus struct {
 	GetStatus *GetStatus `protobuf:"bytes,72,opt,name=get_status,json=getStatus,proto3,oneof"`
 }
@@ -872,6 +886,8 @@ func (*Query_GetPlacement) isQuery_Body() {}
 
 func (*Query_GetUsage) isQuery_Body() {}
 
+func (*Query_FindRequest) isQuery_Body() {}
+
 func (*Query_GetStatus) isQuery_Body() {}
 
 func (*Query_GetRights) isQuery_Body() {}
@@ -947,6 +963,7 @@ type Answer struct {
 	//	*Answer_ListNamespaces
 	//	*Answer_GetPlacement
 	//	*Answer_GetUsage
+	//	*Answer_FindRequest
 	//	*Answer_GetStatus
 	//	*Answer_GetRights
 	//	*Answer_GetHead
@@ -1304,6 +1321,15 @@ func (x *Answer) GetGetUsage() *GetUsageResult {
 	return nil
 }
 
+func (x *Answer) GetFindRequest() *FindRequestResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_FindRequest); ok {
+			return x.FindRequest
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetGetStatus() *GetStatusResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_GetStatus); ok {
@@ -1581,6 +1607,10 @@ type Answer_GetUsage struct {
 	GetUsage *GetUsageResult `protobuf:"bytes,161,opt,name=get_usage,json=getUsage,proto3,oneof"`
 }
 
+type Answer_FindRequest struct {
+	FindRequest *FindRequestResult `protobuf:"bytes,162,opt,name=find_request,json=findRequest,proto3,oneof"`
+}
+
 type Answer_GetStatus struct {
 	GetStatus *GetStatusResult `protobuf:"bytes,72,opt,name=get_status,json=getStatus,proto3,oneof"`
 }
@@ -1708,6 +1738,8 @@ func (*Answer_ListNamespaces) isAnswer_Body() {}
 func (*Answer_GetPlacement) isAnswer_Body() {}
 
 func (*Answer_GetUsage) isAnswer_Body() {}
+
+func (*Answer_FindRequest) isAnswer_Body() {}
 
 func (*Answer_GetStatus) isAnswer_Body() {}
 
@@ -2534,7 +2566,7 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xcc\x1c\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\x9c\x1d\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2576,7 +2608,8 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"list_nodes\x18F \x01(\v2\x1c.conclave.query.v1.ListNodesB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\tlistNodes\x12V\n" +
 	"\x0flist_namespaces\x18G \x01(\v2!.conclave.query.v1.ListNamespacesB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\x0elistNamespaces\x12Q\n" +
 	"\rget_placement\x18\xa0\x01 \x01(\v2\x1f.conclave.query.v1.GetPlacementB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\fgetPlacement\x12E\n" +
-	"\tget_usage\x18\xa1\x01 \x01(\v2\x1b.conclave.query.v1.GetUsageB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\bgetUsage\x12G\n" +
+	"\tget_usage\x18\xa1\x01 \x01(\v2\x1b.conclave.query.v1.GetUsageB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\bgetUsage\x12N\n" +
+	"\ffind_request\x18\xa2\x01 \x01(\v2\x1e.conclave.query.v1.FindRequestB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\vfindRequest\x12G\n" +
 	"\n" +
 	"get_status\x18H \x01(\v2\x1c.conclave.query.v1.GetStatusB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\tgetStatus\x12G\n" +
 	"\n" +
@@ -2603,7 +2636,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"\xd8\x1b\n" +
+	"\x04body\"\xa4\x1c\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2646,7 +2679,8 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"list_nodes\x18F \x01(\v2\".conclave.query.v1.ListNodesResultH\x00R\tlistNodes\x12R\n" +
 	"\x0flist_namespaces\x18G \x01(\v2'.conclave.query.v1.ListNamespacesResultH\x00R\x0elistNamespaces\x12M\n" +
 	"\rget_placement\x18\xa0\x01 \x01(\v2%.conclave.query.v1.GetPlacementResultH\x00R\fgetPlacement\x12A\n" +
-	"\tget_usage\x18\xa1\x01 \x01(\v2!.conclave.query.v1.GetUsageResultH\x00R\bgetUsage\x12C\n" +
+	"\tget_usage\x18\xa1\x01 \x01(\v2!.conclave.query.v1.GetUsageResultH\x00R\bgetUsage\x12J\n" +
+	"\ffind_request\x18\xa2\x01 \x01(\v2$.conclave.query.v1.FindRequestResultH\x00R\vfindRequest\x12C\n" +
 	"\n" +
 	"get_status\x18H \x01(\v2\".conclave.query.v1.GetStatusResultH\x00R\tgetStatus\x12:\n" +
 	"\n" +
@@ -2802,78 +2836,80 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*ListNamespaces)(nil),         // 39: conclave.query.v1.ListNamespaces
 	(*GetPlacement)(nil),           // 40: conclave.query.v1.GetPlacement
 	(*GetUsage)(nil),               // 41: conclave.query.v1.GetUsage
-	(*GetStatus)(nil),              // 42: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 43: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 44: conclave.query.v1.GetHead
-	(*GetImport)(nil),              // 45: conclave.query.v1.GetImport
-	(*ExportKeys)(nil),             // 46: conclave.query.v1.ExportKeys
-	(*GetRate)(nil),                // 47: conclave.query.v1.GetRate
-	(*ListRates)(nil),              // 48: conclave.query.v1.ListRates
-	(*GetCounter)(nil),             // 49: conclave.query.v1.GetCounter
-	(*ListCounters)(nil),           // 50: conclave.query.v1.ListCounters
-	(*GetBarrier)(nil),             // 51: conclave.query.v1.GetBarrier
-	(*ListBarriers)(nil),           // 52: conclave.query.v1.ListBarriers
-	(*GetSchedule)(nil),            // 53: conclave.query.v1.GetSchedule
-	(*ListSchedules)(nil),          // 54: conclave.query.v1.ListSchedules
-	(*ListDueSchedules)(nil),       // 55: conclave.query.v1.ListDueSchedules
-	(*GetGroup)(nil),               // 56: conclave.query.v1.GetGroup
-	(*ListGroups)(nil),             // 57: conclave.query.v1.ListGroups
-	(*v1.Refusal)(nil),             // 58: conclave.log.v1.Refusal
-	(*v1.RangeResult)(nil),         // 59: conclave.log.v1.RangeResult
-	(*v1.TxnResult)(nil),           // 60: conclave.log.v1.TxnResult
-	(*HashKeysResult)(nil),         // 61: conclave.query.v1.HashKeysResult
-	(*CountKeysResult)(nil),        // 62: conclave.query.v1.CountKeysResult
-	(*ListKeysResult)(nil),         // 63: conclave.query.v1.ListKeysResult
-	(*GetKeyHistoryResult)(nil),    // 64: conclave.query.v1.GetKeyHistoryResult
-	(*GetLeaseResult)(nil),         // 65: conclave.query.v1.GetLeaseResult
-	(*ListLeasesResult)(nil),       // 66: conclave.query.v1.ListLeasesResult
-	(*ListWaitsResult)(nil),        // 67: conclave.query.v1.ListWaitsResult
-	(*CountLeasesResult)(nil),      // 68: conclave.query.v1.CountLeasesResult
-	(*ListPossessionsResult)(nil),  // 69: conclave.query.v1.ListPossessionsResult
-	(*GetMutexResult)(nil),         // 70: conclave.query.v1.GetMutexResult
-	(*ListMutexesResult)(nil),      // 71: conclave.query.v1.ListMutexesResult
-	(*GetWaitGraphResult)(nil),     // 72: conclave.query.v1.GetWaitGraphResult
-	(*ListHoldsResult)(nil),        // 73: conclave.query.v1.ListHoldsResult
-	(*GetElectionResult)(nil),      // 74: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 75: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 76: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 77: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 78: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 79: conclave.query.v1.ListQueuesResult
-	(*SearchJobsResult)(nil),       // 80: conclave.query.v1.SearchJobsResult
-	(*GroupDeadJobsResult)(nil),    // 81: conclave.query.v1.GroupDeadJobsResult
-	(*ListWorkersResult)(nil),      // 82: conclave.query.v1.ListWorkersResult
-	(*ListInstancesResult)(nil),    // 83: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 84: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 85: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 86: conclave.query.v1.ListNamespacesResult
-	(*GetPlacementResult)(nil),     // 87: conclave.query.v1.GetPlacementResult
-	(*GetUsageResult)(nil),         // 88: conclave.query.v1.GetUsageResult
-	(*GetStatusResult)(nil),        // 89: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 90: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 91: conclave.query.v1.GetHeadResult
-	(*GetImportResult)(nil),        // 92: conclave.query.v1.GetImportResult
-	(*ExportKeysResult)(nil),       // 93: conclave.query.v1.ExportKeysResult
-	(*GetRateResult)(nil),          // 94: conclave.query.v1.GetRateResult
-	(*ListRatesResult)(nil),        // 95: conclave.query.v1.ListRatesResult
-	(*GetCounterResult)(nil),       // 96: conclave.query.v1.GetCounterResult
-	(*ListCountersResult)(nil),     // 97: conclave.query.v1.ListCountersResult
-	(*GetBarrierResult)(nil),       // 98: conclave.query.v1.GetBarrierResult
-	(*ListBarriersResult)(nil),     // 99: conclave.query.v1.ListBarriersResult
-	(*GetScheduleResult)(nil),      // 100: conclave.query.v1.GetScheduleResult
-	(*ListSchedulesResult)(nil),    // 101: conclave.query.v1.ListSchedulesResult
-	(*ListDueSchedulesResult)(nil), // 102: conclave.query.v1.ListDueSchedulesResult
-	(*GetGroupResult)(nil),         // 103: conclave.query.v1.GetGroupResult
-	(*ListGroupsResult)(nil),       // 104: conclave.query.v1.ListGroupsResult
-	(v1.TicketOutcome)(0),          // 105: conclave.log.v1.TicketOutcome
-	(*v1.ClaimedJob)(nil),          // 106: conclave.log.v1.ClaimedJob
-	(*KVEvent)(nil),                // 107: conclave.query.v1.KVEvent
-	(*EndedHold)(nil),              // 108: conclave.query.v1.EndedHold
-	(*Leader)(nil),                 // 109: conclave.query.v1.Leader
-	(*v1.Instance)(nil),            // 110: conclave.log.v1.Instance
-	(*MutexHold)(nil),              // 111: conclave.query.v1.MutexHold
-	(*v1.Namespace)(nil),           // 112: conclave.log.v1.Namespace
-	(*v1.Node)(nil),                // 113: conclave.log.v1.Node
+	(*FindRequest)(nil),            // 42: conclave.query.v1.FindRequest
+	(*GetStatus)(nil),              // 43: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 44: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 45: conclave.query.v1.GetHead
+	(*GetImport)(nil),              // 46: conclave.query.v1.GetImport
+	(*ExportKeys)(nil),             // 47: conclave.query.v1.ExportKeys
+	(*GetRate)(nil),                // 48: conclave.query.v1.GetRate
+	(*ListRates)(nil),              // 49: conclave.query.v1.ListRates
+	(*GetCounter)(nil),             // 50: conclave.query.v1.GetCounter
+	(*ListCounters)(nil),           // 51: conclave.query.v1.ListCounters
+	(*GetBarrier)(nil),             // 52: conclave.query.v1.GetBarrier
+	(*ListBarriers)(nil),           // 53: conclave.query.v1.ListBarriers
+	(*GetSchedule)(nil),            // 54: conclave.query.v1.GetSchedule
+	(*ListSchedules)(nil),          // 55: conclave.query.v1.ListSchedules
+	(*ListDueSchedules)(nil),       // 56: conclave.query.v1.ListDueSchedules
+	(*GetGroup)(nil),               // 57: conclave.query.v1.GetGroup
+	(*ListGroups)(nil),             // 58: conclave.query.v1.ListGroups
+	(*v1.Refusal)(nil),             // 59: conclave.log.v1.Refusal
+	(*v1.RangeResult)(nil),         // 60: conclave.log.v1.RangeResult
+	(*v1.TxnResult)(nil),           // 61: conclave.log.v1.TxnResult
+	(*HashKeysResult)(nil),         // 62: conclave.query.v1.HashKeysResult
+	(*CountKeysResult)(nil),        // 63: conclave.query.v1.CountKeysResult
+	(*ListKeysResult)(nil),         // 64: conclave.query.v1.ListKeysResult
+	(*GetKeyHistoryResult)(nil),    // 65: conclave.query.v1.GetKeyHistoryResult
+	(*GetLeaseResult)(nil),         // 66: conclave.query.v1.GetLeaseResult
+	(*ListLeasesResult)(nil),       // 67: conclave.query.v1.ListLeasesResult
+	(*ListWaitsResult)(nil),        // 68: conclave.query.v1.ListWaitsResult
+	(*CountLeasesResult)(nil),      // 69: conclave.query.v1.CountLeasesResult
+	(*ListPossessionsResult)(nil),  // 70: conclave.query.v1.ListPossessionsResult
+	(*GetMutexResult)(nil),         // 71: conclave.query.v1.GetMutexResult
+	(*ListMutexesResult)(nil),      // 72: conclave.query.v1.ListMutexesResult
+	(*GetWaitGraphResult)(nil),     // 73: conclave.query.v1.GetWaitGraphResult
+	(*ListHoldsResult)(nil),        // 74: conclave.query.v1.ListHoldsResult
+	(*GetElectionResult)(nil),      // 75: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 76: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 77: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 78: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 79: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 80: conclave.query.v1.ListQueuesResult
+	(*SearchJobsResult)(nil),       // 81: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobsResult)(nil),    // 82: conclave.query.v1.GroupDeadJobsResult
+	(*ListWorkersResult)(nil),      // 83: conclave.query.v1.ListWorkersResult
+	(*ListInstancesResult)(nil),    // 84: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 85: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 86: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 87: conclave.query.v1.ListNamespacesResult
+	(*GetPlacementResult)(nil),     // 88: conclave.query.v1.GetPlacementResult
+	(*GetUsageResult)(nil),         // 89: conclave.query.v1.GetUsageResult
+	(*FindRequestResult)(nil),      // 90: conclave.query.v1.FindRequestResult
+	(*GetStatusResult)(nil),        // 91: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 92: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 93: conclave.query.v1.GetHeadResult
+	(*GetImportResult)(nil),        // 94: conclave.query.v1.GetImportResult
+	(*ExportKeysResult)(nil),       // 95: conclave.query.v1.ExportKeysResult
+	(*GetRateResult)(nil),          // 96: conclave.query.v1.GetRateResult
+	(*ListRatesResult)(nil),        // 97: conclave.query.v1.ListRatesResult
+	(*GetCounterResult)(nil),       // 98: conclave.query.v1.GetCounterResult
+	(*ListCountersResult)(nil),     // 99: conclave.query.v1.ListCountersResult
+	(*GetBarrierResult)(nil),       // 100: conclave.query.v1.GetBarrierResult
+	(*ListBarriersResult)(nil),     // 101: conclave.query.v1.ListBarriersResult
+	(*GetScheduleResult)(nil),      // 102: conclave.query.v1.GetScheduleResult
+	(*ListSchedulesResult)(nil),    // 103: conclave.query.v1.ListSchedulesResult
+	(*ListDueSchedulesResult)(nil), // 104: conclave.query.v1.ListDueSchedulesResult
+	(*GetGroupResult)(nil),         // 105: conclave.query.v1.GetGroupResult
+	(*ListGroupsResult)(nil),       // 106: conclave.query.v1.ListGroupsResult
+	(v1.TicketOutcome)(0),          // 107: conclave.log.v1.TicketOutcome
+	(*v1.ClaimedJob)(nil),          // 108: conclave.log.v1.ClaimedJob
+	(*KVEvent)(nil),                // 109: conclave.query.v1.KVEvent
+	(*EndedHold)(nil),              // 110: conclave.query.v1.EndedHold
+	(*Leader)(nil),                 // 111: conclave.query.v1.Leader
+	(*v1.Instance)(nil),            // 112: conclave.log.v1.Instance
+	(*MutexHold)(nil),              // 113: conclave.query.v1.MutexHold
+	(*v1.Namespace)(nil),           // 114: conclave.log.v1.Namespace
+	(*v1.Node)(nil),                // 115: conclave.log.v1.Node
 }
 var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	12,  // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
@@ -2906,93 +2942,95 @@ var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	39,  // 27: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
 	40,  // 28: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
 	41,  // 29: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
-	42,  // 30: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	43,  // 31: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	44,  // 32: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
-	3,   // 33: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
-	45,  // 34: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
-	46,  // 35: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
-	47,  // 36: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
-	48,  // 37: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
-	49,  // 38: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
-	50,  // 39: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
-	51,  // 40: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
-	52,  // 41: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
-	53,  // 42: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
-	54,  // 43: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
-	55,  // 44: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
-	56,  // 45: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
-	57,  // 46: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
-	58,  // 47: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
-	59,  // 48: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
-	60,  // 49: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
-	61,  // 50: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
-	62,  // 51: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
-	63,  // 52: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
-	64,  // 53: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
-	65,  // 54: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
-	66,  // 55: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
-	67,  // 56: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
-	68,  // 57: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
-	69,  // 58: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
-	70,  // 59: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
-	71,  // 60: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
-	72,  // 61: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
-	73,  // 62: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
-	74,  // 63: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	75,  // 64: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	76,  // 65: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	77,  // 66: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	78,  // 67: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	79,  // 68: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	80,  // 69: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
-	81,  // 70: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
-	82,  // 71: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
-	83,  // 72: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	84,  // 73: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	85,  // 74: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	86,  // 75: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	87,  // 76: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
-	88,  // 77: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
-	89,  // 78: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	90,  // 79: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	91,  // 80: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
-	4,   // 81: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
-	92,  // 82: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
-	93,  // 83: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
-	94,  // 84: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
-	95,  // 85: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
-	96,  // 86: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
-	97,  // 87: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
-	98,  // 88: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
-	99,  // 89: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
-	100, // 90: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
-	101, // 91: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
-	102, // 92: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
-	103, // 93: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
-	104, // 94: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
-	105, // 95: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
-	106, // 96: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
-	107, // 97: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
-	4,   // 98: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
-	6,   // 99: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
-	7,   // 100: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
-	8,   // 101: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
-	9,   // 102: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
-	10,  // 103: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
-	11,  // 104: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	108, // 105: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
-	0,   // 106: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
-	109, // 107: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
-	110, // 108: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
-	111, // 109: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
-	112, // 110: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
-	113, // 111: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
-	112, // [112:112] is the sub-list for method output_type
-	112, // [112:112] is the sub-list for method input_type
-	112, // [112:112] is the sub-list for extension type_name
-	112, // [112:112] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	42,  // 30: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
+	43,  // 31: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	44,  // 32: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	45,  // 33: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	3,   // 34: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
+	46,  // 35: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
+	47,  // 36: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
+	48,  // 37: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
+	49,  // 38: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
+	50,  // 39: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
+	51,  // 40: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
+	52,  // 41: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
+	53,  // 42: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
+	54,  // 43: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
+	55,  // 44: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
+	56,  // 45: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
+	57,  // 46: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
+	58,  // 47: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
+	59,  // 48: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
+	60,  // 49: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
+	61,  // 50: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
+	62,  // 51: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
+	63,  // 52: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
+	64,  // 53: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
+	65,  // 54: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
+	66,  // 55: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
+	67,  // 56: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
+	68,  // 57: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
+	69,  // 58: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
+	70,  // 59: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
+	71,  // 60: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
+	72,  // 61: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
+	73,  // 62: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
+	74,  // 63: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
+	75,  // 64: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	76,  // 65: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	77,  // 66: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	78,  // 67: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	79,  // 68: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	80,  // 69: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	81,  // 70: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
+	82,  // 71: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
+	83,  // 72: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
+	84,  // 73: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	85,  // 74: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	86,  // 75: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	87,  // 76: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	88,  // 77: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
+	89,  // 78: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
+	90,  // 79: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
+	91,  // 80: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	92,  // 81: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	93,  // 82: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	4,   // 83: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
+	94,  // 84: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
+	95,  // 85: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
+	96,  // 86: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
+	97,  // 87: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
+	98,  // 88: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
+	99,  // 89: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
+	100, // 90: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
+	101, // 91: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
+	102, // 92: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
+	103, // 93: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
+	104, // 94: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
+	105, // 95: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
+	106, // 96: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
+	107, // 97: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
+	108, // 98: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
+	109, // 99: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
+	4,   // 100: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
+	6,   // 101: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
+	7,   // 102: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
+	8,   // 103: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
+	9,   // 104: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
+	10,  // 105: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
+	11,  // 106: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
+	110, // 107: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
+	0,   // 108: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
+	111, // 109: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
+	112, // 110: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
+	113, // 111: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
+	114, // 112: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
+	115, // 113: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
+	114, // [114:114] is the sub-list for method output_type
+	114, // [114:114] is the sub-list for method input_type
+	114, // [114:114] is the sub-list for extension type_name
+	114, // [114:114] is the sub-list for extension extendee
+	0,   // [0:114] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_query_proto_init() }
@@ -3045,6 +3083,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_ListNamespaces)(nil),
 		(*Query_GetPlacement)(nil),
 		(*Query_GetUsage)(nil),
+		(*Query_FindRequest)(nil),
 		(*Query_GetStatus)(nil),
 		(*Query_GetRights)(nil),
 		(*Query_GetHead)(nil),
@@ -3094,6 +3133,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_ListNamespaces)(nil),
 		(*Answer_GetPlacement)(nil),
 		(*Answer_GetUsage)(nil),
+		(*Answer_FindRequest)(nil),
 		(*Answer_GetStatus)(nil),
 		(*Answer_GetRights)(nil),
 		(*Answer_GetHead)(nil),

@@ -591,6 +591,104 @@ func (x *GetUsageResult) GetBytes() int64 {
 	return 0
 }
 
+// FindRequest looks up a request ID.
+type FindRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Client        string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	Sequence      uint64                 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindRequest) Reset() {
+	*x = FindRequest{}
+	mi := &file_conclave_query_v1_system_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindRequest) ProtoMessage() {}
+
+func (x *FindRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_system_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
+func (*FindRequest) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_system_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *FindRequest) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *FindRequest) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+type FindRequestResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A command with this ID would not be applied again.
+	Decided       bool `protobuf:"varint,1,opt,name=decided,proto3" json:"decided,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindRequestResult) Reset() {
+	*x = FindRequestResult{}
+	mi := &file_conclave_query_v1_system_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindRequestResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindRequestResult) ProtoMessage() {}
+
+func (x *FindRequestResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_system_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindRequestResult.ProtoReflect.Descriptor instead.
+func (*FindRequestResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_system_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *FindRequestResult) GetDecided() bool {
+	if x != nil {
+		return x.Decided
+	}
+	return false
+}
+
 var File_conclave_query_v1_system_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_system_proto_rawDesc = "" +
@@ -629,7 +727,12 @@ const file_conclave_query_v1_system_proto_rawDesc = "" +
 	"\n" +
 	"\bGetUsage\"&\n" +
 	"\x0eGetUsageResult\x12\x14\n" +
-	"\x05bytes\x18\x01 \x01(\x03R\x05bytesB\xce\x01\n" +
+	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\"A\n" +
+	"\vFindRequest\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\"-\n" +
+	"\x11FindRequestResult\x12\x18\n" +
+	"\adecided\x18\x01 \x01(\bR\adecidedB\xce\x01\n" +
 	"\x15com.conclave.query.v1B\vSystemProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
 var (
@@ -644,7 +747,7 @@ func file_conclave_query_v1_system_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_system_proto_rawDescData
 }
 
-var file_conclave_query_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_conclave_query_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_conclave_query_v1_system_proto_goTypes = []any{
 	(*ListNodes)(nil),            // 0: conclave.query.v1.ListNodes
 	(*ListNodesResult)(nil),      // 1: conclave.query.v1.ListNodesResult
@@ -658,16 +761,18 @@ var file_conclave_query_v1_system_proto_goTypes = []any{
 	(*GetPlacementResult)(nil),   // 9: conclave.query.v1.GetPlacementResult
 	(*GetUsage)(nil),             // 10: conclave.query.v1.GetUsage
 	(*GetUsageResult)(nil),       // 11: conclave.query.v1.GetUsageResult
-	(*v1.Node)(nil),              // 12: conclave.log.v1.Node
-	(*v1.Namespace)(nil),         // 13: conclave.log.v1.Namespace
-	(*v1.Placement)(nil),         // 14: conclave.log.v1.Placement
-	(*v1.Shard)(nil),             // 15: conclave.log.v1.Shard
+	(*FindRequest)(nil),          // 12: conclave.query.v1.FindRequest
+	(*FindRequestResult)(nil),    // 13: conclave.query.v1.FindRequestResult
+	(*v1.Node)(nil),              // 14: conclave.log.v1.Node
+	(*v1.Namespace)(nil),         // 15: conclave.log.v1.Namespace
+	(*v1.Placement)(nil),         // 16: conclave.log.v1.Placement
+	(*v1.Shard)(nil),             // 17: conclave.log.v1.Shard
 }
 var file_conclave_query_v1_system_proto_depIdxs = []int32{
-	12, // 0: conclave.query.v1.ListNodesResult.nodes:type_name -> conclave.log.v1.Node
-	13, // 1: conclave.query.v1.ListNamespacesResult.namespaces:type_name -> conclave.log.v1.Namespace
-	14, // 2: conclave.query.v1.GetPlacementResult.placement:type_name -> conclave.log.v1.Placement
-	15, // 3: conclave.query.v1.GetPlacementResult.shards:type_name -> conclave.log.v1.Shard
+	14, // 0: conclave.query.v1.ListNodesResult.nodes:type_name -> conclave.log.v1.Node
+	15, // 1: conclave.query.v1.ListNamespacesResult.namespaces:type_name -> conclave.log.v1.Namespace
+	16, // 2: conclave.query.v1.GetPlacementResult.placement:type_name -> conclave.log.v1.Placement
+	17, // 3: conclave.query.v1.GetPlacementResult.shards:type_name -> conclave.log.v1.Shard
 	4,  // [4:4] is the sub-list for method output_type
 	4,  // [4:4] is the sub-list for method input_type
 	4,  // [4:4] is the sub-list for extension type_name
@@ -686,7 +791,7 @@ func file_conclave_query_v1_system_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_system_proto_rawDesc), len(file_conclave_query_v1_system_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
