@@ -20,7 +20,7 @@ type NodeHash struct {
 
 // Hash has every replica of a shard hash its state at the same log index. All hashes
 // must be equal. A node that does not respond before ctx is done has an error instead of
-// a hash. With placement, the replicas are the voters of the shard.
+// a hash. Voters that are joining or leaving are omitted.
 func (c *Cluster) Hash(ctx context.Context, shard uint64) (index uint64, hashes []NodeHash, err error) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
@@ -34,10 +34,9 @@ func (c *Cluster) Hash(ctx context.Context, shard uint64) (index uint64, hashes 
 		return 0, nil, &RefusedError{Refusal: result.GetRefusal()}
 	}
 	index = result.GetComputeHash().GetIndex()
-	nodes := c.catalog.Nodes()
-	if shard != SystemShard && c.catalog.Placed() {
-		nodes = slices.DeleteFunc(nodes, func(n *logv1.Node) bool { return c.catalog.Voter(n.GetName(), shard) == nil })
-	}
+	nodes := slices.DeleteFunc(c.catalog.Nodes(), func(n *logv1.Node) bool {
+		return c.catalog.Voter(n.GetName(), shard) == nil && !(n.GetLearner() && c.catalog.Hosts(n.GetName(), shard))
+	})
 	hashes = make([]NodeHash, len(nodes))
 	var asking sync.WaitGroup
 	for i, node := range nodes {

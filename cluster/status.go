@@ -46,9 +46,6 @@ func (c *Cluster) Status() Status {
 // shards returns the status of all active shards.
 func (c *Cluster) shards() []ShardStatus {
 	local := c.peers.LocalShards()
-	if !c.catalog.Placed() {
-		return local
-	}
 	var all []ShardStatus
 	for _, id := range c.catalog.Shards() {
 		r, ok := c.replicas.Replica(id)

@@ -55,11 +55,7 @@ func (b *Backups) Backup(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	shards := b.opts.Catalog.Identity().Shards()
-	if before != nil {
-		shards = append([]uint64{api.SystemShard}, catalog.Active(before.Rows())...)
-	}
-	return backup.Write(out, b.backupHeader(shards), func(shard uint64, out io.Writer) error {
+	return backup.Write(out, b.backupHeader(before.Active()), func(shard uint64, out io.Writer) error {
 		if shard != api.SystemShard {
 			return b.save(ctx, &peerv1.SaveRequest{ShardId: shard}, out)
 		}
@@ -83,9 +79,6 @@ func errShardsChanged() error {
 // sameShards reports whether two tables have the same shards in the same states, and none was created
 // in between.
 func sameShards(a, b *catalog.Table) bool {
-	if a == nil || b == nil {
-		return a == b
-	}
 	return a.GetLastShardId() == b.GetLastShardId() && slices.EqualFunc(a.Rows(), b.Rows(), func(x, y *logv1.Shard) bool {
 		return x.GetId() == y.GetId() && x.GetState() == y.GetState()
 	})

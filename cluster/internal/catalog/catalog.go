@@ -41,7 +41,7 @@ type Catalog struct {
 	configured map[string]string
 	// loaded is set once Load has succeeded.
 	loaded atomic.Bool
-	// table is nil without placement.
+	// table is replaced while mu is held.
 	table atomic.Pointer[Table]
 	// loading is held by Refresh, and locked before mu, so that no load overwrites a later
 	// one.
@@ -83,6 +83,7 @@ func New(opts Options) *Catalog {
 	c.mu.moved, c.mu.started = make(map[string]string), make(map[string]string)
 	c.mu.nodes, c.mu.heard = make(map[string]*logv1.Node), make(map[string]*logv1.Node)
 	c.mu.changed = make(chan struct{})
+	c.setTableLocked(nil)
 	return c
 }
 
@@ -139,7 +140,7 @@ func (c *Catalog) Refresh(ctx context.Context) error {
 		c.mu.nodes[node.GetName()] = node
 	}
 	c.addHeardLocked()
-	c.setTable(answers[2].GetGetPlacement())
+	c.setTableLocked(answers[2].GetGetPlacement())
 	c.mu.namespaces = make(map[uint32]*logv1.Namespace)
 	c.mu.active = make(map[string]*logv1.Namespace)
 	for _, ns := range namespaces.GetListNamespaces().GetNamespaces() {

@@ -11,6 +11,7 @@ func (c *Catalog) Expect(nodes map[string]*logv1.Node) {
 	defer c.mu.Unlock()
 	if len(nodes) > 0 && (len(c.mu.nodes) == 0 || c.mu.hearsay) {
 		c.mu.nodes, c.mu.hearsay = nodes, true
+		c.setTableLocked(c.Table().GetPlacementResult)
 		c.publishLocked()
 	}
 }
@@ -31,6 +32,7 @@ func (c *Catalog) Hear(nodes []*peerv1.IdentifiedNode) {
 	}
 	if news {
 		c.addHeardLocked()
+		c.setTableLocked(c.Table().GetPlacementResult)
 		c.publishLocked()
 	}
 }

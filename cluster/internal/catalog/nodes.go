@@ -81,8 +81,8 @@ func (c *Catalog) UnnamedAt(url string) string {
 
 // NameOf returns the name of the node with a replica ID, empty if unknown.
 func (c *Catalog) NameOf(replica uint64) string {
-	if table := c.Table(); table != nil && table.owners[replica] != "" {
-		return table.owners[replica]
+	if owner := c.Table().owners[replica]; owner != "" {
+		return owner
 	}
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -26,7 +26,7 @@ func (g *Governor) SetPlacement(ctx context.Context, change api.PlacementChange)
 	}
 	policy := &logv1.Placement{RepairAfterMs: defaultRepairAfter.Milliseconds()}
 	switch unstarted := g.Catalog.Unstarted(); {
-	case table != nil:
+	case table.Stored():
 		policy = table.GetPlacement().CloneVT()
 	case change.Replicas <= 0:
 		return effect, api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "placement is not enabled yet, so the number of replicas is required: set --replicas")
@@ -63,7 +63,7 @@ func (g *Governor) Drain(ctx context.Context, name string, undo bool) error {
 // latest returns the current shard table, and rejects a cluster without one.
 func (g *Governor) latest(ctx context.Context) (*catalog.Table, error) {
 	table, err := g.Catalog.LatestTable(ctx)
-	if err == nil && table == nil {
+	if err == nil && !table.Stored() {
 		err = api.Reject(logv1.Reason_REASON_WRONG_STATE, "every node has every shard: first run `conclave placement set --replicas 3`")
 	}
 	return table, err
@@ -72,7 +72,10 @@ func (g *Governor) latest(ctx context.Context) (*catalog.Table, error) {
 // latestRow returns the current table and a row in it.
 func (g *Governor) latestRow(ctx context.Context, shard uint64) (*catalog.Table, *logv1.Shard, error) {
 	table, err := g.latest(ctx)
-	if err == nil && table.Shard(shard) == nil {
+	if err != nil {
+		return nil, nil, err
+	}
+	if table.Shard(shard) == nil {
 		err = api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "there is no data shard %d; see `conclave shard list`", shard)
 	}
 	return table, table.Shard(shard), err

@@ -38,9 +38,6 @@ func (g *Governor) Placement() api.Placement {
 			ID: shard.ID, Creating: shard.Creating, Reserved: row.GetOwner() != 0, Namespaces: namespaces[shard.ID],
 			Bytes: shard.Bytes, Leader: shard.Leader, Blocked: blocked[shard.ID],
 		}
-		if local, ok := g.Replicas.Replica(shard.ID); ok && table == nil {
-			placed.Bytes = local.Size()
-		}
 		voters := 0
 		for _, r := range shard.Replicas {
 			described := describe(r, row)
@@ -61,7 +58,7 @@ func (g *Governor) Placement() api.Placement {
 	return out
 }
 
-// describe returns a replica of a row, which is nil without placement.
+// describe returns a replica of a row.
 func describe(r planner.Replica, row *logv1.Shard) api.PlacedReplica {
 	out := api.PlacedReplica{Node: r.Node, Role: roleNames[r.Role]}
 	for _, other := range row.GetReplicas() {

@@ -16,33 +16,20 @@ var roles = map[logv1.Replica_Role]planner.Role{
 	logv1.Replica_ROLE_JOINING: planner.Joining, logv1.Replica_ROLE_VOTING: planner.Voting, logv1.Replica_ROLE_LEAVING: planner.Leaving,
 }
 
-// view returns the cluster as this node sees it. The table is nil without placement.
+// view returns the cluster as this node sees it.
 func (g *Governor) view(table *catalog.Table) planner.View {
-	view := planner.View{Balance: true}
-	if table != nil {
-		policy := table.GetPlacement()
-		view.Replicas, view.Balance = int(policy.GetReplicas()), !policy.GetNoBalance()
-		view.RepairAfter = time.Duration(policy.GetRepairAfterMs()) * time.Millisecond
+	policy := table.GetPlacement()
+	view := planner.View{
+		Replicas: int(policy.GetReplicas()), Balance: !policy.GetNoBalance(), RepairAfter: time.Duration(policy.GetRepairAfterMs()) * time.Millisecond,
 	}
 	statuses := make(map[string]*peerv1.StatusResponse)
-	var everywhere []*logv1.Replica
 	for _, record := range g.Catalog.Nodes() {
 		var node planner.Node
 		node, statuses[record.GetName()] = g.node(record)
 		view.Nodes = append(view.Nodes, node)
-		r := &logv1.Replica{Id: record.GetReplicaId(), Node: record.GetName(), Generation: record.GetGeneration(), Role: logv1.Replica_ROLE_VOTING}
-		if !record.GetLearner() {
-			everywhere = append(everywhere, r)
-		}
 	}
 	// Leaders move in this order. The first data shard, which has the default namespace, is the last.
-	rows := slices.Clone(table.Rows())
-	if table == nil {
-		for _, id := range g.Catalog.Shards()[1:] {
-			rows = append(rows, &logv1.Shard{Id: id, Replicas: everywhere})
-		}
-	}
-	for _, row := range slices.Backward(append(rows, &logv1.Shard{Id: api.SystemShard, Replicas: everywhere})) {
+	for _, row := range slices.Backward(append(slices.Clone(table.Rows()), table.Row(api.SystemShard))) {
 		view.Shards = append(view.Shards, g.shard(row, statuses))
 	}
 	return view
@@ -77,6 +64,9 @@ func (g *Governor) shard(row *logv1.Shard, statuses map[string]*peerv1.StatusRes
 	}
 	shard.Pinned = peers.ShardOf(statuses[shard.Leader], shard.ID).GetPinned()
 	for _, r := range row.GetReplicas() {
+		if r.GetRole() == logv1.Replica_ROLE_UNSPECIFIED {
+			continue
+		}
 		shard.Replicas = append(shard.Replicas, planner.Replica{
 			ID: r.GetId(), Node: r.GetNode(), Role: roles[r.GetRole()], Replaces: r.GetReplaces(),
 			Lost: g.Catalog.Node(r.GetNode()).GetGeneration() != r.GetGeneration(),

@@ -44,13 +44,10 @@ func (l *Locator) Serving(shard uint64) *replica.Replica {
 
 func (l *Locator) detours(shard uint64) bool { return l.opts.Detour && shard != api.SystemShard }
 
-// Distributed reports whether this node may have to use the replicas of other nodes.
-func (l *Locator) Distributed() bool { return l.opts.Detour || l.opts.Catalog.Placed() }
-
 // Leader returns the leader of a shard without asking other nodes.
 func (l *Locator) Leader(shard uint64) Leader {
 	leader := l.find(shard)
-	if leader.Known && (leader.Reported || shard != api.SystemShard && l.opts.Catalog.Placed()) {
+	if leader.Known && shard != api.SystemShard {
 		leader.NodeID = cmp.Or(l.opts.Catalog.Node(leader.Node).GetReplicaId(), leader.NodeID)
 	}
 	return leader
@@ -101,7 +98,7 @@ func (l *Locator) WaitLeader(ctx context.Context, shard uint64) (Leader, error) 
 // FindLeaders waits until this node knows the leader of each data shard that it may have to reach
 // through other nodes, but only for as long as they may take to respond.
 func (l *Locator) FindLeaders(ctx context.Context) {
-	if !l.Distributed() {
+	if !l.opts.Detour && !l.opts.Catalog.Placed() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.StatusTimeout)
@@ -121,7 +118,7 @@ func (l *Locator) Check(ctx context.Context, shard uint64) (err error) {
 	if _, local := l.opts.Replicas.Replica(shard); local && !table.Deleted(shard) || table.Shard(shard) != nil {
 		return nil
 	}
-	if !table.Deleted(shard) && known.Placed() {
+	if !table.Deleted(shard) {
 		if table, err = known.LatestTable(ctx); err != nil {
 			return err
 		}
@@ -150,16 +147,10 @@ func (l *Locator) ask(p *peers.Peer) {
 // Hosts returns the other nodes that have a replica of a shard: its leader first, and those that do
 // not respond last.
 func (l *Locator) Hosts(shard uint64) []*peers.Peer {
-	var names []string
-	for _, r := range l.opts.Catalog.Table().Shard(shard).GetReplicas() {
-		names = append(names, r.GetNode())
-	}
-	if !l.opts.Catalog.Placed() {
-		names = append(l.opts.Peers.Names(), l.self)
-	}
 	leader := l.Leader(shard).Node
 	var first, last []*peers.Peer
-	for _, name := range names {
+	for _, r := range l.opts.Catalog.Table().Row(shard).GetReplicas() {
+		name := r.GetNode()
 		p := l.Peer(name)
 		switch _, silent := l.Report(name); {
 		case p == nil:

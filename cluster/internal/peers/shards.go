@@ -27,11 +27,9 @@ func (p *Pool) Report() (shards []*peerv1.ShardStatus) {
 		info, _ := r.Leadership()
 		status := &peerv1.ShardStatus{
 			ShardId: r.Shard(), ReplicaId: r.ID(), AppliedIndex: r.State().Applied(), Term: info.Term,
-			LeaderReplicaId: info.Leader, IsLeader: info.Leader == r.ID(),
+			LeaderReplicaId: info.Leader, IsLeader: info.Leader == r.ID(), StateBytes: r.Size(),
 		}
-		if _, status.Pinned = r.Tenure(); p.catalog.Placed() {
-			status.StateBytes = r.Size()
-		}
+		_, status.Pinned = r.Tenure()
 		shards = append(shards, status)
 	}
 	return shards

@@ -50,7 +50,7 @@ func (r *Reconciler) runLocal(ctx context.Context) {
 // differences returns the replicas that a table does not give this node, and the rows of those that
 // it does and that do not run.
 func (r *Reconciler) differences(table *catalog.Table) (obsolete []*replica.Replica, missing []*logv1.Shard) {
-	if table == nil {
+	if !table.Stored() {
 		return nil, nil
 	}
 	for _, running := range r.Replicas.All()[1:] {

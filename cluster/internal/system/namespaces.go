@@ -102,8 +102,8 @@ func (t *Tables) CreateNamespace(ctx context.Context, name string, opts api.Name
 // its revisions continue as after a restore, so that no fencing token repeats (promise R2).
 func (t *Tables) createDefault(ctx context.Context) error {
 	create := &logv1.CreateNamespace{Name: api.DefaultNamespace, ShardIds: t.catalog.Identity().DataShards}
-	if rows := t.catalog.Table().Rows(); len(rows) > 0 {
-		usable := slices.DeleteFunc(slices.Clone(rows), func(s *logv1.Shard) bool {
+	if table := t.catalog.Table(); table.Stored() && len(table.Rows()) > 0 {
+		usable := slices.DeleteFunc(slices.Clone(table.Rows()), func(s *logv1.Shard) bool {
 			return s.GetOwner() != 0 || s.GetState() != logv1.Shard_STATE_ACTIVE
 		})
 		if len(usable) == 0 {
