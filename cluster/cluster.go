@@ -24,7 +24,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/reconciler"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
-	"github.com/conclavehq/conclave/cluster/internal/remote"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/system"
@@ -117,7 +116,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Gate: c.gate, Router: c.router, Leadership: c.leadership,
 		Failover: c.failover, Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs, Started: c.started,
 		Peers: c.peers, EtcdNamespace: c.cfg.EtcdNamespace,
-		Remote: &remote.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping},
+		Remote: &reader.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping},
 	})
 	if err := c.guard.Err(); err != nil {
 		return err

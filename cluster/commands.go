@@ -26,7 +26,7 @@ func (c *Cluster) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Co
 
 // Query answers a query from this node's replica or, if it has none, from another node's.
 func (c *Cluster) Query(ctx context.Context, shard uint64, opts ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
-	return c.router.Query(ctx, shard, opts, q)
+	return c.reader.Query(ctx, shard, opts, q)
 }
 
 // QueryAll answers many queries from one state of a shard, and waits for
@@ -34,7 +34,7 @@ func (c *Cluster) Query(ctx context.Context, shard uint64, opts ReadOptions, q *
 // to all queries that were not answered.
 func (c *Cluster) QueryAll(ctx context.Context, shard uint64, opts ReadOptions, queries []*queryv1.Query,
 	answered func(i int, answer *queryv1.Answer)) error {
-	return c.router.QueryAll(ctx, shard, opts, queries, answered)
+	return c.reader.QueryAll(ctx, shard, opts, queries, answered)
 }
 
 // CommandFormat returns the active command format, which all nodes support.

@@ -15,12 +15,11 @@
 //	catalog       the cached node, namespace and shard tables
 //	peers         clients for the other nodes, and their latest statuses
 //	locator       the leader of each shard
-//	remote        the protocol for using another node's replica
 //	reader        queries and events of any shard, from this node or another
 //	diskspace     this node's free space and quota
 //	quota         the sizes and write rates of namespaces
 //	admission     which commands are logged at a limit
-//	router        commands to their leader, queries to a replica
+//	router        commands to their leader
 //	leadership    leadership transfers
 //	failover      early elections after a leader's process has ended
 //	membership    adding, removing and replacing members

@@ -50,7 +50,7 @@ func (c *Cluster) ReadShards(ctx context.Context, read ReadOptions) error {
 		if id != SystemShard && c.catalog.Placed() && !(c.HasReplica(id) && c.locator.Leader(id).Known) {
 			continue
 		}
-		if _, err := c.router.Query(ctx, id, read, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}}); err != nil {
+		if _, err := c.reader.Query(ctx, id, read, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}}); err != nil {
 			return fmt.Errorf("shard %d: %w", id, err)
 		}
 	}

@@ -18,7 +18,7 @@ type QuotaError = api.QuotaError
 // NamespaceUsage returns the estimated size of a namespace on one of its replicas, and its size
 // quota, which is 0 if it has none. It needs no quorum and checks no permissions.
 func (c *Cluster) NamespaceUsage(ctx context.Context, ns Namespace) (used, maxBytes int64, err error) {
-	answer, err := c.router.Query(ctx, ns.Shard, ReadOptions{Serializable: true}, usageQuery(ns.ID))
+	answer, err := c.reader.Query(ctx, ns.Shard, ReadOptions{Serializable: true}, usageQuery(ns.ID))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -51,7 +51,7 @@ func (c *Cluster) NamespaceSizes(ctx context.Context, namespaces []*logv1.Namesp
 	var asking sync.WaitGroup
 	for shard, queries := range byShard {
 		asking.Go(func() {
-			_ = c.router.QueryAll(ctx, shard, ReadOptions{Serializable: true}, queries, func(i int, answer *queryv1.Answer) {
+			_ = c.reader.QueryAll(ctx, shard, ReadOptions{Serializable: true}, queries, func(i int, answer *queryv1.Answer) {
 				if usage := answer.GetGetUsage(); usage != nil {
 					mu.Lock()
 					defer mu.Unlock()

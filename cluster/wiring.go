@@ -70,12 +70,12 @@ func (c *Cluster) assemble() {
 		ElectionTimeout: electionTimeout, Log: cfg.Log,
 	})
 	c.members = membership.New(membership.Options{
-		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Locator: c.locator, Router: c.router, Leadership: c.leadership,
+		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Locator: c.locator, Reader: c.reader, Router: c.router, Leadership: c.leadership,
 		ElectionTimeout: electionTimeout, Stopping: stopping, Log: cfg.Log,
 	})
 	c.registrar = registration.New(registration.Options{
 		Dir: cfg.dir(), ClientURLs: cfg.ClientURLs, Version: cfg.Version, Zone: cfg.Zone, FinalizeAfter: cfg.FinalizeAfter,
-		Replicas: c.replicas, Catalog: c.catalog, Client: c.client, Peers: c.peers, Locator: c.locator, Router: c.router,
+		Replicas: c.replicas, Catalog: c.catalog, Client: c.client, Peers: c.peers, Locator: c.locator, Reader: c.reader, Router: c.router,
 		Fatal: c.fatal, Log: cfg.Log,
 	})
 	c.upgrade = upgrade.New(c.catalog, c.router, c.members, c.registrar, cfg.Log)
@@ -89,7 +89,7 @@ func (c *Cluster) assemble() {
 		Fatal: c.fatal, Log: cfg.Log,
 	})
 	c.governor = governor.New(governor.Options{
-		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Locator: c.locator, Router: c.router, Leadership: c.leadership,
+		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Locator: c.locator, Reader: c.reader, Router: c.router, Leadership: c.leadership,
 		FreeBytes: c.freeBytes, Stopping: stopping, Log: cfg.Log,
 	})
 

@@ -124,7 +124,7 @@ func (b *Backups) backupHeader(shards []uint64) backup.Header {
 // readable rejects a namespace that cannot be used, and a revision at which its history cannot
 // begin.
 func (b *Backups) readable(ctx context.Context, ns api.Namespace, revision int64) error {
-	answer, err := b.opts.Router.Query(ctx, ns.Shard, api.ReadOptions{}, &queryv1.Query{NamespaceId: ns.ID, Body: &queryv1.Query_Range{
+	answer, err := b.opts.Reader.Query(ctx, ns.Shard, api.ReadOptions{}, &queryv1.Query{NamespaceId: ns.ID, Body: &queryv1.Query_Range{
 		Range: &logv1.Range{Key: []byte{0}, Revision: revision},
 	}})
 	if err == nil && answer.GetRefusal() != nil {

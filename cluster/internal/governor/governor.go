@@ -2,7 +2,7 @@
 // the system shard by the planner's decisions. That leader also activates new shards and balances
 // the leaders, with or without placement.
 //
-// It may import api, replica, catalog, peers, locator, router, leadership and planner. Governor.Run
+// It may import api, replica, catalog, peers, locator, reader, router, leadership and planner. Governor.Run
 // owns its goroutines.
 package governor
 
@@ -20,6 +20,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/planner"
+	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/internal/pause"
@@ -44,6 +45,7 @@ type Options struct {
 	Catalog    *catalog.Catalog
 	Peers      *peers.Pool
 	Locator    *locator.Locator
+	Reader     *reader.Reader
 	Router     *router.Router
 	Leadership *leadership.Transfers
 	// FreeBytes returns the free disk space of this node, negative if it is unknown.
@@ -183,7 +185,7 @@ func (g *Governor) activate(ctx context.Context, row *logv1.Shard, since time.Ti
 		_, err := g.edit(ctx, row, &logv1.ChangeShard{Change: logv1.ChangeShard_CHANGE_DROP})
 		return err
 	}
-	answer, err := g.Router.Query(ctx, api.SystemShard, api.ReadOptions{Serializable: true},
+	answer, err := g.Reader.Query(ctx, api.SystemShard, api.ReadOptions{Serializable: true},
 		&queryv1.Query{Body: &queryv1.Query_GetRights{GetRights: &queryv1.GetRights{Brief: true}}})
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
 	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -28,6 +29,7 @@ type Options struct {
 	Catalog    *catalog.Catalog
 	Peers      *peers.Pool
 	Locator    *locator.Locator
+	Reader     *reader.Reader
 	Router     *router.Router
 	Leadership *leadership.Transfers
 	// ElectionTimeout is how long a learner may take to catch up before it is promoted.
@@ -46,6 +48,7 @@ type Controller struct {
 	catalog         *catalog.Catalog
 	peers           *peers.Pool
 	locator         *locator.Locator
+	reader          *reader.Reader
 	router          *router.Router
 	leadership      *leadership.Transfers
 	electionTimeout time.Duration
@@ -57,7 +60,7 @@ type Controller struct {
 func New(opts Options) *Controller {
 	return &Controller{
 		self: opts.Catalog.Identity().Name, replicas: opts.Replicas, catalog: opts.Catalog, peers: opts.Peers,
-		locator: opts.Locator, router: opts.Router, leadership: opts.Leadership, electionTimeout: opts.ElectionTimeout,
+		locator: opts.Locator, reader: opts.Reader, router: opts.Router, leadership: opts.Leadership, electionTimeout: opts.ElectionTimeout,
 		stopping: opts.Stopping, log: opts.Log,
 	}
 }
@@ -94,7 +97,7 @@ type Member struct {
 func (c *Controller) List(ctx context.Context) ([]Member, error) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
-	answer, err := c.router.Query(ctx, api.SystemShard, api.ReadOptions{},
+	answer, err := c.reader.Query(ctx, api.SystemShard, api.ReadOptions{},
 		&queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{}}})
 	if err != nil {
 		return nil, err
@@ -125,7 +128,7 @@ func (c *Controller) Describe(ctx context.Context, nodes []*logv1.Node) []Member
 // nodes returns the node table with everything that is acknowledged, including the nodes that
 // were removed.
 func (c *Controller) nodes(ctx context.Context) ([]*logv1.Node, error) {
-	answer, err := c.router.Query(ctx, api.SystemShard, api.ReadOptions{},
+	answer, err := c.reader.Query(ctx, api.SystemShard, api.ReadOptions{},
 		&queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}})
 	return answer.GetListNodes().GetNodes(), err
 }

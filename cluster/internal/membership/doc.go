@@ -10,6 +10,6 @@
 //	                             ▲                          │
 //	                             └── new directory joins ───┘
 //
-// It may import api, replica, catalog, peers, locator, router and leadership. Its one long-lived goroutine is
+// It may import api, replica, catalog, peers, locator, reader, router and leadership. Its one long-lived goroutine is
 // the caller of Controller.Run.
 package membership

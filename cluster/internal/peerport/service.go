@@ -13,8 +13,8 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/failover"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
-	"github.com/conclavehq/conclave/cluster/internal/remote"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/leader"
@@ -28,7 +28,7 @@ type Node struct {
 	Replicas   *replica.Host
 	Catalog    *catalog.Catalog
 	Peers      *peers.Pool
-	Remote     *remote.Server
+	Remote     *reader.Server
 	Disk       *diskspace.Monitor
 	Gate       *admission.Gate
 	Router     *router.Router

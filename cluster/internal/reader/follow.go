@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/peers"
-	"github.com/conclavehq/conclave/cluster/internal/remote"
 )
 
 const (
@@ -37,7 +36,7 @@ func (t *route) followNode(ctx context.Context, from *peers.Peer) (began bool, e
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	_, keys := t.feed.Interest()
-	stream, err := remote.Follow(ctx, from, t.shard, t.index(), keys)
+	stream, err := followRemote(ctx, from, t.shard, t.index(), keys)
 	if err != nil {
 		return false, err
 	}
@@ -65,7 +64,7 @@ func (t *route) followNode(ctx context.Context, from *peers.Peer) (began bool, e
 
 // review tells the other node which keys are needed until the stream has failed, or returns true when
 // it is not needed any more.
-func (t *route) review(ctx context.Context, stream *remote.Stream, sent []uint32) bool {
+func (t *route) review(ctx context.Context, stream *Stream, sent []uint32) bool {
 	ticker := time.NewTicker(reviewPause)
 	defer ticker.Stop()
 	used, target := time.Now(), uint64(0)

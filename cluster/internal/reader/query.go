@@ -7,13 +7,18 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
-	"github.com/conclavehq/conclave/cluster/internal/remote"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
+
+// Query answers one query.
+func (r *Reader) Query(ctx context.Context, shard uint64, opts api.ReadOptions, q *queryv1.Query) (only *queryv1.Answer, err error) {
+	err = r.QueryAll(ctx, shard, opts, []*queryv1.Query{q}, func(_ int, answer *queryv1.Answer) { only = answer })
+	return only, err
+}
 
 // QueryAll answers queries from one state of a shard. It calls answered in this goroutine, in order.
 // An error applies to all queries that were not answered.
@@ -96,7 +101,7 @@ func usable(local *replica.Replica) bool { return local != nil && local.Serving(
 var errLocal = errors.New("this node has a replica now")
 
 // read has another node's replica serve a request, and records the position of the response.
-func (t *route) read(ctx context.Context, req *peerv1.ReadRequest) (remote.Response, error) {
+func (t *route) read(ctx context.Context, req *peerv1.ReadRequest) (Response, error) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
 	for wait := minPause; ; wait = min(2*wait, maxPause) {
@@ -107,7 +112,7 @@ func (t *route) read(ctx context.Context, req *peerv1.ReadRequest) (remote.Respo
 			case err == nil:
 				t.note(response.Position)
 				return response, nil
-			case errors.Is(err, remote.ErrRejected):
+			case errors.Is(err, errRejected):
 				return response, api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND, "%v", err)
 			case ctx.Err() == nil:
 				t.reader.retries.Debug().Err(err).Uint64("shard", t.shard).Str("peer", p.Name()).Msg("cannot read the node's replica")
@@ -116,10 +121,10 @@ func (t *route) read(ctx context.Context, req *peerv1.ReadRequest) (remote.Respo
 		t.reader.locator.Ask(t.shard)
 		pause.For(ctx, wait)
 		if err := t.giveUp(ctx); err != nil {
-			return remote.Response{}, err
+			return Response{}, err
 		}
 		if usable(t.local.Load()) {
-			return remote.Response{}, errLocal
+			return Response{}, errLocal
 		}
 	}
 }
@@ -129,7 +134,7 @@ const slowRead = 250 * time.Millisecond
 
 // readFrom reads from one node. The shard's other nodes replace a frozen leader before its connection
 // times out.
-func (t *route) readFrom(ctx context.Context, from *peers.Peer, req *peerv1.ReadRequest) (remote.Response, error) {
+func (t *route) readFrom(ctx context.Context, from *peers.Peer, req *peerv1.ReadRequest) (Response, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	moved := t.reader.locator.Leader(t.shard).Moved
@@ -140,5 +145,5 @@ func (t *route) readFrom(ctx context.Context, from *peers.Peer, req *peerv1.Read
 		case <-ctx.Done():
 		}
 	}).Stop()
-	return remote.Read(ctx, from, req)
+	return readRemote(ctx, from, req)
 }

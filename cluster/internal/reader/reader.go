@@ -6,7 +6,10 @@
 // index that the route has passed on (promises D2 and D4). And the route records the permission floor
 // of all data before it passes the data on (promise A2).
 //
-// It may import api, replica, catalog, peers, locator and remote. Each route has a goroutine, which
+// The files remote_*.go are both ends of ReplicaService. Every response has the replica's position, taken
+// after its data, so that the caller learns of a revocation before it passes on anything written after it.
+//
+// It may import api, replica, catalog, peers and locator. Each route has a goroutine, which
 // ends before Reader.Run returns.
 package reader
 

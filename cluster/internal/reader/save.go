@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/cluster/internal/remote"
 	"github.com/conclavehq/conclave/internal/pause"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
@@ -22,21 +21,21 @@ func (r *Reader) Save(ctx context.Context, req *peerv1.SaveRequest, out io.Write
 	for deadline := time.Now().Add(saveWait); ; {
 		if local := r.locator.Serving(req.GetShardId()); local != nil {
 			if !r.catalog.Placed() {
-				return remote.SaveFrom(ctx, local, req, out)
+				return saveFrom(ctx, local, req, out)
 			}
 			waiting, cancel := context.WithDeadline(ctx, deadline)
 			err := local.CatchUp(waiting)
 			cancel()
 			if err == nil {
-				return remote.SaveFrom(ctx, local, req, out)
+				return saveFrom(ctx, local, req, out)
 			}
 		}
 		for _, p := range r.locator.Hosts(req.GetShardId()) {
-			began, err := remote.Save(ctx, p, req, out)
+			began, err := saveRemote(ctx, p, req, out)
 			if began || err == nil {
 				return err
 			}
-			if errors.Is(err, remote.ErrSaveFailed) {
+			if errors.Is(err, errSaveFailed) {
 				failure = err
 			}
 			r.retries.Debug().Err(err).Uint64("shard", req.GetShardId()).Msg("cannot save the node's replica")

@@ -6,6 +6,6 @@
 // incarnation a name belongs to. A node with another directory is rejected at its start (package
 // bootstrap), at every Raft connection (catalog.Admit), and when it registers (register.go).
 //
-// It may import api, datadir, replica, catalog, peers, locator and router. Registrar.Run owns
+// It may import api, datadir, replica, catalog, peers, locator, reader and router. Registrar.Run owns
 // its goroutines, and the peer pool runs Registrar.WatchPeer for each other node.
 package registration

@@ -21,7 +21,7 @@ import (
 func (r *Registrar) firstFormat(ctx context.Context) (format uint32, ok bool) {
 	// A table is also empty if the node crashed before its state was flushed.
 	for !r.id.Join && len(r.catalog.Nodes()) == 0 {
-		answer, err := r.router.Query(ctx, api.SystemShard, api.ReadOptions{},
+		answer, err := r.reader.Query(ctx, api.SystemShard, api.ReadOptions{},
 			&queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{}}})
 		if err == nil && len(answer.GetListNodes().GetNodes()) == 0 {
 			return entry.Format, true // a new cluster starts finalized

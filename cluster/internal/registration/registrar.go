@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/transport"
@@ -35,6 +36,7 @@ type Options struct {
 	Client   *peers.Client
 	Peers    *peers.Pool
 	Locator  *locator.Locator
+	Reader   *reader.Reader
 	Router   *router.Router
 
 	// Fatal is called when this node must stop. It may be called more than once.
@@ -49,6 +51,7 @@ type Registrar struct {
 	replicas *replica.Host
 	catalog  *catalog.Catalog
 	peers    *peers.Pool
+	reader   *reader.Reader
 	router   *router.Router
 	log      zerolog.Logger
 
@@ -65,7 +68,7 @@ type Registrar struct {
 func New(opts Options) *Registrar {
 	return &Registrar{
 		opts: opts, id: opts.Catalog.Identity(), log: opts.Log,
-		replicas: opts.Replicas, catalog: opts.Catalog, peers: opts.Peers, router: opts.Router,
+		replicas: opts.Replicas, catalog: opts.Catalog, peers: opts.Peers, reader: opts.Reader, router: opts.Router,
 		running: make(chan struct{}), ready: make(chan struct{}),
 	}
 }

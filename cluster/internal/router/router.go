@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/stats"
 )
 
-// Router routes commands and queries. It is safe for concurrent use.
+// Router routes commands. It is safe for concurrent use.
 type Router struct {
 	replicas *replica.Host
 	catalog  *catalog.Catalog

@@ -83,12 +83,7 @@ var errInapplicable = errors.New("a forwarded command is malformed, or unknown t
 // cannot apply (promise S4), and whoever reaches the peer port can send one.
 func applicable(encoded []byte) bool {
 	var command logv1.Command
-	if command.UnmarshalVTUnsafe(encoded) != nil || command.GetBody() == nil {
-		return false
-	}
-	message := command.ProtoReflect()
-	body := message.Get(message.WhichOneof(message.Descriptor().Oneofs().ByName("body"))).Message()
-	return len(message.GetUnknown()) == 0 && len(body.GetUnknown()) == 0
+	return command.UnmarshalVTUnsafe(encoded) == nil && command.GetBody() != nil && !api.HasUnknown(command.ProtoReflect())
 }
 
 // part is the proposals of a message that are decided together: those in one log entry,

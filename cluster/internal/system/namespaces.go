@@ -77,7 +77,7 @@ func (t *Tables) untilReady(ctx context.Context) error {
 
 // ListNamespaces lists all namespaces by name, including those being deleted.
 func (t *Tables) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error) {
-	answer, err := t.router.Query(ctx, api.SystemShard, api.ReadOptions{},
+	answer, err := t.reader.Query(ctx, api.SystemShard, api.ReadOptions{},
 		&queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
 	if err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ import (
 // Rights returns users, roles and permissions from this node's replica of the system shard.
 // If they are still the known ones, the result reports only that.
 func (t *Tables) Rights(ctx context.Context, read api.ReadOptions, known *queryv1.GetRights) (*queryv1.Rights, error) {
-	answer, err := t.router.Query(ctx, api.SystemShard, read, &queryv1.Query{Body: &queryv1.Query_GetRights{GetRights: known}})
+	answer, err := t.reader.Query(ctx, api.SystemShard, read, &queryv1.Query{Body: &queryv1.Query_GetRights{GetRights: known}})
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (t *Tables) RaiseFloors(ctx context.Context) error {
 		return api.ErrUnfinished
 	}
 	// Read after the floor: a shard that becomes active later has received it.
-	placed, err := t.router.Query(ctx, api.SystemShard, api.ReadOptions{Serializable: true},
+	placed, err := t.reader.Query(ctx, api.SystemShard, api.ReadOptions{Serializable: true},
 		&queryv1.Query{Body: &queryv1.Query_GetPlacement{GetPlacement: &queryv1.GetPlacement{}}})
 	if err != nil {
 		return api.ErrUnfinished

@@ -1,4 +1,4 @@
-package remote
+package reader
 
 import (
 	"bufio"
@@ -16,8 +16,8 @@ import (
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
-// ErrSaveFailed means that a node has an up-to-date replica, but could not write the snapshot.
-var ErrSaveFailed = errors.New("could not write the snapshot")
+// errSaveFailed means that a node has an up-to-date replica, but could not write the snapshot.
+var errSaveFailed = errors.New("could not write the snapshot")
 
 // Save implements ReplicaService.
 func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *connect.ServerStream[peerv1.SaveResponse]) error {
@@ -26,14 +26,14 @@ func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *conn
 		return err
 	}
 	out := bufio.NewWriterSize(sender{stream}, chunkBytes)
-	if err := SaveFrom(ctx, r, req, out); err != nil {
+	if err := saveFrom(ctx, r, req, out); err != nil {
 		return connect.NewError(connect.CodeAborted, err)
 	}
 	return out.Flush()
 }
 
-// SaveFrom writes the requested snapshot from a replica on this node.
-func SaveFrom(ctx context.Context, r *replica.Replica, req *peerv1.SaveRequest, out io.Writer) error {
+// saveFrom writes the requested snapshot from a replica on this node.
+func saveFrom(ctx context.Context, r *replica.Replica, req *peerv1.SaveRequest, out io.Writer) error {
 	if req.GetNamespaceId() == 0 {
 		return r.Save(ctx, out)
 	}
@@ -54,8 +54,8 @@ func (s sender) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// Save writes a snapshot from another node. After an error, began reports whether anything was written.
-func Save(ctx context.Context, from *peers.Peer, req *peerv1.SaveRequest, out io.Writer) (began bool, err error) {
+// saveRemote writes a snapshot from another node. After an error, began reports whether anything was written.
+func saveRemote(ctx context.Context, from *peers.Peer, req *peerv1.SaveRequest, out io.Writer) (began bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := from.Replicas().Save(ctx, req)
@@ -73,7 +73,7 @@ func Save(ctx context.Context, from *peers.Peer, req *peerv1.SaveRequest, out io
 	}
 	switch err := stream.Err(); {
 	case connect.CodeOf(err) == connect.CodeAborted:
-		return began, fmt.Errorf("%w: node %s %w: %w", api.ErrUnavailable, from.Name(), ErrSaveFailed, err)
+		return began, fmt.Errorf("%w: node %s %w: %w", api.ErrUnavailable, from.Name(), errSaveFailed, err)
 	case err != nil:
 		return began, fmt.Errorf("%w: node %s did not send the snapshot: %w", api.ErrUnavailable, from.Name(), err)
 	}

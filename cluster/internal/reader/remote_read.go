@@ -1,4 +1,4 @@
-package remote
+package reader
 
 import (
 	"cmp"
@@ -11,8 +11,8 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -20,8 +20,8 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// ErrRejected means that a node does not understand a query, so a retry there does not help.
-var ErrRejected = errors.New("a node with a replica of the shard runs a version that does not support this request; finish upgrading the nodes")
+// errRejected means that a node does not understand a query, so a retry there does not help.
+var errRejected = errors.New("a node with a replica of the shard runs a version that does not support this request; finish upgrading the nodes")
 
 // Read implements ReplicaService.
 func (s *Server) Read(ctx context.Context, stream *connect.BidiStream[peerv1.ReadRequest, peerv1.ReadResponse]) error {
@@ -43,12 +43,12 @@ func (s *Server) read(ctx context.Context, req *peerv1.ReadRequest, send func(*p
 	queries := make([]*queryv1.Query, len(req.GetQueries()))
 	for i, encoded := range req.GetQueries() {
 		// An ignored field, such as the names that the caller may see, could disclose data.
-		if queries[i] = new(queryv1.Query); queries[i].UnmarshalVT(encoded) != nil || hasUnknown(queries[i].ProtoReflect()) {
-			return connect.NewError(connect.CodeInvalidArgument, ErrRejected)
+		if queries[i] = new(queryv1.Query); queries[i].UnmarshalVT(encoded) != nil || api.HasUnknown(queries[i].ProtoReflect()) {
+			return connect.NewError(connect.CodeInvalidArgument, errRejected)
 		}
 	}
-	if hasUnknown(req.ProtoReflect()) {
-		return connect.NewError(connect.CodeInvalidArgument, ErrRejected)
+	if api.HasUnknown(req.ProtoReflect()) {
+		return connect.NewError(connect.CodeInvalidArgument, errRejected)
 	}
 	r, err := s.open(ctx, req.GetShardId(), req.GetMinIndex(), req.GetSerializable())
 	if err != nil {
@@ -70,24 +70,6 @@ func (s *Server) read(ctx context.Context, req *peerv1.ReadRequest, send func(*p
 		}
 	}
 	return send(last)
-}
-
-// hasUnknown reports whether a message has a field that this version does not know, at any depth.
-func hasUnknown(m protoreflect.Message) bool {
-	found := len(m.GetUnknown()) > 0
-	m.Range(func(d protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case d.Message() == nil || d.IsMap():
-		case d.IsList():
-			for i := range v.List().Len() {
-				found = found || hasUnknown(v.List().Get(i).Message())
-			}
-		default:
-			found = found || hasUnknown(v.Message())
-		}
-		return !found
-	})
-	return found
 }
 
 func readHistory(r *replica.Replica, req *peerv1.HistoryRequest, out *list) (*peerv1.HistoryResult, error) {
@@ -142,8 +124,8 @@ type Response struct {
 	data     []byte
 }
 
-// Read sends a request to a node and receives the whole response.
-func Read(ctx context.Context, from *peers.Peer, req *peerv1.ReadRequest) (Response, error) {
+// readRemote sends a request to a node and receives the whole response.
+func readRemote(ctx context.Context, from *peers.Peer, req *peerv1.ReadRequest) (Response, error) {
 	var response Response
 	err := from.Read(ctx, req, func(part *peerv1.ReadResponse) {
 		if response.data == nil {
@@ -154,8 +136,8 @@ func Read(ctx context.Context, from *peers.Peer, req *peerv1.ReadRequest) (Respo
 		response.Position, response.history = decodePosition(part.GetPosition()), part.GetHistory()
 	})
 	switch {
-	case connect.CodeOf(err) == connect.CodeInvalidArgument && strings.Contains(err.Error(), ErrRejected.Error()):
-		return Response{}, ErrRejected
+	case connect.CodeOf(err) == connect.CodeInvalidArgument && strings.Contains(err.Error(), errRejected.Error()):
+		return Response{}, errRejected
 	case err != nil:
 		return Response{}, err
 	}

@@ -1,4 +1,4 @@
-package remote
+package reader
 
 import (
 	"context"
@@ -75,8 +75,8 @@ type Stream struct {
 	stream *connect.BidiStreamForClientSimple[peerv1.FollowRequest, peerv1.FollowResponse]
 }
 
-// Follow opens a stream that begins at or after a log index. Cancel ctx before Close.
-func Follow(ctx context.Context, from *peers.Peer, shard, index uint64, keys []uint32) (*Stream, error) {
+// followRemote opens a stream that begins at or after a log index. Cancel ctx before Close.
+func followRemote(ctx context.Context, from *peers.Peer, shard, index uint64, keys []uint32) (*Stream, error) {
 	stream, err := from.Replicas().Follow(ctx)
 	if err != nil {
 		return nil, err
