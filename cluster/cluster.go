@@ -113,9 +113,8 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	}
 	c.started = time.Now()
 	c.port.Serve(peerport.Node{
-		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Gate: c.gate, Router: c.router, Leadership: c.leadership,
-		Failover: c.failover, Registrar: c.registrar, Version: c.cfg.Version, EtcdURLs: c.cfg.EtcdURLs, Started: c.started,
-		Peers: c.peers, EtcdNamespace: c.cfg.EtcdNamespace,
+		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Leadership: c.leadership,
+		Failover: c.failover, Registrar: c.registrar, Status: c.report,
 		Remote: &reader.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping},
 	})
 	if err := c.guard.Err(); err != nil {

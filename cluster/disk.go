@@ -35,15 +35,3 @@ func (c *Cluster) Disarm(ctx context.Context) error {
 	noSpace, _ := c.gate.Alarms()
 	return c.disk.Disarm(ctx, noSpace)
 }
-
-// freeBytes returns the disk space that new replicas may use, negative if it is unknown.
-func (c *Cluster) freeBytes() int64 {
-	switch usage := c.disk.Usage(); {
-	case usage.Short || c.gate.Pressure() != 0:
-		return 0
-	case usage.Least == 0:
-		return -1
-	default:
-		return usage.Free
-	}
-}

@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
 // Status is this node's view of itself and its shards.
@@ -41,6 +43,21 @@ func (c *Cluster) Status() Status {
 		Conflicts: c.registrar.Conflicts(), Successor: c.registrar.Successor(),
 		NoSpace: noSpace, NoMemory: noMemory, KeyHistory: c.disk.KeyHistory(),
 	}
+}
+
+// report returns this node's status for the other nodes and for the planner.
+func (c *Cluster) report() *peerv1.StatusResponse {
+	disk := c.disk.Last()
+	status := &peerv1.StatusResponse{
+		Name: c.id.Name, Version: c.cfg.Version, Binary: c.registrar.Binary(), UptimeMs: time.Since(c.started).Milliseconds(),
+		EtcdUrls: c.cfg.EtcdURLs, EtcdNamespace: c.cfg.EtcdNamespace, Shards: c.peers.Report(),
+		NoSpace: disk.Short, SpareBytes: disk.Spare, MinFreeBytes: disk.Least, QuotaBytes: max(0, c.cfg.Quota),
+		MemoryPressure: c.gate.Pressure(), MemoryLimitBytes: c.cfg.StateMemory,
+	}
+	if disk.Spare != nil {
+		status.FreeBytes = new(disk.Free)
+	}
+	return status
 }
 
 // shards returns the status of all active shards.

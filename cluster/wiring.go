@@ -90,7 +90,7 @@ func (c *Cluster) assemble() {
 	})
 	c.governor = governor.New(governor.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Locator: c.locator, Reader: c.reader, Router: c.router, Leadership: c.leadership,
-		FreeBytes: c.freeBytes, Stopping: stopping, Log: cfg.Log,
+		Status: c.report, Stopping: stopping, Log: cfg.Log,
 	})
 
 	c.peers.Watch(c.registrar.WatchPeer)

@@ -102,6 +102,7 @@ func (h placementHandler) GetPlacement(ctx context.Context, _ *conclavev1.GetPla
 func placedNode(n cluster.PlacedNode) *conclavev1.PlacedNode {
 	return &conclavev1.PlacedNode{
 		Name: n.Name, Zone: n.Zone, Reachable: n.Reachable, Draining: n.Draining, Replicas: int32(n.Replicas), Leaders: int32(n.Leaders),
+		ZoneCriticalShards: int32(n.ZoneCriticalShards),
 	}
 }
 
@@ -109,7 +110,7 @@ func placedShard(s cluster.PlacedShard) *conclavev1.PlacedShard {
 	out := &conclavev1.PlacedShard{
 		ShardId: s.ID, State: "active", Reserved: s.Reserved, SizeBytes: s.Bytes, Leader: s.Leader,
 		Namespaces: translate.Each(s.Namespaces, func(ns cluster.Namespace) string { return ns.Name }),
-		Replicas:   translate.Each(s.Replicas, placedReplica), UnderReplicated: s.UnderReplicated, Blocked: s.Blocked,
+		Replicas:   translate.Each(s.Replicas, placedReplica), UnderReplicated: s.UnderReplicated, Blocked: s.Blocked, ZoneAtRisk: s.ZoneAtRisk,
 	}
 	if s.Creating {
 		out.State = "creating"

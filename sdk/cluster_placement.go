@@ -28,6 +28,8 @@ type PlacedNode struct {
 	Name, Zone          string
 	Reachable, Draining bool
 	Replicas, Leaders   int
+	// ZoneCriticalShards counts the shards that would no longer survive the loss of a zone if it were drained.
+	ZoneCriticalShards int
 }
 
 // PlacedShard is a data shard.
@@ -49,6 +51,8 @@ type PlacedShard struct {
 	UnderReplicated bool
 	// Blocked is why a necessary move cannot begin, if one cannot.
 	Blocked string
+	// ZoneAtRisk is set if the shard loses its quorum when one zone fails.
+	ZoneAtRisk bool
 }
 
 // PlacedReplica is a replica of a data shard.
@@ -146,7 +150,7 @@ func (c *Client) DropLostShard(ctx context.Context, shard uint64) (namespaces []
 func placedNodeFrom(n *conclavev1.PlacedNode) PlacedNode {
 	return PlacedNode{
 		Name: n.GetName(), Zone: n.GetZone(), Reachable: n.GetReachable(), Draining: n.GetDraining(),
-		Replicas: int(n.GetReplicas()), Leaders: int(n.GetLeaders()),
+		Replicas: int(n.GetReplicas()), Leaders: int(n.GetLeaders()), ZoneCriticalShards: int(n.GetZoneCriticalShards()),
 	}
 }
 
@@ -154,6 +158,7 @@ func placedShardFrom(s *conclavev1.PlacedShard) PlacedShard {
 	return PlacedShard{
 		Shard: s.GetShardId(), State: s.GetState(), Namespaces: s.GetNamespaces(), Reserved: s.GetReserved(), SizeBytes: s.GetSizeBytes(),
 		Leader: s.GetLeader(), Replicas: each(s.GetReplicas(), placedReplicaFrom), UnderReplicated: s.GetUnderReplicated(), Blocked: s.GetBlocked(),
+		ZoneAtRisk: s.GetZoneAtRisk(),
 	}
 }
 

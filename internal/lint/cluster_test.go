@@ -40,7 +40,7 @@ var clusterOrder = []struct {
 	{"recovery", "api datadir replica catalog peers"},
 	{"backups", "api replica catalog locator reader diskspace router system recovery"},
 	{"bootstrap", "api datadir catalog peers"},
-	{"peerport", "api replica catalog peers reader diskspace admission router leadership failover registration recovery bootstrap"},
+	{"peerport", "api replica catalog peers reader diskspace router leadership failover registration recovery bootstrap"},
 }
 
 func TestClusterImportOrder(t *testing.T) {

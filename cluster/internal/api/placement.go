@@ -59,6 +59,10 @@ type PlacedNode struct {
 	Name, Zone          string
 	Reachable, Draining bool
 	Replicas, Leaders   int
+	// Irreplaceable is set if the other nodes have no room for its replicas.
+	Irreplaceable bool
+	// ZoneCriticalShards counts the shards that would no longer survive the loss of a zone if it were drained.
+	ZoneCriticalShards int
 }
 
 // PlacedShard is a data shard.
@@ -75,6 +79,8 @@ type PlacedShard struct {
 	UnderReplicated bool
 	// Blocked is why a necessary move cannot begin, if one cannot.
 	Blocked string
+	// ZoneAtRisk is set if the shard loses its quorum when one zone fails.
+	ZoneAtRisk bool
 }
 
 // PlacedReplica is a replica of a data shard.
@@ -92,13 +98,18 @@ type PlacedReplica struct {
 
 // NamesIn lists the namespaces of some shards for a message.
 func NamesIn(namespaces []*logv1.Namespace, shards ...uint64) string {
-	const most = 20
 	var names []string
 	for _, ns := range namespaces {
 		if slices.Contains(shards, ns.GetShardId()) {
 			names = append(names, ns.GetName())
 		}
 	}
+	return List(names)
+}
+
+// List joins the first names for a message.
+func List(names []string) string {
+	const most = 20
 	if len(names) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
 // Options configures a Monitor.
@@ -101,19 +100,3 @@ func (m *Monitor) Usage() Usage { return m.Last().Usage }
 
 // Last returns the result of the last check.
 func (m *Monitor) Last() *Measurement { return m.last.Load() }
-
-// ServeStatus carries out the parts of another node's status request that concern disk space, and
-// fills in those parts of the response.
-func (m *Monitor) ServeStatus(ctx context.Context, req *peerv1.StatusRequest, response *peerv1.StatusResponse) error {
-	if err := m.serveAlarm(ctx, req); err != nil {
-		return err
-	}
-	own := m.Last()
-	if response.NoSpace = own.Short; own.Spare != nil {
-		response.SpareBytes, response.FreeBytes = own.Spare, &own.Free
-	}
-	if r, ok := m.replicas.Replica(req.GetSnapshotShardId()); ok {
-		response.SnapshotBytes = r.State().SnapshotBytes()
-	}
-	return nil
-}

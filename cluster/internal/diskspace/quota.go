@@ -98,8 +98,8 @@ func (m *Monitor) announceSpace(ctx context.Context) {
 	asking.Wait()
 }
 
-// serveAlarm carries out the parts of another node's status request that concern the alarm.
-func (m *Monitor) serveAlarm(ctx context.Context, req *peerv1.StatusRequest) error {
+// ServeAlarm carries out the parts of another node's status request that concern the alarm.
+func (m *Monitor) ServeAlarm(ctx context.Context, req *peerv1.StatusRequest) error {
 	if p := m.peers.Get(req.GetRecheckNode()); p != nil {
 		return p.Refresh(ctx)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/planner"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -42,7 +43,7 @@ func (g *Governor) SetPlacement(ctx context.Context, change api.PlacementChange)
 	view := g.view(table)
 	effect.ToleratedBefore = tolerated(view)
 	view.Replicas = int(policy.GetReplicas())
-	effect.ToleratedAfter, effect.Warnings = tolerated(view), warnings(view)
+	effect.ToleratedAfter, effect.Warnings = tolerated(view), warnings(view, planner.Assess(view))
 
 	cmd := &logv1.Command{Body: &logv1.Command_SetPlacement{SetPlacement: &logv1.SetPlacement{Placement: policy, ShardIds: g.Catalog.Shards()[1:]}}}
 	if change.DryRun {
@@ -95,6 +96,13 @@ func (g *Governor) Move(ctx context.Context, shard uint64, from, to string) erro
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "balancing could undo the move: first run `conclave placement set --balance=false`")
 	case source.GetRole() != logv1.Replica_ROLE_VOTING:
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q has no voting replica of shard %d; see `conclave shard list`", from, shard)
+	}
+	view := g.view(table)
+	moved := &view.Shards[slices.IndexFunc(view.Shards, func(s planner.Shard) bool { return s.ID == shard })]
+	for _, node := range view.Nodes {
+		if lacking := node.Lacks(moved); node.Name == to && lacking != "" && catalog.ReplicaOn(row, to) == nil {
+			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q has too little %s for shard %d: choose another node, or raise the limit", to, lacking, shard)
+		}
 	}
 	_, err = g.edit(ctx, row, &logv1.ChangeShard{Change: logv1.ChangeShard_CHANGE_ADD, ReplicaId: source.GetId(), Node: to, Reason: "moved by an operator"})
 	return err

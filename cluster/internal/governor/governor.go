@@ -25,6 +25,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -48,8 +49,8 @@ type Options struct {
 	Reader     *reader.Reader
 	Router     *router.Router
 	Leadership *leadership.Transfers
-	// FreeBytes returns the free disk space of this node, negative if it is unknown.
-	FreeBytes func() int64
+	// Status returns this node's status as it reports it to others.
+	Status func() *peerv1.StatusResponse
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context
 	Log      zerolog.Logger
@@ -58,8 +59,7 @@ type Options struct {
 // Governor is safe for concurrent use.
 type Governor struct {
 	Options
-	self    string
-	started time.Time
+	self string
 	// creating has when Run first saw each shard that is being created, and blocked the reasons that it
 	// has logged. Both belong to Run.
 	creating map[uint64]time.Time
@@ -68,7 +68,7 @@ type Governor struct {
 
 // New returns the governor of a node.
 func New(opts Options) *Governor {
-	return &Governor{Options: opts, self: opts.Catalog.Identity().Name, started: time.Now()}
+	return &Governor{Options: opts, self: opts.Catalog.Identity().Name}
 }
 
 // Run governs whenever this node leads the system shard, until ctx is done.
@@ -153,7 +153,7 @@ func (g *Governor) carryOut(ctx context.Context, row *logv1.Shard, change planne
 		what = "removing a replica"
 	}
 	if err == nil {
-		g.Log.Info().Uint64("shard", change.Shard).Str("node", change.Node).Str("reason", change.Reason).Msg(what)
+		g.Log.Info().Uint64("shard", change.Shard).Str("peer", change.Node).Str("reason", change.Reason).Msg(what)
 	}
 	return err
 }

@@ -2,8 +2,6 @@ package governor
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -18,11 +16,15 @@ var roleNames = map[planner.Role]string{planner.Joining: "joining", planner.Voti
 func (g *Governor) Placement() api.Placement {
 	table := g.Catalog.Table()
 	view := g.view(table)
-	out := api.Placement{Replicas: view.Replicas, RepairAfter: view.RepairAfter, Balance: view.Balance, Warnings: warnings(view)}
+	risks := planner.Assess(view)
+	out := api.Placement{Replicas: view.Replicas, RepairAfter: view.RepairAfter, Balance: view.Balance, Warnings: warnings(view, risks)}
 	nodes, eligible := make(map[string]*api.PlacedNode), 0
 	out.Nodes = make([]api.PlacedNode, len(view.Nodes))
 	for i, node := range view.Nodes {
-		out.Nodes[i] = api.PlacedNode{Name: node.Name, Zone: node.Zone, Reachable: node.Silent == 0, Draining: node.Draining}
+		out.Nodes[i] = api.PlacedNode{
+			Name: node.Name, Zone: node.Zone, Reachable: node.Silent == 0, Draining: node.Draining,
+			Irreplaceable: risks.Losses[node.Name].Lacking != "", ZoneCriticalShards: risks.Losses[node.Name].ZoneCritical,
+		}
 		if nodes[node.Name] = &out.Nodes[i]; node.Eligible {
 			eligible++
 		}
@@ -38,6 +40,7 @@ func (g *Governor) Placement() api.Placement {
 			ID: shard.ID, Creating: shard.Creating, Reserved: row.GetOwner() != 0, Namespaces: namespaces[shard.ID],
 			Bytes: shard.Bytes, Leader: shard.Leader, Blocked: blocked[shard.ID],
 		}
+		_, placed.ZoneAtRisk = risks.Zones[shard.ID]
 		voters := 0
 		for _, r := range shard.Replicas {
 			described := describe(r, row)
@@ -70,33 +73,6 @@ func describe(r planner.Replica, row *logv1.Shard) api.PlacedReplica {
 		}
 	}
 	return out
-}
-
-// warnings returns what keeps a cluster with placement from surviving the failures that its operator
-// probably expects it to.
-func warnings(view planner.View) (found []string) {
-	if view.Replicas == 0 {
-		return nil
-	}
-	zones, voters := make(map[string]int), view.Shards[0].Replicas
-	for _, node := range view.Nodes {
-		if slices.ContainsFunc(voters, func(r planner.Replica) bool { return r.Node == node.Name }) {
-			zones[node.Zone]++
-		}
-	}
-	if len(voters) < view.Replicas {
-		found = append(found, fmt.Sprintf("the policy asks for %d replicas, but the number of voting nodes is %d; each node has one replica of each shard until more are added",
-			view.Replicas, len(voters)))
-	}
-	if zones[""] > 0 && len(zones) > 1 {
-		found = append(found, "some nodes have no --zone, so they count as one zone")
-	}
-	for _, zone := range slices.Sorted(maps.Keys(zones)) {
-		if zone != "" && 2*zones[zone] >= len(voters) {
-			found = append(found, fmt.Sprintf("zone %q has %d of %d nodes, so the system shard loses its quorum if that zone fails", zone, zones[zone], len(voters)))
-		}
-	}
-	return found
 }
 
 // tolerated returns how many nodes may fail at once without any shard losing its quorum.

@@ -22,17 +22,32 @@ func (g *Governor) view(table *catalog.Table) planner.View {
 	view := planner.View{
 		Replicas: int(policy.GetReplicas()), Balance: !policy.GetNoBalance(), RepairAfter: time.Duration(policy.GetRepairAfterMs()) * time.Millisecond,
 	}
-	statuses := make(map[string]*peerv1.StatusResponse)
-	for _, record := range g.Catalog.Nodes() {
-		var node planner.Node
-		node, statuses[record.GetName()] = g.node(record)
-		view.Nodes = append(view.Nodes, node)
+	nodes := make(map[string]reporter)
+	records := g.Catalog.Nodes()
+	view.Nodes = make([]planner.Node, len(records))
+	for i, record := range records {
+		r := reporter{Node: &view.Nodes[i]}
+		*r.Node, r.status = g.node(record)
+		nodes[record.GetName()] = r
 	}
 	// Leaders move in this order. The first data shard, which has the default namespace, is the last.
 	for _, row := range slices.Backward(append(slices.Clone(table.Rows()), table.Row(api.SystemShard))) {
-		view.Shards = append(view.Shards, g.shard(row, statuses))
+		shard := g.shard(row, nodes)
+		view.Shards = append(view.Shards, shard)
+		for _, r := range shard.Replicas { // a replica that is incomplete, or was until a moment ago, counts in full
+			if n, ok := nodes[r.Node]; ok && !r.Lost && r.Role != planner.Leaving {
+				has := peers.ShardOf(n.status, shard.ID)
+				n.Reserve(max(0, shard.Bytes-has.GetStateBytes()), max(0, shard.MemoryBytes-has.GetMemoryBytes()))
+			}
+		}
 	}
 	return view
+}
+
+// reporter is a node of a view, with its last status.
+type reporter struct {
+	*planner.Node
+	status *peerv1.StatusResponse
 }
 
 // node returns a node for the planner, and its last status.
@@ -42,27 +57,29 @@ func (g *Governor) node(record *logv1.Node) (planner.Node, *peerv1.StatusRespons
 		Name: record.GetName(), Zone: record.GetZone(), Draining: record.GetDraining() || removing, Removing: removing, FreeBytes: -1,
 		Eligible: record.GetStage() == logv1.Node_STAGE_UNSPECIFIED && record.GetIncarnation() != 0 && !record.GetLearner() && !record.GetDraining(),
 	}
-	if node.Name == g.self {
-		node.Uptime, node.FreeBytes = time.Since(g.started), g.FreeBytes()
-		return node, &peerv1.StatusResponse{Shards: g.Peers.Report()}
-	}
 	status, silent := g.Locator.Report(node.Name)
+	if node.Name == g.self {
+		status, silent = g.Status(), 0
+	}
 	node.Silent, node.Uptime = silent, time.Duration(status.GetUptimeMs())*time.Millisecond
-	switch {
-	case status.GetNoSpace() || status.GetMemoryPressure() != 0:
-		node.FreeBytes = 0
-	case status != nil && status.FreeBytes != nil:
-		node.FreeBytes = status.GetFreeBytes()
+	node.AtLimit = status.GetNoSpace() || status.GetMemoryPressure() != 0
+	node.State.Limit, node.Memory.Limit = status.GetQuotaBytes(), status.GetMemoryLimitBytes()
+	for _, s := range status.GetShards() {
+		node.State.Used += s.GetStateBytes()
+		node.Memory.Used += s.GetMemoryBytes()
+	}
+	if status != nil && status.FreeBytes != nil {
+		node.FreeBytes = max(0, status.GetFreeBytes()-status.GetMinFreeBytes())
 	}
 	return node, status
 }
 
-func (g *Governor) shard(row *logv1.Shard, statuses map[string]*peerv1.StatusResponse) planner.Shard {
+func (g *Governor) shard(row *logv1.Shard, nodes map[string]reporter) planner.Shard {
 	shard := planner.Shard{
 		ID: row.GetId(), System: row.GetId() == api.SystemShard, Creating: row.GetState() == logv1.Shard_STATE_CREATING,
 		Leader: g.Locator.Leader(row.GetId()).Node,
 	}
-	shard.Pinned = peers.ShardOf(statuses[shard.Leader], shard.ID).GetPinned()
+	shard.Pinned = peers.ShardOf(nodes[shard.Leader].status, shard.ID).GetPinned()
 	for _, r := range row.GetReplicas() {
 		if r.GetRole() == logv1.Replica_ROLE_UNSPECIFIED {
 			continue
@@ -71,7 +88,11 @@ func (g *Governor) shard(row *logv1.Shard, statuses map[string]*peerv1.StatusRes
 			ID: r.GetId(), Node: r.GetNode(), Role: roles[r.GetRole()], Replaces: r.GetReplaces(),
 			Lost: g.Catalog.Node(r.GetNode()).GetGeneration() != r.GetGeneration(),
 		})
-		shard.Bytes = max(shard.Bytes, peers.ShardOf(statuses[r.GetNode()], shard.ID).GetStateBytes())
+		// The last size on a dead node would block a repair even after the shard has shrunk.
+		if n, ok := nodes[r.GetNode()]; ok && (n.Silent == 0 || shard.Leader == "") {
+			has := peers.ShardOf(n.status, shard.ID)
+			shard.Bytes, shard.MemoryBytes = max(shard.Bytes, has.GetStateBytes()), max(shard.MemoryBytes, has.GetMemoryBytes())
+		}
 	}
 	return shard
 }

@@ -2,17 +2,14 @@ package peerport
 
 import (
 	"context"
-	"time"
 
 	"connectrpc.com/connect"
 
-	"github.com/conclavehq/conclave/cluster/internal/admission"
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/failover"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
@@ -27,19 +24,14 @@ import (
 type Node struct {
 	Replicas   *replica.Host
 	Catalog    *catalog.Catalog
-	Peers      *peers.Pool
 	Remote     *reader.Server
 	Disk       *diskspace.Monitor
-	Gate       *admission.Gate
 	Router     *router.Router
 	Leadership *leadership.Transfers
 	Failover   *failover.Monitor
 	Registrar  *registration.Registrar
-	// Version, EtcdURLs and EtcdNamespace are reported in the node's status.
-	Version       string
-	EtcdURLs      []string
-	EtcdNamespace string
-	Started       time.Time
+	// Status returns a new status of this node.
+	Status func() *peerv1.StatusResponse
 }
 
 // service implements PeerService and FailoverService. Server.servePeer has checked the caller.
@@ -77,13 +69,13 @@ func (s service) Hash(ctx context.Context, req *peerv1.HashRequest) (*peerv1.Has
 
 // Status implements PeerService.
 func (s service) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.StatusResponse, error) {
-	response := &peerv1.StatusResponse{Name: s.node.Catalog.Identity().Name, Version: s.node.Version, EtcdUrls: s.node.EtcdURLs}
-	if err := s.node.Disk.ServeStatus(ctx, req, response); err != nil {
+	if err := s.node.Disk.ServeAlarm(ctx, req); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
-	response.MemoryPressure, response.UptimeMs = s.node.Gate.Pressure(), time.Since(s.node.Started).Milliseconds()
-	response.Shards, response.EtcdNamespace = s.node.Peers.Report(), s.node.EtcdNamespace
-	response.Binary = s.node.Registrar.Binary()
+	response := s.node.Status()
+	if r, ok := s.node.Replicas.Replica(req.GetSnapshotShardId()); ok {
+		response.SnapshotBytes = r.State().SnapshotBytes()
+	}
 	return response, nil
 }
 

@@ -27,7 +27,7 @@ func (p *Pool) Report() (shards []*peerv1.ShardStatus) {
 		info, _ := r.Leadership()
 		status := &peerv1.ShardStatus{
 			ShardId: r.Shard(), ReplicaId: r.ID(), AppliedIndex: r.State().Applied(), Term: info.Term,
-			LeaderReplicaId: info.Leader, IsLeader: info.Leader == r.ID(), StateBytes: r.Size(),
+			LeaderReplicaId: info.Leader, IsLeader: info.Leader == r.ID(), StateBytes: r.Size(), MemoryBytes: r.Memory(),
 		}
 		_, status.Pinned = r.Tenure()
 		shards = append(shards, status)

@@ -79,7 +79,7 @@ func (b *balancer) pick(from, to *node) (best *replica) {
 			continue
 		}
 		closed = false
-		if s.on(to) || !to.fits(s.Bytes) {
+		if s.on(to) || !to.fits(&s.Shard) {
 			continue
 		}
 		if best == nil || cmp.Or(falseFirst(r.leads(), best.leads()), cmp.Compare(tiebreak(s.ID, to), tiebreak(best.shard.ID, to))) < 0 {

@@ -64,6 +64,8 @@ func (st *state) callOff(s *shard) {
 			st.retire(r, lostReason(r))
 		case r.node.Silent > 0 && r.node.Silent >= min(callOffAfter, st.view.RepairAfter):
 			st.retire(r, silentReason(r))
+		case r.node.AtLimit: // its other shards reject writes meanwhile
+			st.retire(r, fmt.Sprintf("node %s has reached a limit", r.Node))
 		case !r.node.Eligible:
 			st.retire(r, fmt.Sprintf("node %s no longer accepts replicas", r.Node))
 		}
@@ -111,19 +113,17 @@ func (st *state) repair(s *shard) bool {
 		if st.place(s, nil, urgent, reason) {
 			return true
 		}
-		st.block(s, reason+noTarget)
+		st.blockMove(s, reason)
 	case dead == nil:
 	case st.outage:
 		st.block(s, outageReason)
 	case st.place(s, dead, urgent, silentReason(dead)):
 		return true
 	default:
-		st.block(s, silentReason(dead)+noTarget)
+		st.blockMove(s, silentReason(dead))
 	}
 	return false
 }
-
-const noTarget = ", and no other node is available with enough disk space: start or add one, or remove the failed ones"
 
 // drain moves a voter off a draining node.
 func (st *state) drain(s *shard) bool {
@@ -142,7 +142,7 @@ func (st *state) drain(s *shard) bool {
 	switch {
 	case st.place(s, r, patient, reason):
 	case !r.node.Removing || st.hasSpareNode(s):
-		st.block(s, reason+noTarget)
+		st.blockMove(s, reason)
 	case r.responds() && 2*(s.responding()-1) <= len(s.voters)-1:
 		st.block(s, reason+", and the shard would have no quorum without it")
 	default:

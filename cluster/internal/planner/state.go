@@ -112,10 +112,8 @@ func (s *shard) count() {
 	}
 }
 
-// available reports whether the node can get a replica now, if it has the disk space.
+// available reports whether the node can get a replica now, if it has room.
 func (n *node) available() bool { return n.Eligible && n.Silent == 0 }
-
-func (n *node) fits(bytes int64) bool { return n.FreeBytes < 0 || n.FreeBytes > bytes }
 
 func (r *replica) responds() bool { return !r.Lost && r.node.Silent == 0 }
 

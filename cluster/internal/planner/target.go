@@ -35,7 +35,7 @@ func (st *state) target(s *shard, old *replica, p pace, limit int) (best *node) 
 			continue
 		}
 		for _, n := range z.nodes {
-			if (best == nil || crowd < limit || p.prefers(s, n, best)) && n.fits(s.Bytes) && !s.on(n) {
+			if (best == nil || crowd < limit || p.prefers(s, n, best)) && n.fits(&s.Shard) && !s.on(n) {
 				best, limit = n, crowd
 			}
 		}
@@ -54,7 +54,7 @@ func (p pace) prefers(s *shard, a, b *node) bool {
 }
 
 // Founders returns the nodes for one new shard: eligible and responding, in as many zones as
-// possible, and with the fewest replicas. Nodes with a full disk come last. There are fewer than
+// possible, and with the fewest replicas. Nodes without room come last. There are fewer than
 // view.Replicas if there are not enough.
 func Founders(view View) (names []string) {
 	st := newState(view)
@@ -62,7 +62,7 @@ func Founders(view View) (names []string) {
 	taken, seed := map[*zone]int{}, uint64(len(view.Shards))
 	for range min(view.Replicas, len(free)) {
 		best := slices.MinFunc(free, func(a, b *node) int {
-			return cmp.Or(falseFirst(b.fits(0), a.fits(0)), cmp.Compare(taken[a.zone], taken[b.zone]), cmp.Compare(a.load, b.load),
+			return cmp.Or(falseFirst(b.fits(&Shard{}), a.fits(&Shard{})), cmp.Compare(taken[a.zone], taken[b.zone]), cmp.Compare(a.load, b.load),
 				cmp.Compare(tiebreak(seed, a), tiebreak(seed, b)))
 		})
 		taken[best.zone]++

@@ -30,6 +30,15 @@ type Node struct {
 	Uptime time.Duration
 	// FreeBytes is the disk space that new replicas may use; negative if it is unknown.
 	FreeBytes int64
+	// State and Memory are its state on disk and in memory, once its joining replicas are complete.
+	State, Memory Usage
+	// AtLimit is set while it rejects writes for lack of disk space or memory.
+	AtLimit bool
+}
+
+// Usage is a number of bytes and their limit, which is 0 if there is none.
+type Usage struct {
+	Used, Limit int64
 }
 
 // Role is the role of a replica.
@@ -64,7 +73,8 @@ type Shard struct {
 	// Leader is the name of the leading node, empty if there is none. Pinned keeps it in place.
 	Leader string
 	Pinned bool
-	Bytes  int64
+	// Bytes and MemoryBytes are the size of a replica on disk and in memory.
+	Bytes, MemoryBytes int64
 }
 
 // Kind is the kind of a change.

@@ -32,7 +32,10 @@ the command is interrupted.`,
 			if undo {
 				return changeMember(a, cmd, name, "accepts replicas", (*conclave.Client).UndrainMember)
 			}
-			err := a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error { return c.DrainMember(ctx, name) })
+			err := a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				warnOfZones(ctx, a, c, name)
+				return c.DrainMember(ctx, name)
+			})
 			if err == nil {
 				err = awaitDrain(cmd.Context(), a, name)
 			}
@@ -46,7 +49,23 @@ the command is interrupted.`,
 	return cmd
 }
 
-// awaitDrain waits until a node has no data replica.
+// warnOfZones warns if shards lose their tolerance of a zone failure when their replicas leave a node.
+func warnOfZones(ctx context.Context, a *cli.App, c *conclave.Client, name string) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // an old node lacks the call
+	defer cancel()
+	p, err := c.Placement(ctx)
+	if err != nil {
+		return // the change itself reports what is wrong
+	}
+	for _, n := range p.Nodes {
+		if n.Name == name && n.ZoneCriticalShards > 0 {
+			a.Warnf("without %s, %s will not survive the loss of a zone; add a node in zone %q to restore that",
+				name, output.Count(int64(n.ZoneCriticalShards), "shard"), n.Zone)
+		}
+	}
+}
+
+// awaitDrain waits until a node has no data replica, and prints the warnings about the result.
 func awaitDrain(ctx context.Context, a *cli.App, name string) error {
 	show := a.NewProgress()
 	defer show.End()
@@ -60,6 +79,10 @@ func awaitDrain(ctx context.Context, a *cli.App, name string) error {
 		left := shardsOn(p, name)
 		switch {
 		case len(left) == 0:
+			show.End()
+			for _, warning := range p.Warnings {
+				a.Warnf("%s", warning)
+			}
 			return true, nil
 		case began && !draining:
 			return false, fmt.Errorf("the drain of %s was undone", name)
@@ -77,7 +100,12 @@ func removeMember(ctx context.Context, a *cli.App, name string) error {
 	defer show.End()
 	repeated := false
 	return poll(ctx, func() (bool, error) {
-		err := a.Call(ctx, func(ctx context.Context, c *conclave.Client) error { return c.RemoveMember(ctx, name) })
+		err := a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+			if !repeated {
+				warnOfZones(ctx, a, c, name)
+			}
+			return c.RemoveMember(ctx, name)
+		})
 		if err == nil || repeated && errors.Is(err, conclave.ErrMemberNotFound) {
 			return true, nil
 		}

@@ -23,6 +23,7 @@ type placedShardJSON struct {
 	Replicas        []replicaJSON `json:"replicas"`
 	UnderReplicated bool          `json:"under_replicated"`
 	Blocked         string        `json:"blocked"`
+	ZoneAtRisk      bool          `json:"zone_at_risk"`
 }
 
 type replicaJSON struct {
@@ -52,7 +53,7 @@ moves in progress, or why a necessary move cannot begin. -w json lists all names
 			views, rows := []placedShardJSON{}, [][]string{}
 			for _, s := range p.Shards {
 				view := placedShardJSON{
-					s.Shard, s.State, append([]string{}, s.Namespaces...), s.Reserved, s.SizeBytes, s.Leader, []replicaJSON{}, s.UnderReplicated, s.Blocked,
+					s.Shard, s.State, append([]string{}, s.Namespaces...), s.Reserved, s.SizeBytes, s.Leader, []replicaJSON{}, s.UnderReplicated, s.Blocked, s.ZoneAtRisk,
 				}
 				for _, r := range s.Replicas {
 					view.Replicas = append(view.Replicas, replicaJSON(r))

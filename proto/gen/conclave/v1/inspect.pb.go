@@ -169,20 +169,25 @@ const (
 	Finding_KIND_NO_INSTANCE      Finding_Kind = 6
 	Finding_KIND_SCHEDULE_FAILING Finding_Kind = 7
 	Finding_KIND_SCHEDULE_MISSED  Finding_Kind = 8
+	// The namespace is near or over its size quota. Findings about quotas have no resource.
+	Finding_KIND_SIZE_QUOTA  Finding_Kind = 9
+	Finding_KIND_WRITE_QUOTA Finding_Kind = 10
 )
 
 // Enum value maps for Finding_Kind.
 var (
 	Finding_Kind_name = map[int32]string{
-		0: "KIND_UNSPECIFIED",
-		1: "KIND_DEAD_JOBS",
-		2: "KIND_NO_WORKER",
-		3: "KIND_STUCK_LOCK",
-		4: "KIND_WAIT_CYCLE",
-		5: "KIND_NO_LEADER",
-		6: "KIND_NO_INSTANCE",
-		7: "KIND_SCHEDULE_FAILING",
-		8: "KIND_SCHEDULE_MISSED",
+		0:  "KIND_UNSPECIFIED",
+		1:  "KIND_DEAD_JOBS",
+		2:  "KIND_NO_WORKER",
+		3:  "KIND_STUCK_LOCK",
+		4:  "KIND_WAIT_CYCLE",
+		5:  "KIND_NO_LEADER",
+		6:  "KIND_NO_INSTANCE",
+		7:  "KIND_SCHEDULE_FAILING",
+		8:  "KIND_SCHEDULE_MISSED",
+		9:  "KIND_SIZE_QUOTA",
+		10: "KIND_WRITE_QUOTA",
 	}
 	Finding_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":      0,
@@ -194,6 +199,8 @@ var (
 		"KIND_NO_INSTANCE":      6,
 		"KIND_SCHEDULE_FAILING": 7,
 		"KIND_SCHEDULE_MISSED":  8,
+		"KIND_SIZE_QUOTA":       9,
+		"KIND_WRITE_QUOTA":      10,
 	}
 )
 
@@ -915,7 +922,9 @@ type GetOverviewResponse struct {
 	// The five mutexes that block the most waiters.
 	Locks []*LockNode `protobuf:"bytes,5,rep,name=locks,proto3" json:"locks,omitempty"`
 	// The five queues with the most dead and ready jobs.
-	Queues        []*Resource `protobuf:"bytes,6,rep,name=queues,proto3" json:"queues,omitempty"`
+	Queues []*Resource `protobuf:"bytes,6,rep,name=queues,proto3" json:"queues,omitempty"`
+	// The caller may not read all resources, so counts and findings may be incomplete.
+	Restricted    bool `protobuf:"varint,7,opt,name=restricted,proto3" json:"restricted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -990,6 +999,13 @@ func (x *GetOverviewResponse) GetQueues() []*Resource {
 		return x.Queues
 	}
 	return nil
+}
+
+func (x *GetOverviewResponse) GetRestricted() bool {
+	if x != nil {
+		return x.Restricted
+	}
+	return false
 }
 
 // ResourceCount is the number of resources of one kind.
@@ -3328,7 +3344,10 @@ type GetClusterViewResponse struct {
 	// How many more voters may fail without the loss of the quorum.
 	ToleratedFailures int32 `protobuf:"varint,7,opt,name=tolerated_failures,json=toleratedFailures,proto3" json:"tolerated_failures,omitempty"`
 	// As in GetStatus.
-	Problems      []string `protobuf:"bytes,8,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []string `protobuf:"bytes,8,rep,name=problems,proto3" json:"problems,omitempty"`
+	// What needs attention although the cluster still serves, such as an unreachable member, a blocked
+	// repair or an expiring certificate.
+	Warnings      []string `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3415,6 +3434,13 @@ func (x *GetClusterViewResponse) GetToleratedFailures() int32 {
 func (x *GetClusterViewResponse) GetProblems() []string {
 	if x != nil {
 		return x.Problems
+	}
+	return nil
+}
+
+func (x *GetClusterViewResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -3660,25 +3686,28 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\x12GetOverviewRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1f\n" +
 	"\vallow_stale\x18\x02 \x01(\bR\n" +
-	"allowStale\"\xb3\x02\n" +
+	"allowStale\"\xd3\x02\n" +
 	"\x13GetOverviewResponse\x123\n" +
 	"\aread_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06readAt\x122\n" +
 	"\x06counts\x18\x02 \x03(\v2\x1a.conclave.v1.ResourceCountR\x06counts\x120\n" +
 	"\bfindings\x18\x03 \x03(\v2\x14.conclave.v1.FindingR\bfindings\x12%\n" +
 	"\x0etotal_findings\x18\x04 \x01(\x03R\rtotalFindings\x12+\n" +
 	"\x05locks\x18\x05 \x03(\v2\x15.conclave.v1.LockNodeR\x05locks\x12-\n" +
-	"\x06queues\x18\x06 \x03(\v2\x15.conclave.v1.ResourceR\x06queues\"r\n" +
+	"\x06queues\x18\x06 \x03(\v2\x15.conclave.v1.ResourceR\x06queues\x12\x1e\n" +
+	"\n" +
+	"restricted\x18\a \x01(\bR\n" +
+	"restricted\"r\n" +
 	"\rResourceCount\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.conclave.v1.ResourceKindR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xec\x03\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x97\x04\n" +
 	"\aFinding\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.conclave.v1.Finding.KindR\x04kind\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x124\n" +
 	"\bresource\x18\x03 \x01(\v2\x18.conclave.v1.ResourceRefR\bresource\x12/\n" +
 	"\asummary\x18\x04 \x01(\v2\x15.conclave.v1.SentenceR\asummary\x12-\n" +
 	"\x06detail\x18\x05 \x01(\v2\x15.conclave.v1.SentenceR\x06detail\x120\n" +
-	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xcd\x01\n" +
+	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xf8\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eKIND_DEAD_JOBS\x10\x01\x12\x12\n" +
@@ -3688,7 +3717,10 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\x0eKIND_NO_LEADER\x10\x05\x12\x14\n" +
 	"\x10KIND_NO_INSTANCE\x10\x06\x12\x19\n" +
 	"\x15KIND_SCHEDULE_FAILING\x10\a\x12\x18\n" +
-	"\x14KIND_SCHEDULE_MISSED\x10\b\"\xef\x01\n" +
+	"\x14KIND_SCHEDULE_MISSED\x10\b\x12\x13\n" +
+	"\x0fKIND_SIZE_QUOTA\x10\t\x12\x14\n" +
+	"\x10KIND_WRITE_QUOTA\x10\n" +
+	"\"\xef\x01\n" +
 	"\x16SearchResourcesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12-\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x19.conclave.v1.ResourceKindR\x04kind\x12\x1a\n" +
@@ -3862,7 +3894,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\bversions\x18\x02 \x03(\v2\x17.conclave.v1.KeyVersionR\bversions\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12-\n" +
 	"\x12compacted_revision\x18\x04 \x01(\x03R\x11compactedRevision\"\x17\n" +
-	"\x15GetClusterViewRequest\"\xc8\x02\n" +
+	"\x15GetClusterViewRequest\"\xe4\x02\n" +
 	"\x16GetClusterViewResponse\x12,\n" +
 	"\x03now\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1d\n" +
@@ -3873,7 +3905,8 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\n" +
 	"has_quorum\x18\x06 \x01(\bR\thasQuorum\x12-\n" +
 	"\x12tolerated_failures\x18\a \x01(\x05R\x11toleratedFailures\x12\x1a\n" +
-	"\bproblems\x18\b \x03(\tR\bproblems\"\xe3\x01\n" +
+	"\bproblems\x18\b \x03(\tR\bproblems\x12\x1a\n" +
+	"\bwarnings\x18\t \x03(\tR\bwarnings\"\xe3\x01\n" +
 	"\n" +
 	"MemberView\x12+\n" +
 	"\x06member\x18\x01 \x01(\v2\x13.conclave.v1.MemberR\x06member\x120\n" +

@@ -146,15 +146,17 @@ func (x *GetPlacementResponse) GetWarnings() []string {
 
 // PlacedNode is a node with the numbers of its data replicas.
 type PlacedNode struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Zone          string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
-	Reachable     bool                   `protobuf:"varint,3,opt,name=reachable,proto3" json:"reachable,omitempty"`
-	Draining      bool                   `protobuf:"varint,4,opt,name=draining,proto3" json:"draining,omitempty"`
-	Replicas      int32                  `protobuf:"varint,5,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	Leaders       int32                  `protobuf:"varint,6,opt,name=leaders,proto3" json:"leaders,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Zone      string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
+	Reachable bool                   `protobuf:"varint,3,opt,name=reachable,proto3" json:"reachable,omitempty"`
+	Draining  bool                   `protobuf:"varint,4,opt,name=draining,proto3" json:"draining,omitempty"`
+	Replicas  int32                  `protobuf:"varint,5,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	Leaders   int32                  `protobuf:"varint,6,opt,name=leaders,proto3" json:"leaders,omitempty"`
+	// How many shards would no longer survive the loss of a zone if this node were drained.
+	ZoneCriticalShards int32 `protobuf:"varint,7,opt,name=zone_critical_shards,json=zoneCriticalShards,proto3" json:"zone_critical_shards,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *PlacedNode) Reset() {
@@ -229,6 +231,13 @@ func (x *PlacedNode) GetLeaders() int32 {
 	return 0
 }
 
+func (x *PlacedNode) GetZoneCriticalShards() int32 {
+	if x != nil {
+		return x.ZoneCriticalShards
+	}
+	return 0
+}
+
 // PlacedShard is a data shard.
 type PlacedShard struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -245,7 +254,9 @@ type PlacedShard struct {
 	// Fewer of its voters are reachable than the policy and the number of nodes allow.
 	UnderReplicated bool `protobuf:"varint,8,opt,name=under_replicated,json=underReplicated,proto3" json:"under_replicated,omitempty"`
 	// Why a necessary move cannot begin; empty if there is none.
-	Blocked       string `protobuf:"bytes,9,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	Blocked string `protobuf:"bytes,9,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	// It loses its quorum if one zone fails.
+	ZoneAtRisk    bool `protobuf:"varint,10,opt,name=zone_at_risk,json=zoneAtRisk,proto3" json:"zone_at_risk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -341,6 +352,13 @@ func (x *PlacedShard) GetBlocked() string {
 		return x.Blocked
 	}
 	return ""
+}
+
+func (x *PlacedShard) GetZoneAtRisk() bool {
+	if x != nil {
+		return x.ZoneAtRisk
+	}
+	return false
 }
 
 // PlacedReplica is a replica of a data shard.
@@ -948,7 +966,7 @@ const file_conclave_v1_placement_proto_rawDesc = "" +
 	"\abalance\x18\x03 \x01(\bR\abalance\x12-\n" +
 	"\x05nodes\x18\x04 \x03(\v2\x17.conclave.v1.PlacedNodeR\x05nodes\x120\n" +
 	"\x06shards\x18\x05 \x03(\v2\x18.conclave.v1.PlacedShardR\x06shards\x12\x1a\n" +
-	"\bwarnings\x18\x06 \x03(\tR\bwarnings\"\xa4\x01\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\"\xd6\x01\n" +
 	"\n" +
 	"PlacedNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -956,7 +974,8 @@ const file_conclave_v1_placement_proto_rawDesc = "" +
 	"\treachable\x18\x03 \x01(\bR\treachable\x12\x1a\n" +
 	"\bdraining\x18\x04 \x01(\bR\bdraining\x12\x1a\n" +
 	"\breplicas\x18\x05 \x01(\x05R\breplicas\x12\x18\n" +
-	"\aleaders\x18\x06 \x01(\x05R\aleaders\"\xae\x02\n" +
+	"\aleaders\x18\x06 \x01(\x05R\aleaders\x120\n" +
+	"\x14zone_critical_shards\x18\a \x01(\x05R\x12zoneCriticalShards\"\xd0\x02\n" +
 	"\vPlacedShard\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1e\n" +
@@ -969,7 +988,10 @@ const file_conclave_v1_placement_proto_rawDesc = "" +
 	"\x06leader\x18\x06 \x01(\tR\x06leader\x126\n" +
 	"\breplicas\x18\a \x03(\v2\x1a.conclave.v1.PlacedReplicaR\breplicas\x12)\n" +
 	"\x10under_replicated\x18\b \x01(\bR\x0funderReplicated\x12\x18\n" +
-	"\ablocked\x18\t \x01(\tR\ablocked\"\xbb\x01\n" +
+	"\ablocked\x18\t \x01(\tR\ablocked\x12 \n" +
+	"\fzone_at_risk\x18\n" +
+	" \x01(\bR\n" +
+	"zoneAtRisk\"\xbb\x01\n" +
 	"\rPlacedReplica\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1c\n" +

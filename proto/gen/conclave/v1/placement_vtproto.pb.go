@@ -177,6 +177,11 @@ func (m *PlacedNode) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ZoneCriticalShards != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ZoneCriticalShards))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Leaders != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Leaders))
 		i--
@@ -253,6 +258,16 @@ func (m *PlacedShard) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ZoneAtRisk {
+		i--
+		if m.ZoneAtRisk {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
 	}
 	if len(m.Blocked) > 0 {
 		i -= len(m.Blocked)
@@ -953,6 +968,9 @@ func (m *PlacedNode) SizeVT() (n int) {
 	if m.Leaders != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Leaders))
 	}
+	if m.ZoneCriticalShards != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ZoneCriticalShards))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -998,6 +1016,9 @@ func (m *PlacedShard) SizeVT() (n int) {
 	l = len(m.Blocked)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.ZoneAtRisk {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1649,6 +1670,25 @@ func (m *PlacedNode) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ZoneCriticalShards", wireType)
+			}
+			m.ZoneCriticalShards = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ZoneCriticalShards |= int32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1940,6 +1980,26 @@ func (m *PlacedShard) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Blocked = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ZoneAtRisk", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ZoneAtRisk = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3634,6 +3694,25 @@ func (m *PlacedNode) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ZoneCriticalShards", wireType)
+			}
+			m.ZoneCriticalShards = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ZoneCriticalShards |= int32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3941,6 +4020,26 @@ func (m *PlacedShard) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.Blocked = stringValue
 			iNdEx = postIndex
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ZoneAtRisk", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ZoneAtRisk = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1104,9 +1104,19 @@ type StatusResponse struct {
 	// The node's --etcd-namespace.
 	EtcdNamespace string `protobuf:"bytes,14,opt,name=etcd_namespace,json=etcdNamespace,proto3" json:"etcd_namespace,omitempty"`
 	// Absent if the node's version is older than 0.4.0.
-	Binary        *Binary `protobuf:"bytes,15,opt,name=binary,proto3" json:"binary,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Binary *Binary `protobuf:"bytes,15,opt,name=binary,proto3" json:"binary,omitempty"`
+	// The node's limits on its in-memory state and on its state on disk, and the disk space that must stay
+	// free. 0 is none.
+	MemoryLimitBytes int64 `protobuf:"varint,16,opt,name=memory_limit_bytes,json=memoryLimitBytes,proto3" json:"memory_limit_bytes,omitempty"`
+	QuotaBytes       int64 `protobuf:"varint,17,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
+	MinFreeBytes     int64 `protobuf:"varint,18,opt,name=min_free_bytes,json=minFreeBytes,proto3" json:"min_free_bytes,omitempty"`
+	// The most severe ones that the node has measured.
+	QuotaAlarms []*QuotaAlarm `protobuf:"bytes,19,rep,name=quota_alarms,json=quotaAlarms,proto3" json:"quota_alarms,omitempty"`
+	// When the first of the node's certificates, and the first of its CAs, expire. 0 without TLS.
+	CertificateExpiresMs int64 `protobuf:"varint,20,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"`
+	CaExpiresMs          int64 `protobuf:"varint,21,opt,name=ca_expires_ms,json=caExpiresMs,proto3" json:"ca_expires_ms,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1230,6 +1240,110 @@ func (x *StatusResponse) GetBinary() *Binary {
 	return nil
 }
 
+func (x *StatusResponse) GetMemoryLimitBytes() int64 {
+	if x != nil {
+		return x.MemoryLimitBytes
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetQuotaBytes() int64 {
+	if x != nil {
+		return x.QuotaBytes
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetMinFreeBytes() int64 {
+	if x != nil {
+		return x.MinFreeBytes
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetQuotaAlarms() []*QuotaAlarm {
+	if x != nil {
+		return x.QuotaAlarms
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetCertificateExpiresMs() int64 {
+	if x != nil {
+		return x.CertificateExpiresMs
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetCaExpiresMs() int64 {
+	if x != nil {
+		return x.CaExpiresMs
+	}
+	return 0
+}
+
+// QuotaAlarm is a namespace that is near or over a quota.
+type QuotaAlarm struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	NamespaceId uint32                 `protobuf:"varint,1,opt,name=namespace_id,json=namespaceId,proto3" json:"namespace_id,omitempty"`
+	UsedBytes   int64                  `protobuf:"varint,2,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
+	// The write quota has recently rejected a command.
+	Throttled     bool `protobuf:"varint,3,opt,name=throttled,proto3" json:"throttled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QuotaAlarm) Reset() {
+	*x = QuotaAlarm{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QuotaAlarm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QuotaAlarm) ProtoMessage() {}
+
+func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QuotaAlarm.ProtoReflect.Descriptor instead.
+func (*QuotaAlarm) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *QuotaAlarm) GetNamespaceId() uint32 {
+	if x != nil {
+		return x.NamespaceId
+	}
+	return 0
+}
+
+func (x *QuotaAlarm) GetUsedBytes() int64 {
+	if x != nil {
+		return x.UsedBytes
+	}
+	return 0
+}
+
+func (x *QuotaAlarm) GetThrottled() bool {
+	if x != nil {
+		return x.Throttled
+	}
+	return false
+}
+
 // Binary describes what a running node supports.
 type Binary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1245,7 +1359,7 @@ type Binary struct {
 
 func (x *Binary) Reset() {
 	*x = Binary{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1371,7 @@ func (x *Binary) String() string {
 func (*Binary) ProtoMessage() {}
 
 func (x *Binary) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1384,7 @@ func (x *Binary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Binary.ProtoReflect.Descriptor instead.
 func (*Binary) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Binary) GetFormat() uint32 {
@@ -1302,17 +1416,19 @@ type ShardStatus struct {
 	LeaderReplicaId uint64                 `protobuf:"varint,4,opt,name=leader_replica_id,json=leaderReplicaId,proto3" json:"leader_replica_id,omitempty"`
 	IsLeader        bool                   `protobuf:"varint,5,opt,name=is_leader,json=isLeader,proto3" json:"is_leader,omitempty"`
 	ReplicaId       uint64                 `protobuf:"varint,6,opt,name=replica_id,json=replicaId,proto3" json:"replica_id,omitempty"`
-	// The size of the state, a few seconds old. Only reported with placement.
+	// The size of the state, a few seconds old. Before 0.4.0, only with placement.
 	StateBytes int64 `protobuf:"varint,7,opt,name=state_bytes,json=stateBytes,proto3" json:"state_bytes,omitempty"`
 	// The node leads at an operator's request, so balancing leaves the shard alone.
-	Pinned        bool `protobuf:"varint,8,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	Pinned bool `protobuf:"varint,8,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	// The size of the state that must stay in memory.
+	MemoryBytes   int64 `protobuf:"varint,9,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1324,7 +1440,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1337,7 +1453,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ShardStatus) GetShardId() uint64 {
@@ -1396,6 +1512,13 @@ func (x *ShardStatus) GetPinned() bool {
 	return false
 }
 
+func (x *ShardStatus) GetMemoryBytes() int64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
 type TransferLeaderRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ShardId     uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
@@ -1408,7 +1531,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1420,7 +1543,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,7 +1556,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TransferLeaderRequest) GetShardId() uint64 {
@@ -1465,7 +1588,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1600,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1613,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 var File_conclave_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -1587,7 +1710,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\x9d\x04\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xad\x06\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -1604,14 +1727,27 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\r \x01(\x03H\x01R\tfreeBytes\x88\x01\x01\x12%\n" +
 	"\x0eetcd_namespace\x18\x0e \x01(\tR\retcdNamespace\x120\n" +
-	"\x06binary\x18\x0f \x01(\v2\x18.conclave.peer.v1.BinaryR\x06binaryB\x0e\n" +
+	"\x06binary\x18\x0f \x01(\v2\x18.conclave.peer.v1.BinaryR\x06binary\x12,\n" +
+	"\x12memory_limit_bytes\x18\x10 \x01(\x03R\x10memoryLimitBytes\x12\x1f\n" +
+	"\vquota_bytes\x18\x11 \x01(\x03R\n" +
+	"quotaBytes\x12$\n" +
+	"\x0emin_free_bytes\x18\x12 \x01(\x03R\fminFreeBytes\x12?\n" +
+	"\fquota_alarms\x18\x13 \x03(\v2\x1c.conclave.peer.v1.QuotaAlarmR\vquotaAlarms\x124\n" +
+	"\x16certificate_expires_ms\x18\x14 \x01(\x03R\x14certificateExpiresMs\x12\"\n" +
+	"\rca_expires_ms\x18\x15 \x01(\x03R\vcaExpiresMsB\x0e\n" +
 	"\f_spare_bytesB\r\n" +
-	"\v_free_bytes\"t\n" +
+	"\v_free_bytes\"l\n" +
+	"\n" +
+	"QuotaAlarm\x12!\n" +
+	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1d\n" +
+	"\n" +
+	"used_bytes\x18\x02 \x01(\x03R\tusedBytes\x12\x1c\n" +
+	"\tthrottled\x18\x03 \x01(\bR\tthrottled\"t\n" +
 	"\x06Binary\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x04R\x05start\x12)\n" +
 	"\x0efinalize_in_ms\x18\x03 \x01(\x03H\x00R\ffinalizeInMs\x88\x01\x01B\x11\n" +
-	"\x0f_finalize_in_ms\"\x82\x02\n" +
+	"\x0f_finalize_in_ms\"\xa5\x02\n" +
 	"\vShardStatus\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x12\n" +
@@ -1622,7 +1758,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"replica_id\x18\x06 \x01(\x04R\treplicaId\x12\x1f\n" +
 	"\vstate_bytes\x18\a \x01(\x03R\n" +
 	"stateBytes\x12\x16\n" +
-	"\x06pinned\x18\b \x01(\bR\x06pinned\"p\n" +
+	"\x06pinned\x18\b \x01(\bR\x06pinned\x12!\n" +
+	"\fmemory_bytes\x18\t \x01(\x03R\vmemoryBytes\"p\n" +
 	"\x15TransferLeaderRequest\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\"\n" +
 	"\rto_replica_id\x18\x02 \x01(\x04R\vtoReplicaId\x12\x18\n" +
@@ -1655,7 +1792,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -1673,10 +1810,11 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*HashResponse)(nil),           // 13: conclave.peer.v1.HashResponse
 	(*StatusRequest)(nil),          // 14: conclave.peer.v1.StatusRequest
 	(*StatusResponse)(nil),         // 15: conclave.peer.v1.StatusResponse
-	(*Binary)(nil),                 // 16: conclave.peer.v1.Binary
-	(*ShardStatus)(nil),            // 17: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 18: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 19: conclave.peer.v1.TransferLeaderResponse
+	(*QuotaAlarm)(nil),             // 16: conclave.peer.v1.QuotaAlarm
+	(*Binary)(nil),                 // 17: conclave.peer.v1.Binary
+	(*ShardStatus)(nil),            // 18: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 19: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 20: conclave.peer.v1.TransferLeaderResponse
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
@@ -1685,26 +1823,27 @@ var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	1,  // 3: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
 	11, // 4: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
 	11, // 5: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	17, // 6: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	18, // 6: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
 	0,  // 7: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
-	16, // 8: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
-	5,  // 9: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	9,  // 10: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	12, // 11: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	14, // 12: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	18, // 13: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	2,  // 14: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	7,  // 15: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	10, // 16: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	13, // 17: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	15, // 18: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	19, // 19: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	3,  // 20: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	15, // [15:21] is the sub-list for method output_type
-	9,  // [9:15] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	17, // 8: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
+	16, // 9: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
+	5,  // 10: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	9,  // 11: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	12, // 12: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	14, // 13: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	19, // 14: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	2,  // 15: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	7,  // 16: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	10, // 17: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	13, // 18: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	15, // 19: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	20, // 20: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	3,  // 21: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	16, // [16:22] is the sub-list for method output_type
+	10, // [10:16] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -1713,14 +1852,14 @@ func file_conclave_peer_v1_peer_proto_init() {
 		return
 	}
 	file_conclave_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{}
-	file_conclave_peer_v1_peer_proto_msgTypes[14].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
