@@ -37,6 +37,8 @@ type Config struct {
 	// PeerConnections limits the connections to PeerListeners. Zero means 1,000.
 	PeerConnections int
 
+	// ClientTLS is the TLS of the client ports, or nil. The node only reports when it expires.
+	ClientTLS *secure.Port
 	// Secure is the TLS for https URLs of nodes, nil if none has one. PlainPeers lets nodes
 	// without TLS connect as well, while a cluster moves to it.
 	Secure     *secure.Port

@@ -18,10 +18,8 @@ func (c *Cluster) MembersView(ctx context.Context) []Member {
 	members := c.members.Describe(ctx, c.catalog.Nodes())
 	for i := range members {
 		if m := &members[i]; m.Node.GetName() == c.id.Name {
-			m.Uptime = time.Since(c.started)
-			if usage := c.disk.Usage(); usage.Least > 0 {
-				m.FreeBytes = &usage.Free
-			}
+			m.Status = c.report()
+			m.Uptime, m.FreeBytes = time.Since(c.started), m.Status.FreeBytes
 		}
 	}
 	return members

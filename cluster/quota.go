@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/quota"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -75,3 +77,20 @@ type TenantStats = quota.Stats
 
 // TenantStats returns the figures of all namespaces that have a limit or their own shard, by name.
 func (c *Cluster) TenantStats() []TenantStats { return c.quota.Stats() }
+
+// QuotaAlarm is a namespace that is near or over a quota.
+type QuotaAlarm = quota.Alarm
+
+// maxReportedAlarms limits the quota alarms in a node's status.
+const maxReportedAlarms = 500
+
+// QuotaAlarms returns the alarms of all reachable nodes by name, without asking them.
+func (c *Cluster) QuotaAlarms() []QuotaAlarm {
+	var reported []*peerv1.QuotaAlarm
+	for _, r := range c.peers.Reports() {
+		if r.Current(peers.ReportLasts) {
+			reported = append(reported, r.Status.GetQuotaAlarms()...)
+		}
+	}
+	return c.quota.Alarms(reported)
+}

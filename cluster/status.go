@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
@@ -57,7 +58,22 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 	if disk.Spare != nil {
 		status.FreeBytes = new(disk.Free)
 	}
+	alarms := c.quota.Report()
+	status.QuotaAlarms = alarms[:min(len(alarms), maxReportedAlarms)]
+	for _, port := range []*secure.Port{c.cfg.Secure, c.cfg.ClientTLS} {
+		if port != nil {
+			status.CertificateExpiresMs, status.CaExpiresMs = earlier(status.CertificateExpiresMs, port.Expires()), earlier(status.CaExpiresMs, port.CAExpires())
+		}
+	}
 	return status
+}
+
+// earlier returns the earlier of two times in Unix milliseconds. Zero values are never.
+func earlier(ms int64, t time.Time) int64 {
+	if t.IsZero() || ms != 0 && ms < t.UnixMilli() {
+		return ms
+	}
+	return t.UnixMilli()
 }
 
 // shards returns the status of all active shards.

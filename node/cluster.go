@@ -37,6 +37,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		Dir:              dir,
 		WALDir:           settings.WALDir,
 		Secure:           secured,
+		ClientTLS:        n.secure,
 		AdvertisePeerURL: settings.InitialAdvertisePeerURLs,
 		ClientURLs:       clients,
 		EtcdURLs:         advertisedEtcd(n.EtcdURLs(), clients),

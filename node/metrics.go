@@ -21,7 +21,7 @@ func newRegistry(n *Node) *prometheus.Registry {
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		shardMetrics{c},
-		placementMetrics{c.Placement},
+		placementMetrics{c.Placement, c.Status},
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "conclave_corruptions_total", Help: "Corruption checks that found diverged replicas (--corrupt-check-time).",
 		}, func() float64 { return float64(n.corrupt.Load()) }),

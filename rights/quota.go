@@ -37,6 +37,23 @@ func (g *Guard) NamespaceSizes(ctx context.Context, namespaces []*logv1.Namespac
 	return g.cluster.NamespaceSizes(ctx, slices.DeleteFunc(slices.Clone(namespaces), func(ns *logv1.Namespace) bool { return !u.seesSize(ns.GetId()) }))
 }
 
+// QuotaAlarms returns the alarms that a viewer may see. In a namespace that it only uses, those are the
+// ones that the errors of its writes would show.
+func (g *Guard) QuotaAlarms(v Viewer) (visible []cluster.QuotaAlarm) {
+	if g == nil {
+		return nil
+	}
+	for _, alarm := range g.cluster.QuotaAlarms() {
+		if !v.user.seesSize(alarm.ID) {
+			alarm.NearSize = alarm.OverSize
+		}
+		if (v.user.seesSize(alarm.ID) || v.user.enters(alarm.ID)) && (alarm.NearSize || alarm.Throttled) {
+			visible = append(visible, alarm)
+		}
+	}
+	return visible
+}
+
 // seesSize reports whether a user may see the size of a namespace: as one who sets its quota, or who
 // may see its metrics.
 func (u *user) seesSize(namespace uint32) bool {

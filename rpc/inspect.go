@@ -145,6 +145,7 @@ func (h *inspectHandler) GetOverview(ctx context.Context, req *conclavev1.GetOve
 	return scanning(ctx, h, req, func(*check) {}, func(s *overview.Scan) *conclavev1.GetOverviewResponse {
 		where := s.Reader.Namespace()
 		s.Idle, s.Sample = h.sampler.Idle(where.Shard), h.sampler.Latest()
+		s.Quotas = h.quotaFindings(s)
 		out := s.Overview()
 		if s.Viewer.ReadsAll(where.ID, logv1.Thing_THING_KEY) {
 			if keys, known := h.keys.Count(where); known {
@@ -189,7 +190,9 @@ func (h *inspectHandler) Explain(ctx context.Context, req *conclavev1.ExplainReq
 		return nil, err
 	}
 	return share(ctx, h, s, req, func() (*conclavev1.ExplainResponse, error) {
-		return (&explain.Explainer{Reader: s.Reader, Viewer: s.Viewer, Now: s.Now, Schedule: s.Schedule}).Explain(req)
+		out, err := (&explain.Explainer{Reader: s.Reader, Viewer: s.Viewer, Now: s.Now, Schedule: s.Schedule}).Explain(req)
+		out.Sentences = append(out.Sentences, h.reachedLimits(s)...)
+		return out, err
 	})
 }
 

@@ -27,9 +27,6 @@ type membersView struct {
 
 // currentMembers asks the members for their status, at most once in membersViewFor.
 func (h *inspectHandler) currentMembers(ctx context.Context) (_ []cluster.Member, err error) {
-	if _, err := h.rights.Viewer(ctx); err != nil {
-		return nil, err
-	}
 	v := &h.members
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -43,6 +40,10 @@ func (h *inspectHandler) currentMembers(ctx context.Context) (_ []cluster.Member
 }
 
 func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetClusterViewRequest) (*conclavev1.GetClusterViewResponse, error) {
+	viewer, err := h.rights.Viewer(ctx)
+	if err != nil {
+		return nil, err
+	}
 	members, err := h.currentMembers(ctx)
 	if err != nil {
 		return nil, err
@@ -65,6 +66,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	}
 	var voters, reached int32
 	placement := h.placement()
+	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer))
 	for _, m := range members {
 		view := &conclavev1.MemberView{Member: member(m, leader, placement), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}
 		if m.Uptime > 0 {

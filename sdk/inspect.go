@@ -75,6 +75,8 @@ type Overview struct {
 	// Findings has the 20 most severe of TotalFindings.
 	Findings      []Finding
 	TotalFindings int64
+	// Restricted reports that the user may not read all resources, so there may be more counts and findings.
+	Restricted bool
 }
 
 // ResourceCount is the number of resources of one kind, or a lower bound if Truncated is set.
@@ -86,8 +88,8 @@ type ResourceCount struct {
 
 // Finding is something that needs an operator's attention.
 type Finding struct {
-	// Kind is dead_jobs, no_worker, stuck_lock, wait_cycle, no_leader, no_instance, schedule_failing or
-	// schedule_missed.
+	// Kind is dead_jobs, no_worker, stuck_lock, wait_cycle, no_leader, no_instance, schedule_failing,
+	// schedule_missed, size_quota or write_quota. The last two have no resource.
 	Kind string
 	// Critical reports that work has failed or cannot continue, rather than being delayed.
 	Critical        bool
@@ -105,6 +107,7 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 	}
 	return &Overview{
 		ReadAt: res.GetReadAt().AsTime(), Findings: each(res.GetFindings(), findingFrom), TotalFindings: res.GetTotalFindings(),
+		Restricted: res.GetRestricted(),
 		Counts: each(res.GetCounts(), func(n *conclavev1.ResourceCount) ResourceCount {
 			return ResourceCount{Kind: kindName(n.GetKind()), Count: n.GetCount(), Truncated: n.GetTruncated()}
 		}),
@@ -120,6 +123,8 @@ type ClusterView struct {
 	// ToleratedFailures is how many more voters may fail without the loss of the quorum.
 	ToleratedFailures int
 	Problems          []string
+	// Warnings need attention although the cluster still serves.
+	Warnings []string
 }
 
 // MemberView is a member and its status.
@@ -140,6 +145,7 @@ func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
 	}
 	return &ClusterView{
 		Node: res.GetNode(), HasQuorum: res.GetHasQuorum(), ToleratedFailures: int(res.GetToleratedFailures()), Problems: res.GetProblems(),
+		Warnings: res.GetWarnings(),
 		Members: each(res.GetMembers(), func(m *conclavev1.MemberView) MemberView {
 			return MemberView{Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes}
 		}),
@@ -151,6 +157,9 @@ func kindName(kind conclavev1.ResourceKind) string {
 }
 
 func refFrom(ref *conclavev1.ResourceRef) ResourceRef {
+	if ref == nil {
+		return ResourceRef{}
+	}
 	return ResourceRef{Kind: kindName(ref.GetKind()), Name: ref.GetName()}
 }
 

@@ -28,6 +28,48 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A move of a replica of shard {{ $labels.shard }} cannot begin, or does not finish."
+      - alert: ConclaveZoneToleranceLost
+        expr: min by (job, shard) (conclave_shard_zone_at_risk) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shard {{ $labels.shard }} would not survive the loss of a zone."
+      - alert: ConclaveNoRepairCapacity
+        expr: min by (job, member) (conclave_member_irreplaceable) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The other nodes could not absorb the loss of {{ $labels.member }}."
+      - alert: ConclaveNodeDrained
+        expr: max by (job, member) (conclave_member_drained) == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.member }} is still drained."
+      - alert: ConclaveMixedVersions
+        expr: max by (job) (conclave_member_versions) > 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "The members run {{ $value }} different versions."
+      - alert: ConclaveNamespaceNearQuota
+        expr: max by (job, ns) (conclave_namespace_used_bytes / conclave_namespace_max_bytes) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Namespace {{ $labels.ns }} uses {{ $value | humanizePercentage }} of its size quota."
+      - alert: ConclaveNamespaceOverQuota
+        expr: max by (job, ns) (conclave_namespace_used_bytes / conclave_namespace_max_bytes) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes are rejected, because namespace {{ $labels.ns }} is over its size quota."
+      - alert: ConclaveNamespaceThrottled
+        expr: sum by (job, ns) (increase(conclave_namespace_rejected_total{quota="writes"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Namespace {{ $labels.ns }} keeps exceeding its write quota."
       - alert: ConclaveFrequentElections
         expr: max by (job, shard) (max_over_time(conclave_shard_term[15m]) - min_over_time(conclave_shard_term[15m])) > 6
         labels: {severity: warning}
@@ -56,7 +98,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "New jobs, locks and sessions are rejected, because {{ $labels.member }} is at its memory limit."
+          summary: "New jobs and locks are rejected, because {{ $labels.member }} is at its memory limit."
       - alert: ConclaveConnectionsRejected
         expr: increase(conclave_client_connections_refused_total[5m]) > 0
         labels: {severity: warning}

@@ -23,6 +23,8 @@ type Scan struct {
 	Idle time.Duration
 	// Sample remembers the elections and services that no longer have a session.
 	Sample *inspect.Sample
+	// Quotas has the findings about the namespace as a whole.
+	Quotas []*conclavev1.Finding
 	// Schedule returns a schedule with its next times.
 	Schedule func(*queryv1.ScheduleInfo) *conclavev1.Schedule
 }

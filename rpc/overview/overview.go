@@ -2,6 +2,7 @@ package overview
 
 import (
 	"cmp"
+	"slices"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -41,6 +42,10 @@ func (s *Scan) Overview() *conclavev1.GetOverviewResponse {
 		locks.add(l)
 	}
 	out.Findings, out.TotalFindings = f.finish()
+	// A quota comes first, because it may cause the other findings.
+	out.Findings, out.TotalFindings = slices.Concat(s.Quotas, out.Findings), out.TotalFindings+int64(len(s.Quotas))
+	out.Findings = out.Findings[:min(len(out.Findings), maxFindings)]
+	out.Restricted = !s.Viewer.SeesMetrics(s.Reader.Namespace().ID)
 	out.Locks, out.Queues = translate.Each(locks.sorted(), translate.LockNode), translate.Each(queues.sorted(), s.resource)
 	return out
 }

@@ -3,6 +3,7 @@ package monitoring
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/statemachine/store"
 	"github.com/conclavehq/conclave/test/launch"
@@ -84,6 +86,78 @@ func TestPlacementAlerts(t *testing.T) {
 	c.Nodes[2].Kill()
 	p.fires("ConclaveShardUnderReplicated", `shard="2"`)
 	p.fires("ConclaveShardMoveStuck", `shard="2"`)
+	wantWarnings(t, c, "do not respond: n3", "shard 2, 4 is blocked: node n3 does not respond")
+}
+
+// Four nodes are in three zones, and the one without replicas has no room for any.
+func TestCapacityAlerts(t *testing.T) {
+	t.Parallel()
+	c, ctx := profile.ForTest(t, profile.Config{Size: 4, NodeFlags: func(i int) []string { return []string{"--zone", "abcc"[i : i+1]} }}), t.Context()
+	result(c.Root.SetPlacement(ctx, conclave.PlacementChange{Replicas: 3, Balance: new(false)}))(t)
+	p := startPrometheus(t, c)
+	must(t, c.Root.DrainMember(ctx, "n1"))
+	p.fires("ConclaveNodeDrained", `member="n1"`)
+	p.fires("ConclaveZoneToleranceLost", `shard="2"`)
+	wantWarnings(t, c, "drained members: n1", `if zone "c" fails, these shards lose their quorum: 2, 4`)
+
+	c.Nodes[0].Flags = append(c.Nodes[0].Flags, "--quota-backend-bytes=1048576")
+	must(t, c.Nodes[0].Restart())
+	for i := range 3 {
+		result(c.Root.Put(ctx, fmt.Sprint(i), noise(900<<10)))(t)
+	}
+	p.await(`timestamp(up) > ` + fmt.Sprint(time.Now().Unix()+4)) // nodes report sizes that are up to 3 s old
+	must(t, c.Root.UndrainMember(ctx, "n1"))
+	p.fires("ConclaveNoRepairCapacity", `member="n2"`)
+	wantWarnings(t, c, "too little quota (--quota-backend-bytes) to absorb the loss")
+	if err := c.Root.MoveShard(ctx, 2, "n3", "n1"); !errors.Is(err, conclave.ErrWrongState) || !strings.Contains(err.Error(), "too little quota") {
+		t.Errorf("a move to a node without room: %v", err)
+	}
+
+	result(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 19)), MaxWrites: new(int64(1))}))(t)
+	p.fires("ConclaveNamespaceNearQuota", `ns="default"`)
+	p.fires("ConclaveNamespaceOverQuota", `ns="default"`)
+	wantWarnings(t, c, "over their size quota: default")
+	result(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(0))}))(t)
+	p.await("absent(conclave_namespace_max_bytes)")
+	for range 3 {
+		result(c.Root.Put(ctx, "k", "v"))(t)
+	}
+	wantWarnings(t, c, "over their write quota: default")
+	p.fires("ConclaveNamespaceThrottled", `ns="default"`)
+}
+
+// noise returns text that hardly compresses.
+func noise(size int) string {
+	var text strings.Builder
+	for text.Len() < size {
+		text.WriteString(rand.Text())
+	}
+	return text.String()
+}
+
+// wantWarnings waits until `conclave status` would print some warnings.
+func wantWarnings(t *testing.T, c *profile.Cluster, parts ...string) {
+	t.Helper()
+	for began := time.Now(); ; pause.For(t.Context(), 200*time.Millisecond) {
+		got := strings.Join(result(c.Root.ClusterView(t.Context()))(t).Warnings, "\n")
+		if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(got, part) }) {
+			return
+		}
+		if time.Since(began) > launch.Patience {
+			t.Fatalf("the warnings lack one of %q:\n%s", parts, got)
+		}
+	}
+}
+
+// One node of the last release is upgraded.
+func TestUpgradeAlerts(t *testing.T) {
+	t.Parallel()
+	releases := launch.Releases()
+	c := profile.ForTest(t, profile.Config{Binary: launch.Release(t, releases[len(releases)-1])})
+	c.Nodes[0].Binary = launch.Conclave.Path(t)
+	must(t, c.Nodes[0].Restart())
+	p := startPrometheus(t, c)
+	p.fires("ConclaveMixedVersions")
 }
 
 // Certificates near their end, a replica is damaged, and memory, connections and disk space run out.
@@ -94,6 +168,7 @@ func TestNodeAlerts(t *testing.T) {
 	shortenCertificates(t, c, c.Nodes[0])
 	p.fires("ConclaveCertificateExpires", `port="clients"`)
 	p.fires("ConclaveCAExpires", `port="peers"`)
+	wantWarnings(t, c, "a certificate of n1 expires", "a CA certificate of n1")
 
 	// One restart gives the last node few descriptors, a damaged replica and a large reserve on its disk.
 	n := c.Nodes[2]

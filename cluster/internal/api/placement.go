@@ -1,12 +1,10 @@
 package api
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/names"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -98,20 +96,11 @@ type PlacedReplica struct {
 
 // NamesIn lists the namespaces of some shards for a message.
 func NamesIn(namespaces []*logv1.Namespace, shards ...uint64) string {
-	var names []string
+	var found []string
 	for _, ns := range namespaces {
 		if slices.Contains(shards, ns.GetShardId()) {
-			names = append(names, ns.GetName())
+			found = append(found, ns.GetName())
 		}
 	}
-	return List(names)
-}
-
-// List joins the first names for a message.
-func List(names []string) string {
-	const most = 20
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return cmp.Or(strings.Join(names, ", "), "none")
+	return names.List(found)
 }

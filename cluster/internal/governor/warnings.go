@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/planner"
+	"github.com/conclavehq/conclave/internal/names"
 )
 
 // warnings returns what keeps a cluster from surviving the failures that its operator probably expects it to.
@@ -25,7 +25,7 @@ func warnings(view planner.View, risks planner.Risks) (found []string) {
 		}
 	}
 	for _, zone := range slices.Sorted(maps.Keys(shards)) {
-		found = append(found, fmt.Sprintf("if zone %q fails, these shards lose their quorum: %s; they need nodes with room in three zones", zone, api.List(shards[zone])))
+		found = append(found, fmt.Sprintf("if zone %q fails, these shards lose their quorum: %s; they need nodes with room in three zones", zone, names.List(shards[zone])))
 	}
 	for _, node := range view.Nodes {
 		if lacking := risks.Losses[node.Name].Lacking; lacking != "" {
@@ -34,7 +34,7 @@ func warnings(view planner.View, risks planner.Risks) (found []string) {
 	}
 	for _, lacking := range slices.Sorted(maps.Keys(nodes)) {
 		found = append(found, fmt.Sprintf("the remaining nodes have too little %s to absorb the loss of any of these nodes: %s; raise the limit, or add a node",
-			lacking, api.List(nodes[lacking])))
+			lacking, names.List(nodes[lacking])))
 	}
 	return found
 }
@@ -53,13 +53,13 @@ func nodeZones(view planner.View) (found []string) {
 	if zones[""] > 0 && len(zones) > 1 {
 		found = append(found, "some nodes have no --zone, so they count as one zone")
 	}
-	names := slices.Sorted(maps.Keys(zones))
-	for i, zone := range names {
+	sorted := slices.Sorted(maps.Keys(zones))
+	for i, zone := range sorted {
 		if zone != "" && 2*zones[zone] >= len(voters) {
 			found = append(found, fmt.Sprintf("zone %q has %d of %d nodes, so the system shard loses its quorum if that zone fails", zone, zones[zone], len(voters)))
 		}
-		if j := slices.IndexFunc(names[:i], func(other string) bool { return strings.EqualFold(other, zone) }); j >= 0 {
-			found = append(found, fmt.Sprintf("zones %q and %q differ only in case, but count as two: correct --zone if they are one", names[j], zone))
+		if j := slices.IndexFunc(sorted[:i], func(other string) bool { return strings.EqualFold(other, zone) }); j >= 0 {
+			found = append(found, fmt.Sprintf("zones %q and %q differ only in case, but count as two: correct --zone if they are one", sorted[j], zone))
 		}
 	}
 	return found

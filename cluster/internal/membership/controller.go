@@ -91,6 +91,8 @@ type Member struct {
 	FreeBytes *int64
 	// Binary is nil for this node, and if the node did not report it.
 	Binary *peerv1.Binary
+	// Status is its complete report. Only Cluster.MembersView sets it for this node.
+	Status *peerv1.StatusResponse
 }
 
 // List returns the members, by name, each with its current status.
@@ -117,7 +119,7 @@ func (c *Controller) Describe(ctx context.Context, nodes []*logv1.Node) []Member
 			members[i].Shards, members[i].Reachable = shards, err == nil
 			if status != nil {
 				members[i].Uptime, members[i].FreeBytes = time.Duration(status.GetUptimeMs())*time.Millisecond, status.FreeBytes
-				members[i].Binary = status.GetBinary()
+				members[i].Binary, members[i].Status = status.GetBinary(), status
 			}
 		})
 	}

@@ -34,7 +34,7 @@ func (c *Controller) reconcileAll(ctx context.Context) bool {
 	done := true
 	for _, node := range nodes {
 		if err := c.reconcile(ctx, node); err != nil {
-			c.log.Debug().Err(err).Str("node", node.GetName()).Msg("the Raft membership does not match the node table yet")
+			c.log.Debug().Err(err).Str("peer", node.GetName()).Msg("the Raft membership does not match the node table yet")
 			done = false
 		}
 	}
@@ -183,7 +183,7 @@ func (c *Controller) remove(ctx context.Context, s *replica.Replica, name string
 // changed logs a change of a shard's members, and returns err.
 func (c *Controller) changed(err error, shard uint64, name, what string) error {
 	if err == nil {
-		c.log.Info().Uint64("shard", shard).Str("node", name).Msg("membership changed: the node " + what)
+		c.log.Info().Uint64("shard", shard).Str("peer", name).Msg("membership changed: the node " + what)
 	}
 	return err
 }

@@ -27,6 +27,8 @@ type Monitor struct {
 	tenants atomic.Pointer[map[uint32]*Tenant]
 	// shards has the same tenants by the ID of their shard. It belongs to Run.
 	shards map[uint64]*shard
+	// alarmed is a set of *Tenant that includes all with an alarm.
+	alarmed sync.Map
 }
 
 // New returns a monitor that has no tenants until Run.
@@ -81,7 +83,7 @@ func (m *Monitor) follow(namespaces []*logv1.Namespace) {
 		}
 		t := before[ns.GetId()]
 		if t == nil {
-			t = new(Tenant)
+			t = &Tenant{alarmed: &m.alarmed}
 		}
 		s := shards[ns.GetShardId()]
 		if s == nil {

@@ -70,7 +70,16 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 		usage = answer.GetGetUsage()
 	}
 	t.size.measured.Store(usage != nil)
-	if !t.size.observe(usage.GetBytes(), ns.GetQuota().GetMaxBytes(), time.Now()) {
+	limit, rejected := ns.GetQuota().GetMaxBytes(), t.size.exceeded.Load()
+	above := t.size.observe(usage.GetBytes(), limit, time.Now())
+	if near(usage.GetBytes(), limit) {
+		t.alarmed.LoadOrStore(t, nil)
+	}
+	if !rejected && t.size.exceeded.Load() {
+		local.Log().Warn().Str("namespace", ns.GetName()).Int64("used_bytes", usage.GetBytes()).Int64("max_bytes", limit).
+			Msg("the namespace is over its size quota, so writes that add data are rejected")
+	}
+	if !above {
 		return local != nil && usage == nil
 	}
 	if t.size.reclaiming.TryLock() {

@@ -2,6 +2,7 @@ package quota
 
 import (
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,8 +13,10 @@ import (
 // Tenant is a namespace that the monitor follows. It is safe for concurrent use.
 type Tenant struct {
 	record atomic.Pointer[logv1.Namespace]
-	size   size
-	writes bucket
+	// alarmed is that of the monitor.
+	alarmed *sync.Map
+	size    size
+	writes  bucket
 	// throttled is when the bucket was last empty, nil if it never was.
 	throttled atomic.Pointer[time.Time]
 	// rejectedBySize and rejectedByWrites count the commands that this node rejected.
@@ -42,6 +45,7 @@ func (t *Tenant) TakeWrite() (taken bool, wait time.Duration) {
 	}
 	if wait = t.writes.take(rate, time.Now()); wait > 0 {
 		t.throttled.Store(new(time.Now()))
+		t.alarmed.LoadOrStore(t, nil)
 	}
 	return wait == 0, wait
 }

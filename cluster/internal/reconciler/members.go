@@ -155,7 +155,7 @@ func (r *Reconciler) leave(ctx context.Context, s *replica.Replica, members repl
 	// receiving now. One that is down or far behind has no callers that this could help.
 	if members.Votes(leaver.GetId()) {
 		if err := r.caughtUp(ctx, s, leaver); err != nil {
-			s.Log().Debug().Err(err).Str("node", leaver.GetNode()).Msg("removing a replica that has not caught up")
+			s.Log().Debug().Err(err).Str("peer", leaver.GetNode()).Msg("removing a replica that has not caught up")
 		}
 	}
 	return s.Remove(ctx, members, leaver.GetId())
@@ -171,7 +171,7 @@ func (r *Reconciler) change(ctx context.Context, row *logv1.Shard, change logv1.
 		if change == logv1.ChangeShard_CHANGE_PROMOTE {
 			what = "joined"
 		}
-		r.Log.Info().Uint64("shard", row.GetId()).Str("node", of.GetNode()).Str("reason", of.GetReason()).Msg("membership changed: the node " + what)
+		r.Log.Info().Uint64("shard", row.GetId()).Str("peer", of.GetNode()).Str("reason", of.GetReason()).Msg("membership changed: the node " + what)
 	}
 	return err
 }

@@ -98,12 +98,12 @@ export function MembersScreen(): JSX.Element {
     <>
       <Heading title="Members" about={view && <>Cluster {view.clusterId.toString(16)}, as seen by <Text of={view.node} />.</>} />
       {!view && <Missing of={{}} />}
-      {view && view.problems.length > 0 && (
-        <Card title="Problems" count={view.problems.length}>
-          {view.problems.map((problem) => (
+      {problemsOf(view).length > 0 && (
+        <Card title="Problems" count={problemsOf(view).length}>
+          {problemsOf(view).map(({ text, critical }) => (
             <div class="finding">
-              <Badge tone="red" icon="alert" />
-              <Text of={capitalize(problem)} />
+              <Badge tone={critical ? "red" : "amber"} icon="alert" />
+              <Text of={capitalize(text)} />
             </div>
           ))}
         </Card>
@@ -133,4 +133,9 @@ export function MembersScreen(): JSX.Element {
       )}
     </>
   );
+}
+
+/** Returns the problems of a cluster, and then its warnings. */
+export function problemsOf(view: { problems: string[]; warnings: string[] } | undefined): { text: string; critical: boolean }[] {
+  return view ? [...view.problems, ...view.warnings].map((text, i) => ({ text, critical: i < view.problems.length })) : [];
 }

@@ -13,7 +13,7 @@ import { Badge, Card, Empty, Heading, Meter, Missing, More, ReadAt } from "../ui
 import { type Column, Table, useSteady } from "../ui/table";
 import { age, Link, Said, Text } from "../ui/text";
 import { holderOf, queueColumns } from "./columns";
-import { MemberList, tolerance } from "./members";
+import { MemberList, problemsOf, tolerance } from "./members";
 
 function health(data: GetOverviewResponse | undefined): string {
   const view = cluster.value;
@@ -25,9 +25,12 @@ function health(data: GetOverviewResponse | undefined): string {
       ? `${plural(down, "member is", "members are")} unreachable.`
       : view.problems.length
         ? `The cluster has ${plural(view.problems.length, "problem")}.`
-        : "The cluster is healthy.";
+        : view.warnings.length
+          ? `The cluster has ${plural(view.warnings.length, "warning")}.`
+          : "The cluster is healthy.";
   if (!data) return state;
   const found = data.totalFindings;
+  if (data.restricted && !found) return `${state} You may not read everything in ${route.value.namespace}.`;
   return `${state} ${found ? plural(found, "thing") : "Nothing"} in ${route.value.namespace} ${found > 1n ? "need" : "needs"} attention.`;
 }
 
@@ -53,7 +56,7 @@ function FindingRow({ finding }: { finding: Finding }): JSX.Element {
 
 function Findings(): JSX.Element {
   const { data } = overview.value;
-  const problems = cluster.value?.problems ?? [];
+  const problems = problemsOf(cluster.value);
   const steady = useSteady(data?.findings ?? [], (f) => `${f.kind} ${f.resource?.name}`);
   const hidden = Number(data?.totalFindings ?? 0) - (data?.findings.length ?? 0);
   const aside = (
@@ -64,13 +67,13 @@ function Findings(): JSX.Element {
   return (
     <Card title="Needs attention" count={data && Number(data.totalFindings) + problems.length} aside={aside} footer={hidden > 0 && <small>{plural(hidden, "more finding")} not shown</small>}>
       <div class="list" {...steady.handlers}>
-        {problems.map((problem) => (
+        {problems.map(({ text, critical }) => (
           <a class="finding" href={href("members")}>
-            <Badge tone="red" icon="node" />
+            <Badge tone={critical ? "red" : "amber"} icon="node" />
             <div>
-              <b>The cluster has a problem</b>
+              <b>The cluster has a {critical ? "problem" : "warning"}</b>
               <small>
-                <Text of={problem} />
+                <Text of={text} />
               </small>
             </div>
           </a>
@@ -80,7 +83,7 @@ function Findings(): JSX.Element {
         ))}
         {!data && <Missing of={overview.value} />}
         {data && !steady.rows.length && !problems.length && (
-          <Empty icon="check" title="Nothing needs attention">
+          <Empty icon="check" title={data.restricted ? "Only the resources that you may read were checked" : "Nothing needs attention"}>
             Dead jobs, stuck locks and missing workers would appear here.
           </Empty>
         )}

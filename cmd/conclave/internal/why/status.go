@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,9 @@ func newStatusCommand(a *cli.App) *cobra.Command {
 		Long: `Show the members and their versions, whether an upgrade can be rolled back, the number of
 resources in a namespace, and what needs attention: dead jobs, queues without workers,
 stuck locks, wait-for cycles, elections without a leader, services without a serving
-instance, and schedules that failed or missed a run.
+instance, schedules that failed or missed a run, and quotas. Warnings about the cluster
+cover unreachable and drained members, mixed versions, expiring certificates, blocked
+repairs, and failures of a node or zone that it would not withstand.
 
 Findings do not change the exit code. Without a quorum, this shows only the members, and
 exits with code 3. A login with --user needs a quorum.`,
@@ -40,17 +43,17 @@ exits with code 3. A login with --user needs a quorum.`,
 				case !errors.Is(err, conclave.ErrNotUpgraded):
 					return err
 				}
+				// If the namespace is unavailable, the cluster's status may say why.
+				failed := cli.Exit(cli.ExitUnavailable, "the cluster has no quorum; start the unreachable members")
 				if view.HasQuorum {
-					overview, err := c.Overview(ctx)
-					if err != nil {
-						return err
+					var overview *conclave.Overview
+					if overview, failed = c.Overview(ctx); failed == nil {
+						s.add(a, overview)
+					} else if len(s.rows()) == 0 {
+						return failed
 					}
-					s.add(a, overview)
 				}
-				if err := a.Print(output.Result{Data: s, Header: []string{"LEVEL", "FINDING", "DETAIL"}, Rows: s.rows(), Plain: s.print}); err != nil || view.HasQuorum {
-					return err
-				}
-				return cli.Exit(cli.ExitUnavailable, "the cluster has no quorum; start the unreachable members")
+				return cmp.Or(a.Print(output.Result{Data: s, Header: []string{"LEVEL", "FINDING", "DETAIL"}, Rows: s.rows(), Plain: s.print}), failed)
 			})
 		},
 	}
@@ -61,14 +64,17 @@ type status struct {
 	HasQuorum         bool             `json:"has_quorum"`
 	ToleratedFailures int              `json:"tolerated_failures"`
 	Problems          []string         `json:"problems"`
+	Warnings          []string         `json:"warnings"`
 	Members           []member         `json:"members"`
 	Upgrade           *output.Upgrade  `json:"upgrade,omitempty"`
 	Namespace         string           `json:"namespace"`
 	Counts            map[string]int64 `json:"counts"`
 	Findings          []finding        `json:"findings"`
 	TotalFindings     int64            `json:"total_findings"`
+	Restricted        bool             `json:"restricted"`
 
-	counts []string
+	inspected bool // the namespace
+	counts    []string
 }
 
 type member struct {
@@ -94,7 +100,7 @@ type finding struct {
 func newStatus(view *conclave.ClusterView, namespace string) *status {
 	s := &status{
 		Node: view.Node, HasQuorum: view.HasQuorum, ToleratedFailures: view.ToleratedFailures, Problems: append([]string{}, view.Problems...),
-		Namespace: namespace, Counts: map[string]int64{}, Findings: []finding{},
+		Warnings: append([]string{}, view.Warnings...), Namespace: namespace, Counts: map[string]int64{}, Findings: []finding{},
 	}
 	for _, m := range view.Members {
 		s.Members = append(s.Members, member{
@@ -121,7 +127,7 @@ func (s *status) add(a *cli.App, o *conclave.Overview) {
 			s.counts = append(s.counts, output.Count(n.Count, noun))
 		}
 	}
-	s.TotalFindings = o.TotalFindings
+	s.inspected, s.TotalFindings, s.Restricted = true, o.TotalFindings, o.Restricted
 	for _, f := range o.Findings {
 		level := "warning"
 		if f.Critical {
@@ -134,9 +140,17 @@ func (s *status) add(a *cli.App, o *conclave.Overview) {
 	}
 }
 
+const restricted = "this user lacks the permission to read some or all resources, so they were not checked"
+
 func (s *status) rows() (rows [][]string) {
 	for _, problem := range s.Problems {
 		rows = append(rows, []string{"critical", problem, ""})
+	}
+	for _, warning := range s.Warnings {
+		rows = append(rows, []string{"warning", warning, ""})
+	}
+	if s.Restricted {
+		rows = append(rows, []string{"note", restricted, ""})
 	}
 	for _, f := range s.Findings {
 		rows = append(rows, []string{f.Level, f.Summary, f.Detail})
@@ -156,20 +170,29 @@ func (s *status) print(w io.Writer) {
 	for _, problem := range s.Problems {
 		fmt.Fprintf(w, "  problem: %s\n", problem)
 	}
+	for _, warning := range s.Warnings {
+		fmt.Fprintf(w, "  warning: %s\n", output.Printable(warning))
+	}
 	if s.Upgrade != nil {
 		fmt.Fprintf(w, "upgrade: %s\n", s.Upgrade.Summary())
 		if next := s.Upgrade.Next(); next != "" {
 			fmt.Fprintf(w, "  %s\n", next)
 		}
 	}
-	if !s.HasQuorum {
-		return
+	if s.inspected {
+		s.printNamespace(w)
 	}
-	if len(s.counts) == 0 {
-		s.counts = []string{"no locks, queues, services or sessions"}
+}
+
+func (s *status) printNamespace(w io.Writer) {
+	empty := "no locks, queues, services or sessions"
+	if s.Restricted {
+		empty = "nothing that this user can see"
 	}
-	fmt.Fprintf(w, "namespace %s: %s\n", s.Namespace, strings.Join(s.counts, ", "))
-	if len(s.Findings) == 0 {
+	fmt.Fprintf(w, "namespace %s: %s\n", s.Namespace, cmp.Or(strings.Join(s.counts, ", "), empty))
+	if s.Restricted {
+		fmt.Fprintf(w, "  %s\n", restricted)
+	} else if len(s.rows()) == 0 {
 		fmt.Fprintln(w, "  nothing needs attention")
 	}
 	for _, f := range s.Findings {

@@ -1,0 +1,95 @@
+package rpc
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/names"
+)
+
+// The thresholds are those of deploy/monitoring/alerts.yaml.
+const (
+	certificateNotice = 14 * 24 * time.Hour
+	caNotice          = 30 * 24 * time.Hour
+	memoryLowPercent  = 80
+)
+
+// warnings collects the subjects of each message, so that many nodes or shards share a line.
+type warnings struct {
+	messages []string
+	subjects map[string][]string
+}
+
+// add adds a subject to a message. The first {} in the message stands for all its subjects.
+func (w *warnings) add(message string, subject any) {
+	if w.subjects[message] == nil {
+		w.messages = append(w.messages, message)
+	}
+	w.subjects[message] = append(w.subjects[message], fmt.Sprint(subject))
+}
+
+// clusterWarnings returns what needs attention although the cluster still serves.
+func clusterWarnings(members []cluster.Member, placement cluster.Placement, alarms []cluster.QuotaAlarm) (lines []string) {
+	w := warnings{subjects: make(map[string][]string)}
+	var versions []string
+	for _, m := range members {
+		w.addMember(m)
+		if version := m.Node.GetVersion(); version != "" && !slices.Contains(versions, version) {
+			versions = append(versions, version)
+		}
+	}
+	if len(versions) > 1 {
+		w.add("the members run different versions: {}; finish the upgrade, or roll it back", strings.Join(versions, ", "))
+	}
+	for _, shard := range placement.Shards {
+		if shard.Blocked != "" && shard.Leader != "" { // no leader is a problem
+			w.add("the repair or move of shard {} is blocked: "+shard.Blocked, shard.ID)
+		}
+	}
+	for _, alarm := range alarms {
+		if alarm.OverSize {
+			w.add("namespaces over their size quota: {}", alarm.Name)
+		} else if alarm.NearSize {
+			w.add("namespaces near their size quota: {}", alarm.Name)
+		}
+		if alarm.Throttled {
+			w.add("namespaces over their write quota: {}", alarm.Name)
+		}
+	}
+	for _, message := range w.messages {
+		lines = append(lines, strings.Replace(message, "{}", names.List(w.subjects[message]), 1))
+	}
+	return append(lines, placement.Warnings...)
+}
+
+func (w *warnings) addMember(m cluster.Member) {
+	name, status := m.Node.GetName(), m.Status
+	if !m.Reachable {
+		w.add("members that do not respond: {}", name)
+	}
+	if m.Node.GetDraining() {
+		w.add("drained members: {}; remove them, or run `conclave member drain NAME --undo`", name)
+	}
+	var memory int64
+	for _, shard := range status.GetShards() {
+		memory += shard.GetMemoryBytes()
+	}
+	if limit := status.GetMemoryLimitBytes(); limit > 0 && memory > limit/100*memoryLowPercent && status.GetMemoryPressure() == 0 {
+		w.add("members near their memory limit: {}; look for a growing queue, or raise --memory-limit", name)
+	}
+	w.addExpiry("certificate", name, status.GetCertificateExpiresMs(), certificateNotice)
+	w.addExpiry("CA certificate", name, status.GetCaExpiresMs(), caNotice)
+}
+
+func (w *warnings) addExpiry(what, member string, ms int64, notice time.Duration) {
+	end, verb := time.UnixMilli(ms), "expires"
+	if time.Until(end) < 0 {
+		verb = "expired"
+	}
+	if ms != 0 && time.Until(end) < notice {
+		w.add(fmt.Sprintf("a %s of {} %s at %s: renew it", what, verb, end.UTC().Format("2006-01-02 15:04 UTC")), member)
+	}
+}
