@@ -152,9 +152,10 @@ func endLease(tx Tx, leaseID int64, end leaseEnd) int64 {
 	return released
 }
 
-// Rebuild rebuilds the derived timers of a namespace from the lease deadlines. A
+// Rebuild rebuilds the derived tables of a namespace, such as the timers of its leases. A
 // replica calls it for each namespace when it opens or recovers.
 func Rebuild(tx Tx) {
+	rebuildNamespaceCounts(tx)
 	prefix := keys.Prefix(tx.Namespace(), keys.LeaseDeadline)
 	var timers [][]byte
 	tx.Scan(prefix, keys.After(prefix), func(key, value []byte) bool {

@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/conclavehq/conclave/internal/keys"
@@ -51,10 +52,13 @@ func CreateNamespace(tx Tx, cmd *logv1.CreateNamespace) (*logv1.CreateNamespaceR
 	return &logv1.CreateNamespaceResult{Namespace: saveNamespace(tx, name, rec)}, nil
 }
 
-// checkNewNamespace rejects a name that is in use.
-func checkNewNamespace(r Reader, name string) *logv1.Refusal {
-	if r.Get(namespaceKey(r, name)) != nil {
+// checkNewNamespace rejects a name that is in use, and one namespace too many.
+func checkNewNamespace(tx Tx, name string) *logv1.Refusal {
+	switch {
+	case tx.Get(namespaceKey(tx, name)) != nil:
 		return refuse(logv1.Reason_REASON_NAMESPACE_EXISTS, "namespace %q exists", name)
+	case since(tx, format14) && name != defaultNamespace && namespaceCount(tx, allShards) >= maxNamespaces:
+		return refuse(logv1.Reason_REASON_TOO_MANY, "a cluster can have at most %d namespaces: delete some first", maxNamespaces)
 	}
 	return nil
 }
@@ -98,14 +102,9 @@ func quotaOrNone(quota *logv1.Quota) *logv1.Quota {
 // emptiestShard returns the shard with the fewest namespaces. Those being deleted
 // count, because their data still exists.
 func emptiestShard(r Reader, shardIDs []uint64) uint64 {
-	shards := slices.Compact(slices.Sorted(slices.Values(shardIDs)))
-	namespaces := make([]int, len(shards))
-	scanNamespaces(r, func(_ string, rec *storagev1.PlacementRecord) {
-		if i := slices.Index(shards, rec.GetShardId()); i >= 0 {
-			namespaces[i]++
-		}
+	return slices.MinFunc(shardIDs, func(a, b uint64) int {
+		return cmp.Or(cmp.Compare(namespaceCount(r, a), namespaceCount(r, b)), cmp.Compare(a, b))
 	})
-	return shards[slices.Index(namespaces, slices.Min(namespaces))]
 }
 
 // DeleteNamespace marks a namespace as being deleted, so that it cannot be used. With
@@ -155,6 +154,9 @@ func scanNamespaces(r Reader, visit func(name string, rec *storagev1.PlacementRe
 // saveNamespace writes a namespace and emits the change.
 func saveNamespace(tx Tx, name string, rec *storagev1.PlacementRecord) *logv1.Namespace {
 	tx.NextRevision()
+	if tx.Get(namespaceKey(tx, name)) == nil {
+		countNamespace(tx, rec.GetShardId(), 1)
+	}
 	save(tx, namespaceKey(tx, name), rec)
 	info := namespaceInfo(name, rec)
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_System{System: &queryv1.SystemEvent{Namespace: info}}})
@@ -167,6 +169,7 @@ func removeNamespace(tx Tx, name string, rec *storagev1.PlacementRecord, revisio
 	tx.NextRevision()
 	recordDeletion(tx, name, max(revision, rec.GetFirstRevision()))
 	tx.Delete(namespaceKey(tx, name))
+	countNamespace(tx, rec.GetShardId(), -1)
 	info := namespaceInfo(name, rec)
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_System{System: &queryv1.SystemEvent{Namespace: info, Removed: true}}})
 	return info

@@ -38,13 +38,10 @@ func firstRevision(tx Tx, name string) int64 {
 // exists, or to a recorded deletion. Older formats record none, and a restore skips IDs.
 func allDeletionsRecorded(r Reader) bool {
 	numbers := loadNumbers(r)
-	known := defaultNamespaceID + numbers.GetRecordedDeletions()
-	scanNames(r, keys.NamespaceRecord, "", "", func(name string, _, _ []byte) bool {
-		if name != defaultNamespace {
-			known++
-		}
-		return true
-	})
+	known := numbers.GetRecordedDeletions() + uint32(namespaceCount(r, allShards))
+	if r.Get(namespaceKey(r, defaultNamespace)) == nil {
+		known++ // its ID is always taken
+	}
 	return known >= numbers.GetLastNamespaceId()
 }
 

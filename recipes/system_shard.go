@@ -54,7 +54,7 @@ func AddShard(tx Tx, cmd *logv1.AddShard) (*logv1.AddShardResult, *logv1.Refusal
 	return &logv1.AddShardResult{Shard: shard}, nil
 }
 
-func checkNewShard(r Reader, cmd *logv1.AddShard) *logv1.Refusal {
+func checkNewShard(r Tx, cmd *logv1.AddShard) *logv1.Refusal {
 	if _, refusal := loadPolicy(r); refusal != nil {
 		return refusal
 	}

@@ -79,6 +79,7 @@ const (
 	SystemRecord    Table = 0x72 // no column: one record
 	ShardRow        Table = 0x73 // shard u64
 	DeletedName     Table = 0x74 // name
+	NamespaceCount  Table = 0x75 // shard u64, 0 for all; in memory only
 
 	Schedule     Table = 0x88 // name
 	ScheduleWake Table = 0x89 // wake i64, name
@@ -110,7 +111,7 @@ func Where(t Table) Residence {
 	switch t {
 	case Latest, History, Revisions, Job, JobBody, JobState:
 		return Cold
-	case DerivedTimer:
+	case DerivedTimer, NamespaceCount:
 		return Derived
 	default:
 		return Hot

@@ -77,6 +77,7 @@ func TestKeysMatchTheGoldenFile(t *testing.T) {
 		{"RightsChange", keys.U64(at(keys.RightsChange), 9)},
 		{"ShardRow", keys.U64(at(keys.ShardRow), 9)},
 		{"DeletedName", keys.Name(at(keys.DeletedName), "n")},
+		{"NamespaceCount", keys.U64(at(keys.NamespaceCount), 2)},
 	} {
 		where := [...]string{"cold", "hot", "derived"}[keys.Where(keys.TableOf(row.key))]
 		fmt.Fprintf(&out, "%-17s %-7s %x\n", row.table, where, row.key)

@@ -46,6 +46,10 @@ type Catalog struct {
 	// loading is held by Refresh, and locked before mu, so that no load overwrites a later
 	// one.
 	loading sync.Mutex
+	// events has the changes since the namespaces were last updated, unless complete is false. loading
+	// protects both. The subscription ends with the replica.
+	events   *feed.Subscription
+	complete bool
 
 	mu struct {
 		sync.RWMutex
@@ -61,6 +65,8 @@ type Catalog struct {
 		namespaces map[uint32]*logv1.Namespace
 		// active has the namespaces that can be used, by name and by address.
 		active map[string]*logv1.Namespace
+		// deleting has those that are being deleted.
+		deleting map[uint32]*logv1.Namespace
 		// moved has the addresses that nodes reported themselves since their record was
 		// written.
 		moved map[string]string
@@ -113,16 +119,19 @@ func (c *Catalog) Refresh(ctx context.Context) error {
 	defer c.loading.Unlock()
 	serves := c.opts.Replicas.System().Leader().Serves()
 	system := c.opts.Replicas.System().State()
-	var answers [3]*queryv1.Answer
+	var answers [2]*queryv1.Answer
 	err := system.QueryAll(ctx, []*queryv1.Query{
 		{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}},
-		{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}},
 		{Body: &queryv1.Query_GetPlacement{GetPlacement: &queryv1.GetPlacement{}}},
 	}, func(i int, answer *queryv1.Answer) { answers[i] = answer })
 	if err != nil {
 		return err
 	}
-	nodes, namespaces := answers[0], answers[1]
+	// Afterwards, so that a shard's row is never newer than the list of its namespaces.
+	if err := c.updateNamespaces(ctx); err != nil {
+		return err
+	}
+	nodes := answers[0]
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,15 +149,7 @@ func (c *Catalog) Refresh(ctx context.Context) error {
 		c.mu.nodes[node.GetName()] = node
 	}
 	c.addHeardLocked()
-	c.setTableLocked(answers[2].GetGetPlacement())
-	c.mu.namespaces = make(map[uint32]*logv1.Namespace)
-	c.mu.active = make(map[string]*logv1.Namespace)
-	for _, ns := range namespaces.GetListNamespaces().GetNamespaces() {
-		c.mu.namespaces[ns.GetId()] = ns
-		if ns.GetState() == logv1.Namespace_STATE_ACTIVE {
-			c.mu.active[ns.GetName()], c.mu.active[Address(ns)] = ns, ns
-		}
-	}
+	c.setTableLocked(answers[1].GetGetPlacement())
 	// The table is current if this node serves as the leader, and a second node is added to
 	// it before any shard gets a replica there.
 	c.opts.Replicas.SetAlone(serves && len(c.namesLocked()) == 1)
@@ -161,8 +162,7 @@ func (c *Catalog) Run(ctx context.Context) {
 	changes := c.opts.Replicas.System().State().Subscribe(feed.System())
 	defer changes.Close()
 	for {
-		// Loading after subscribing misses nothing. The events themselves are ignored:
-		// the tables are small and seldom change.
+		// Loading after subscribing misses nothing.
 		if err := c.Load(ctx); err != nil && ctx.Err() == nil {
 			c.opts.Log.Warn().Err(err).Msg("cannot read the node and namespace tables")
 		}

@@ -13,11 +13,15 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // measurePause is how often the sizes that may have changed are measured.
 const measurePause = 250 * time.Millisecond
+
+// followShare is the pause after a pass over all namespaces, as a multiple of its duration.
+const followShare = 20
 
 // Monitor follows the namespaces that have a limit or their own shard. It is safe for concurrent use.
 type Monitor struct {
@@ -54,8 +58,11 @@ func (m *Monitor) Run(ctx context.Context) {
 		select {
 		case <-next:
 		case <-changed:
+			began := time.Now()
 			changed = m.catalog.Changed()
 			m.follow(m.catalog.Namespaces())
+			// That visits all namespaces, so the changes of a burst share one pass.
+			pause.For(ctx, min(followShare*time.Since(began), time.Second))
 		case <-ctx.Done():
 			return
 		}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/internal/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -26,19 +25,10 @@ func (t *Tables) Namespace(ctx context.Context, name string) (api.Namespace, err
 	}
 	ns := t.catalog.Namespace(name)
 	if ns == nil {
-		all, err := t.ListNamespaces(ctx)
-		if err != nil {
+		if err := t.catchUp(ctx); err != nil {
 			return api.Namespace{}, err
 		}
-		if slices.ContainsFunc(all, func(n *logv1.Namespace) bool {
-			return (n.GetName() == name || catalog.Address(n) == name) && n.GetState() == logv1.Namespace_STATE_ACTIVE
-		}) {
-			// The router takes the first revision of a namespace from the catalog.
-			if err := t.catalog.Refresh(ctx); err != nil {
-				return api.Namespace{}, api.ErrUnavailable
-			}
-			ns = t.catalog.Namespace(name)
-		}
+		ns = t.catalog.Namespace(name)
 	}
 	if ns == nil && name == api.DefaultNamespace {
 		if err := t.untilReady(ctx); err != nil {
@@ -50,6 +40,15 @@ func (t *Tables) Namespace(ctx context.Context, name string) (api.Namespace, err
 		return api.Namespace{}, unknownNamespace(name)
 	}
 	return api.Namespace{Name: ns.GetName(), ID: ns.GetId(), Shard: ns.GetShardId()}, nil
+}
+
+// catchUp updates the catalog with all changes of namespaces that were acknowledged before the call.
+func (t *Tables) catchUp(ctx context.Context) error {
+	_, err := t.reader.Query(ctx, api.SystemShard, api.ReadOptions{}, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+	if err == nil && t.catalog.RefreshNamespaces(ctx) != nil {
+		return api.ErrUnavailable
+	}
+	return err
 }
 
 func unknownNamespace(name string) error {

@@ -9,7 +9,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
-	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // Tables reads and changes namespaces and permissions. It is safe for concurrent use.
@@ -34,18 +33,14 @@ func (t *Tables) Run(ctx context.Context) { t.catalog.Reconcile(ctx, t.finishPen
 // finishPending creates the default namespace if it is missing, and finishes deletions and
 // permission changes. It returns false if work is left.
 func (t *Tables) finishPending(ctx context.Context) bool {
-	all, err := t.ListNamespaces(ctx)
-	if err != nil {
+	if t.catchUp(ctx) != nil {
 		return false
 	}
-	settled, found := true, false
-	for _, ns := range all {
-		found = found || ns.GetName() == api.DefaultNamespace
-		if ns.GetState() == logv1.Namespace_STATE_DELETING && t.finishDeletion(ctx, ns) != nil {
-			settled = false
-		}
+	settled := true
+	for _, ns := range t.catalog.Deleting() {
+		settled = t.finishDeletion(ctx, ns) == nil && settled
 	}
-	if !found {
+	if t.catalog.NamespaceByID(api.DefaultNamespaceID) == nil {
 		err := t.createDefault(ctx)
 		var refusal *api.RefusedError
 		settled = settled && (err == nil || errors.As(err, &refusal))
