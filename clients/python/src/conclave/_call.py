@@ -129,6 +129,7 @@ class Call(Generic[Req, Res]):
         except Error as error:
             # A wait may have joined the queue before the node failed or the token was revoked.
             queued = now() - began > 1 if isinstance(error, _DENIED) else not isinstance(error, NoResponse)
+            queued = queued and error.reason not in NO_SPACE  # those are rejected before they join
             if had_no_effect(error) and not (self._wait and queued):
                 self.in_doubt = doubted
             raise
