@@ -4,7 +4,7 @@ import math
 import os
 import socket
 import weakref
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from . import api
 from ._clock import now
@@ -18,13 +18,19 @@ from ._threads import Threads
 from ._transport import close_inherited_connections
 from .errors import Closed, SessionLost
 
-if TYPE_CHECKING:
-    from ._lease import Lease
-
 _CLOSE_TIMEOUT = 3.0
 _CLEANUP_TIMEOUT = 2.0
 
 _cores: weakref.WeakSet["Core"] = weakref.WeakSet()
+
+
+class OpenLease(Protocol):
+    """What the client needs to end a lease when it closes or forks."""
+
+    ended: Signal
+
+    def alive(self) -> bool: ...
+    def close(self) -> None: ...
 
 
 class Core:
@@ -48,7 +54,7 @@ class Core:
         self.login = Login(self.config, self.threads, self.closed)
         self.ids = RequestIDs()
         self.wait_ids = RequestIDs()  # separate, because a wait holds back done_below
-        self.leases: set[Lease] = set()
+        self.leases: set[OpenLease] = set()
         self._cleanups: set[Signal] = set()
 
     def signals(self) -> tuple[Signal, ...]:

@@ -4,11 +4,13 @@ import math
 from contextlib import suppress
 from dataclasses import dataclass
 from queue import Empty, SimpleQueue
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from . import api
 from ._call import addressed
 from ._clock import MAX_SLEEP, Backoff, jitter, now
+from ._core import Core, OpenLease
+from ._grants import Grant, Grants
 from ._log import log
 from ._nodes import Node
 from ._retry import is_transient
@@ -16,11 +18,24 @@ from ._signal import Signal, interrupted_by
 from ._values import encode, number
 from .errors import Error, SessionLost
 
-if TYPE_CHECKING:
-    from ._lease import Lease
-
 MAX_CHECKED = 1000
 """How many grants one request can check."""
+
+
+class Renewable(OpenLease, Protocol):
+    """What a keeper needs of its lease."""
+
+    core: Core
+    id: int
+    ttl: float
+    cluster: int
+    until: float
+    grants: Grants
+
+    def extend(self, sent: float, ttl: float, /) -> None: ...
+    def end_if_gone(self, error: Error) -> None: ...
+    def confirm(self, grants: list[Grant]) -> None: ...
+    def apply_check(self, grants: list[Grant], checked: api.GrantCheck) -> None: ...
 
 
 @dataclass(eq=False)
@@ -36,7 +51,7 @@ class _Attempt:
 class Keeper:
     """Renews a lease until it ends. Its own thread does no I/O, so it signals the expiry on time."""
 
-    def __init__(self, lease: "Lease", granted: float) -> None:
+    def __init__(self, lease: Renewable, granted: float) -> None:
         self._lease = lease
         self._results: SimpleQueue[_Attempt | None] = SimpleQueue()
         self._renewing = False

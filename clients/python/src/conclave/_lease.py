@@ -3,7 +3,6 @@
 import itertools
 import math
 from collections.abc import Hashable
-from typing import TYPE_CHECKING
 
 from . import api
 from ._call import Caller, call
@@ -11,14 +10,12 @@ from ._clock import Backoff, margin, now, slack
 from ._core import Core
 from ._grants import Expiring, Grant, Grants, Key, end_lost, loss_of
 from ._keeper import MAX_CHECKED, Keeper
+from ._line import Line
 from ._log import log
 from ._signal import interrupted_by, pause, raise_if_fired, wait_any
 from ._stream import Feed
 from ._values import from_duration, number, to_duration
 from .errors import Closed, Error, NotUpgraded, OutcomeUnknown, SessionLost, Unavailable
-
-if TYPE_CHECKING:
-    from ._waits import Line
 
 DEFAULT_TTL = 10.0
 MIN_TTL = 0.1

@@ -9,44 +9,18 @@ from ._call import Call, call
 from ._clock import now
 from ._grants import Grant, Key
 from ._lease import Lease
+from ._line import Line
 from ._log import log
 from ._method import Req, Res, Unary
-from ._signal import Signal, interrupted_by, raise_if_fired, wait_any
+from ._signal import interrupted_by
 from ._values import to_duration
-from .errors import AlreadyHeld, Error, Lost, NotFound, OutcomeUnknown, SessionLost, Unavailable, WaitTimeout
+from .errors import Error, Lost, NotFound, OutcomeUnknown, SessionLost, Unavailable, WaitTimeout
 
 _MAX_SERVER_WAIT = 600.0
 _RESPONSE_TIME = 2.0
 """How long after its timeout a wait still expects the server's response."""
 _UNDO_PATIENCE = 1.0
 _CANCEL_PAUSE = 0.05
-
-
-class Line:
-    """A session's use of one wait queue, from its request until nothing of it can reach the server.
-
-    A cancellation names only the session, so it would also hit a later request. That one has to wait.
-    """
-
-    def __init__(self, lease: Lease, key: Hashable) -> None:
-        self.leaving = False
-        self._lease = lease
-        self._key = key
-        self._left = Signal()
-
-    def enter(self, what: str, deadline: float) -> None:
-        signals = self._lease.core.signals()
-        while (other := self._lease.lines.setdefault(self._key, self)) is not self:
-            if not other.leaving:
-                raise AlreadyHeld(f"this session already holds or waits for {what}; use another session")
-            if not wait_any((other._left, *signals), deadline - now()):
-                raise WaitTimeout(f"timed out waiting for the end of an earlier request for {what}")
-            raise_if_fired(signals)
-
-    def leave(self) -> None:
-        if self._lease.lines.get(self._key) is self:
-            self._lease.lines.pop(self._key, None)
-        self._left.fire()
 
 
 class Wait(Generic[Req, Res]):
@@ -57,7 +31,7 @@ class Wait(Generic[Req, Res]):
     def __init__(self, lease: Lease, what: str, line: Hashable) -> None:
         self.lease = lease
         self.what = what
-        self.line = Line(lease, line)
+        self.line = Line(lease.core, lease.lines, line)
         self.sent = 0.0
 
     def keys(self, response: Res) -> list[Key]:

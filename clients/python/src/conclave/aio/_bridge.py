@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextlib import suppress
 from inspect import currentframe
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
 
 from .. import _stream
 from .._blocks import Blocks, caller_of
@@ -16,13 +16,10 @@ from .._log import log
 from .._signal import Signal, Stop, interrupted_by, wait_any
 from ..errors import Canceled, Error
 
-if TYPE_CHECKING:
-    from ._owned import Block
-
 P = ParamSpec("P")
 S = TypeVar("S")
 T = TypeVar("T")
-M = TypeVar("M", bound="Block")
+M = TypeVar("M", bound="_Block")
 
 _UNDO_PATIENCE = 2.0
 
@@ -181,6 +178,13 @@ def bridged(
 
     functools.update_wrapper(coroutine, method)
     return coroutine
+
+
+class _Block(Protocol):
+    """What `Opening` needs of its result."""
+
+    async def __aenter__(self) -> Self: ...
+    async def _exit_one_of(self, blocks: list[Any], last: bool, raised: BaseException | None) -> None: ...
 
 
 class Opening(Generic[M]):
