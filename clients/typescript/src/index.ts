@@ -17,7 +17,7 @@ export {
   type Reason,
   UnavailableError,
 } from "./errors.js";
-export { Bury, type Job, type JobHandler, Later } from "./job.js";
+export { Bury, type Job, type JobHandler, Later, type NewJob } from "./job.js";
 export type {
   DeleteOptions,
   Entry,
@@ -29,7 +29,7 @@ export type {
   WriteOptions,
 } from "./keys.js";
 export type { Hold, LockCallback, LockOptions } from "./lock.js";
-export type { Enqueued, EnqueueOptions, JobOptions, NewJob, Queue, QueueFormat, QueueStats } from "./queue.js";
+export type { Enqueued, EnqueueOptions, JobOptions, Queue, QueueFormat, QueueStats } from "./queue.js";
 export type { Rate, RateLimit, TakeOptions } from "./rate.js";
 export type { InstanceUpdate, RegisterOptions, Registration } from "./registration.js";
 export type { CallOptions } from "./rpc/rpc.js";

@@ -1,23 +1,7 @@
 import { type DescMethod, isMessage } from "@bufbuild/protobuf";
-import type { ApiOptions } from "./api.js";
-import type { ClientLockOptions } from "./client.js";
-import type { ClientOptions, TlsOptions } from "./config.js";
-import type { AddOptions, SetOptions } from "./counter.js";
-import type { CampaignOptions, RunOptions } from "./election.js";
-import type { DeleteOptions, GetOptions, PutOptions, RangeOptions } from "./keys.js";
-import type { LockOptions } from "./lock.js";
-import type { EnqueueOptions, JobOptions } from "./queue.js";
-import type { Rate, TakeOptions } from "./rate.js";
-import type { InstanceUpdate, RegisterOptions } from "./registration.js";
-import type { CallOptions } from "./rpc/rpc.js";
-import type { ScheduleDefinition } from "./schedule.js";
-import type { SessionOptions } from "./session.js";
-import type { WatchOptions } from "./watch.js";
-import type { WorkOptions } from "./worker.js";
 
-/** Lists the options of a type. The compiler rejects a list that lacks one. */
-function names<Options>(all: Record<keyof Options, true>): readonly string[] {
-  return Object.keys(all);
+function names<Name extends string>(all: Record<Name, true>): readonly Name[] {
+  return Object.keys(all) as Name[];
 }
 
 const signal = true;
@@ -39,9 +23,9 @@ const job = {
   headers: true,
 } as const;
 
-/** The options of each kind of call. */
+/** The options of each kind of call. test/option-types.ts checks each list against its type. */
 export const knownOptions = {
-  client: names<ClientOptions>({
+  client: names({
     endpoints: true,
     namespace: true,
     user: true,
@@ -52,29 +36,29 @@ export const knownOptions = {
     attemptTimeoutMs: true,
     logger: true,
   }),
-  tls: names<TlsOptions>({ ca: true, cert: true, key: true }),
-  call: names<CallOptions>(call),
+  tls: names({ ca: true, cert: true, key: true }),
+  call: names(call),
   // Connect itself calls the two callbacks.
-  api: [...names<ApiOptions>({ ...call, headers: true }), "onHeader", "onTrailer"],
-  stream: ["signal"],
-  session: names<SessionOptions & CallOptions>({ ...call, ttlMs }),
-  lock: names<ClientLockOptions>({ ...lock, ...call, ttlMs }),
-  tryLock: names<Omit<ClientLockOptions, "timeoutMs">>({ ...lock, ttlMs }),
-  sessionLock: names<LockOptions>({ ...lock, ...call }),
-  sessionTryLock: names<Omit<LockOptions, "timeoutMs">>(lock),
-  campaign: names<CampaignOptions>({ ...candidacy, ...call }),
-  run: names<RunOptions>(candidacy),
-  get: names<GetOptions>({ ...call, revision: true }),
-  put: names<PutOptions>({ ...write, session: true }),
-  delete: names<DeleteOptions>({ ...write, ...span }),
-  range: names<RangeOptions>({ ...call, revision: true, end: true, limit: true, pageSize: true, keysOnly: true }),
-  watch: names<WatchOptions>({ ...span, signal, fromRevision: true, previous: true }),
-  queue: ["format"],
-  job: names<JobOptions>(job),
-  backoff: names<NonNullable<JobOptions["backoff"]>>({ initialMs: true, maxMs: true }),
-  enqueue: names<EnqueueOptions>({ ...job, ...write }),
-  work: names<WorkOptions>({ signal, ttlMs, concurrency: true, graceMs: true, claimMs: true }),
-  schedule: names<ScheduleDefinition>({
+  api: names({ ...call, headers: true, onHeader: true, onTrailer: true }),
+  stream: names({ signal }),
+  session: names({ ...call, ttlMs }),
+  lock: names({ ...lock, ...call, ttlMs }),
+  tryLock: names({ ...lock, ttlMs }),
+  sessionLock: names({ ...lock, ...call }),
+  sessionTryLock: names(lock),
+  campaign: names({ ...candidacy, ...call }),
+  run: names(candidacy),
+  get: names({ ...call, revision: true }),
+  put: names({ ...write, session: true }),
+  delete: names({ ...write, ...span }),
+  range: names({ ...call, revision: true, end: true, limit: true, pageSize: true, keysOnly: true }),
+  watch: names({ ...span, signal, fromRevision: true, previous: true }),
+  queue: names({ format: true }),
+  job: names(job),
+  backoff: names({ initialMs: true, maxMs: true }),
+  enqueue: names({ ...job, ...write }),
+  work: names({ signal, ttlMs, concurrency: true, graceMs: true, claimMs: true }),
+  schedule: names({
     ...call,
     cron: true,
     timeZone: true,
@@ -82,13 +66,13 @@ export const knownOptions = {
     missed: true,
     noOverlap: true,
   }),
-  add: names<AddOptions>({ ...call, min: true, max: true, clamp: true }),
-  set: names<SetOptions>({ ...call, ifValue: true }),
-  rate: names<Rate>({ tokens: true, periodMs: true, burst: true }),
-  take: names<TakeOptions>({ ...call, tokens: true }),
-  tryTake: names<Omit<TakeOptions, "timeoutMs">>({ signal, tokens: true }),
-  register: names<RegisterOptions>({ ...instance, ...call, ttlMs, id: true, zone: true }),
-  update: names<InstanceUpdate>(instance),
+  add: names({ ...call, min: true, max: true, clamp: true }),
+  set: names({ ...call, ifValue: true }),
+  rate: names({ tokens: true, periodMs: true, burst: true }),
+  take: names({ ...call, tokens: true }),
+  tryTake: names({ signal, tokens: true }),
+  register: names({ ...instance, ...call, ttlMs, id: true, zone: true }),
+  update: names(instance),
 } satisfies Record<string, readonly string[]>;
 
 /** Warns about options that would be ignored silently, because plain JavaScript has no type check. */

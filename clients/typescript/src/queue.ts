@@ -1,8 +1,7 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
 import { hasReason, messageOf } from "./errors.js";
-import { type EnqueueRequestSchema, QueueService } from "./gen/conclave/v1/queue_pb.js";
+import { QueueService } from "./gen/conclave/v1/queue_pb.js";
 import type { Value } from "./gen/conclave/v1/types_pb.js";
-import type { JobHandler } from "./job.js";
+import type { JobHandler, NewJob } from "./job.js";
 import { fencesOf, type WriteOptions } from "./keys.js";
 import type { Leases } from "./lease/leases.js";
 import { knownOptions } from "./options.js";
@@ -39,9 +38,6 @@ export interface Enqueued {
   /** Whether an unfinished job has the `dedupId`. `id` is then that job's. */
   duplicate: boolean;
 }
-
-/** A job that has not been enqueued yet, for a transaction or a schedule. */
-export type NewJob = MessageInitShape<typeof EnqueueRequestSchema>;
 
 /** The number of jobs in each state. */
 export type QueueStats = Record<"ready" | "delayed" | "blocked" | "claimed" | "dead", number>;

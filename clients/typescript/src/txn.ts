@@ -8,8 +8,8 @@ import {
   type TxnOpResponse,
   type TxnOpSchema,
 } from "./gen/conclave/v1/kv_pb.js";
+import type { NewJob } from "./job.js";
 import { Entry, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
-import type { NewJob } from "./queue.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
 import { checkName, invalid, toInt64 } from "./util/arguments.js";

@@ -1,22 +1,31 @@
-import { createError } from "../errors.js";
+import { type ConclaveError, createError } from "../errors.js";
 import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import type { Endpoint } from "../rpc/endpoints.js";
 import { toFailure } from "../rpc/failure.js";
-import { onAbort, pause, Scope, settles } from "../util/abort.js";
+import { onAbort, pause, Scope, type Signal, settles } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
-import { confirm, endLost, maxChecked } from "./confirm.js";
-import { Stamp } from "./deadline.js";
-import type { Lease } from "./lease.js";
+import { type Confirmable, confirm, endLost, maxChecked } from "./confirm.js";
+import { type Deadline, Stamp } from "./deadline.js";
+
+/** What a keeper needs of its lease. */
+export interface Renewable extends Confirmable {
+  readonly clusterId: bigint;
+  readonly deadline: Deadline;
+  readonly lifetime: Signal;
+  readonly alive: boolean;
+  lose(loss: ConclaveError): void;
+  loseIfGone(error: unknown): void;
+}
 
 /** Renews a lease until its session ends. */
 export class Keeper {
-  readonly #lease: Lease;
+  readonly #lease: Renewable;
   #timer: NodeJS.Timeout | undefined;
   #round: Promise<void> | undefined;
   /** The namespace's revision at the last renewal; undefined if the node did not report it. */
   #revision: bigint | undefined = 0n;
 
-  constructor(lease: Lease, granted: Stamp) {
+  constructor(lease: Renewable, granted: Stamp) {
     this.#lease = lease;
     this.#schedule(granted);
     onAbort(lease.lifetime, () => clearTimeout(this.#timer));

@@ -6,10 +6,16 @@ import { pause } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
 import { confirm } from "./confirm.js";
 import { lossError } from "./grants.js";
-import type { Lease } from "./lease.js";
+import type { Keeper, Renewable } from "./keeper.js";
+
+/** What the loss stream needs of its lease. */
+interface Watchable extends Renewable {
+  readonly keeper: Keeper;
+  listening: boolean;
+}
 
 /** Reports losses sooner than the next renewal would, and with their reason. It never rejects. */
-export async function watchLosses(lease: Lease): Promise<void> {
+export async function watchLosses(lease: Watchable): Promise<void> {
   const { rpc } = lease;
   const options = { signal: lease.lifetime, background: true };
   const ended = (): boolean => lease.lifetime.aborted || rpc.closing.aborted;
@@ -32,7 +38,7 @@ export async function watchLosses(lease: Lease): Promise<void> {
   }
 }
 
-function report(lease: Lease, lost: Lost): void {
+function report(lease: Watchable, lost: Lost): void {
   const loss = lossError(lost);
   if (lost.kind === Lost_Kind.UNSPECIFIED) {
     lease.lose(loss);
@@ -44,7 +50,7 @@ function report(lease: Lease, lost: Lost): void {
 }
 
 /** Checks for the losses that happened while the stream was closed. */
-async function findMissedLosses(lease: Lease): Promise<void> {
+async function findMissedLosses(lease: Watchable): Promise<void> {
   try {
     await confirm(lease, lease.grants.list(), { timeoutMs: lease.ttlMs / 3 });
   } catch (error) {

@@ -1,0 +1,72 @@
+// This file compiles only if each list in knownOptions has exactly the options of its type.
+
+import type {
+  AddOptions,
+  ApiOptions,
+  CallOptions,
+  CampaignOptions,
+  ClientLockOptions,
+  ClientOptions,
+  Conclave,
+  DeleteOptions,
+  EnqueueOptions,
+  GetOptions,
+  InstanceUpdate,
+  JobOptions,
+  LockOptions,
+  PutOptions,
+  QueueFormat,
+  RangeOptions,
+  Rate,
+  RegisterOptions,
+  RunOptions,
+  ScheduleDefinition,
+  SessionOptions,
+  SetOptions,
+  TakeOptions,
+  TlsOptions,
+  WatchOptions,
+  WorkOptions,
+} from "../src/index.js";
+import type { knownOptions } from "../src/options.js";
+
+interface Types {
+  client: ClientOptions;
+  tls: TlsOptions;
+  call: CallOptions;
+  api: ApiOptions & Record<"onHeader" | "onTrailer", unknown>;
+  session: SessionOptions & CallOptions;
+  lock: ClientLockOptions;
+  tryLock: Omit<ClientLockOptions, "timeoutMs">;
+  sessionLock: LockOptions;
+  sessionTryLock: Omit<LockOptions, "timeoutMs">;
+  campaign: CampaignOptions;
+  run: RunOptions;
+  get: GetOptions;
+  put: PutOptions;
+  delete: DeleteOptions;
+  range: RangeOptions;
+  watch: WatchOptions;
+  job: JobOptions;
+  backoff: NonNullable<JobOptions["backoff"]>;
+  enqueue: EnqueueOptions;
+  work: WorkOptions;
+  schedule: ScheduleDefinition;
+  add: AddOptions;
+  set: SetOptions;
+  rate: Rate;
+  take: TakeOptions;
+  tryTake: Omit<TakeOptions, "timeoutMs">;
+  register: RegisterOptions;
+  update: InstanceUpdate;
+  stream: NonNullable<Parameters<Conclave["watchInstances"]>[1]>;
+  queue: { format?: QueueFormat };
+}
+
+type Kind = keyof typeof knownOptions;
+type Listed = { [K in Kind]: `${K}.${(typeof knownOptions)[K][number]}` }[Kind];
+type Declared = { [K in Kind]: `${K}.${keyof Types[K] & string}` }[Kind];
+type None<Names extends never> = Names;
+
+export type Missing = None<Exclude<Declared, Listed>>;
+export type Extra = None<Exclude<Listed, Declared>>;
