@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 // cases has all cases by name.
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
-	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, streamCases, userCases, wrapperCases} {
+	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, userCases, wrapperCases} {
 		maps.Copy(all, group)
 	}
 	return all

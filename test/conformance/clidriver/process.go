@@ -49,6 +49,7 @@ var reasons = [][2]string{
 	{"and waits for", "DEADLOCK"},
 	{"stop the work that depends on", "GUARD_FAILED"},
 	{"broken by", "BROKEN"},
+	{"over its size quota", "QUOTA_EXCEEDED"},
 	{"compacted", "COMPACTED"},
 	{"recreated or restored", "CLUSTER_REPLACED"},
 	{"ERROR_REASON_TOO_MANY", "TOO_MANY"},

@@ -1,0 +1,60 @@
+package conformance
+
+import (
+	"errors"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// exceedQuota sets a size quota that any data exceeds, and enqueues jobs until one is rejected.
+func (r *rig) exceedQuota() {
+	maxBytes := int64(1)
+	_, err := r.root.SetQuota(r.brief(), r.namespace, conclave.QuotaChange{MaxBytes: &maxBytes})
+	r.must(err)
+	r.until("the namespace to exceed its quota", r.overQuota)
+}
+
+// overQuota enqueues a job, and reports whether the size quota has rejected it.
+func (r *rig) overQuota() bool {
+	_, err := r.root.Queue("q").Enqueue(r.brief(), []byte("backlog"))
+	r.require(err == nil || errors.Is(err, conclave.ErrQuotaExceeded), "%v", err)
+	return err != nil
+}
+
+// limitCases are about a namespace that is over its size quota (promise S6).
+var limitCases = map[string]func(*rig){
+	"NewWorkerOverQuota": func(r *rig) {
+		jobs := []conclave.JobID{r.enqueue(), r.enqueue(), r.enqueue()}
+		r.exceedQuota()
+		r.require(len(r.Calls("GrantLease")) == 0, "the client already has a session")
+		work := r.work(1)
+		for _, id := range jobs {
+			r.do("finish", fields{"of": work, "job": work.event("job").Job})
+			r.jobIn(id, conclave.JobDone)
+		}
+		r.require(r.overQuota(), "the namespace is no longer over its quota")
+	},
+
+	// No earlier attempt is in doubt, so the rejection is the outcome.
+	"NewRequestsOverQuota": func(r *rig) {
+		r.exceedQuota()
+		r.start("lock", fields{"name": "m", "ttl_ms": longTTL}).fails("QUOTA_EXCEEDED")
+		r.start("register", fields{"name": "web", "key": "a", "value": "127.0.0.1:80", "ttl_ms": longTTL}).fails("QUOTA_EXCEEDED")
+		r.until("both sessions to be revoked", func() bool { return len(r.Calls("RevokeLease")) >= 2 })
+	},
+
+	"ResentWaitOverQuota": func(r *rig) {
+		first := r.take("m")
+		lock := r.start("lock", fields{"name": "m", "ttl_ms": longTTL})
+		r.waiters("m", 1)
+		r.exceedQuota()
+		before := len(r.Calls("AcquireMutex"))
+		r.Reset()
+		r.until("the wait to resume", func() bool { return len(r.Calls("AcquireMutex")) > before })
+		r.must(first.Unlock(r.brief()))
+		token, hold := lock.ok().Token, r.mutex("m").Hold
+		r.require(hold != nil && int64(hold.Token) == token, "the client has token %d, and the hold is %v", token, hold)
+		r.do("release", fields{"of": lock})
+		r.require(r.overQuota(), "the namespace is no longer over its quota")
+	},
+}
