@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/memory"
+	"github.com/conclavehq/conclave/node/internal/connlimit"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
 	"github.com/conclavehq/conclave/statemachine"
@@ -29,6 +30,7 @@ type buffers struct {
 	// until unreserve is called.
 	cache     *store.Cache
 	unreserve func()
+	files     *store.FileCache
 }
 
 // configure sets the parts of the cluster's configuration that depend on the budget.
@@ -54,7 +56,11 @@ func (b *buffers) etcdLimits() etcd.Limits {
 // data, ends the process at once (promise S3): even a graceful stop would build on data
 // that may be missing.
 func (b *buffers) newMachine(c cluster.MachineConfig) cluster.Machine {
-	sizes, cache, release := b.forShard(c)
+	storage, excess, release := b.forShard(c)
+	storage.Log = c.Log
+	storage.Fatal = func(reason string) {
+		b.log.Fatal().Uint64("shard", c.Shard).Str("dir", c.Dir).Msg(fmt.Sprintf("the state on disk is unreliable: %s; exiting", reason))
+	}
 	machine := statemachine.New(statemachine.Config{
 		Shard:     c.Shard,
 		Replica:   c.Replica,
@@ -65,25 +71,21 @@ func (b *buffers) newMachine(c cluster.MachineConfig) cluster.Machine {
 		FeedBytes: int(b.budget.WatchBuffer),
 		Results:   c.Results,
 		Log:       c.Log,
-		Store: store.Options{
-			Cache:         cache,
-			MemTableBytes: uint64(sizes.MemTable),
-			RecentBytes:   int(sizes.Recent),
-			Log:           c.Log,
-			Fatal: func(reason string) {
-				b.log.Fatal().Uint64("shard", c.Shard).Str("dir", c.Dir).
-					Msg(fmt.Sprintf("the state on disk is unreliable: %s; exiting", reason))
-			},
-		},
+		Store:     storage,
 	})
-	return budgeted{machine, sync.OnceFunc(release)}
+	return budgeted{machine, excess, sync.OnceFunc(release)}
 }
 
 // budgeted is a machine that returns its buffers to the budget when it closes.
 type budgeted struct {
 	*statemachine.Machine
+	// excess is the part of its memtables that the storage budget does not cover.
+	excess  int64
 	release func()
 }
+
+// HotBytes returns what counts against the node's share for state.
+func (m budgeted) HotBytes() int64 { return m.Machine.HotBytes() + m.excess }
 
 // Close implements cluster.Machine.
 func (m budgeted) Close() error {
@@ -91,13 +93,14 @@ func (m budgeted) Close() error {
 	return m.Machine.Close()
 }
 
-// forShard returns the buffer sizes and the block cache of a replica, and a function to call once after
+// forShard returns the buffer sizes and the caches of a replica, and a function to call once after
 // it has closed.
-func (b *buffers) forShard(c cluster.MachineConfig) (_ memory.Shard, _ *store.Cache, release func()) {
+func (b *buffers) forShard(c cluster.MachineConfig) (_ store.Options, excess int64, release func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.cache == nil {
 		b.cache, b.unreserve = store.NewCache(b.budget.Storage(memory.MaxReplicas).Tables), func() {}
+		b.files = store.NewFileCache(connlimit.CachedFiles())
 		b.replicas, b.dataShards = memory.NewReplicas(b.budget), 0
 	}
 	if shards := min(max(c.DataShards, 1), memory.MaxReplicas); shards > b.dataShards {
@@ -105,19 +108,22 @@ func (b *buffers) forShard(c cluster.MachineConfig) (_ memory.Shard, _ *store.Ca
 		b.unreserve()
 		b.unreserve = b.cache.Reserve(int(b.cache.MaxSize() - b.storage.Tables))
 	}
+	with := func(sizes memory.Shard) store.Options {
+		return store.Options{Cache: b.cache, Files: b.files, MemTableBytes: uint64(sizes.MemTable), RecentBytes: int(sizes.Recent)}
+	}
 	switch {
 	case c.Shard == cluster.SystemShard:
-		return b.storage.System, b.cache, func() {}
+		return with(b.storage.System), 0, func() {}
 	case c.DataShards == 0: // a temporary machine
-		return b.storage.Data, b.cache, func() {}
+		return with(b.storage.Data), 0, func() {}
 	}
 	replicas := b.replicas
 	sizes := replicas.Take(c.DataShards)
-	if sizes.MemTable < memory.MinMemTable {
+	if sizes.Excess > 0 {
 		c.Log.Warn().Int64("memtable_bytes", sizes.MemTable).Int("data_replicas", c.DataShards).
-			Msg("little memory is left for this replica, so its writes are slow; raise the memory limit, or restart the node to divide it evenly")
+			Msg("the memtables of this replica reduce the node's memory for state; raise the memory limit, or restart the node to divide it evenly")
 	}
-	return sizes, b.cache, func() {
+	return with(sizes), sizes.Excess, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		replicas.Return(sizes)
@@ -130,6 +136,7 @@ func (b *buffers) close() {
 	defer b.mu.Unlock()
 	if b.cache != nil {
 		b.unreserve()
+		b.files.Unref()
 		b.cache.Unref()
 		b.cache = nil
 	}

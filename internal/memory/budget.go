@@ -89,7 +89,11 @@ type Storage struct {
 }
 
 // Shard has the buffer sizes of one replica.
-type Shard struct{ MemTable, Recent int64 }
+type Shard struct {
+	MemTable, Recent int64
+	// Excess is the size of its memtables if they do not fit in Storage.Tables. They then count as state.
+	Excess int64
+}
 
 // memTablesPerShard is how many memtables a busy shard has: one that fills, and one that is written
 // to disk or waits for reuse. A third exists only while the disk is behind.

@@ -28,18 +28,21 @@ func cgroupLimit(root fs.FS) (int64, error) {
 	if group == "" {
 		return 0, nil
 	}
-	file := "memory.max"
+	// The kernel throttles a process above memory.high. memory.stat also covers the ancestors that are not mounted.
+	files := []string{"memory.max", "memory.high"}
 	if v1 {
-		file = "memory.limit_in_bytes"
+		files = []string{"memory.limit_in_bytes", "memory.stat"}
 	}
 	var lowest int64
 	for _, dir := range groupDirs(mounts, group, v1) {
-		limit, err := readLimit(root, path.Join(dir, file)[1:])
-		if err != nil {
-			return 0, err
-		}
-		if limit > 0 && (lowest == 0 || limit < lowest) {
-			lowest = limit
+		for _, file := range files {
+			limit, err := readLimit(root, path.Join(dir, file)[1:])
+			if err != nil {
+				return 0, err
+			}
+			if limit > 0 && (lowest == 0 || limit < lowest) {
+				lowest = limit
+			}
 		}
 	}
 	return lowest, nil
@@ -94,6 +97,10 @@ func groupDirs(mounts, group string, v1 bool) (dirs []string) {
 // readLimit returns the limit in a file, or 0 if there is none.
 func readLimit(root fs.FS, name string) (int64, error) {
 	text, err := readOptional(root, name)
+	if path.Base(name) == "memory.stat" {
+		_, text, _ = strings.Cut(text, "hierarchical_memory_limit ")
+		text, _, _ = strings.Cut(text, "\n")
+	}
 	if text = strings.TrimSpace(text); err != nil || text == "" || text == "max" {
 		return 0, err
 	}

@@ -33,6 +33,8 @@ func TestCgroupLimit(t *testing.T) {
 		"not mounted":                 {machine("0::/\n", ""), 0},
 		"v2 root":                     {machine("0::/\n", mountV2), 0},
 		"v2 with a namespace":         {machine("0::/\n", mountV2, "memory.max", "500"), 500},
+		"v2 high":                     {machine("0::/a/b\n", mountV2, "a/memory.high", "300", "a/b/memory.high", "max", "a/b/memory.max", "500"), 300},
+		"v1 hidden ancestor":          {machine("4:memory:/\n", mountV1, "memory/memory.stat", "rss 1\nhierarchical_memory_limit 300\ntotal_rss 1"), 300},
 		"v2 max":                      {machine("0::/\n", mountV2, "memory.max", "max"), 0},
 		"v2 own is lowest":            {machine("0::/a/b:c\n", mountV2, "a/memory.max", "500", "a/b:c/memory.max", "300"), 300},
 		"v2 parent is lowest":         {machine("0::/a/b/c\n", mountV2, "a/memory.max", "200", "a/b/memory.max", "max", "a/b/c/memory.max", "300"), 200},

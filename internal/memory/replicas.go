@@ -7,9 +7,6 @@ const (
 	lateShare = 8
 	// The smallest buffers that a replica works well with.
 	MinMemTable, minRecent = 256 * kib, 128 * kib
-	// reservedMemTable is set aside for each replica that may still start. Pebble never shrinks a
-	// memtable, not even by a flush, so running replicas cannot give memory back.
-	reservedMemTable = 32 * kib
 )
 
 // Replicas divides the storage budget between data replicas that start and stop while a node runs. A
@@ -28,7 +25,7 @@ func NewReplicas(b Budget) *Replicas { return &Replicas{budget: b} }
 
 // Take returns the buffers of a replica that starts as one of dataShards. The replicas that a node starts
 // with get equal parts. Under a limit, later ones get a part of what is left, or else small memtables from
-// the space for cached blocks. The memtables of up to MaxReplicas never exceed Storage.Tables.
+// the space for cached blocks. Pebble never shrinks a memtable, so running replicas cannot give memory back.
 func (r *Replicas) Take(dataShards int) Shard {
 	if r.open++; r.open == 1 {
 		r.first = dataShards
@@ -42,17 +39,19 @@ func (r *Replicas) Take(dataShards int) Shard {
 		}
 		memTables := all.Tables*7/8/memTablesPerShard - all.System.MemTable
 		s.MemTable = min(s.MemTable, max((memTables-r.taken.MemTable)/parts, all.Tables/8/memTablesPerShard/MaxReplicas))
-		unreserved := all.Tables/memTablesPerShard - all.System.MemTable - r.taken.MemTable - int64(max(MaxReplicas-r.open, 0))*reservedMemTable
-		s.MemTable = min(max(s.MemTable, MinMemTable), all.Data.MemTable, unreserved)
+		s.MemTable = max(s.MemTable, min(MinMemTable, r.budget.Storage(MaxReplicas).Data.MemTable))
+		if memTablesPerShard*(all.System.MemTable+r.taken.MemTable+s.MemTable) > all.Tables {
+			s.Excess = memTablesPerShard * s.MemTable
+		}
 		s.Recent = min(s.Recent, (all.Recent-all.System.Recent-r.taken.Recent)/parts)
 	}
-	s = Shard{MemTable: max(s.MemTable, reservedMemTable), Recent: max(s.Recent, min(minRecent, r.budget.Storage(MaxReplicas).Data.Recent))}
-	r.taken = Shard{MemTable: r.taken.MemTable + s.MemTable, Recent: r.taken.Recent + s.Recent}
+	s.Recent = max(s.Recent, min(minRecent, r.budget.Storage(MaxReplicas).Data.Recent))
+	r.taken = Shard{MemTable: r.taken.MemTable + s.MemTable - s.Excess/memTablesPerShard, Recent: r.taken.Recent + s.Recent}
 	return s
 }
 
 // Return takes back the buffers of a replica that has stopped.
 func (r *Replicas) Return(s Shard) {
 	r.open--
-	r.taken = Shard{MemTable: r.taken.MemTable - s.MemTable, Recent: r.taken.Recent - s.Recent}
+	r.taken = Shard{MemTable: r.taken.MemTable - s.MemTable + s.Excess/memTablesPerShard, Recent: r.taken.Recent - s.Recent}
 }

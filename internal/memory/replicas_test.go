@@ -25,7 +25,10 @@ func TestLaterReplicasStayWithinTheBudget(t *testing.T) {
 			sum := all.System.MemTable
 			for n := 1; n <= MaxReplicas; n++ {
 				taken = append(taken, r.Take(max(n, first)))
-				sum += taken[n-1].MemTable
+				sum += taken[n-1].MemTable - taken[n-1].Excess/memTablesPerShard
+				if taken[n-1].MemTable < 200*kib {
+					t.Fatalf("%d MiB: replica %d has %+v", limit/mib, n, taken[n-1])
+				}
 			}
 			if memTablesPerShard*sum > all.Tables {
 				t.Errorf("%d MiB, first %d shards: memtables of %d MiB in %d", limit/mib, first, memTablesPerShard*sum/mib, all.Tables/mib)
@@ -40,15 +43,15 @@ func TestLaterReplicasStayWithinTheBudget(t *testing.T) {
 	}
 }
 
-// Memtables become smaller than MinMemTable only when the budget has no other space.
-func TestFirstLateReplicasGetFullMemTables(t *testing.T) {
-	for limit, want := range map[int64]int{256: 11, 512: 29, 1024: MaxReplicas} {
+// Memtables count as state only when the budget has no other space.
+func TestFirstLateReplicasNeedNoExcess(t *testing.T) {
+	for limit, want := range map[int64]int{256: 18, 512: 34, 1024: MaxReplicas} {
 		r, got := NewReplicas(Divide(Limit{Bytes: limit * mib})), 0
-		for got < MaxReplicas && r.Take(max(got+1, 2)).MemTable >= MinMemTable {
+		for got < MaxReplicas && r.Take(max(got+1, 2)).Excess == 0 {
 			got++
 		}
 		if got != want {
-			t.Errorf("%d MiB: %d replicas have full memtables, want %d", limit, got, want)
+			t.Errorf("%d MiB: %d replicas fit, want %d", limit, got, want)
 		}
 	}
 }

@@ -57,12 +57,21 @@ type Cache = pebble.Cache
 // last DB that uses it.
 func NewCache(bytes int64) *Cache { return pebble.NewCache(bytes) }
 
+// FileCache keeps tables and blob files open. All shards of a process share one.
+type FileCache = pebble.FileCache
+
+// NewFileCache returns a cache for the given number of files. The caller calls Unref after closing the
+// last DB that uses it.
+func NewFileCache(files int) *FileCache { return pebble.NewFileCache(min(1+files/256, 8), files) }
+
 // Options are the options of a DB. The zero value is valid.
 type Options struct {
 	// FS is the file system; nil means the operating system's.
 	FS vfs.FS
 	// Cache is shared with other DBs; nil means a separate one of DefaultCacheBytes.
 	Cache *Cache
+	// Files is shared with other DBs; nil means a separate one for 990 files.
+	Files *FileCache
 	// RecentBytes is how many bytes of recently used records are kept in memory; 0
 	// means DefaultRecentBytes.
 	RecentBytes int
@@ -90,6 +99,7 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 	logger := &logger{log: o.Log, fatal: o.Fatal}
 	opts := &pebble.Options{
 		Cache:     o.Cache,
+		FileCache: o.Files,
 		CacheSize: DefaultCacheBytes,
 		// Not FormatNewest: upgrading Pebble must not change the format on disk.
 		FormatMajorVersion: pebble.FormatValueSeparation,

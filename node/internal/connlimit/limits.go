@@ -13,3 +13,7 @@ func Limits() (clients, peers int) {
 	files := descriptors()
 	return min(maxClients, max(1, files/2)), min(maxPeers, max(1, files/4))
 }
+
+// CachedFiles returns how many tables and blob files all replicas together may keep open. It is half of that
+// quarter; the rest is for the Raft log, the manifests and the files that are in use.
+func CachedFiles() int { return min(max(descriptors()/8, 16), 8192) }
