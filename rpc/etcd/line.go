@@ -159,9 +159,13 @@ func (p *place) reclaim(ctx context.Context) (revision int64, err error) {
 	var result *logv1.Result
 	for {
 		result, err = p.cluster.Propose(ctx, p.where.Shard, command)
-		// The call was accepted, and the key stays if it fails. So it waits for the write quota.
+		// The call was accepted, and the key stays if it fails. So it waits at a limit.
+		wait := withdrawPause
 		over, limited := errors.AsType[*cluster.QuotaError](err)
-		if !limited || over.RetryAfter == 0 || !pause.For(ctx, over.RetryAfter) {
+		if limited && over.RetryAfter > 0 {
+			wait = over.RetryAfter
+		}
+		if !limited && !errors.Is(err, cluster.ErrNoSpace) || !pause.For(ctx, wait) {
 			break
 		}
 		p.config.Log.Debug().Err(err).Msg("cannot write the key of a granted Lock or Campaign call; retrying")
