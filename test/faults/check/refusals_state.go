@@ -37,7 +37,7 @@ type drawn struct {
 }
 
 // tight are the faults in which nodes are on small disks or at their memory limit, or anything may happen.
-var tight = []string{"F14", "F15", "F16", "F17", "F18", "F19", "F20", "F28", "F34"}
+var tight = []string{"F14", "F15", "F16", "F17", "F18", "F19", "F20", "F28", "F34", "F36"}
 
 func (f *refuser) collect() {
 	f.filled = slices.IndexFunc(f.book.records, func(r history.Record) bool {

@@ -19,6 +19,8 @@ var Simulated = []Fault{
 		What:  "the in-memory state reaches the nodes' limit while clients wait, and shrinks again"},
 	{ID: "F35", Name: "restore-crash", Family: "mixed", Disks: true, Every: time.Second, Inject: restoreCrash,
 		What: "a node loses power while a namespace is saved or restored"},
+	{ID: "F36", Name: "drain-at-limit", Family: "load", Disks: true, Every: time.Second, Hold: time.Second, Inject: drainAtLimit,
+		What: "a disk runs low, or a namespace reaches a quota: workers and waiters must still finish"},
 }
 
 // crashPoint is F33. Half of the time the node is down first, so that it needs a snapshot.

@@ -23,10 +23,12 @@ func stateLimit(ctx context.Context, s *Scene) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	lease, err := c.GrantLease(ctx, conclave.WithTTL(time.Hour))
-	if errors.Is(err, conclave.ErrNoSpace) { // a disk was full a moment ago
-		return errNothing
+	work, err := s.newBacklog(ctx)
+	if err != nil {
+		return err
 	}
+	defer work.close(ctx)
+	lease, err := c.GrantLease(ctx, conclave.WithTTL(time.Hour))
 	s.begin("all nodes", false)
 	steps := 0
 	for ; err == nil && steps < maxBallast; steps++ {
@@ -35,6 +37,7 @@ func stateLimit(ctx context.Context, s *Scene) error {
 	if !errors.Is(err, conclave.ErrNoSpace) {
 		return errors.Join(errors.New("the memory limit was not reached"), err)
 	}
+	work.drain(ctx, "memory limit")
 	s.wait(ctx)
 	// Two more steps leave room for the workloads.
 	for spare := 2; spare > 0 && steps > 0; pause.For(ctx, 150*time.Millisecond) {

@@ -362,6 +362,21 @@ var All = []Plant{
 		Package: "./cluster", Test: "TestLearnerWaitsForTheSoleVotersDisk",
 	},
 	{
+		Name: "mutant_90", Bug: "a limit rejects a resent wait",
+		Fault: "F36", Workloads: "Counters; the harness", Checker: "the waiter is not told",
+		Package: "./cluster/internal/admission", Test: "TestEveryCommandUnderEveryLimit",
+	},
+	{
+		Name: "mutant_91", Bug: "a limit rejects a worker's session",
+		Fault: "F36", Workloads: "Counters; the harness", Checker: "a new worker fails",
+		Package: "./cluster/internal/admission", Test: "TestEveryCommandUnderEveryLimit",
+	},
+	{
+		Name: "mutant_92", Bug: "the status omits the memory limit",
+		Fault: "F34", Workloads: "Counters; the harness", Checker: "a stall without a finding",
+		Package: "./cluster/internal/admission", Test: "TestWorstNodeOfAShard",
+	},
+	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
 		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,

@@ -53,6 +53,8 @@ type SimulatedDisk interface {
 	// PowerLossAt cuts the power before the node's nth next change of the disk, unless it is canceled. It
 	// reports that call first.
 	PowerLossAt(n int, report func(call string)) (cancel func())
+	// Crowd leaves less free space than a node requires by default, until Free.
+	Crowd()
 }
 
 // Injector makes system calls of a process fail.

@@ -35,6 +35,11 @@ func (c *Cluster) Dial(ctx context.Context, opts ...conclave.Option) (*conclave.
 	return conclave.Dial(ctx, c.Endpoints(), append([]conclave.Option{conclave.WithTLS(c.root)}, opts...)...)
 }
 
+// DialNode is Dial for a client that uses only one node.
+func (c *Cluster) DialNode(ctx context.Context, n *Node) (*conclave.Client, error) {
+	return conclave.Dial(ctx, []string{n.ClientURL()}, conclave.WithTLS(c.root), conclave.WithFixedEndpoints())
+}
+
 // CLIEnv returns the environment in which the CLI has every permission.
 func (c *Cluster) CLIEnv() []string {
 	if c.profile == nil {

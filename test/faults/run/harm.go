@@ -14,6 +14,8 @@ import (
 func (r *run) harm(ctx context.Context) error {
 	stopMoves := r.startMoves(ctx)
 	defer stopMoves()
+	stopChecks := r.startStatusChecks(ctx)
+	defer stopChecks()
 	until := time.Now().Add(r.spec.Duration)
 	if len(r.opt.Schedule) == 0 {
 		return sleep(ctx, r.spec.Duration)

@@ -44,7 +44,8 @@ func (b *Backend) Export() (err error) {
 
 func (d *nodeDisk) PowerLoss(...int) error { d.host.PowerLoss(); return nil }
 func (d *nodeDisk) Fill() error            { d.Full = true; return nil }
-func (d *nodeDisk) Free() error            { d.Full = false; return nil }
+func (d *nodeDisk) Free() error            { d.Full, d.Foreign = false, 0; return nil }
+func (d *nodeDisk) Crowd()                 { d.Foreign = d.Size / 4 * 3 }
 func (*nodeDisk) Remount() error           { return nil }
 func (*nodeDisk) Close() error             { return nil }
 

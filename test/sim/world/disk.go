@@ -21,6 +21,8 @@ const (
 type Disk struct {
 	// Size is the capacity in bytes.
 	Size int64
+	// Foreign is the space that other programs use.
+	Foreign int64
 	// Full makes every allocation fail, as if another program had filled the disk.
 	Full bool
 	// SyncTime is the mean duration of an fsync.
@@ -70,7 +72,7 @@ func (d *Disk) free() int64 {
 	if d.Full {
 		return 0
 	}
-	return max(0, d.Size-d.used)
+	return max(0, d.Size-d.used-d.Foreign)
 }
 
 // set stores the entry, and returns the one that it replaces.
