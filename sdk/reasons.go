@@ -191,7 +191,7 @@ var (
 var ErrNoSpace = newSentinel("a node is low on disk space", reasonNoSpace)
 
 // ErrQuotaExceeded is returned for a request that would grow a namespace that is over its size
-// quota. The request had no effect, and is not retried. Renewals, releases, deletes and compaction
+// quota. The request had no effect, and is not retried. Sessions, claims, acks, releases and deletes
 // still work. A namespace over its write quota returns ErrOverloaded instead.
 var ErrQuotaExceeded = newSentinel("the namespace is over its size quota", reasonQuotaExceeded)
 
