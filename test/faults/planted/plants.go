@@ -98,7 +98,7 @@ var All = []Plant{
 	},
 	{
 		Name: "mutant_13", Bug: "progress runs ahead of the events",
-		Fault: "F04", Workloads: "Watches", Checker: "watch: bookmarkable",
+		Fault: "F18", Workloads: "Watches", Checker: "watch: bookmarkable",
 		Package: "./statemachine/feed", Test: "TestRegressionEtcd15220ProgressIsNotAheadOfEvents",
 	},
 	{

@@ -26,6 +26,7 @@ func Draw(seed uint64, duration time.Duration) Spec {
 			Fsync:   oneOf(r, ms/10, ms, ms, 5*ms),
 			Drift:   oneOf[int64](r, 0, 100, 500),
 			Stutter: oneOf(r, 0, 0, ms, 10*ms),
+			Stalls:  oneOf(r, 0, ms, 3*ms),
 
 			ClientDrift:     9000,
 			ReorderingDisks: r.IntN(4) == 0,

@@ -15,6 +15,8 @@ type Sim struct {
 	ClientDrift int64 `yaml:"client_drift,omitempty"`
 	// Stutter is the mean length of a node's short stops, of which it has about five per second.
 	Stutter time.Duration `yaml:"stutter,omitempty"`
+	// Stalls is the mean time for which single goroutines of a node are descheduled.
+	Stalls time.Duration `yaml:"stalls,omitempty"`
 	// ReorderingDisks may lose an unsynced sector and keep later ones.
 	ReorderingDisks bool `yaml:"reordering_disks,omitempty"`
 	// LyingDisks ignore the fsyncs of files. They are a control: a power loss must then fail the run.
@@ -29,8 +31,8 @@ func (s *Sim) check(duration time.Duration) error {
 	case s == nil:
 	case duration > maxSimulated:
 		return fmt.Errorf("a simulated run can last %v, not %v; use more seeds", maxSimulated, duration)
-	case min(s.Fsync, s.Stutter) < 0 || max(s.Fsync, s.Stutter) > time.Second:
-		return fmt.Errorf("fsync and stutter must be between 0 and 1s, not %v and %v", s.Fsync, s.Stutter)
+	case min(s.Fsync, s.Stutter, s.Stalls) < 0 || max(s.Fsync, s.Stutter, s.Stalls) > time.Second:
+		return fmt.Errorf("fsync, stutter and stalls must be between 0 and 1s, not %v, %v and %v", s.Fsync, s.Stutter, s.Stalls)
 	case min(s.Drift, s.ClientDrift) < 0 || max(s.Drift, s.ClientDrift) > 500_000:
 		return fmt.Errorf("the drift must be between 0 and 500000 parts per million, not %d and %d", s.Drift, s.ClientDrift)
 	}

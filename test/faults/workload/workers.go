@@ -85,6 +85,8 @@ type crew struct {
 	disruptions sync.WaitGroup
 	// revocations are the periods in which the role may have been revoked.
 	revocations []*period
+	// roleChange is how long the last grant of the role took.
+	roleChange time.Duration
 	// drops are the requests to delete a namespace, by its address.
 	drops    []history.Record
 	dropping bool

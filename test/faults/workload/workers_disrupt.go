@@ -148,6 +148,7 @@ func (k *crew) limit(_ *worker, d time.Duration) {
 func (k *crew) revoke(_ *worker, d time.Duration) {
 	name, p := revocableWorker(k.lane).Name, &period{k.now(), math.MaxInt64}
 	k.revocations = append(k.revocations, p)
+	time.AfterFunc(k.between(k.roleChange/2, 2*k.roleChange+time.Millisecond), k.handOff) // before the waits are canceled
 	revoked := k.administer(func(ctx context.Context) error { return k.sdk.RevokeRole(ctx, name, name) })
 	pause.For(k.load.life, d/8)
 	if k.administer(k.grantRole) && revoked { // otherwise the revocation may still take effect
@@ -160,6 +161,7 @@ func (k *crew) grantRole(ctx context.Context) error {
 		return nil
 	}
 	name := revocableWorker(k.lane).Name
+	defer func(began time.Duration) { k.roleChange = k.now() - began }(k.now())
 	return k.sdk.GrantRole(ctx, name, name)
 }
 

@@ -53,6 +53,7 @@ func (b *Backend) Start(node string, args, env []string, output *os.File) (rig.P
 		Main:    func(ctx context.Context) int { return server(ctx, args[2:], env, stderr) },
 		Drift:   rand.Int64N(2*b.settings.Drift+1) - b.settings.Drift,
 		Stutter: b.settings.Stutter,
+		Stalls:  b.settings.Stalls,
 	})}, nil
 }
 

@@ -5,6 +5,7 @@ package world
 import (
 	"net"
 	"runtime"
+	"sync"
 	"syscall"
 )
 
@@ -13,6 +14,7 @@ func init() {
 	install = func(h hooks) {
 		net.SimDial, net.SimListen = h.Dial, h.Listen
 		syscall.SimKernel, syscall.SimExit = h.SystemCall, h.Exit
+		sync.SimLocking = h.Locking
 		for number, t := range traps {
 			if t.name != "" {
 				syscall.SimTraps[number] = 1<<7 | t.pointers

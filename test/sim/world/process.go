@@ -21,6 +21,8 @@ type Program struct {
 	Drift int64
 	// Stutter, if positive, is the mean length of about five short stops per second, as on a busy machine.
 	Stutter time.Duration
+	// Stalls, if positive, is the mean time for which single goroutines are descheduled.
+	Stalls time.Duration
 }
 
 // Process is a simulated process. Goroutines, timers, sockets and files belong to the process that
@@ -31,6 +33,7 @@ type Process struct {
 	host      *Host
 	terminate func()
 	exited    chan struct{}
+	stalls    stalls
 
 	paused, ended bool
 	status        syscall.WaitStatus
@@ -41,6 +44,7 @@ func (h *Host) Start(program Program) *Process {
 	ctx, terminate := context.WithCancel(context.Background())
 	p := &Process{id: sched.NewProcess(program.Drift), name: program.Name, host: h, terminate: terminate, exited: make(chan struct{})}
 	h.world.processes = append(h.world.processes, p)
+	p.stalls.mean = program.Stalls
 	if program.Stutter > 0 {
 		go p.stutter(program.Stutter)
 	}

@@ -45,6 +45,7 @@ type hooks struct {
 	Listen     func(network, address string) (net.Listener, error)
 	SystemCall func(number uintptr, args [6]uintptr, pointers [4]unsafe.Pointer) (uintptr, syscall.Errno, bool)
 	Exit       func(code int)
+	Locking    func(site uint64)
 }
 
 // These are nil without the overlay. Only hooks.go needs it to compile, so the linters see all other files.

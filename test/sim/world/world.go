@@ -48,7 +48,7 @@ func Run(cfg Config, main func(*World) int) {
 	}
 	w := &World{fileSystem: newFileSystem()}
 	w.processes = []*Process{{host: w.NewHost()}}
-	install(hooks{w.dial, w.listen, w.systemCall, w.exit})
+	install(hooks{w.dial, w.listen, w.systemCall, w.exit, w.locking})
 	idle := func() {
 		if cfg.StopAt <= 0 || Now() < cfg.StopAt {
 			return
