@@ -245,7 +245,7 @@ func growing() []*logv1.Command {
 		&logv1.Command{Body: &logv1.Command_Proclaim{Proclaim: &logv1.Proclaim{}}},
 		&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{}}},
 		&logv1.Command{Body: &logv1.Command_RegisterInstance{RegisterInstance: &logv1.RegisterInstance{}}},
-		&logv1.Command{Body: &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{}}},
+		&logv1.Command{Body: &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{Metadata: map[string]string{"k": "v"}}}},
 		&logv1.Command{Body: &logv1.Command_ImportKeys{ImportKeys: &logv1.ImportKeys{}}},
 	)
 }

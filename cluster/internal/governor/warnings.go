@@ -20,7 +20,7 @@ func warnings(view planner.View, risks planner.Risks) (found []string) {
 
 	shards, nodes := make(map[string][]string), make(map[string][]string)
 	for _, shard := range slices.Backward(view.Shards[1:]) {
-		if zone, ok := risks.Zones[shard.ID]; ok {
+		if zone := risks.Zones[shard.ID]; zone != "" { // nodes without a zone have their own warning
 			shards[zone] = append(shards[zone], fmt.Sprint(shard.ID))
 		}
 	}
