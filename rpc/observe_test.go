@@ -142,6 +142,21 @@ func TestPollElection(t *testing.T) {
 	})
 }
 
+// A node that is behind subscribes before it gets the change that its caller already knows.
+func TestPollIgnoresKnownChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _, _ := newFake()
+		where, _ := f.Namespace(t.Context(), "")
+		sub, _ := f.Subscribe(t.Context(), where.Shard, instanceFilter(where.ID, ""))
+		defer sub.Close()
+		known, began := f.publish(changed("a", false)), time.Now()
+		time.AfterFunc(time.Second, func() { f.publish(changed("a", true)) })
+		if _, err := nextChange(t.Context(), sub, known, time.Minute); err != nil || time.Since(began) != time.Second {
+			t.Errorf("the poll ended after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
 func changed(id string, removed bool) *queryv1.Event {
 	return &queryv1.Event{Body: &queryv1.Event_Instance{Instance: &queryv1.InstanceEvent{
 		Instance: &logv1.Instance{Service: "web", Id: id}, Removed: removed,

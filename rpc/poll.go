@@ -63,19 +63,22 @@ func (p poll) ask(ctx context.Context, s *core) (*queryv1.Answer, error) {
 		wait = min(wait, maybePause)
 	}
 
-	index, err := nextChange(ctx, sub, wait)
+	index, err := nextChange(ctx, sub, min(p.after, answer.GetRevision()), wait)
 	if err != nil {
 		return nil, apierror.Unanswered(ctx, err)
 	}
 	return s.ask(ctx, where, cluster.ReadOptions{Serializable: true, MinIndex: index}, p.query())
 }
 
-// nextChange waits for an event, for at most wait, and returns the log index up to which
-// all events are known.
-func nextChange(ctx context.Context, sub *feed.Subscription, wait time.Duration) (uint64, error) {
+// nextChange waits for an event after a revision, for at most wait, and returns the log index up to which
+// all events are known. Older events arrive if this node was behind when it subscribed.
+func nextChange(ctx context.Context, sub *feed.Subscription, known int64, wait time.Duration) (uint64, error) {
 	bounded, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	batch, err := sub.Next(bounded)
+	for err == nil && batch.Events[len(batch.Events)-1].GetRevision() <= known {
+		batch, err = sub.Next(bounded)
+	}
 	switch {
 	case errors.Is(err, feed.ErrLagging), errors.Is(err, feed.ErrReset):
 		return 0, nil // something happened
