@@ -89,7 +89,7 @@ func (b *backlog) fill(ctx context.Context) (err error) {
 	if _, err = b.client.Queue("q").Enqueue(ctx, nil); err != nil {
 		return err
 	}
-	if b.instance, err = sessions[0].Register(ctx, conclave.Instance{Service: "s", Address: "10.0.0.1:80"}); err != nil {
+	if b.instance, err = sessions[0].Register(ctx, conclave.Instance{Service: "s", ID: "i", Address: "10.0.0.1:80"}); err != nil {
 		return err
 	}
 	if b.hold, err = sessions[0].Mutex("m").Lock(ctx); err != nil {

@@ -32,8 +32,8 @@ func (c *Cluster) KeepMoving(ctx context.Context, shard uint64, r *rand.Rand) (m
 	return moves
 }
 
-// move requests a move through a random node, and reports whether the same process then showed it as
-// complete. The table of any other process may be older than the request.
+// move requests a move through a random node, and reports whether it has completed. The table of any other
+// process may be older than the request, until that process has done a linearizable read.
 func (c *Cluster) move(ctx context.Context, ask *asker, shard uint64, r *rand.Rand) bool {
 	via := c.nodes[r.IntN(len(c.nodes))]
 	pid := via.PID()
@@ -53,13 +53,21 @@ func (c *Cluster) move(ctx context.Context, ask *asker, shard uint64, r *rand.Ra
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for pause.For(ctx, movePoll) {
+	for began := time.Now(); pause.For(ctx, movePoll); {
 		row, err := ask.row(ctx, via, shard)
 		if via.PID() != pid {
-			return false
+			via = c.nodes[r.IntN(len(c.nodes))]
+			if pid = via.PID(); ask.call(ctx, via, quickAnswer, "ClusterService/ListMembers", &conclavev1.ListMembersRequest{}, &conclavev1.ListMembersResponse{}) != nil {
+				pid = -1
+			}
+			continue
 		}
-		if now := c.voters(row); err == nil && slices.Contains(now, to) && !slices.Contains(now, from) {
+		now := c.voters(row)
+		if err == nil && slices.Contains(now, to) && !slices.Contains(now, from) {
 			return true
+		}
+		if err == nil && now != nil && time.Since(began) > quickAnswer { // it was canceled, as at a limit
+			return false
 		}
 	}
 	return false
