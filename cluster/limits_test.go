@@ -17,24 +17,24 @@ import (
 	"github.com/conclavehq/conclave/statemachine"
 )
 
-// observedMachine reports its updates and queries.
-type observedMachine struct {
+// tracedMachine reports its updates and queries.
+type tracedMachine struct {
 	*statemachine.Machine
 	updating func()
 	queried  func(*queryv1.Query)
 }
 
-func (m observedMachine) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
+func (m tracedMachine) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 	m.updating()
 	return m.Machine.Update(entries)
 }
 
-func (m observedMachine) Query(ctx context.Context, q *queryv1.Query) (*queryv1.Answer, error) {
+func (m tracedMachine) Query(ctx context.Context, q *queryv1.Query) (*queryv1.Answer, error) {
 	m.queried(q)
 	return m.Machine.Query(ctx, q)
 }
 
-func (m observedMachine) QueryAll(ctx context.Context, queries []*queryv1.Query, answered func(int, *queryv1.Answer)) error {
+func (m tracedMachine) QueryAll(ctx context.Context, queries []*queryv1.Query, answered func(int, *queryv1.Answer)) error {
 	for _, q := range queries {
 		m.queried(q)
 	}
@@ -48,7 +48,7 @@ func TestFailedRestoreIsAbandonedAtALimit(t *testing.T) {
 	n := newRig(t, 1, watch, func(c *cluster.Config) {
 		c.DataShards = 1
 		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
-			return observedMachine{newMachine(c).(*statemachine.Machine), func() {
+			return tracedMachine{newMachine(c).(*statemachine.Machine), func() {
 				if n := armed.Load(); n != nil && c.Shard != cluster.SystemShard {
 					for free["a"].Store(least - 1); !n.DiskRoom().Short && pause.For(t.Context(), 10*time.Millisecond); {
 					}
@@ -75,7 +75,7 @@ func TestNamespacesAreCreatedWithoutAList(t *testing.T) {
 	var lists atomic.Int64
 	r := newRig(t, 1, func(c *cluster.Config) {
 		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
-			return observedMachine{newMachine(c).(*statemachine.Machine), func() {}, func(q *queryv1.Query) {
+			return tracedMachine{newMachine(c).(*statemachine.Machine), func() {}, func(q *queryv1.Query) {
 				if q.GetListNamespaces() != nil {
 					lists.Add(1)
 				}

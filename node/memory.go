@@ -26,6 +26,8 @@ type buffers struct {
 	dataShards int
 	storage    memory.Storage
 	replicas   *memory.Replicas
+	// charged is the size of the memtables that count as state.
+	charged int64
 	// cache cannot grow, so it has the size for memory.MaxReplicas. What exceeds storage.Tables is reserved
 	// until unreserve is called.
 	cache     *store.Cache
@@ -123,9 +125,12 @@ func (b *buffers) forShard(c cluster.MachineConfig) (_ store.Options, excess int
 		c.Log.Warn().Int64("memtable_bytes", sizes.MemTable).Int("data_replicas", c.DataShards).
 			Msg("the memtables of this replica reduce the node's memory for state; raise the memory limit, or restart the node to divide it evenly")
 	}
-	return with(sizes), sizes.Excess, func() {
+	excess = min(sizes.Excess, b.budget.State/4-b.charged) // empty replicas must not block writes
+	b.charged += excess
+	return with(sizes), excess, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
+		b.charged -= excess
 		replicas.Return(sizes)
 	}
 }

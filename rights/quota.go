@@ -38,14 +38,14 @@ func (g *Guard) NamespaceSizes(ctx context.Context, namespaces []*logv1.Namespac
 }
 
 // QuotaAlarms returns the alarms that a viewer may see. In a namespace that it only uses, those are the
-// ones that the errors of its writes would show.
+// ones that the errors of its writes would show, and they have no size.
 func (g *Guard) QuotaAlarms(v Viewer) (visible []cluster.QuotaAlarm) {
 	if g == nil {
 		return nil
 	}
 	for _, alarm := range g.cluster.QuotaAlarms() {
 		if !v.user.seesSize(alarm.ID) {
-			alarm.NearSize = alarm.OverSize
+			alarm.NearSize, alarm.UsedBytes = alarm.OverSize, 0
 		}
 		if (v.user.seesSize(alarm.ID) || v.user.enters(alarm.ID)) && (alarm.NearSize || alarm.Throttled) {
 			visible = append(visible, alarm)

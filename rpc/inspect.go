@@ -20,6 +20,7 @@ import (
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/explain"
 	"github.com/conclavehq/conclave/rpc/overview"
+	"github.com/conclavehq/conclave/rpc/sentence"
 	"github.com/conclavehq/conclave/rpc/translate"
 )
 
@@ -191,7 +192,11 @@ func (h *inspectHandler) Explain(ctx context.Context, req *conclavev1.ExplainReq
 	}
 	return share(ctx, h, s, req, func() (*conclavev1.ExplainResponse, error) {
 		out, err := (&explain.Explainer{Reader: s.Reader, Viewer: s.Viewer, Now: s.Now, Schedule: s.Schedule}).Explain(req)
-		out.Sentences = append(out.Sentences, h.reachedLimits(s)...)
+		limits := h.reachedLimits(s)
+		if len(out.Sentences) == 0 && len(limits) > 0 {
+			out.Sentences = append(out.Sentences, sentence.New("no holders or waiters found"))
+		}
+		out.Sentences = append(out.Sentences, limits...)
 		return out, err
 	})
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -17,12 +18,16 @@ func (h *inspectHandler) quotaFindings(s *overview.Scan) (found []*conclavev1.Fi
 		}
 		if a.NearSize {
 			summary := "Namespace {} is near its size quota"
+			usage := ""
+			if a.UsedBytes > 0 {
+				usage = fmt.Sprintf("It is at %d%%. ", a.UsedBytes*100/a.MaxBytes)
+			}
 			if a.OverSize {
 				summary = "Namespace {} is over its size quota, so new locks, jobs and keys are rejected"
 			}
 			found = append(found, &conclavev1.Finding{
 				Kind: conclavev1.Finding_KIND_SIZE_QUOTA, Critical: a.OverSize, Summary: sentence.New(summary, a.Name),
-				Detail: sentence.New("It uses {}% of --max-size; finish jobs, delete keys and compact, or raise the quota", a.UsedBytes*100/a.MaxBytes),
+				Detail: sentence.New(usage + "Finish jobs, delete keys and compact, or raise --max-size"),
 			})
 		}
 		if a.Throttled {

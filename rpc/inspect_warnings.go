@@ -14,7 +14,7 @@ import (
 const (
 	certificateNotice = 14 * 24 * time.Hour
 	caNotice          = 30 * 24 * time.Hour
-	memoryLowPercent  = 80
+	nearPercent       = 80
 )
 
 // warnings collects the subjects of each message, so that many nodes or shards share a line.
@@ -73,11 +73,14 @@ func (w *warnings) addMember(m cluster.Member) {
 	if m.Node.GetDraining() {
 		w.add("drained members: {}; remove them, or run `conclave member drain NAME --undo`", name)
 	}
-	var memory int64
+	var state, memory int64
 	for _, shard := range status.GetShards() {
-		memory += shard.GetMemoryBytes()
+		state, memory = state+shard.GetStateBytes(), memory+shard.GetMemoryBytes()
 	}
-	if limit := status.GetMemoryLimitBytes(); limit > 0 && memory > limit/100*memoryLowPercent && status.GetMemoryPressure() == 0 {
+	if limit := status.GetQuotaBytes(); limit > 0 && state > limit/100*nearPercent && !status.GetNoSpace() {
+		w.add("members near their quota: {}; compact and defragment, or raise --quota-backend-bytes", name)
+	}
+	if limit := status.GetMemoryLimitBytes(); limit > 0 && memory > limit/100*nearPercent && status.GetMemoryPressure() == 0 {
 		w.add("members near their memory limit: {}; look for a growing queue, or raise --memory-limit", name)
 	}
 	w.addExpiry("certificate", name, status.GetCertificateExpiresMs(), certificateNotice)

@@ -81,6 +81,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk space left."
+      - alert: ConclaveNearQuota
+        expr: etcd_mvcc_db_total_size_in_bytes{job=~".*conclave.*"} / (etcd_server_quota_backend_bytes > 0) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The state of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its quota."
       - alert: ConclaveNoSpace
         expr: max by (job, member) (conclave_no_space) == 1
         for: 1m

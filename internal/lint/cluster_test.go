@@ -38,7 +38,7 @@ var clusterOrder = []struct {
 	{"upgrade", "api catalog router membership registration"},
 	{"system", "api replica catalog reader router"},
 	{"recovery", "api datadir replica catalog peers"},
-	{"backups", "api replica catalog locator reader diskspace router system recovery"},
+	{"backups", "api replica catalog peers locator reader diskspace router system recovery"},
 	{"bootstrap", "api datadir catalog peers"},
 	{"peerport", "api replica catalog peers reader diskspace router leadership failover registration recovery bootstrap"},
 }

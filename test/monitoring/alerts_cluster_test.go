@@ -192,6 +192,7 @@ func TestNodeAlerts(t *testing.T) {
 	c.Nodes[1].Flags = []string{"--quota-backend-bytes=1048576"}
 	must(t, c.Nodes[1].Restart())
 	p.fires("ConclaveNoSpace", `member="n2"`)
+	p.fires("ConclaveNearQuota")
 }
 
 // exhaustConnections opens connections until a node rejects one, and then closes them, so that the

@@ -51,7 +51,9 @@ type Gate struct {
 }
 
 // New returns a gate that ignores this node's memory until Run.
-func New(opts Options) *Gate { return &Gate{opts: opts} }
+func New(opts Options) *Gate {
+	return &Gate{opts: opts, sessions: reserve{exhausted: opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})}}
+}
 
 // Submit has a replica propose encoded commands, as leader.Leader.Submit does. Those that a limit rejects
 // have the outcome api.ErrNoSpace, *api.MemoryError or *api.QuotaError.

@@ -175,10 +175,36 @@ func TestReserveOfSessions(t *testing.T) {
 	for namespace := 2; namespace <= nodeReserve/namespaceReserve; namespace++ {
 		open(namespace, 1, namespaceReserve, namespaceReserve)
 	}
-	open(99, 1, 1, 0)
+	open(99, 1, assured+1, assured)
+
+	r.disk.Short = false
+	r.sessions.sweep(t.Context(), r.atLimit, time.Now().Add(2*time.Minute))
+	r.disk.Short = true
+	open(1, 1, 1, 0) // the limit has only just ended
 
 	r.disk.Short = false
 	r.sessions.sweep(t.Context(), r.atLimit, time.Now().Add(time.Hour))
 	r.disk.Short = true
 	open(1, 1, namespaceReserve+1, namespaceReserve)
+}
+
+// Large cards take several slots, and a process that restarts in a loop does not get its slots back at once.
+func TestReserveBoundsTheState(t *testing.T) {
+	r := newRig(t)
+	r.lead()
+	r.disk.Short = true
+	var grants []string
+	for i := range namespaceReserve {
+		grants = append(grants, fmt.Sprintf("request_id{sequence:1} grant_lease{lease_id:%d card{purpose:%q}}", -1-i, strings.Repeat("x", 9*slotBytes)))
+	}
+	for _, step := range []struct {
+		after time.Duration
+		want  int
+	}{{0, namespaceReserve / 10}, {lingers / 2, 0}, {2 * lingers, namespaceReserve / 10}} {
+		r.sessions.sweep(t.Context(), r.atLimit, time.Now().Add(step.after))
+		if got := strings.Count(r.submit(grants[:200]...), "+"); got != step.want {
+			t.Errorf("after %v: %d sessions, want %d", step.after, got, step.want)
+		}
+		grants = grants[200:]
+	}
 }

@@ -6,28 +6,38 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 const (
-	// namespaceReserve and nodeReserve limit the live sessions that this node has admitted beyond a limit.
+	// namespaceReserve and nodeReserve are numbers of slots. A session takes one, and another for each
+	// slotBytes of its command. The first assured slots of a namespace do not depend on other namespaces.
 	namespaceReserve = 1000
 	nodeReserve      = 4 * namespaceReserve
+	assured          = 8
+	slotBytes        = 512
 	// sweepPause is how often ended sessions are looked for. A session counts for at least commitTime, since
 	// it may not exist yet.
 	sweepPause = time.Second
 	commitTime = 2 * time.Second
+	// lingers is how long a session counts after its limit has ended, so that bursts do not add up. A new
+	// client's session also counts for that long after it began, because the client's record outlives it.
+	lingers = 5 * time.Minute
 )
 
-// reserve lets workers open sessions at a limit, so that they can drain their queues. It counts sessions
-// rather than bytes, because a soft limit can be exceeded by any amount.
+// reserve lets workers open sessions at a limit, so that they can drain their queues. It is not a part of
+// the limit, because a soft limit can be exceeded by any amount.
 type reserve struct {
-	swept time.Time // belongs to the caller of sweep
+	exhausted zerolog.Logger
+	swept     time.Time // belongs to the caller of sweep
 
 	mu    sync.Mutex // protects what follows
-	taken map[session]admitted
+	taken map[session]*admitted
 	count map[uint32]int
+	total int
 }
 
 type session struct {
@@ -36,8 +46,10 @@ type session struct {
 }
 
 type admitted struct {
-	to Shard
-	at time.Time
+	to    Shard
+	slots int
+	// It counts at least until the time until. limited is when its namespace was last at a limit.
+	until, limited time.Time
 }
 
 // take reports whether there is room for a command's session. It is idempotent.
@@ -48,14 +60,20 @@ func (r *reserve) take(to Shard, command *logv1.Command, now time.Time) bool {
 	if _, ok := r.taken[s]; ok {
 		return true
 	}
-	if len(r.taken) >= nodeReserve || r.count[s.namespace] >= namespaceReserve {
+	a := &admitted{to: to, slots: 1 + command.SizeVT()/slotBytes, until: now.Add(commitTime), limited: now}
+	if command.GetRequestId().GetSequence() == 1 {
+		a.until = now.Add(lingers)
+	}
+	if count := r.count[s.namespace] + a.slots; count > namespaceReserve || count > assured && r.total+a.slots > nodeReserve {
+		r.exhausted.Warn().Uint32("namespace_id", s.namespace).Msg("rejecting sessions, because their reserve at a limit is used up: stop clients that do not drain the namespace")
 		return false
 	}
 	if r.taken == nil {
-		r.taken, r.count = make(map[session]admitted), make(map[uint32]int)
+		r.taken, r.count = make(map[session]*admitted), make(map[uint32]int)
 	}
-	r.taken[s] = admitted{to, now}
-	r.count[s.namespace]++
+	r.taken[s] = a
+	r.count[s.namespace] += a.slots
+	r.total += a.slots
 	return true
 }
 
@@ -69,7 +87,10 @@ func (r *reserve) sweep(ctx context.Context, atLimit func(shard uint64, namespac
 	all := maps.Clone(r.taken)
 	r.mu.Unlock()
 	for s, a := range all {
-		if now.Sub(a.at) >= commitTime && !(atLimit(a.to.Shard(), s.namespace) && s.lives(ctx, a.to)) {
+		if atLimit(a.to.Shard(), s.namespace) {
+			a.limited = now
+		}
+		if now.After(a.until) && (now.Sub(a.limited) > lingers || !s.lives(ctx, a.to)) {
 			r.free(s)
 		}
 	}
@@ -78,8 +99,10 @@ func (r *reserve) sweep(ctx context.Context, atLimit func(shard uint64, namespac
 func (r *reserve) free(s session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	slots := r.taken[s].slots
 	delete(r.taken, s)
-	if r.count[s.namespace]--; r.count[s.namespace] == 0 {
+	r.total -= slots
+	if r.count[s.namespace] -= slots; r.count[s.namespace] == 0 {
 		delete(r.count, s.namespace)
 	}
 }

@@ -40,7 +40,7 @@ type MemoryError struct{ Node string }
 
 // Error returns the cause and the remedy.
 func (e *MemoryError) Error() string {
-	return fmt.Sprintf("node %s is at its memory limit, so writes that add jobs, locks, sessions or leased keys are rejected: "+
+	return fmt.Sprintf("node %s is at its memory limit, so writes that add jobs, locks or leased keys are rejected: "+
 		"finish or delete jobs, close sessions, or raise the node's --memory-limit", e.Node)
 }
 

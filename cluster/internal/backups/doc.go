@@ -1,6 +1,6 @@
 // Package backups writes backups of a running cluster, and restores a namespace into one. Package
 // recovery restores a whole cluster, and internal/backup has the file format.
 //
-// It may import api, replica, catalog, locator, reader, diskspace, router, system and recovery. It starts no
+// It may import api, replica, catalog, peers, locator, reader, diskspace, router, system and recovery. It starts no
 // goroutines.
 package backups

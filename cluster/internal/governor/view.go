@@ -62,13 +62,12 @@ func (g *Governor) node(record *logv1.Node) (planner.Node, *peerv1.StatusRespons
 		status, silent = g.Status(), 0
 	}
 	node.Silent, node.Uptime = silent, time.Duration(status.GetUptimeMs())*time.Millisecond
-	node.AtLimit = status.GetNoSpace() || status.GetMemoryPressure() != 0
+	node.AtLimit = peers.OverLimit(status)
 	node.State.Limit, node.Memory.Limit = status.GetQuotaBytes(), status.GetMemoryLimitBytes()
-	for _, s := range status.GetShards() {
-		node.State.Used += s.GetStateBytes()
-		node.Memory.Used += s.GetMemoryBytes()
-	}
-	if status != nil && status.FreeBytes != nil {
+	node.State.Used, node.Memory.Used = peers.Totals(status)
+	if !node.AtLimit && (status.GetNoSpace() || status.GetMemoryPressure() != 0) { // an older version
+		node.FreeBytes = 0
+	} else if status != nil && status.FreeBytes != nil {
 		node.FreeBytes = max(0, status.GetFreeBytes()-status.GetMinFreeBytes())
 	}
 	return node, status

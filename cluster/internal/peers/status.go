@@ -112,3 +112,20 @@ func ShardOf(node *peerv1.StatusResponse, shard uint64) *peerv1.ShardStatus {
 	}
 	return nil
 }
+
+// Totals returns the size of a node's state on disk and in memory.
+func Totals(node *peerv1.StatusResponse) (bytes, memoryBytes int64) {
+	for _, s := range node.GetShards() {
+		bytes, memoryBytes = bytes+s.GetStateBytes(), memoryBytes+s.GetMemoryBytes()
+	}
+	return bytes, memoryBytes
+}
+
+// OverLimit reports whether a node rejects writes, or is about to. It is false for a node before 0.4.0: that
+// reports no limits, so a copy that was canceled would be planned again.
+func OverLimit(node *peerv1.StatusResponse) bool {
+	over := func(used, limit int64) bool { return limit > 0 && used > limit }
+	bytes, memory := Totals(node)
+	return node.GetBinary() != nil &&
+		(node.GetNoSpace() || node.GetMemoryPressure() != 0 || over(bytes, node.GetQuotaBytes()) || over(memory, node.GetMemoryLimitBytes()))
+}

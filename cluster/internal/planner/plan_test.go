@@ -82,6 +82,7 @@ func TestPlan(t *testing.T) {
 		{"dead, no space for the snapshot", four(), []edit{dead("c"), sized, onNode("d", func(n *Node) { n.FreeBytes = 599 })}, tooLittle("disk space")},
 		{"dead, no memory", four(), []edit{dead("c"), sized, memory("d", 601)}, tooLittle("memory (--memory-limit)")},
 		{"dead, just enough memory", four(), []edit{dead("c"), sized, memory("d", 600)}, "1: add d for 12"},
+		{"every node has every shard", viewOf("a b c", "a b"), []edit{sized, memory("c", 680)}, "1: add c for 0"},
 		{"dead, no quota", four(), []edit{dead("c"), sized, onNode("d", func(n *Node) { n.State = Usage{601, 1000} })}, tooLittle("quota (--quota-backend-bytes)")},
 		{"joiner at a limit", joiner(), []edit{role(3, Joining), onNode("d", func(n *Node) { n.AtLimit = true })}, "1: retire 13"},
 		{"outage", viewOf("a b c d e", "a b c"), []edit{dead("c"), dead("e")}, "1: " + outageReason},

@@ -18,7 +18,7 @@ func memory(name string, used int64) edit {
 }
 
 func tooLittle(what string) string {
-	return "1: node c does not respond, and the other nodes have too little " + what + ": raise the limit, or add a node"
+	return "1: node c does not respond, and the other nodes have too little " + what + ": raise the limit, add a node, or delete data and defragment"
 }
 
 func TestAssess(t *testing.T) {

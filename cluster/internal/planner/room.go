@@ -11,6 +11,17 @@ const maxFill = 90
 
 func (u Usage) fits(bytes int64) bool { return u.Limit <= 0 || u.Used+bytes <= u.Limit/100*maxFill }
 
+// waiveHeadroom lets nodes fill up to their limits if each must have every shard. Otherwise a replaced node
+// could not get back what it had.
+func (st *state) waiveHeadroom() {
+	if len(st.nodes) > st.view.Replicas {
+		return
+	}
+	for _, n := range st.nodes {
+		n.State.Limit, n.Memory.Limit = n.State.Limit/maxFill*100, n.Memory.Limit/maxFill*100
+	}
+}
+
 // Lacks names what the node has too little of for a replica of a shard. It is empty if the replica fits.
 func (n *Node) Lacks(s *Shard) string {
 	switch {
@@ -54,7 +65,7 @@ const noTarget = ", and no other node is available: start or add one, or remove 
 // blockMove records that a necessary move has no destination.
 func (st *state) blockMove(s *shard, reason string) {
 	if lacking := st.shortage(s); lacking != "" {
-		st.block(s, reason+", and the other nodes have too little "+lacking+": raise the limit, or add a node")
+		st.block(s, reason+", and the other nodes have too little "+lacking+": raise the limit, add a node, or delete data and defragment")
 	} else {
 		st.block(s, reason+noTarget)
 	}

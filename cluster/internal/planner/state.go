@@ -64,6 +64,7 @@ func newState(view View) *state {
 			silent++
 		}
 	}
+	st.waiveHeadroom()
 	st.outage = 3*silent > len(st.nodes)
 	for _, from := range view.Shards {
 		s := newShard(from, nodes)

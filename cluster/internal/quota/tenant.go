@@ -68,7 +68,7 @@ func (t *Tenant) RefundWrite() { t.writes.refund() }
 // RejectBySize counts a rejection by the size quota, and returns its error.
 func (t *Tenant) RejectBySize() error {
 	t.rejectedBySize.Add(1)
-	return &api.QuotaError{Message: fmt.Sprintf("namespace %q uses %d bytes and is over its size quota of %d; delete and compact, or raise --max-size",
+	return &api.QuotaError{Message: fmt.Sprintf("namespace %q uses %d bytes and is over its size quota of %d; finish jobs, delete and compact, or raise --max-size",
 		t.record.Load().GetName(), t.size.used.Load(), t.quota().GetMaxBytes())}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -111,6 +112,9 @@ func (r *Reconciler) join(ctx context.Context, s *replica.Replica, members repli
 	}
 	if err := r.caughtUp(ctx, s, joiner); err != nil {
 		return err
+	}
+	if peers.OverLimit(r.Peers.Reports().Of(joiner.GetNode()).Status) { // the shard has grown since the move was planned
+		return errPending // the governor cancels it
 	}
 	return s.AddVoter(ctx, members, catalog.NodeOf(joiner))
 }

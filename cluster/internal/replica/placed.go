@@ -65,10 +65,10 @@ type measuredSize struct {
 	at    time.Time
 }
 
-// Size returns the size of the state, a few seconds old.
+// Size returns the size of the state, a few seconds old unless the replica is joining or leaving.
 func (r *Replica) Size() int64 {
 	size := r.size.Load()
-	if size == nil || time.Since(size.at) > sizeLasts {
+	if size == nil || time.Since(size.at) > sizeLasts || !r.Serving() {
 		size = &measuredSize{r.state.DiskBytes(), time.Now()}
 		r.size.Store(size)
 	}
