@@ -36,7 +36,7 @@ func TestRemoteWatchersShareOneStream(t *testing.T) {
 			t.Fatalf("watcher %d got %v, %v", i, batch, err)
 		}
 	}
-	if streams := callsOf("remote.(*Server).Follow"); streams != 1 {
+	if streams := callsOf("reader.(*Server).Follow"); streams != 1 {
 		t.Errorf("the replicas serve %d streams of events", streams)
 	}
 }
@@ -57,7 +57,7 @@ func TestRemoteReadsReuseStreams(t *testing.T) {
 		})
 	}
 	readers.Wait()
-	if streams := callsOf("remote.(*Server).Read"); streams == 0 || streams > 8*len(with) {
+	if streams := callsOf("reader.(*Server).Read"); streams == 0 || streams > 8*len(with) {
 		t.Errorf("the replicas have %d streams for reads", streams)
 	}
 
@@ -68,7 +68,7 @@ func TestRemoteReadsReuseStreams(t *testing.T) {
 	outside.wantValue("k", "v", cluster.ReadOptions{})
 	outside.stop()
 	eventually(t, func() error {
-		if callsOf("remote.(*Server).Read") > 0 {
+		if callsOf("reader.(*Server).Read") > 0 {
 			return errors.New("the streams of a stopped node are open")
 		}
 		return nil

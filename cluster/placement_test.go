@@ -329,9 +329,9 @@ func openStateFiles() (count int) {
 // and read streams between nodes do not count, because they begin when two nodes first need them.
 func shardGoroutines() (count int) {
 	stacks := make([]byte, 8<<20)
-	ofShard := regexp.MustCompile(`cluster/(leader|internal/(replica|reader|remote))\.|pebble/v2\.\(\*cleanupManager\)`)
+	ofShard := regexp.MustCompile(`cluster/(leader|internal/(replica|reader))\.|pebble/v2\.\(\*cleanupManager\)`)
 	for stack := range bytes.SplitSeq(stacks[:runtime.Stack(stacks, true)], []byte("\n\n")) {
-		if ofShard.Match(bytes.ReplaceAll(stack, []byte("remote.(*Server).Read("), nil)) {
+		if ofShard.Match(bytes.ReplaceAll(stack, []byte("reader.(*Server).Read("), nil)) {
 			count++
 		}
 	}
