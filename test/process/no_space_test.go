@@ -48,8 +48,12 @@ func TestNoSpace(t *testing.T) {
 	kept := fillUntilRefused(t, n, client)
 	t.Logf("%d writes of 64 KiB were acknowledged; %d MiB are left", len(kept), room(t, n.dir)>>20)
 	n.wantRefusalOfEtcd(t)
-	if refused := time.Now(); !errors.Is(second(client.NewSession(ctx)), conclave.ErrNoSpace) || time.Since(refused) > time.Second {
-		t.Errorf("a session is not refused at once, but after %v", time.Since(refused))
+	worker, err := client.NewSession(ctx)
+	if err != nil {
+		t.Fatalf("a new session: %v", err)
+	}
+	if refused := time.Now(); !errors.Is(second(worker.Mutex("new").Lock(ctx)), conclave.ErrNoSpace) || time.Since(refused) > time.Second {
+		t.Errorf("a lock is not refused at once, but after %v", time.Since(refused))
 	}
 	// Longer than the session would live unrenewed, with writers that do not stop.
 	for began := time.Now(); time.Since(began) < 5*time.Second; {
