@@ -137,7 +137,7 @@ ObserveElectionResponse = TypedDict("ObserveElectionResponse", {"revision": Int6
 GetOverviewRequest = TypedDict("GetOverviewRequest", {"namespace": str, "allowStale": bool}, total=False)
 ResourceKind = Literal["RESOURCE_KIND_UNSPECIFIED", "RESOURCE_KIND_MUTEX", "RESOURCE_KIND_ELECTION", "RESOURCE_KIND_QUEUE", "RESOURCE_KIND_SCHEDULE", "RESOURCE_KIND_RATE", "RESOURCE_KIND_COUNTER", "RESOURCE_KIND_BARRIER", "RESOURCE_KIND_PARTITION", "RESOURCE_KIND_SERVICE", "RESOURCE_KIND_SESSION", "RESOURCE_KIND_KEY"]
 ResourceCount = TypedDict("ResourceCount", {"kind": ResourceKind, "count": Int64, "truncated": bool}, total=False)
-FindingKind = Literal["KIND_UNSPECIFIED", "KIND_DEAD_JOBS", "KIND_NO_WORKER", "KIND_STUCK_LOCK", "KIND_WAIT_CYCLE", "KIND_NO_LEADER", "KIND_NO_INSTANCE", "KIND_SCHEDULE_FAILING", "KIND_SCHEDULE_MISSED"]
+FindingKind = Literal["KIND_UNSPECIFIED", "KIND_DEAD_JOBS", "KIND_NO_WORKER", "KIND_STUCK_LOCK", "KIND_WAIT_CYCLE", "KIND_NO_LEADER", "KIND_NO_INSTANCE", "KIND_SCHEDULE_FAILING", "KIND_SCHEDULE_MISSED", "KIND_SIZE_QUOTA", "KIND_WRITE_QUOTA"]
 ResourceRef = TypedDict("ResourceRef", {"kind": ResourceKind, "name": str}, total=False)
 CommandLine = TypedDict("CommandLine", {"command": str, "arguments": list[str], "rest": str}, total=False)
 Phrase = TypedDict("Phrase", {"text": str, "resource": ResourceRef, "holder": Card, "time": Timestamp, "duration": Duration, "command": CommandLine, "timeZone": str}, total=False)
@@ -164,7 +164,7 @@ ServiceSummary = TypedDict("ServiceSummary", {"service": str, "instances": Int64
 Lease = TypedDict("Lease", {"leaseId": Int64, "ttl": Duration, "remaining": Duration, "card": Card, "keys": list[str], "owns": list[str]}, total=False)
 PossessionCounts = TypedDict("PossessionCounts", {"grants": Int64, "waits": Int64, "instances": Int64}, total=False)
 Resource = TypedDict("Resource", {"ref": ResourceRef, "mutex": Mutex, "election": Election, "queue": QueueStats, "schedule": Schedule, "rate": RateState, "counter": Counter, "barrier": Barrier, "partition": Group, "service": ServiceSummary, "session": Lease, "workers": Int64, "possessions": PossessionCounts}, total=False)
-GetOverviewResponse = TypedDict("GetOverviewResponse", {"readAt": Timestamp, "counts": list[ResourceCount], "findings": list[Finding], "totalFindings": Int64, "locks": list[LockNode], "queues": list[Resource]}, total=False)
+GetOverviewResponse = TypedDict("GetOverviewResponse", {"readAt": Timestamp, "counts": list[ResourceCount], "findings": list[Finding], "totalFindings": Int64, "locks": list[LockNode], "queues": list[Resource], "restricted": bool}, total=False)
 ResourceOrder = Literal["RESOURCE_ORDER_UNSPECIFIED", "RESOURCE_ORDER_LOAD", "RESOURCE_ORDER_AGE"]
 SearchResourcesRequest = TypedDict("SearchResourcesRequest", {"namespace": str, "kind": ResourceKind, "contains": str, "orderBy": ResourceOrder, "limit": int, "allowStale": bool}, total=False)
 SearchResourcesResponse = TypedDict("SearchResourcesResponse", {"readAt": Timestamp, "resources": list[Resource], "total": Int64, "truncated": bool}, total=False)
@@ -200,7 +200,7 @@ GetKeyHistoryRequest = TypedDict("GetKeyHistoryRequest", {"namespace": str, "key
 GetKeyHistoryResponse = TypedDict("GetKeyHistoryResponse", {"revision": Int64, "versions": list[KeyVersion], "more": bool, "compactedRevision": Int64}, total=False)
 GetClusterViewRequest = TypedDict("GetClusterViewRequest", {}, total=False)
 MemberView = TypedDict("MemberView", {"member": Member, "shards": list[ShardStatus], "lag": Int64, "uptime": Duration, "freeBytes": Int64}, total=False)
-GetClusterViewResponse = TypedDict("GetClusterViewResponse", {"now": Timestamp, "node": str, "clusterId": Int64, "members": list[MemberView], "shards": list[ShardStatus], "hasQuorum": bool, "toleratedFailures": int, "problems": list[str]}, total=False)
+GetClusterViewResponse = TypedDict("GetClusterViewResponse", {"now": Timestamp, "node": str, "clusterId": Int64, "members": list[MemberView], "shards": list[ShardStatus], "hasQuorum": bool, "toleratedFailures": int, "problems": list[str], "warnings": list[str]}, total=False)
 GetPermissionsRequest = TypedDict("GetPermissionsRequest", {}, total=False)
 GetPermissionsResponse = TypedDict("GetPermissionsResponse", {"authEnabled": bool, "user": str, "roles": list[str], "root": bool, "permissions": list[Permission]}, total=False)
 MutexGuard = TypedDict("MutexGuard", {"name": str, "token": Int64, "slot": int}, total=False)
@@ -300,9 +300,9 @@ GetGroupResponse = TypedDict("GetGroupResponse", {"group": Group}, total=False)
 ListGroupsRequest = TypedDict("ListGroupsRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False)
 ListGroupsResponse = TypedDict("ListGroupsResponse", {"groups": list[Group], "more": bool}, total=False)
 GetPlacementRequest = TypedDict("GetPlacementRequest", {}, total=False)
-PlacedNode = TypedDict("PlacedNode", {"name": str, "zone": str, "reachable": bool, "draining": bool, "replicas": int, "leaders": int}, total=False)
+PlacedNode = TypedDict("PlacedNode", {"name": str, "zone": str, "reachable": bool, "draining": bool, "replicas": int, "leaders": int, "zoneCriticalShards": int}, total=False)
 PlacedReplica = TypedDict("PlacedReplica", {"node": str, "role": str, "reachable": bool, "replaces": str, "reason": str, "since": Timestamp}, total=False)
-PlacedShard = TypedDict("PlacedShard", {"shardId": Int64, "state": str, "namespaces": list[str], "reserved": bool, "sizeBytes": Int64, "leader": str, "replicas": list[PlacedReplica], "underReplicated": bool, "blocked": str}, total=False)
+PlacedShard = TypedDict("PlacedShard", {"shardId": Int64, "state": str, "namespaces": list[str], "reserved": bool, "sizeBytes": Int64, "leader": str, "replicas": list[PlacedReplica], "underReplicated": bool, "blocked": str, "zoneAtRisk": bool}, total=False)
 GetPlacementResponse = TypedDict("GetPlacementResponse", {"replicas": int, "repairAfter": Duration, "balance": bool, "nodes": list[PlacedNode], "shards": list[PlacedShard], "warnings": list[str]}, total=False)
 SetPlacementRequest = TypedDict("SetPlacementRequest", {"replicas": int, "repairAfter": Duration, "balance": bool, "dryRun": bool}, total=False)
 SetPlacementResponse = TypedDict("SetPlacementResponse", {"toleratedBefore": int, "toleratedAfter": int, "warnings": list[str]}, total=False)
