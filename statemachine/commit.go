@@ -40,14 +40,14 @@ func (m *Machine) commit() error {
 	for _, ns := range a.dropped {
 		m.feed.ResetNamespace(uint32(ns))
 	}
+	if a.hash {
+		m.startHash(a.shard.GetAppliedIndex())
+	}
 	m.progress.advance(a.shard)
 	if m.config.Results != nil {
 		for _, o := range a.outcomes {
 			m.config.Results(o.batchID, o.results)
 		}
-	}
-	if a.hash {
-		m.startHash(a.shard.GetAppliedIndex())
 	}
 	a.reset()
 	return nil

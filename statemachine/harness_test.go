@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -171,7 +172,7 @@ func (r *replica) hashAt(index uint64) string {
 	r.update(batch(index, r.Epoch(), r.Clock(), &logv1.Command{
 		Body: &logv1.Command_ComputeHash{ComputeHash: &logv1.ComputeHash{}},
 	}))
-	r.hashes.running.Wait()
+	r.hashes.finish(context.Background())
 	hash, ok := r.Hash(index)
 	if !ok {
 		r.t.Fatalf("no hash at index %d", index)

@@ -1,8 +1,8 @@
 package statemachine
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 
 	"github.com/conclavehq/conclave/internal/keys"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -57,12 +57,12 @@ func (h history) ChangesInParts(req feed.WatchRequest, from int64, number uint32
 	return h.read(req, from, number, true)
 }
 
-func (h history) read(req feed.WatchRequest, from int64, number uint32, split bool) (feed.Changes, error) {
+func (h history) read(req feed.WatchRequest, from int64, number uint32, split bool) (_ feed.Changes, err error) {
 	view, head, err := h.open(req.Namespace)
 	if err != nil {
 		return feed.Changes{}, err
 	}
-	defer func() { _ = view.Close() }()
+	defer finishRead(view, &err)
 
 	part := feed.Changes{Through: head, Head: head}
 	if from > head {
@@ -115,7 +115,7 @@ func (h history) read(req feed.WatchRequest, from int64, number uint32, split bo
 			return true
 		})
 	if err := view.Err(); err != nil {
-		return feed.Changes{}, fmt.Errorf("statemachine: history: %w", err)
+		return feed.Changes{}, err
 	}
 	if refusal != nil {
 		return feed.Changes{}, &feed.CompactedError{Revision: refusal.GetRevision()}
@@ -133,9 +133,9 @@ func (h history) open(namespace uint32) (*store.View, int64, error) {
 		return nil, 0, err
 	}
 	rec, _ := loadNamespace(view, keys.Namespace(namespace))
-	if rec.GetDropped() {
+	if rec.GetDropped() || view.Err() != nil {
 		_ = view.Close()
-		return nil, 0, feed.ErrNamespaceDropped
+		return nil, 0, cmp.Or(view.Err(), feed.ErrNamespaceDropped)
 	}
 	return view, rec.GetRevision(), nil
 }

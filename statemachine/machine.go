@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
@@ -52,20 +53,25 @@ type Machine struct {
 	}
 	// retired waits until the readers of replaced DBs are done.
 	retired sync.WaitGroup
+	// open is done when Close begins.
+	open        context.Context
+	beginClose  context.CancelFunc
+	quarantined atomic.Bool
 }
 
 var _ dbsm.IOnDiskStateMachine = (*Machine)(nil)
 
 // New returns the machine of a replica. Dragonboat opens it.
 func New(config Config) *Machine {
+	open, beginClose := context.WithCancel(context.Background())
 	return &Machine{
+		open: open, beginClose: beginClose,
 		config:   config,
 		dir:      directory{path: config.Dir, existing: config.Existing},
 		feed:     feed.NewSized(config.FeedBuffer, config.FeedBytes),
 		due:      newDueTable(),
 		leaseDue: newDueTable(),
 		wakes:    newDueTable(),
-		hashes:   hashes{stop: make(chan struct{})},
 
 		historyEvents: defaultHistoryEvents,
 	}
@@ -122,8 +128,9 @@ func (m *Machine) openDB() (*store.DB, error) {
 }
 
 // newApplier loads what apply needs in memory, and rebuilds the derived tables.
-func newApplier(db *store.DB) (*applier, error) {
+func newApplier(db *store.DB) (_ *applier, err error) {
 	batch := db.NewBatch()
+	defer catchDamage(&batch, &err)
 	a := &applier{db: db, shard: loadShard(batch), namespaces: make(map[keys.Namespace]*namespace)}
 	if a.shard.GetFormat() > FloorFormat {
 		return nil, fmt.Errorf("the directory has format %d; this version supports format %d", a.shard.GetFormat(), FloorFormat)
@@ -180,7 +187,7 @@ func (m *Machine) install(a *applier) (old *store.DB) {
 func (m *Machine) view() (*store.View, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if m.mu.db == nil {
+	if m.mu.db == nil || m.quarantined.Load() {
 		return nil, ErrClosed
 	}
 	view, err := m.mu.db.View()
@@ -252,6 +259,7 @@ func (m *Machine) KeyBytes(namespace uint32, key, rangeEnd []byte) int64 {
 func (m *Machine) Reclaim(ctx context.Context, least int64) (freed int64, err error) {
 	if least == 0 {
 		m.awaitSweeps(ctx)
+		m.hashes.finish(ctx)
 	}
 	m.mu.RLock()
 	db := m.mu.db
@@ -283,7 +291,8 @@ func (m *Machine) Close() error {
 
 	m.feed.Close()
 	m.progress.close()
-	m.hashes.close()
+	m.beginClose()
+	m.hashes.running.Wait()
 	m.prepared.closeAll()
 	err := db.Close()
 	m.retired.Wait()

@@ -46,7 +46,7 @@ func (m *Machine) newReader(ctx context.Context, view *store.View, ns keys.Names
 		clock:    recipes.Clock(loadShard(view).GetClockMs() + rec.GetClockAheadMs()),
 		revision: rec.GetRevision(), dropped: rec.GetDropped(), restored: restoring(rec.GetRestoration()),
 		restoration: rec.GetRestoration().GetAttempt(), counts: &m.counts,
-		ctx: ctx, stop: m.hashes.stop,
+		ctx: ctx, stop: m.open.Done(),
 	}
 }
 

@@ -19,7 +19,7 @@ func (m *Machine) RenewalDeadline(command []byte) (ms int64, ok bool) {
 	if err != nil {
 		return 0, false
 	}
-	defer func() { _ = view.Close() }()
+	defer finishRead(view, &err)
 	remaining := recipes.LeaseRemaining(m.newReader(context.Background(), view, keys.Namespace(namespace)), lease)
 	return loadShard(view).GetClockMs() + remaining, remaining > 0 && view.Err() == nil
 }

@@ -25,7 +25,7 @@ func (m *Machine) HistoryBytes() (current, history int64) {
 	if err != nil {
 		return 0, 0
 	}
-	defer func() { _ = view.Close() }()
+	defer finishRead(view, &err)
 	scanNamespaces(view, func(ns keys.Namespace, rec *storagev1.NamespaceRecord) {
 		if rec.GetDropped() {
 			return
@@ -42,6 +42,7 @@ func (m *Machine) HistoryBytes() (current, history int64) {
 
 // ReclaimNamespace frees the disk space of a namespace's deleted records.
 func (m *Machine) ReclaimNamespace(ctx context.Context, namespace uint32) error {
+	m.hashes.finish(ctx)
 	m.mu.RLock()
 	db := m.mu.db
 	m.mu.RUnlock()

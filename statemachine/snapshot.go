@@ -2,7 +2,6 @@ package statemachine
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"runtime"
 	"slices"
@@ -97,8 +96,9 @@ func (m *Machine) SaveNamespace(token any, namespace uint32, from int64, out io.
 }
 
 // save writes the records that walk adds, in key order.
-func (m *Machine) save(token any, out io.Writer, stop <-chan struct{}, walk func(*store.View, func(key, value []byte) bool)) error {
+func (m *Machine) save(token any, out io.Writer, stop <-chan struct{}, walk func(*store.View, func(key, value []byte) bool)) (err error) {
 	p := token.(*prepared)
+	defer finishRead(p.view, &err)
 	defer m.prepared.close(p.view)
 
 	stoppable := snapshot.Stoppable(out, stop, dbsm.ErrSnapshotStopped)
@@ -116,7 +116,10 @@ func (m *Machine) save(token any, out io.Writer, stop <-chan struct{}, walk func
 		return err
 	}
 	if err := p.view.Err(); err != nil {
-		return fmt.Errorf("statemachine: shard %d: snapshot: %w", m.config.Shard, err)
+		return err
+	}
+	if m.quarantined.Load() {
+		return ErrClosed
 	}
 	return w.Finish()
 }

@@ -175,12 +175,20 @@ func (b *Batch) setCold(table keys.Table, key string, value []byte) {
 	b.pushUndo(undo{kind: undoCold, lane: uint8(i)})
 }
 
+// fail handles the error of a read. If it can, it does not return, because the caller would take the
+// record for absent.
 func (b *Batch) fail(err error) {
-	if err != nil {
-		b.db.checkDamage(err)
+	if err == nil {
+		return
 	}
 	if b.err == nil {
 		b.err = err
+	}
+	if b.db.log.checkDamage(err) {
+		panic(ErrDamaged)
+	}
+	if b.db.log.fatal != nil {
+		b.db.log.Fatalf("I/O error: %v", err)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// blobFS ends the process when a blob file is damaged or cannot be written, as Pebble's events do for a
+// blobFS reports a blob file that is damaged or cannot be written, as Pebble's events do for a
 // table. Pebble v2.1 would panic without naming the file.
 type blobFS struct {
 	vfs.FS
@@ -32,9 +32,10 @@ func (b blobFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 // compaction cannot be recovered.
 func (b blobFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if filepath.Ext(name) == ".blob" {
-		err := b.checkFooter(name)
+		err := checkFooter(b.FS, name)
 		if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) {
-			b.log.Fatalf("damaged data: %s: %v", name, err)
+			b.log.damage("damaged data: %s: %v", name, err)
+			return nil, ErrDamaged
 		}
 		if err != nil {
 			return nil, err
@@ -43,8 +44,8 @@ func (b blobFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return b.FS.Open(name, opts...)
 }
 
-func (b blobFS) checkFooter(name string) error {
-	file, err := b.FS.Open(name)
+func checkFooter(disk vfs.FS, name string) error {
+	file, err := disk.Open(name)
 	if err != nil {
 		return err
 	}

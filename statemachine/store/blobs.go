@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -29,14 +28,6 @@ func separation(opened *atomic.Bool) func() pebble.ValueSeparationPolicy {
 			policy.MaxBlobReferenceDepth = 0
 		}
 		return policy
-	}
-}
-
-// checkDamage ends the process if a read failed because a file is damaged or missing. Pebble reports
-// that by itself for tables, but not for blob files.
-func (d *DB) checkDamage(err error) {
-	if pebble.IsCorruptionError(err) || errors.Is(err, errBlobDamaged) || errors.Is(err, fs.ErrNotExist) {
-		d.log.Fatalf("damaged data: %v", err)
 	}
 }
 

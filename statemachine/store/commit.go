@@ -29,6 +29,9 @@ func (b *Batch) Commit() error {
 	d.hotRecords.Store(int64(d.hot.Len()))
 	if copies := b.pendingCopies(); len(copies) > 0 {
 		if err := b.ingest(copies, number); err != nil {
+			if d.log.checkDamage(err) {
+				return ErrDamaged
+			}
 			d.log.Fatalf("cannot write a large commit: %v", err)
 		}
 		return nil

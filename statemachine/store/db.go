@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/tidwall/btree"
 
 	"github.com/conclavehq/conclave/internal/keys"
@@ -28,6 +29,9 @@ type DB struct {
 	disk io.Closer
 	// tables are the options of the files that ingest writes.
 	tables sstable.WriterOptions
+	// files and reading are for Verify.
+	files   vfs.FS
+	reading sstable.ReaderOptions
 
 	witnessing sync.Mutex // held while witness is updated
 	witness    witness
@@ -96,7 +100,8 @@ func Open(dir string, opts Options) (*DB, error) {
 	}
 	po.EnsureDefaults()
 	d.tables = po.MakeWriterOptions(0, db.TableFormat())
-	err = errors.Join(removeIngestFile(po.FS, dir), w.update(), log.splits.opened(db))
+	d.files, d.reading = cmp.Or(opts.FS, vfs.Default), po.MakeReaderOptions()
+	err = errors.Join(removeIngestFile(po.FS, dir), w.update(), log.splits.opened(db), d.checkBlobFiles())
 	if err == nil {
 		err = d.loadHot()
 	}
@@ -188,5 +193,8 @@ func get(r pebble.Reader, key []byte) (_ []byte, err error) {
 		return nil, fmt.Errorf("store: read %x: %w", key, err)
 	}
 	out := clone(value)
-	return out, closer.Close()
+	if err := closer.Close(); err != nil { // Get drops the error of a value in a blob file
+		return nil, fmt.Errorf("store: read %x: %w", key, err)
+	}
+	return out, nil
 }

@@ -15,6 +15,9 @@ import (
 type logger struct {
 	log   zerolog.Logger
 	fatal func(string)
+	// damaged is set after onDamage has returned.
+	onDamage func(string)
+	damaged  atomic.Bool
 	// manifestMoved is set when files may have been added to or removed from the DB.
 	manifestMoved atomic.Bool
 	// rewrites counts the flushes and compactions that have ended.
@@ -60,9 +63,11 @@ func (l *logger) listener() *pebble.EventListener {
 			if errors.Is(err, pebble.ErrCancelledCompaction) || errors.Is(err, pebble.ErrClosed) {
 				return
 			}
-			l.Fatalf("background write: %v", err)
+			if !l.checkDamage(err) {
+				l.Fatalf("background write: %v", err)
+			}
 		},
-		DataCorruption: func(info pebble.DataCorruptionInfo) { l.Fatalf("damaged data: %s", info) },
+		DataCorruption: func(info pebble.DataCorruptionInfo) { l.damage("damaged data: %s: %v", info.Path, info.Details) },
 		DiskSlow:       func(info pebble.DiskSlowInfo) { l.log.Warn().Msgf("slow disk: %s", info) },
 		FlushBegin: func(pebble.FlushInfo) {
 			l.memory.beginFlush()

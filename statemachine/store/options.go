@@ -81,6 +81,9 @@ type Options struct {
 	// damaged (promise S3). It must not return. If it does, or is nil, the store
 	// panics.
 	Fatal func(reason string)
+	// Damaged, if set, is called instead of Fatal when a file is damaged, missing or unreadable. It must not
+	// use the DB, which afterwards can only be closed. The read fails or, in a Batch, panics with ErrDamaged.
+	Damaged func(reason string)
 	// Log receives Pebble's messages. The zero value drops them.
 	Log zerolog.Logger
 
@@ -96,7 +99,7 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 	if memTable == 0 {
 		memTable = DefaultMemTableBytes
 	}
-	logger := &logger{log: o.Log, fatal: o.Fatal}
+	logger := &logger{log: o.Log, fatal: o.Fatal, onDamage: o.Damaged}
 	opts := &pebble.Options{
 		Cache:     o.Cache,
 		FileCache: o.Files,

@@ -36,6 +36,9 @@ func (d *DB) flush() error {
 	if err := d.settle(); err != nil {
 		return err
 	}
+	if d.log.damaged.Load() {
+		return ErrDamaged
+	}
 	d.syncing.Lock()
 	defer d.syncing.Unlock()
 	if !d.unsynced.Swap(false) {

@@ -104,11 +104,13 @@ func (v *View) walk(from, to []byte, visit func(*pebble.Iterator) bool) {
 		v.fail(fmt.Errorf("store: scan: %w", err))
 		return
 	}
+	defer func() {
+		if err := c.close(); err != nil {
+			v.fail(fmt.Errorf("store: scan: %w", err))
+		}
+	}()
 	for valid := c.first(); valid && visit(c.iter); {
 		valid = c.next()
-	}
-	if err := c.close(); err != nil {
-		v.fail(fmt.Errorf("store: scan: %w", err))
 	}
 }
 
@@ -142,7 +144,7 @@ func (v *View) Close() error {
 
 func (v *View) fail(err error) {
 	if err != nil {
-		v.db.checkDamage(err)
+		v.db.log.checkDamage(err)
 	}
 	if v.err == nil {
 		v.err = err
