@@ -58,7 +58,7 @@ func TestCannotStart(t *testing.T) {
 		{"identity of another kind", damage("identity", 0), "identity is damaged"},
 		{"damaged state", func(t *testing.T) {
 			damage("sm/2-1/CURRENT", 0)(t)
-		}, "cannot open the state of shard 2"},
+		}, "the state of shard 2 is damaged"},
 		{"damaged log", damage("raft/NODEHOST.ID", 12), "the Raft log in"},
 		{"no port", func(*testing.T) { n.config.PeerListeners = []net.Listener{} }, "needs an address to listen on"},
 		{"bad URL", func(*testing.T) { n.config.InitialCluster = []cluster.Peer{{Name: "a", URL: "10.0.0.1:7401"}} }, "must look like http://host:7401"},

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -24,6 +25,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/reconciler"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
+	"github.com/conclavehq/conclave/cluster/internal/repair"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/system"
@@ -70,6 +72,7 @@ type Cluster struct {
 
 	reconciler *reconciler.Reconciler
 	governor   *governor.Governor
+	repairer   *repair.Repairer
 }
 
 // Start creates or opens this node's data and joins its cluster. It returns when the
@@ -86,6 +89,9 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	c.life.begin()
 	if err := c.start(ctx); err != nil {
 		c.close()
+		if _, damaged := errors.AsType[*DamageError](err); damaged { // as with --force-new-cluster: another start would not help
+			err = errors.New(err.Error())
+		}
 		return nil, err
 	}
 	return c, nil
@@ -98,6 +104,28 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if c.id, err = c.identify(ctx); err != nil {
 		return err
 	}
+	if err := c.openOrRebuild(ctx); err != nil {
+		return err
+	}
+	c.started = time.Now()
+	c.port.Serve(peerport.Node{
+		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Leadership: c.leadership,
+		Failover: c.failover, Registrar: c.registrar, Repairs: c.repairer, Status: c.report,
+		Remote: &reader.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping},
+	})
+	if err := c.guard.Err(); err != nil {
+		return err
+	}
+	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
+		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
+	c.cfg.Clock.join(c.replicas)
+	c.life.run(c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run, c.upgrade.Run, c.repairer.Run)
+	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.gate.Run, c.failover.Run)
+	return nil
+}
+
+// open creates the components, starts the replicas and loads the tables.
+func (c *Cluster) open(ctx context.Context) error {
 	if err := c.checkDir(); err != nil {
 		return err
 	}
@@ -109,23 +137,9 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		if c.replicas.System().Closed() {
 			return c.registrar.RemovalError(ctx)
 		}
-		return err
+		return cmp.Or(c.replicas.SystemDamage(), err)
 	}
-	c.started = time.Now()
-	c.port.Serve(peerport.Node{
-		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Leadership: c.leadership,
-		Failover: c.failover, Registrar: c.registrar, Status: c.report,
-		Remote: &reader.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping},
-	})
-	if err := c.guard.Err(); err != nil {
-		return err
-	}
-	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
-		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
-	c.cfg.Clock.join(c.replicas)
-	c.life.run(c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run, c.upgrade.Run)
-	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.gate.Run, c.failover.Run)
-	return nil
+	return c.repairer.Check()
 }
 
 // listen opens the peer port.
@@ -154,7 +168,7 @@ func (c *Cluster) checkDir() error {
 		return err
 	}
 	if c.id.Complete {
-		if err := c.cfg.dir().CheckComplete(c.id); err != nil {
+		if err := c.cfg.dir().CheckLog(c.id); err != nil {
 			return err
 		}
 	}

@@ -159,6 +159,11 @@ type Config struct {
 	// use it to partition the network.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// ScrubInterval is the pause between two checks of this node's files and of the replicas' hashes. Default: none.
+	ScrubInterval time.Duration
+	// Rebuilding, if set, is called by Start before it waits for other nodes to rebuild damaged data.
+	Rebuilding func()
+
 	// Fatal is called once if this node must stop, because its data does not match the
 	// cluster's records. It should report the error and call Stop from another
 	// goroutine. Required.

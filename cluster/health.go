@@ -21,7 +21,7 @@ func (c *Cluster) Healthy() error {
 		return ErrStopped
 	}
 	for _, s := range c.replicas.All() {
-		if info, _ := s.Leadership(); info.Leader == 0 && (s.Shard() == SystemShard || !c.catalog.Placed()) {
+		if info, _ := s.Leadership(); info.Leader == 0 && (s.Shard() == SystemShard || !c.catalog.Placed() && s.Serving()) {
 			return ErrNoLeader
 		}
 	}
@@ -47,6 +47,9 @@ func (c *Cluster) Works(ctx context.Context) error {
 // placement, it skips the data shards that have no replica here or no leader.
 func (c *Cluster) ReadShards(ctx context.Context, read ReadOptions) error {
 	for _, id := range c.catalog.Shards() {
+		if s, ok := c.replicas.Replica(id); ok && s.Quarantined() != nil {
+			continue
+		}
 		if id != SystemShard && c.catalog.Placed() && !(c.HasReplica(id) && c.locator.Leader(id).Known) {
 			continue
 		}

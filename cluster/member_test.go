@@ -4,8 +4,10 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -125,16 +127,28 @@ func TestLostDiskUnseen(t *testing.T) {
 	}
 }
 
-// A data directory with missing parts counts as lost. Promise S2
+// A data directory with missing parts is rebuilt if other nodes have the data. Promise S2
 func TestRegressionDragonboatLostPart(t *testing.T) {
 	for _, part := range []string{"raft", "sm/2-1"} {
-		for size, advice := range map[int]string{1: "restore the directory from a backup", 2: "conclave member replace a"} {
+		for _, size := range []int{1, 3} {
 			n := newRig(t, size).nodes[0]
 			n.stop()
 			if err := os.RemoveAll(n.config.Dir + "/" + part); err != nil {
 				t.Fatal(err)
 			}
-			wantSentence(t, n.try(), "is missing from", advice)
+			if size == 1 {
+				wantSentence(t, n.try(), "was lost", "conclave snapshot restore")
+				continue
+			}
+			n.start()
+			for ctx := within(t); n.RepairStats().RecentRebuilds == 0 || !n.HasReplica(2) || n.Healthy() != nil; {
+				if !pause.For(ctx, 10*time.Millisecond) {
+					t.Fatalf("%s was not rebuilt: %+v", part, n.Status())
+				}
+			}
+			if replaced := n.Status().ReplicaID != 1; replaced != (part == "raft") {
+				t.Errorf("without %s, the node has the replica ID %d", part, n.Status().ReplicaID)
+			}
 		}
 	}
 }

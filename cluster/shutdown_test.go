@@ -35,7 +35,7 @@ func (c stallingContext) Done() <-chan struct{} {
 }
 
 // A replica that replays its own removal is unloaded by Raft. Start reports the removal even
-// if that happens before Start has checked the replica's log.
+// if that happens before Start has loaded the tables.
 func TestReplicaIsRemovedDuringStart(t *testing.T) {
 	var unloaded sync.Map // by node name, the channel of its system shard's machine
 	r := newRig(t, 2, func(c *cluster.Config) {

@@ -29,6 +29,8 @@ type Status struct {
 	// NoMemory lists the nodes whose in-memory state is at its limit. The shards with a replica
 	// on one of them reject writes that add to that state.
 	NoMemory []string
+	// Damage lists the damaged replicas of all nodes, as far as this node knows.
+	Damage []Damage
 	// Successor is the ID of a cluster that was made of this one, as if its quorum was lost;
 	// 0 if none is known.
 	Successor uint64
@@ -42,7 +44,7 @@ func (c *Cluster) Status() Status {
 		Name: c.id.Name, ClusterID: c.id.ClusterID, ReplicaID: c.id.ReplicaID, Version: c.cfg.Version,
 		Placed: c.catalog.Placed(), Shards: c.shards(), Members: c.catalog.Nodes(), Unstarted: c.catalog.Unstarted(),
 		Conflicts: c.registrar.Conflicts(), Successor: c.registrar.Successor(),
-		NoSpace: noSpace, NoMemory: noMemory, KeyHistory: c.disk.KeyHistory(),
+		NoSpace: noSpace, NoMemory: noMemory, Damage: c.damage(), KeyHistory: c.disk.KeyHistory(),
 	}
 }
 
@@ -54,6 +56,7 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 		EtcdUrls: c.cfg.EtcdURLs, EtcdNamespace: c.cfg.EtcdNamespace, Shards: c.peers.Report(),
 		NoSpace: disk.Short, SpareBytes: disk.Spare, MinFreeBytes: disk.Least, QuotaBytes: max(0, c.cfg.Quota),
 		MemoryPressure: c.gate.Pressure(), MemoryLimitBytes: c.cfg.StateMemory,
+		Damage: c.repairer.Report(), RecentRebuilds: uint32(c.repairer.Stats().RecentRebuilds),
 	}
 	if disk.Spare != nil {
 		status.FreeBytes = new(disk.Free)

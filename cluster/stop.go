@@ -53,16 +53,7 @@ func (c *Cluster) Kill() {
 // close undoes start, however far that got.
 func (c *Cluster) close() {
 	c.life.rejectCalls()
-	c.life.endWork()
-	if assembled := c.replicas != nil; assembled {
-		c.cfg.Clock.leave(c.replicas)
-		c.replicas.StopProposals()
-		c.life.work.Wait()
-		c.peers.Wait()
-		c.port.CloseHTTP()
-		c.replicas.Close()
-		defer c.client.Close()
-	}
+	c.disassemble(func() { c.port.CloseHTTP() })
 	if c.port != nil {
 		c.port.Close()
 	} else {
@@ -71,4 +62,19 @@ func (c *Cluster) close() {
 	if c.unlock != nil {
 		c.unlock()
 	}
+}
+
+// disassemble stops and closes the components, if they exist. It calls endCalls before it closes the replicas.
+func (c *Cluster) disassemble(endCalls func()) {
+	c.life.endWork()
+	if c.replicas == nil {
+		return
+	}
+	c.cfg.Clock.leave(c.replicas)
+	c.replicas.StopProposals()
+	c.life.work.Wait()
+	c.peers.Wait()
+	endCalls()
+	c.replicas.Close()
+	c.client.Close()
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/reconciler"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
+	"github.com/conclavehq/conclave/cluster/internal/repair"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/system"
@@ -45,6 +46,7 @@ func (c *Cluster) assemble() {
 		Tick: cfg.Tick, HeartbeatTicks: cfg.HeartbeatTicks, ElectionTicks: cfg.ElectionTicks,
 		SnapshotEntries: cfg.SnapshotEntries, CompactionOverhead: cfg.CompactionOverhead, SnapshotBytes: cfg.SnapshotBytes,
 		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),
+		Replaceable: len(cfg.knownPeers(c.id)) > 0, Fatal: c.fatal,
 		Progress: func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
 		Mux:      c.port.Mux(), Now: cfg.Clock.Now, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
 	})
@@ -86,15 +88,27 @@ func (c *Cluster) assemble() {
 	})
 	c.reconciler = reconciler.New(reconciler.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Router: c.router, Leadership: c.leadership, Members: c.members,
-		Fatal: c.fatal, Log: cfg.Log,
+		MayCopy: func(ctx context.Context, shard uint64) bool { return c.repairer.MayCopy(ctx, shard) },
+		Fatal:   c.fatal, Log: cfg.Log,
 	})
 	c.governor = governor.New(governor.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Locator: c.locator, Reader: c.reader, Router: c.router, Leadership: c.leadership,
 		Status: c.report, Stopping: stopping, Log: cfg.Log,
 	})
+	c.repairer = repair.New(repair.Options{
+		Local: c.repairs(c.client), Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Router: c.router, Leadership: c.leadership,
+		Members: c.members, ScrubInterval: cfg.ScrubInterval, Ready: c.registrar.Ready(), Fatal: c.fatal,
+	})
 
 	c.peers.Watch(c.registrar.WatchPeer)
 	c.guard.Follow(c.catalog)
+}
+
+func (c *Cluster) repairs(client *peers.Client) repair.Local {
+	return repair.Local{
+		Dir: c.cfg.dir(), Space: c.cfg.diskspace(c.life.stopping), NewMachine: c.cfg.NewMachine, CopyRate: c.cfg.SnapshotBytesPerSecond,
+		Client: client, Log: c.cfg.Log,
+	}
 }
 
 // transportConfig has the components decide which Raft connections and snapshots are accepted.
@@ -123,7 +137,7 @@ func (c *Config) startupClient(id datadir.Identity) *peers.Client {
 
 func (c *Config) newCatalog(id datadir.Identity, replicas *replica.Host) *catalog.Catalog {
 	return catalog.New(catalog.Options{
-		Identity: id, PeerURL: c.AdvertisePeerURL, Version: c.Version, Configured: c.InitialCluster,
+		Identity: id, PeerURL: c.AdvertisePeerURL, Version: c.Version, Configured: c.configuredPeers(id),
 		Secure: c.Secure, Replicas: replicas, Log: c.Log,
 	})
 }

@@ -56,6 +56,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		Quota:              settings.QuotaBackendBytes,
 		HistoryBounded:     settings.Retention() != config.Retention{},
 		LeastRoom:          settings.LeastRoom(),
+		ScrubInterval:      settings.ScrubInterval(),
 		Fatal:              n.fail,
 		Log:                opts.Log,
 	}

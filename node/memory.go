@@ -54,12 +54,12 @@ func (b *buffers) etcdLimits() etcd.Limits {
 	}
 }
 
-// newMachine makes a replica that shares the cache. A failed write or fsync, or damaged
-// data, ends the process at once (promise S3): even a graceful stop would build on data
+// newMachine makes a replica that shares the cache. A failed write or fsync
+// ends the process at once (promise S3): even a graceful stop would build on data
 // that may be missing.
 func (b *buffers) newMachine(c cluster.MachineConfig) cluster.Machine {
 	storage, excess, release := b.forShard(c)
-	storage.Log = c.Log
+	storage.Log, storage.Damaged = c.Log, c.Damaged
 	storage.Fatal = func(reason string) {
 		b.log.Fatal().Uint64("shard", c.Shard).Str("dir", c.Dir).Msg(fmt.Sprintf("the state on disk is unreliable: %s; exiting", reason))
 	}

@@ -22,9 +22,6 @@ func newRegistry(n *Node) *prometheus.Registry {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		shardMetrics{c},
 		placementMetrics{c.Placement, c.Status},
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "conclave_corruptions_total", Help: "Corruption checks that found diverged replicas (--corrupt-check-time).",
-		}, func() float64 { return float64(n.corrupt.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "conclave_client_connections", Help: "Open client connections.",
 		}, func() float64 { return float64(d.Open()) }),
@@ -33,6 +30,7 @@ func newRegistry(n *Node) *prometheus.Registry {
 		}, func() float64 { return float64(d.Rejected()) }),
 	)
 	registerMemory(registry, n)
+	registerRepair(registry, c)
 	return registry
 }
 

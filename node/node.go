@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -76,10 +75,6 @@ type Node struct {
 
 	// ready is closed when the node is part of its cluster and its state is sound.
 	ready chan struct{}
-	// corrupt counts how often replicas differed.
-	corrupt atomic.Int64
-	// damaged is set once this node's own replica differed from the others.
-	damaged atomic.Bool
 	// asEtcd serves gRPC on the client ports as etcd does.
 	asEtcd bool
 
@@ -186,7 +181,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Also:     n.etcd.mount,
 		Problems: n.problems,
 		Limits:   n.buffers.nativeLimits(),
-		Probes:   rpc.Probes{Read: n.probeRead, ReadSystem: n.probeSystem, Corrupt: n.damaged.Load, UnreadyLearner: n.asEtcd},
+		Probes:   rpc.Probes{Read: n.probeRead, ReadSystem: n.probeSystem, Corrupt: n.quarantined, UnreadyLearner: n.asEtcd},
 
 		AnsweredHosts: opts.Settings.AnsweredHosts(),
 		Origins:       config.URLs(opts.Settings.CORS),

@@ -23,11 +23,14 @@ func founding(dir string) bool {
 }
 
 // startCluster finds the members or converts etcd's data, and starts the cluster, which closes
-// peers. A founder answers on ports meanwhile.
+// peers. A founder or a damaged node answers on ports meanwhile.
 func (n *Node) startCluster(ctx context.Context, opts *Options, peers, ports []socket) (cfg cluster.Config, err error) {
 	dir, err := opts.Settings.Dir()
+	stopAnswering := func() {}
+	defer func() { stopAnswering() }()
+	answer := sync.OnceFunc(func() { stopAnswering = n.answerUnavailable(ports) })
 	if err == nil && founding(dir) {
-		defer n.answerUnavailable(ports)()
+		answer()
 		err = nameFounder(&opts.Settings, dir)
 	} else if err == nil {
 		err = n.discover(ctx, &opts.Settings)
@@ -42,6 +45,7 @@ func (n *Node) startCluster(ctx context.Context, opts *Options, peers, ports []s
 		closeAll(peers)
 		return cfg, err
 	}
+	cfg.Rebuilding = answer
 	n.cluster, err = cluster.Start(ctx, cfg)
 	return cfg, err
 }
@@ -59,7 +63,7 @@ func (n *Node) answerUnavailable(sockets []socket) (stop func()) {
 				_, _ = io.WriteString(w, "ok\n")
 				return
 			}
-			http.Error(w, "this node is converting its data or waiting for the other founding members of its cluster; see its log", http.StatusServiceUnavailable)
+			http.Error(w, "this node is converting or rebuilding its data, or waiting for the other founding members of its cluster; see its log", http.StatusServiceUnavailable)
 		}),
 	}
 	var serving sync.WaitGroup

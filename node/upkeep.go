@@ -2,7 +2,7 @@ package node
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
@@ -25,17 +25,6 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 	n.series = inspect.NewSeries(n.cluster, n.sampler)
 	n.serving.Go(func() { n.keys.Run(ctx) })
 	n.serving.Go(func() { n.series.Run(ctx) })
-	every := s.CorruptCheckTime
-	if s.CompactHashCheck && (every == 0 || s.CompactHashCheckTime < every) {
-		every = s.CompactHashCheckTime
-	}
-	if every > 0 {
-		n.serving.Go(func() {
-			for pause.For(ctx, every) {
-				n.compareStates(ctx)
-			}
-		})
-	}
 	n.serving.Go(func() {
 		select {
 		case <-n.cluster.Ready():
@@ -99,77 +88,30 @@ func (n *Node) led() map[uint64]bool {
 	return led
 }
 
-// compareStates compares the replicas of the shards that this node leads.
-func (n *Node) compareStates(ctx context.Context) {
-	for shard, leads := range n.led() {
-		if !leads {
-			continue
-		}
-		index, hashes, err := n.cluster.Hash(ctx, shard)
-		if err != nil {
-			if ctx.Err() == nil {
-				n.log.Warn().Err(err).Uint64("shard", shard).Msg("cannot compare the replicas; retrying later")
-			}
-			continue
-		}
-		if odd := minority(hashes); len(odd) > 0 {
-			n.corrupt.Add(1)
-			// If all nodes differ, there is no telling which state is damaged.
-			if slices.Contains(odd, n.cluster.Status().Name) && 2*len(odd) < len(hashes) {
-				n.damaged.Store(true)
-			}
-			n.log.Error().Uint64("shard", shard).Uint64("index", index).Strs("nodes", odd).
-				Msg("replicas differ: the state of these nodes is damaged; replace them with conclave member replace")
-		}
-	}
-}
-
-// checkOwnState returns an error if this node's state differs from that of most nodes.
-// Nodes that do not answer do not count.
+// checkOwnState compares this node's replicas with the others, which quarantines those that differ from a
+// majority. It returns an error if they differ and there is none.
 func (n *Node) checkOwnState(ctx context.Context) error {
-	status := n.cluster.Status()
-	for _, s := range status.Shards {
-		if s.Remote {
-			continue
-		}
+	for shard := range n.led() {
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-		index, hashes, err := n.cluster.Hash(ctx, s.Shard)
+		_, hashes, err := n.cluster.Hash(ctx, shard)
 		cancel()
 		if err != nil {
-			n.log.Warn().Err(err).Uint64("shard", s.Shard).Msg("cannot compare this node's state with the others'")
+			n.log.Warn().Err(err).Uint64("shard", shard).Msg("cannot compare this node's state with the others'")
 			continue
 		}
-		for _, odd := range minority(hashes) {
-			if odd == status.Name {
-				return fmt.Errorf("the state of shard %d at entry %d differs from that of most nodes: replace this node with `conclave member replace %s`", s.Shard, index, odd)
+		status := n.cluster.Status()
+		own := slices.IndexFunc(hashes, func(h cluster.NodeHash) bool { return h.Node == status.Name && h.Err == nil })
+		if own < 0 || slices.ContainsFunc(hashes, func(h cluster.NodeHash) bool { return h.Node != status.Name && h.Hash == hashes[own].Hash }) {
+			continue
+		}
+		for _, d := range status.Damage {
+			if d.Node == "" && d.Shard == shard {
+				return errors.New(d.Problem)
 			}
 		}
 	}
 	return nil
 }
 
-// minority returns the nodes whose hash is not that of the largest group, all if there are
-// two groups of one size.
-func minority(hashes []cluster.NodeHash) (odd []string) {
-	groups := map[string]int{}
-	for _, h := range hashes {
-		if h.Err == nil {
-			groups[h.Hash]++
-		}
-	}
-	most, largest := 0, ""
-	for hash, nodes := range groups {
-		switch {
-		case nodes > most:
-			most, largest = nodes, hash
-		case nodes == most:
-			largest = ""
-		}
-	}
-	for _, h := range hashes {
-		if h.Err == nil && h.Hash != largest {
-			odd = append(odd, h.Node)
-		}
-	}
-	return odd
-}
+// quarantined reports whether a replica of this node is quarantined.
+func (n *Node) quarantined() bool { return n.cluster.RepairStats().Quarantined > 0 }

@@ -86,9 +86,19 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	}
 	spare := reached - (voters/2 + 1)
 	out.HasQuorum, out.ToleratedFailures = spare >= 0 && len(leaderless(status)) == 0, max(0, spare)
+	quarantined := make(map[uint64]int32) // on nodes that respond
+	for _, d := range status.Damage {
+		if d.Node != "" && d.Shard > systemShard {
+			quarantined[d.Shard]++
+		}
+	}
 	if status.Placed {
 		for _, shard := range placement.Shards {
-			out.ToleratedFailures = min(out.ToleratedFailures, spareVoters(shard))
+			out.ToleratedFailures = min(out.ToleratedFailures, max(0, spareVoters(shard)-quarantined[shard.ID]))
+		}
+	} else {
+		for _, lost := range quarantined {
+			out.ToleratedFailures = min(out.ToleratedFailures, max(0, spare-lost))
 		}
 	}
 	return out, nil

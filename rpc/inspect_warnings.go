@@ -73,6 +73,9 @@ func (w *warnings) addMember(m cluster.Member) {
 	if m.Node.GetDraining() {
 		w.add("drained members: {}; remove them, or run `conclave member drain NAME --undo`", name)
 	}
+	if status.GetRecentRebuilds() > 0 {
+		w.add("members that have rebuilt damaged data in the last 24 hours: {}; check their disks and memory", name)
+	}
 	var state, memory int64
 	for _, shard := range status.GetShards() {
 		state, memory = state+shard.GetStateBytes(), memory+shard.GetMemoryBytes()

@@ -20,7 +20,7 @@ type Probes struct {
 	// ReadSystem reads linearizably from the system shard only. With placement, it replaces the
 	// linearizable Read except for /readyz?shards.
 	ReadSystem func(ctx context.Context) error
-	// Corrupt reports whether this node's state was found to differ from the others'.
+	// Corrupt reports whether a replica of this node is quarantined.
 	Corrupt func() bool
 	// UnreadyLearner makes /readyz fail on a learner, as in etcd. Otherwise only
 	// /readyz/non_learner does.
@@ -76,7 +76,7 @@ func (s *Server) mountProbes() {
 
 func (s *Server) checkCorruption(context.Context, cluster.Status) []string {
 	if corrupt := s.config.Probes.Corrupt; corrupt != nil && corrupt() {
-		return []string{"this node's state differs from that of the other nodes; replace it with `conclave member replace`"}
+		return []string{"a replica of this node is damaged and quarantined; see `conclave status`"}
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ type Server struct {
 	AutoCompactionRetention string `flag:"auto-compaction-retention"`
 	// FinalizeAfter is how long after the last node's upgrade that is finalized; 0 is never.
 	FinalizeAfter time.Duration `flag:"finalize-after"`
-	// CorruptCheckTime is how often the nodes' states are compared; 0 is never.
+	// CorruptCheckTime is the interval between scrubs; 0 is never.
 	CorruptCheckTime     time.Duration `flag:"corrupt-check-time"`
 	CompactHashCheckTime time.Duration `flag:"compact-hash-check-time"`
 
@@ -177,6 +177,7 @@ func Default() Server {
 
 		AutoCompactionMode:      "periodic",
 		AutoCompactionRetention: "0",
+		CorruptCheckTime:        time.Hour,
 		CompactHashCheckTime:    time.Minute,
 
 		Discovery:     Discovery{InsecureTransport: true},

@@ -13,6 +13,7 @@ import (
 func EtcdDefault() Server {
 	d := Default()
 	d.AsEtcd = true
+	d.CorruptCheckTime = 0
 	d.ListenClientURLs = "http://localhost:2379"
 	d.ListenEtcdURLs = ""
 	d.ListenPeerURLs = "http://localhost:2380"

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // gate is one of etcd's feature gates.
@@ -69,4 +70,12 @@ func gateOf(name string) *gate {
 		}
 	}
 	return nil
+}
+
+// ScrubInterval returns the interval between scrubs, or 0 if they are disabled.
+func (s *Server) ScrubInterval() time.Duration {
+	if s.CompactHashCheck && (s.CorruptCheckTime == 0 || s.CompactHashCheckTime < s.CorruptCheckTime) {
+		return s.CompactHashCheckTime
+	}
+	return s.CorruptCheckTime
 }

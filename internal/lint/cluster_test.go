@@ -35,6 +35,7 @@ var clusterOrder = []struct {
 	{"reconciler", "datadir replica catalog peers router leadership membership"},
 	{"governor", "api replica catalog peers locator reader router leadership planner"},
 	{"registration", "api datadir replica catalog peers locator reader router"},
+	{"repair", "api datadir replica catalog peers reader diskspace router leadership membership"},
 	{"upgrade", "api catalog router membership registration"},
 	{"system", "api replica catalog reader router"},
 	{"recovery", "api datadir replica catalog peers"},

@@ -65,7 +65,7 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	if res.GetLeader() == 0 {
 		res.Errors = append(res.Errors, status.Convert(rpctypes.ErrGRPCNoLeader).Message())
 	}
-	for _, alarm := range m.withQuotaAlarm(m.alarms(where.Shard), where, u) {
+	for _, alarm := range m.allAlarms(where, u) {
 		res.Errors = append(res.Errors, alarm.String())
 	}
 	for _, node := range m.cluster.Status().NoMemory {
@@ -77,7 +77,7 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 // Alarm lists the nodes that are low on disk or memory, or over their quota, and this node if the
 // caller's namespace is over its own. Such an alarm ends by itself when its cause does, and cannot
 // be raised. Disarming it defragments the nodes that lack disk space.
-// There is no alarm for a damaged store, which stops its node.
+// CORRUPT is listed for each node with a quarantined replica, and rejects no request.
 func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if req.GetAction() == pb.AlarmRequest_ACTIVATE && req.GetAlarm() != pb.AlarmType_NONE {
 		return nil, status.Error(codes.Unimplemented, "conclave: alarms are raised and cleared automatically; see /readyz and the metrics for the cause")
@@ -95,7 +95,7 @@ func (m maintenanceServer) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb
 	case pb.AlarmRequest_GET:
 		var u usage
 		u, err = m.usageOf(ctx, where)
-		res.Alarms = selected(req, m.withQuotaAlarm(m.alarms(where.Shard), where, u))
+		res.Alarms = selected(req, m.allAlarms(where, u))
 	case pb.AlarmRequest_DEACTIVATE:
 		res.Alarms, err = m.disarm(ctx, where, req)
 	}
@@ -128,7 +128,26 @@ func (m maintenanceServer) disarm(ctx context.Context, where cluster.Namespace, 
 	}), nil
 }
 
-// alarms returns the alarms that this node knows of, and that concern a shard.
+// allAlarms returns the alarms of a namespace. As in etcd, CORRUPT has member 0 if the damaged one is unknown.
+func (m maintenanceServer) allAlarms(where cluster.Namespace, u usage) []*pb.AlarmMember {
+	now, alarms := m.cluster.Status(), m.withQuotaAlarm(m.alarms(where.Shard), where, u)
+	listed := make(map[string]bool)
+	for _, d := range now.Damage {
+		if listed[d.Node] || now.Placed && !d.Affects(where.Shard) && !d.Affects(systemShard) {
+			continue
+		}
+		alarm := &pb.AlarmMember{Alarm: pb.AlarmType_CORRUPT}
+		for _, node := range now.Members {
+			if node.GetName() == d.Node {
+				alarm.MemberID = cluster.MemberID(now.ClusterID, node.GetReplicaId())
+			}
+		}
+		listed[d.Node], alarms = true, append(alarms, alarm)
+	}
+	return alarms
+}
+
+// alarms returns the NOSPACE alarms that this node knows of, and that concern a shard.
 func (s *Server) alarms(shard uint64) []*pb.AlarmMember {
 	now := s.cluster.Status()
 	var alarms []*pb.AlarmMember

@@ -79,6 +79,7 @@ type claimant struct {
 // or, if it is fresh, within the delay. Claims that arrive later also stop it.
 func (g *Guard) Await(ctx context.Context, id datadir.Identity, fresh bool) error {
 	if foundedAlone := len(id.Members) == 1 && !id.Join && !id.Seeded; !foundedAlone {
+		g.id.Store(nil)
 		if err := os.Remove(g.opts.Dir.File(supersededFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -79,8 +79,22 @@ func (d Dir) CheckEmpty() error {
 	return nil
 }
 
+// CheckLog returns a DamageError if a complete directory has lost its log, or the history of starts that
+// proves the log to be current. Without them, a replica could forget a vote or an entry (promise S2).
+func (d Dir) CheckLog(id Identity) error {
+	if _, err := os.Stat(d.RaftLog()); errors.Is(err, fs.ErrNotExist) {
+		return LogDamage(errors.New("the Raft log is missing from " + string(d)))
+	}
+	err := d.Load(startsFile, startsVersion, new(History))
+	if errors.Is(err, fs.ErrNotExist) {
+		if p := d.Peers(id.ClusterID); p == nil || p.Incarnation != id.Incarnation || len(p.URLs) == 0 {
+			return nil // it may never have had one, or no peer asks for it
+		}
+	}
+	return LogDamage(err)
+}
+
 // CheckComplete returns an error if a complete directory has lost its log or a state.
-// Without them, a replica could forget what it voted for or acknowledged (promise S2).
 func (d Dir) CheckComplete(id Identity) error {
 	if _, err := os.Stat(d.RaftLog()); errors.Is(err, fs.ErrNotExist) {
 		return id.Lost("the Raft log is missing from " + string(d))

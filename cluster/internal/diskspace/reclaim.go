@@ -76,7 +76,7 @@ func (m *Monitor) defragment(ctx context.Context) error {
 	freed := int64(0)
 	for _, s := range m.replicas.All() {
 		bytes, err := s.State().Reclaim(ctx, 0)
-		if freed += bytes; err != nil {
+		if freed += bytes; err != nil && s.Quarantined() == nil {
 			return err
 		}
 	}

@@ -12,14 +12,7 @@ import (
 // stop the writes of the whole cluster, and then this node (promise S3); without the
 // snapshot, it only stays behind.
 func (m *Monitor) AdmitSnapshot(ctx context.Context, shard, from uint64) bool {
-	free, total, err := m.opts.Stat(string(m.opts.Dir))
-	if err != nil {
-		return true
-	}
-	need := 2 * m.snapshotBytes(ctx, from, shard)
-	if m.opts.MinFree != nil {
-		need += m.opts.MinFree(total)
-	}
+	free, need := m.opts.RoomFor(2 * m.snapshotBytes(ctx, from, shard))
 	if free >= need {
 		return true
 	}
@@ -40,4 +33,16 @@ func (m *Monitor) snapshotBytes(ctx context.Context, from, shard uint64) int64 {
 		return 0
 	}
 	return answer.GetSnapshotBytes()
+}
+
+// RoomFor returns the free disk space, and how much is needed to add some bytes. Both are 0 if the disk cannot be measured.
+func (o Options) RoomFor(bytes int64) (free, need int64) {
+	free, total, err := o.Stat(string(o.Dir))
+	if err != nil {
+		return 0, 0
+	}
+	if o.MinFree != nil {
+		bytes += o.MinFree(total)
+	}
+	return free, bytes
 }

@@ -73,6 +73,7 @@ func Listen(opts Options) (*Server, error) {
 	routes.HandleFunc("/"+peerv1connect.PeerServiceName+"/", s.servePeer)
 	routes.HandleFunc("/"+peerv1connect.FailoverServiceName+"/", s.servePeer)
 	routes.HandleFunc("/"+peerv1connect.ReplicaServiceName+"/", s.servePeer)
+	routes.HandleFunc("/"+peerv1connect.RepairServiceName+"/", s.servePeer)
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
@@ -105,6 +106,7 @@ func (s *Server) Serve(node Node) {
 	members.Handle(peerv1connect.NewPeerServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxMessage)))
 	members.Handle(peerv1connect.NewFailoverServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxUnauthenticatedMessage)))
 	members.Handle(peerv1connect.NewReplicaServiceHandler(node.Remote, connect.WithReadMaxBytes(peers.MaxMessage)))
+	members.Handle(peerv1connect.NewRepairServiceHandler(node.Repairs, connect.WithReadMaxBytes(peers.MaxUnauthenticatedMessage)))
 	h.members = members
 	_, h.outsiders = peerv1connect.NewPeerServiceHandler(service{node}, connect.WithReadMaxBytes(peers.MaxUnauthenticatedMessage))
 	s.node.Store(h)

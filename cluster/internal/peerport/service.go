@@ -30,6 +30,7 @@ type Node struct {
 	Leadership *leadership.Transfers
 	Failover   *failover.Monitor
 	Registrar  *registration.Registrar
+	Repairs    peerv1connect.RepairServiceHandler
 	// Status returns a new status of this node.
 	Status func() *peerv1.StatusResponse
 }
@@ -60,7 +61,7 @@ func (s service) Hash(ctx context.Context, req *peerv1.HashRequest) (*peerv1.Has
 	if !ok {
 		return nil, connect.NewError(connect.CodeNotFound, api.ErrNoShard)
 	}
-	hash, err := r.Hash(ctx, req.GetIndex())
+	hash, err := r.Hash(ctx, req.GetIndex(), req.GetBackground())
 	if err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}

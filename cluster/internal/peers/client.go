@@ -11,6 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )
 
@@ -71,6 +72,24 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 // service returns a client for the PeerService at a URL.
 func (c *Client) service(url string) peerv1connect.PeerServiceClient {
 	return peerv1connect.NewPeerServiceClient(c.http, url, callOptions...)
+}
+
+// Replicas returns a client for the ReplicaService at a URL.
+func (c *Client) Replicas(url string) peerv1connect.ReplicaServiceClient {
+	return peerv1connect.NewReplicaServiceClient(c.http, url, callOptions...)
+}
+
+// Repairs returns a client for the RepairService at a URL.
+func (c *Client) Repairs(url string) peerv1connect.RepairServiceClient {
+	return peerv1connect.NewRepairServiceClient(c.http, url, callOptions...)
+}
+
+// SnapshotBytes returns the approximate size of a shard's snapshot on the node at a URL.
+func (c *Client) SnapshotBytes(ctx context.Context, url string, shard uint64) (int64, error) {
+	ctx, cancel := api.WithDefaultTimeout(ctx)
+	defer cancel()
+	status, err := c.service(url).Status(ctx, &peerv1.StatusRequest{SnapshotShardId: shard})
+	return status.GetSnapshotBytes(), err
 }
 
 var callOptions = []connect.ClientOption{connect.WithReadMaxBytes(MaxMessage), connect.WithAcceptCompression("gzip", nil, nil)}

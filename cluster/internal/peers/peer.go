@@ -49,7 +49,7 @@ func (p *Peer) URL() string { return p.clients.Load().url }
 // setURL is called with the pool's lock held.
 func (p *Peer) setURL(url string) {
 	if known := p.clients.Load(); known == nil || known.url != url {
-		p.clients.Store(&clients{url, p.client.service(url), peerv1connect.NewReplicaServiceClient(p.client.http, url, callOptions...)})
+		p.clients.Store(&clients{url, p.client.service(url), p.client.Replicas(url)})
 	}
 }
 
@@ -111,8 +111,8 @@ func (p *Peer) Reclaim(ctx context.Context) error {
 }
 
 // Hash returns the hash of the node's replica of a shard at a log index.
-func (p *Peer) Hash(ctx context.Context, shard, index uint64) (string, error) {
-	response, err := p.service().Hash(ctx, &peerv1.HashRequest{ShardId: shard, Index: index})
+func (p *Peer) Hash(ctx context.Context, shard, index uint64, background bool) (string, error) {
+	response, err := p.service().Hash(ctx, &peerv1.HashRequest{ShardId: shard, Index: index, Background: background})
 	if err == nil && !response.GetReady() {
 		err = replica.ErrHashUnknown
 	}

@@ -11,6 +11,9 @@ import (
 func (p *Pool) LocalShards() []api.ShardStatus {
 	var shards []api.ShardStatus
 	for _, r := range p.replicas.All() {
+		if r.Quarantined() != nil {
+			continue
+		}
 		info, _ := r.Leadership()
 		shards = append(shards, api.ShardStatus{
 			Shard: r.Shard(), Applied: r.State().Applied(), Term: info.Term, Epoch: r.State().Epoch(),
@@ -24,6 +27,9 @@ func (p *Pool) LocalShards() []api.ShardStatus {
 // Report returns the status of this node's replicas for another node.
 func (p *Pool) Report() (shards []*peerv1.ShardStatus) {
 	for _, r := range p.replicas.All() {
+		if r.Quarantined() != nil {
+			continue
+		}
 		info, _ := r.Leadership()
 		status := &peerv1.ShardStatus{
 			ShardId: r.Shard(), ReplicaId: r.ID(), AppliedIndex: r.State().Applied(), Term: info.Term,

@@ -24,6 +24,8 @@ type Factory struct {
 	// Saved, if set, is called with each update once its entries are durable. It must not block, nor
 	// change or retain the update.
 	Saved func(*pb.Update)
+	// Opened, if set, receives the store, which is open as long as its NodeHost.
+	Opened *raftio.ILogDB
 }
 
 // Name returns the name of the default store, which Dragonboat records in the directory.
@@ -40,6 +42,9 @@ func (f Factory) Create(host config.NodeHostConfig, busy config.LogDBCallback, d
 	}
 	s := wrap(db, host.Expert.Engine.ExecShards)
 	s.durable, s.saved = cmp.Or(f.Durable, s.durable), f.Saved
+	if f.Opened != nil {
+		*f.Opened = s
+	}
 	return s, nil
 }
 

@@ -43,7 +43,7 @@ func (h history) read(req *peerv1.HistoryRequest, readLocal func(feed.PartHistor
 	// The local replica is at or after the feed, whose source it is.
 	if local := t.local.Load(); local != nil {
 		_, source := local.Feed()
-		if part, err := readLocal(source); !errors.Is(err, feed.ErrClosed) || !t.lost(ctx, local) {
+		if part, err := readLocal(source); err == nil || !t.lost(ctx, local) {
 			return part, err
 		}
 	}

@@ -75,7 +75,7 @@ func (r *Reader) queryLocal(ctx context.Context, local *replica.Replica, opts ap
 	}
 	defer cancel()
 	err := local.Query(ctx, opts, queries, answered)
-	if err != nil && (r.stopping.Err() != nil || local.Closed()) {
+	if err != nil && (r.stopping.Err() != nil || local.Closed() || local.Quarantined() != nil) {
 		err = api.ErrStopped
 	}
 	return err
@@ -89,10 +89,10 @@ func (t *route) including(opts api.ReadOptions) api.ReadOptions {
 	return opts
 }
 
-// lost reports whether a read of a replica failed because it has moved away, so that another may
+// lost reports whether a read of a replica failed because it has moved away or is quarantined, so that another may
 // succeed.
 func (t *route) lost(ctx context.Context, local *replica.Replica) bool {
-	return ctx.Err() == nil && t.reader.stopping.Err() == nil && t.reader.catalog.Placed() && !usable(local)
+	return ctx.Err() == nil && t.reader.stopping.Err() == nil && !usable(local)
 }
 
 func usable(local *replica.Replica) bool { return local != nil && local.Serving() && !local.Closed() }

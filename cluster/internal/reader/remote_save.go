@@ -11,9 +11,9 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )
 
 // errSaveFailed means that a node has an up-to-date replica, but could not write the snapshot.
@@ -54,11 +54,11 @@ func (s sender) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// saveRemote writes a snapshot from another node. After an error, began reports whether anything was written.
-func saveRemote(ctx context.Context, from *peers.Peer, req *peerv1.SaveRequest, out io.Writer) (began bool, err error) {
+// SaveRemote writes a snapshot from another node. After an error, began reports whether anything was written.
+func SaveRemote(ctx context.Context, name string, from peerv1connect.ReplicaServiceClient, req *peerv1.SaveRequest, out io.Writer) (began bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := from.Replicas().Save(ctx, req)
+	stream, err := from.Save(ctx, req)
 	if err != nil {
 		return false, err
 	}
@@ -73,9 +73,9 @@ func saveRemote(ctx context.Context, from *peers.Peer, req *peerv1.SaveRequest, 
 	}
 	switch err := stream.Err(); {
 	case connect.CodeOf(err) == connect.CodeAborted:
-		return began, fmt.Errorf("%w: node %s %w: %w", api.ErrUnavailable, from.Name(), errSaveFailed, err)
+		return began, fmt.Errorf("%w: node %s %w: %w", api.ErrUnavailable, name, errSaveFailed, err)
 	case err != nil:
-		return began, fmt.Errorf("%w: node %s did not send the snapshot: %w", api.ErrUnavailable, from.Name(), err)
+		return began, fmt.Errorf("%w: node %s did not send the snapshot: %w", api.ErrUnavailable, name, err)
 	}
 	return began, nil
 }

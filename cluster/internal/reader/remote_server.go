@@ -7,7 +7,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
@@ -30,14 +29,14 @@ var errNoReplica = connect.NewError(connect.CodeFailedPrecondition, errors.New("
 
 // usable reports whether other nodes may read a replica. One that leads is complete in any role.
 func (s *Server) usable(r *replica.Replica) bool {
-	return s.Stopping.Err() == nil && !r.Closed() && (r.Serving() || r.Leads())
+	return s.Stopping.Err() == nil && !r.Closed() && r.Quarantined() == nil && (r.Serving() || r.Leads())
 }
 
 // open returns a usable replica that has applied an index and, unless serializable is set, everything
 // that was acknowledged. It gives up soon, because another replica may do better.
 func (s *Server) open(ctx context.Context, shard, index uint64, serializable bool) (*replica.Replica, error) {
 	r, ok := s.Replicas.Replica(shard)
-	if !ok || shard == api.SystemShard || !s.usable(r) {
+	if !ok || !s.usable(r) {
 		return nil, errNoReplica
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*s.ElectionTimeout)

@@ -31,7 +31,7 @@ func (r *Reader) Save(ctx context.Context, req *peerv1.SaveRequest, out io.Write
 			}
 		}
 		for _, p := range r.locator.Hosts(req.GetShardId()) {
-			began, err := saveRemote(ctx, p, req, out)
+			began, err := SaveRemote(ctx, p.Name(), p.Replicas(), req, out)
 			if began || err == nil {
 				return err
 			}

@@ -54,10 +54,18 @@ func (r *Reconciler) unsettled(s *replica.Replica) bool {
 	})
 }
 
+func (r *Reconciler) joining(s *replica.Replica) bool {
+	return slices.ContainsFunc(r.Catalog.Table().Shard(s.Shard()).GetReplicas(), func(other *logv1.Replica) bool {
+		return other.GetRole() == logv1.Replica_ROLE_JOINING
+	})
+}
+
 // settle takes steps while a shard is unsettled.
 func (r *Reconciler) settle(ctx context.Context, s *replica.Replica) {
+	mayCopy := false
 	for wait := stepPause; ctx.Err() == nil && r.unsettled(s); {
-		if err := r.step(ctx, s); err == nil {
+		mayCopy = mayCopy || r.joining(s) && r.MayCopy(ctx, s.Shard())
+		if err := r.step(ctx, s, mayCopy); err == nil {
 			wait = stepPause
 		} else {
 			s.Log().Debug().Err(err).Msg("the Raft membership does not match the shard table yet")
@@ -70,7 +78,7 @@ func (r *Reconciler) settle(ctx context.Context, s *replica.Replica) {
 // step takes one step toward the shard's row. It reads the membership before the row, and Raft rejects
 // a change of any other membership, so a step is never based on a row that is older than a change
 // which Raft has made.
-func (r *Reconciler) step(ctx context.Context, s *replica.Replica) error {
+func (r *Reconciler) step(ctx context.Context, s *replica.Replica, mayCopy bool) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	members, err := s.Members(ctx)
@@ -85,7 +93,9 @@ func (r *Reconciler) step(ctx context.Context, s *replica.Replica) error {
 	for _, other := range row.GetReplicas() {
 		switch other.GetRole() {
 		case logv1.Replica_ROLE_JOINING:
-			err = r.join(ctx, s, members, row, other)
+			if err = errPending; mayCopy {
+				err = r.join(ctx, s, members, row, other)
+			}
 		case logv1.Replica_ROLE_LEAVING:
 			err = r.leave(ctx, s, members, row, other)
 		default:

@@ -38,6 +38,8 @@ type Options struct {
 	Router     *router.Router
 	Leadership *leadership.Transfers
 	Members    *membership.Controller
+	// MayCopy reports whether a shard may get another replica.
+	MayCopy func(ctx context.Context, shard uint64) bool
 	// Fatal is called if a replica cannot be created or deleted.
 	Fatal func(error)
 	Log   zerolog.Logger

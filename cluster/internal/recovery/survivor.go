@@ -33,6 +33,12 @@ const readBytes = 8 << 20
 // openSurvivor opens the state of a shard. Close closes it.
 func openSurvivor(opts *Options, id *datadir.Identity, record datadir.Replica) (*survivor, error) {
 	shard := record.Shard
+	if q, err := opts.Dir.Quarantined(record); err != nil {
+		return nil, err
+	} else if q != nil {
+		return nil, fmt.Errorf("the replica of shard %d is quarantined (%s): use another node or a backup; to use it nevertheless, delete %s",
+			shard, q.Reason, opts.Dir.QuarantinePath(record))
+	}
 	r := &survivor{record: record, shard: shard, Machine: opts.NewMachine(replica.MachineConfig{
 		Shard: shard, Replica: record.ID, Dir: opts.Dir.State(shard, record.ID), Existing: true,
 		Results: func(uint64, []*logv1.Result) {}, DataShards: max(1, len(id.Hosted())-1), Log: opts.Log,
@@ -43,7 +49,7 @@ func openSurvivor(opts *Options, id *datadir.Identity, record datadir.Replica) (
 	return r, nil
 }
 
-// openLog opens the log in quarantine, where nothing is added to it.
+// openLog opens the log in isolation, where nothing is added to it.
 func (r *survivor) openLog(host *dragonboat.NodeHost, id *datadir.Identity) error {
 	if !host.HasNodeInfo(r.shard, r.record.ID) {
 		return id.Lost(fmt.Sprintf("the Raft log has no entries of shard %d", r.shard))
@@ -95,7 +101,7 @@ func (r *survivor) origin(ctx context.Context) (origin, error) {
 	go func() { _ = w.CloseWithError(r.SaveSnapshot(token, w, ctx.Done())) }()
 	_, last := r.log.GetRange()
 	voted, _ := r.log.NodeState()
-	return origin{state: state, replay: r.replay, last: last, term: voted.Term}, nil
+	return origin{state: state, replay: r.replay, last: max(last, r.Applied()), term: max(voted.Term, r.Epoch())}, nil
 }
 
 // replay applies the entries that the state lacks.

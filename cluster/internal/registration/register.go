@@ -81,7 +81,7 @@ func (r *Registrar) awaitLeader(ctx context.Context, s *replica.Replica) bool {
 	for {
 		changed := r.catalog.Changed()
 		info, moved := s.Leadership()
-		if info.Leader != 0 || s.Shard() != api.SystemShard && r.catalog.Placed() {
+		if info.Leader != 0 || s.Shard() != api.SystemShard && (r.catalog.Placed() || s.Quarantined() != nil) {
 			return true
 		}
 		select {

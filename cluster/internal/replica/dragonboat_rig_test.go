@@ -35,7 +35,7 @@ var bareIdentity = datadir.Identity{ClusterID: 1, Name: "1", Generation: 1}
 // bareEngine is Dragonboat with one replica, and without the corrections in this package. The test plays
 // the other replicas. No election timeout elapses during a test.
 type bareEngine struct {
-	quarantine
+	isolated
 	t       *testing.T
 	host    *dragonboat.NodeHost
 	onBatch raftio.MessageHandler

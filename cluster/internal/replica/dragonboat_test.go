@@ -215,7 +215,7 @@ func TestDragonboatDialsANewLabelAtOnce(t *testing.T) {
 func openBare(dir datadir.Dir, change func(*config.NodeHostConfig)) error {
 	host, err := openHost(dir, func() (*dragonboat.NodeHost, error) {
 		c := HostConfig(dir, bareIdentity, "http://127.0.0.1:1", 5*time.Millisecond)
-		c.Expert.TransportFactory, c.Expert.NodeRegistryFactory = quarantine{}, transport.NewRegistry()
+		c.Expert.TransportFactory, c.Expert.NodeRegistryFactory = isolated{}, transport.NewRegistry()
 		change(&c)
 		return dragonboat.NewNodeHost(c)
 	})

@@ -15,7 +15,7 @@ type LogEnd struct{ Term, Index uint64 }
 // LogEnd returns the end of this replica's log. It fails for a replica that is still starting, which
 // Host.All already lists.
 func (r *Replica) LogEnd() (LogEnd, error) {
-	if !r.machine.isOpen() {
+	if !r.machine.isOpen() || r.Quarantined() != nil {
 		return LogEnd{}, fmt.Errorf("the log of shard %d is not open", r.shard)
 	}
 	return withHost(r.host.raft, func(*dragonboat.NodeHost) (LogEnd, error) { // which keeps the log open

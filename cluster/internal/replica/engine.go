@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/logfile"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // Engine settings that are fixed once a directory exists: Dragonboat rejects a
@@ -31,23 +33,42 @@ const (
 // error or a panic; openHost returns an error for both.
 func openHost(dir datadir.Dir, open func() (*dragonboat.NodeHost, error)) (raft *dragonboat.NodeHost, err error) {
 	if err := checkSnapshots(dir); err != nil {
-		return nil, err
+		return nil, datadir.LogDamage(err)
 	}
 	engineWrite.Store(nil)
+	err = catchPanic(dir, func() (err error) {
+		raft, err = open()
+		switch {
+		case err != nil && !showsDamage(err):
+			return fmt.Errorf("cannot open the Raft log in %s: %w", dir, err)
+		case err != nil:
+			return datadir.LogDamage(fmt.Errorf("cannot open the Raft log in %s: %w", dir, err))
+		case raft == nil: // NewNodeHost swallowed a panic
+			return whyUnopened(dir, fault())
+		}
+		return nil
+	})
+	return raft, err
+}
+
+// notDamage has parts of the errors, none of them exported, with which the log or a state is rejected
+// because it is in use or has a newer format.
+var notDamage = []string{"failed to lock", "lock held", "incompatible", "unsupported format", "unknown format major version", "this version supports"}
+
+// showsDamage reports whether the log or a state failed to open because of its files.
+func showsDamage(err error) bool {
+	return !fileutil.Environmental(err) && !slices.ContainsFunc(notDamage, func(text string) bool { return strings.Contains(err.Error(), text) })
+}
+
+// catchPanic calls a function that reads the log before a replica runs, and returns its panic as an error.
+func catchPanic(dir datadir.Dir, read func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			engineLog.Load().Debug().Bytes("stack", debug.Stack()).Msg("cannot open the Raft log")
 			err = whyUnopened(dir, fmt.Sprint(r))
 		}
 	}()
-	raft, err = open()
-	if err != nil {
-		return nil, fmt.Errorf("cannot open the Raft log in %s: %w", dir, err)
-	}
-	if raft == nil { // NewNodeHost swallowed a panic
-		return nil, whyUnopened(dir, fault())
-	}
-	return raft, nil
+	return read()
 }
 
 // ApplyWorkers is the number of workers that apply entries. Dragonboat assigns them by the shard ID

@@ -16,10 +16,28 @@ var ErrHashUnknown = errors.New("this replica has no hash for that index")
 // in the background.
 const hashPause = 5 * time.Millisecond
 
-// Hash waits for this replica's hash at an index and returns it.
-func (r *Replica) Hash(ctx context.Context, index uint64) (string, error) {
-	if err := r.machine.WaitApplied(ctx, index); err != nil {
-		return "", r.unavailable(ctx, err)
+// hashLag is how long a replica may take to apply the index of a hash.
+const hashLag = 10 * time.Second
+
+// Hash waits for this replica's hash at an index and returns it. With background, its computation stays throttled.
+func (r *Replica) Hash(ctx context.Context, index uint64, background bool) (string, error) {
+	if r.Quarantined() != nil {
+		return "", ErrQuarantined
+	}
+	applying, cancel := context.WithTimeout(ctx, hashLag)
+	defer cancel()
+	if err := r.machine.WaitApplied(applying, index); err != nil {
+		return "", r.unavailable(applying, err)
+	}
+	if m, ok := r.state.(verifiedMachine); ok {
+		hash, ok := m.AwaitHash(ctx, index, background)
+		switch {
+		case r.Quarantined() != nil:
+			return "", ErrQuarantined
+		case !ok:
+			return "", ErrHashUnknown
+		}
+		return hash, nil
 	}
 	for {
 		if hash, ok := r.machine.Hash(index); ok {

@@ -40,6 +40,11 @@ type Options struct {
 	Format func() uint32
 	// Progress returns the applied indexes of the reachable replicas of a shard, by node.
 	Progress func(shard uint64) map[string]uint64
+	// Replaceable is set if the node has peers. Then damage in the part of the log that it no longer
+	// needs also prevents its start, because the store cannot compact that.
+	Replaceable bool
+	// Fatal is called if a quarantine cannot be recorded.
+	Fatal func(error)
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context
 	Log      zerolog.Logger
@@ -48,8 +53,9 @@ type Options struct {
 // Host is the set of this node's replicas. It is safe for concurrent use.
 type Host struct {
 	opts Options
-	// raft and onBatch, Dragonboat's handler of received messages, are set by Open.
+	// raft, store and onBatch, Dragonboat's handler of received messages, are set by Open.
 	raft    *raftHost
+	store   raftio.ILogDB
 	onBatch raftio.MessageHandler
 	durable raftdb.Durable
 	// replicas is replaced as a whole, never changed, so readers need no lock.
@@ -60,12 +66,14 @@ type Host struct {
 	changing sync.Mutex
 	saved    datadir.Identity
 
+	// health is the result of HealthChanged.
+	health  chan struct{}
 	applies stats.Durations
 }
 
 // NewHost returns a host with a replica of each shard of the identity. It opens no files.
 func NewHost(opts Options) *Host {
-	h := &Host{opts: opts, saved: opts.Identity}
+	h := &Host{opts: opts, saved: opts.Identity, health: make(chan struct{}, 1)}
 	h.saved.Complete = true // before anything saves it
 	var replicas []*Replica
 	hosted := opts.Identity.Hosted()
@@ -111,12 +119,18 @@ func (h *Host) DeleteLeftovers() error {
 }
 
 // Open opens the Raft log and starts the replicas. Call Close even if it fails.
-func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *transport.Registry) error {
+func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *transport.Registry) (err error) {
+	var tables []string
+	if h.opts.Replaceable {
+		if tables, err = h.logTables(); err != nil {
+			return err
+		}
+	}
 	nodeHost, err := openHost(h.opts.Dir, func() (*dragonboat.NodeHost, error) {
 		config := HostConfig(h.opts.Dir, h.opts.Identity, h.opts.PeerURL, h.opts.Tick)
 		h.opts.Memory.apply(&config)
 		config.RaftEventListener = leaderEvents{h}
-		config.Expert.LogDBFactory = raftdb.Factory{Durable: &h.durable, Saved: h.updateSaved}
+		config.Expert.LogDBFactory = raftdb.Factory{Durable: &h.durable, Saved: h.updateSaved, Opened: &h.store}
 		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = hostTransports{factory, h}, registry
 		return dragonboat.NewNodeHost(config)
 	})
@@ -124,10 +138,8 @@ func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *t
 		return err
 	}
 	h.raft = newRaftHost(nodeHost)
-	for _, r := range h.All() {
-		if err := r.start(ctx); err != nil {
-			return err
-		}
+	if err := h.startAll(ctx, tables); err != nil {
+		return err
 	}
 	return h.resume(ctx)
 }

@@ -18,7 +18,7 @@ type hosted struct {
 	Machine
 	replica *Replica
 
-	// opened is closed after Open; openIndex and openErr are what it returned.
+	// opened is closed after Open, and openErr is its error. openIndex is that of the state at its start.
 	opened    chan struct{}
 	openIndex uint64
 	openErr   error
@@ -26,7 +26,7 @@ type hosted struct {
 	// replica as soon as it replays its own removal.
 	raftLog dragonboat.ReadonlyLogReader
 	// mark is set before Open; it is nil if the replica was not started.
-	mark *appliedMark
+	mark *logMark
 	// logged is the size of all entries applied since the start. grown gets a value whenever
 	// that is another multiple of growth.
 	logged atomic.Int64
@@ -37,10 +37,16 @@ type hosted struct {
 	// closed is set when the machine closes, which it does before this node stops if the
 	// replica was removed.
 	closed atomic.Bool
+	// usable is done when saves must end, and saving is held for reading by each.
+	usable   context.Context
+	endSaves context.CancelFunc
+	saving   sync.RWMutex
 }
 
 func newHosted(m Machine, r *Replica, growth int64) *hosted {
-	return &hosted{Machine: m, replica: r, opened: make(chan struct{}), growth: growth, grown: make(chan struct{}, 1)}
+	h := &hosted{Machine: m, replica: r, opened: make(chan struct{}), growth: growth, grown: make(chan struct{}, 1)}
+	h.usable, h.endSaves = context.WithCancel(context.Background())
+	return h
 }
 
 // isOpen reports whether Open has succeeded, so that raftLog may be used.
@@ -67,27 +73,20 @@ func (h *hosted) awaitGrowth(ctx context.Context, index uint64) error {
 	}
 }
 
-// Open hides an error from Dragonboat, which would panic in its own goroutine. Start
-// reports the error and closes the NodeHost, which closes stop.
+// Open returns the index of the state, which is already open: Dragonboat would panic at an error.
 func (h *hosted) Open(stop <-chan struct{}) (uint64, error) {
-	index, err := h.Machine.Open(stop)
-	if err == nil {
-		h.raftLog, err = withHost(h.replica.host.raft, func(nh *dragonboat.NodeHost) (dragonboat.ReadonlyLogReader, error) {
-			return nh.GetLogReader(h.replica.shard)
-		})
-	}
-	h.openIndex, h.openErr = index, err
+	h.raftLog, h.openErr = withHost(h.replica.host.raft, func(nh *dragonboat.NodeHost) (dragonboat.ReadonlyLogReader, error) {
+		return nh.GetLogReader(h.replica.shard)
+	})
 	close(h.opened)
-	if err != nil {
-		if !errors.Is(err, dbsm.ErrOpenStopped) {
-			<-stop
-		}
+	if h.openErr != nil { // the node is stopping
+		<-stop
 		return 0, dbsm.ErrOpenStopped
 	}
-	return index, nil
+	return h.openIndex, nil
 }
 
-// Update applies entries and marks the last one as applied.
+// Update applies entries. Between a quarantine and the end of the replica, it drops them.
 func (h *hosted) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 	size := int64(0)
 	for i := range entries {
@@ -103,10 +102,39 @@ func (h *hosted) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 		default:
 		}
 	}
-	if err == nil && len(entries) > 0 {
-		err = h.mark.set(entries[len(entries)-1].Index)
+	if err != nil && h.replica.Quarantined() != nil {
+		h.replica.asLeader.Stop() // or it would propose the entries again
+		return entries, nil
 	}
 	return out, err
+}
+
+// Sync fails after a quarantine, so that the log keeps the entries that Update has dropped.
+func (h *hosted) Sync() error { return h.unlessQuarantined(h.Machine.Sync()) }
+
+// PrepareSnapshot leaves a quarantine to SaveSnapshot, after which Dragonboat closes its connection.
+func (h *hosted) PrepareSnapshot() (any, error) {
+	token, err := h.Machine.PrepareSnapshot()
+	if h.replica.Quarantined() != nil {
+		return token, nil
+	}
+	return token, err
+}
+
+// SaveSnapshot fails if the replica is quarantined before it ends.
+func (h *hosted) SaveSnapshot(token any, out io.Writer, stop <-chan struct{}) error {
+	if err := h.unlessQuarantined(nil); err != nil {
+		return err
+	}
+	return h.unlessQuarantined(h.Machine.SaveSnapshot(token, out, stop))
+}
+
+// unlessQuarantined returns err or, after a quarantine, the only error at which Dragonboat abandons a snapshot.
+func (h *hosted) unlessQuarantined(err error) error {
+	if h.replica.Quarantined() != nil {
+		return dbsm.ErrSnapshotStopped
+	}
+	return err
 }
 
 // RecoverFromSnapshot skips log entries, which may include undecided batches of this
@@ -125,7 +153,12 @@ func (h *hosted) Close() error {
 	var err error
 	h.close.Do(func() {
 		h.closed.Store(true)
-		err = h.Machine.Close()
+		h.endSaves()
+		h.saving.Lock()
+		defer h.saving.Unlock()
+		if err = h.Machine.Close(); h.replica.Quarantined() != nil {
+			err = nil // the log has all that the state lacks
+		}
 		if h.mark != nil {
 			err = errors.Join(err, h.mark.close())
 		}

@@ -52,25 +52,55 @@ func (h *Host) Start(ctx context.Context, record datadir.Replica) error {
 	r := newReplica(h, record, len(h.All()))
 	all := append(slices.Clone(h.All()), r)
 	slices.SortFunc(all, func(a, b *Replica) int { return cmp.Compare(a.shard, b.shard) })
-	h.replicas.Store(&all)
-	if err := r.start(ctx); err != nil {
+	if err := h.runLocked(ctx, r, all); err != nil {
 		return err
 	}
-	r.work(ctx)
 	return h.runningLocked(record)
+}
+
+// runLocked starts a replica. all is the new list of replicas.
+func (h *Host) runLocked(ctx context.Context, r *Replica, all []*Replica) error {
+	err := r.checkLog()
+	h.replicas.Store(&all)
+	if err == nil {
+		err = r.start(ctx)
+	}
+	if err == nil {
+		r.work(ctx)
+	}
+	return err
 }
 
 // Delete stops a replica and deletes its log and state. After an error, the node must stop.
 func (h *Host) Delete(ctx context.Context, r *Replica) error {
 	h.changing.Lock()
 	defer h.changing.Unlock()
+	if rebuilt, ok := h.Replica(r.shard); ok && rebuilt.id == r.id {
+		r = rebuilt
+	}
 	record := datadir.Replica{Shard: r.shard, ID: r.id, Stage: datadir.Deleting}
 	if err := h.recordLocked(record); err != nil {
 		return err
 	}
+	if err := h.stopLocked(r); err != nil {
+		return err
+	}
+	if err := h.removeLog(ctx, record); err != nil {
+		return err
+	}
+	if err := r.machine.Close(); err != nil {
+		return fmt.Errorf("cannot close the state of shard %d: %w", r.shard, err)
+	}
+	all := slices.DeleteFunc(slices.Clone(h.All()), func(other *Replica) bool { return other == r })
+	h.replicas.Store(&all)
+	return h.removeStateLocked(record)
+}
+
+// stopLocked stops a replica and its goroutines. It is idempotent.
+func (h *Host) stopLocked(r *Replica) error {
 	r.serving.Store(false)
 	r.started.Store(false)
-	r.deleted.Store(true)
+	r.stopped.Store(true)
 	r.leaderUpdated(Leadership{})
 	r.asLeader.Stop()
 	if r.endWork != nil {
@@ -82,15 +112,7 @@ func (h *Host) Delete(ctx context.Context, r *Replica) error {
 	if err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) { // Raft stops one that applies its own removal
 		return fmt.Errorf("cannot stop the replica of shard %d: %w", r.shard, err)
 	}
-	if err := h.removeLog(ctx, record); err != nil {
-		return err
-	}
-	if err := r.machine.Close(); err != nil {
-		return fmt.Errorf("cannot close the state of shard %d: %w", r.shard, err)
-	}
-	all := slices.DeleteFunc(slices.Clone(h.All()), func(other *Replica) bool { return other == r })
-	h.replicas.Store(&all)
-	return h.removeStateLocked(record)
+	return nil
 }
 
 // resume completes the starts and deletions that the last process left unfinished.
@@ -169,10 +191,13 @@ func (h *Host) saveLocked(next datadir.Identity) error {
 
 // work starts the replica's goroutines, unless they run already. The caller holds Host.changing.
 func (r *Replica) work(ctx context.Context) {
-	if r.endWork != nil {
+	if r.endWork != nil || !r.started.Load() {
 		return
 	}
 	ctx, r.endWork = context.WithCancel(ctx)
+	if r.behind.Load() {
+		r.working.Go(func() { r.serveWhenCurrent(ctx) })
+	}
 	r.working.Go(func() { r.asLeader.Run(ctx) })
 	r.working.Go(func() { r.keepLog(ctx) })
 	r.working.Go(func() { r.keepHeartbeats(ctx) })

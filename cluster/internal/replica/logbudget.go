@@ -51,7 +51,7 @@ func cutLongestLogs(ctx context.Context, all []*Replica, budget int64) {
 	var cuts []logCut
 	excess, step, keep := -budget, budget/budgetSteps, budget/int64(2*len(all))
 	for _, r := range all {
-		if !r.machine.isOpen() || r.Closed() {
+		if !r.machine.isOpen() || r.Closed() || r.Quarantined() != nil {
 			continue
 		}
 		r.measureInherited.Do(func() { r.keeper.prepend(r.inheritedSizes(ctx, step)) })

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	_ "github.com/conclavehq/conclave/cluster/internal/enginesettings" // before Dragonboat
 	"github.com/conclavehq/conclave/cluster/logfile"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // Dragonboat has one logger factory per process, and it can only be set once. So the
@@ -33,12 +35,15 @@ func SetEngineLog(log zerolog.Logger) {
 	engineErrors.Store(&quiet)
 	engineFactory.Do(func() {
 		dblogger.SetLoggerFactory(func(name string) dblogger.ILogger { return engineLogger(name) })
-		logfile.OnFailure(func(err error) {
-			engineWrite.Store(&err)
-			engineLogger("logdb").Panicf("%v", err)
-		})
+		logfile.OnFailure(writeFailed)
 		logfile.OnSlow(slowAfter, logSlowDisk)
 	})
+}
+
+// writeFailed ends the process after a failed write to the log (promise S3).
+func writeFailed(err error) {
+	engineWrite.Store(&err)
+	engineLogger("logdb").Panicf("%v", err)
 }
 
 // slowAfter is how long an operation on the log's files may take before it is logged.
@@ -58,7 +63,10 @@ func whyUnopened(dir datadir.Dir, fault string) error {
 	if failed := engineWrite.Load(); failed != nil {
 		return fmt.Errorf("the Raft log in %s cannot be written: %w", dir, *failed)
 	}
-	return fmt.Errorf("the Raft log in %s is damaged: %s", dir, fault)
+	if fileutil.Environmental(errors.New(fault)) {
+		return fmt.Errorf("cannot open the Raft log in %s: %s", dir, fault)
+	}
+	return datadir.LogDamage(fmt.Errorf("the Raft log in %s is damaged: %s", dir, fault))
 }
 
 // fault returns the engine's last panic message.
@@ -97,7 +105,7 @@ func (l engineLogger) Errorf(format string, args ...any) {
 }
 
 // Panicf must not return: the engine would continue and damage its data. While the Raft
-// log is being opened, openHost recovers the panic and returns it as an error. Later
+// log is being opened, catchPanic recovers the panic and returns it as an error. Later
 // the process ends with a sentence instead of all its stacks (promise S3), or panics if
 // the node has no log to write the sentence to.
 func (l engineLogger) Panicf(format string, args ...any) {
@@ -114,13 +122,13 @@ func (l engineLogger) Panicf(format string, args ...any) {
 	log.Fatal().Str("engine", string(l)).Msgf("the Raft log on disk is unreliable: %s; exiting", said)
 }
 
-// opensRaft reports whether this goroutine is in openHost, which recovers panics.
+// opensRaft reports whether this goroutine is in catchPanic, which recovers panics.
 func opensRaft() bool {
 	pcs := make([]uintptr, 128)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs)])
 	for {
 		frame, more := frames.Next()
-		if strings.HasSuffix(frame.Function, "/replica.openHost") {
+		if strings.HasSuffix(frame.Function, "/replica.catchPanic") {
 			return true
 		}
 		if !more {

@@ -101,5 +101,7 @@ type MachineConfig struct {
 	// Results must be called forevery applied batch, in log order, after its
 	// changes can be read and before Update returns.
 	Results func(batchID uint64, results []*logv1.Result)
+	// Damaged, if set, is called when a file of the state is damaged. Without it, that must end the process.
+	Damaged func(reason string)
 	Log     zerolog.Logger
 }

@@ -11,7 +11,9 @@ const sizeLasts = 3 * time.Second
 
 // Serving reports whether this node answers its reads from the replica. One that joins is
 // incomplete, and one that leaves may never learn that it is out.
-func (r *Replica) Serving() bool { return r.serving.Load() }
+func (r *Replica) Serving() bool {
+	return r.serving.Load() && !r.behind.Load() && r.Quarantined() == nil
+}
 
 // SetServing sets the result of Serving, unless the replica is not running.
 func (r *Replica) SetServing(serving bool) { r.serving.Store(serving && r.started.Load()) }

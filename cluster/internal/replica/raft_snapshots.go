@@ -2,14 +2,18 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+
+	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 )
@@ -32,7 +36,7 @@ var finished = regexp.MustCompile(`^snapshot-[0-9A-F]{16}$`)
 // checkSnapshots checks the engine's snapshot files in a data directory. The engine
 // itself panics on a damaged block, in a goroutine where the panic cannot be recovered.
 func checkSnapshots(dir datadir.Dir) error {
-	files, err := filepath.Glob(filepath.Join(dir.RaftLog(), "*", "*", "snapshot-part-*", "snapshot-*-*", "snapshot-*", "snapshot-*.gbsnap"))
+	files, err := logFiles(dir, "snapshot-part-*/snapshot-*-*/snapshot-*/snapshot-*.gbsnap")
 	if err != nil {
 		return err
 	}
@@ -64,6 +68,13 @@ func checkSnapshot(name string) error {
 	if left < 0 {
 		return errBlocks
 	}
+	var header [snapshotHeaderBytes]byte
+	if _, err := file.ReadAt(header[:], 0); err != nil {
+		return err
+	}
+	if !validHeader(header[:]) {
+		return errBlocks
+	}
 	var tail [snapshotTailBytes]byte
 	if _, err := file.ReadAt(tail[:], info.Size()-snapshotTailBytes); err != nil {
 		return err
@@ -72,6 +83,53 @@ func checkSnapshot(name string) error {
 		return errBlocks
 	}
 	return checkBlocks(io.NewSectionReader(file, snapshotHeaderBytes, left), left)
+}
+
+// validHeader checks the header of a snapshot file: a length and a message. A received file has a checksum
+// after the message, and others have one inside it.
+func validHeader(raw []byte) bool {
+	size := binary.LittleEndian.Uint64(raw)
+	if size > snapshotHeaderBytes-8-snapshotSumBytes {
+		return false
+	}
+	message := raw[8 : 8+size]
+	if sum := binary.BigEndian.Uint32(raw[8+size:]); sum != 0 {
+		return sum == crc32.ChecksumIEEE(message)
+	}
+	var header pb.SnapshotHeader
+	if header.Unmarshal(message) != nil || len(header.HeaderChecksum) != snapshotSumBytes {
+		return false
+	}
+	sum := binary.BigEndian.Uint32(header.HeaderChecksum)
+	header.HeaderChecksum = nil
+	return sum == crc32.ChecksumIEEE(pb.MustMarshal(&header))
+}
+
+// emptySnapshotBytes is the size of a snapshot file from which the engine has removed the state.
+const emptySnapshotBytes = snapshotHeaderBytes + 16 + snapshotSumBytes + snapshotTailBytes
+
+// hasState reports whether the engine can load a replica's state from a snapshot. It fails if the engine
+// needs a file that is missing.
+func (r *Replica) hasState(snapshot pb.Snapshot) (bool, error) {
+	if snapshot.Index == 0 || snapshot.Dummy {
+		return false, nil
+	}
+	name := fmt.Sprintf("snapshot-%016X", snapshot.Index)
+	files, err := logFiles(r.host.opts.Dir, fmt.Sprintf("snapshot-part-*/snapshot-%d-%d/%s/%s.gbsnap", r.shard, r.id, name, name))
+	if err != nil || len(files) == 0 {
+		return false, cmp.Or(err, errors.New(name+" is missing"))
+	}
+	info, err := os.Stat(files[0])
+	return err == nil && info.Size() > emptySnapshotBytes, err
+}
+
+// logFiles returns the engine's files that match a pattern. The directory's own name is not a pattern.
+func logFiles(dir datadir.Dir, pattern string) ([]string, error) {
+	files, err := fs.Glob(os.DirFS(dir.RaftLog()), "*/*/"+pattern)
+	for i := range files {
+		files[i] = filepath.Join(dir.RaftLog(), files[i])
+	}
+	return files, err
 }
 
 func checkBlocks(blocks io.Reader, left int64) error {

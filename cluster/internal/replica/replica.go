@@ -38,8 +38,13 @@ type Replica struct {
 	log              zerolog.Logger
 	// started is set once Raft runs the replica.
 	started atomic.Bool
-	// serving is the result of Serving, and deleted is set once Host.Delete has begun.
-	serving, deleted atomic.Bool
+	// serving is set by SetServing, and stopped once the replica is suspended or deleted.
+	serving, stopped atomic.Bool
+	// behind is set after a rebuild, until the replica has caught up.
+	behind         atomic.Bool
+	quarantine     atomic.Pointer[datadir.Quarantine]
+	quarantineOnce sync.Once
+	stored         storedLog // as it was before the start
 	// endWork ends the goroutines that working counts. Host.changing protects it.
 	endWork context.CancelFunc
 	working sync.WaitGroup
@@ -81,7 +86,7 @@ func newReplica(h *Host, record datadir.Replica, dataShards int) *Replica {
 		Shard: shard, Replica: r.id, Dir: opts.Dir.State(shard, r.id), Existing: record.Stage == datadir.Running,
 		SyncEvery: opts.SnapshotEntries, SyncBytes: opts.SnapshotBytes, DataShards: max(1, dataShards),
 		Results: func(batchID uint64, results []*logv1.Result) { r.asLeader.Applied(batchID, results) },
-		Log:     r.log,
+		Damaged: r.damaged, Log: r.log,
 	})
 	r.machine, r.state = newHosted(machine, r, opts.SnapshotBytes), machine
 	leading := leader.Config{
@@ -119,7 +124,7 @@ func (r *Replica) Closed() bool { return r.machine.closed.Load() }
 func (r *Replica) leaderUpdated(info Leadership) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.deleted.Load() {
+	if r.stopped.Load() {
 		info = Leadership{}
 	}
 	if info.Leader != 0 && info.Term != r.mu.ledTerm {

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/lni/dragonboat/v4"
@@ -10,34 +11,81 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/internal/fileutil"
+	"github.com/conclavehq/conclave/internal/pause"
 )
 
-// start starts the replica, waits until its state is open and
-// checks its log.
+// start opens the state of a replica whose log is checked, and has Raft run it. If the state is damaged,
+// the replica is quarantined instead.
 func (r *Replica) start(ctx context.Context) error {
-	opts := &r.host.opts
-	id := opts.Identity
-	known, err := withHost(r.host.raft, func(nh *dragonboat.NodeHost) (bool, error) { return nh.HasNodeInfo(r.shard, r.id), nil })
+	dir := r.host.opts.Dir
+	err := r.openState(ctx)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, dbsm.ErrOpenStopped) && r.stored.exists && showsDamage(err) {
+		r.damaged(err.Error())
+	}
+	if r.Quarantined() != nil {
+		return r.machine.Close()
+	}
+	if err != nil {
+		return fmt.Errorf("cannot open the state of shard %d in %s: %w", r.shard, dir.State(r.shard, r.id), cmp.Or(ctx.Err(), err))
+	}
+	if applied := r.machine.openIndex; applied > r.stored.last { // only logged entries are applied (promise S2)
+		if copied, err := dir.CopiedIndex(r.record); err != nil || applied > copied {
+			return cmp.Or(err, r.logDamage(fmt.Errorf("it ends at entry %d, but the state has applied entry %d", r.stored.last, applied)))
+		}
+	}
+	err = catchPanic(dir, r.startRaft)
+	for errors.Is(err, dragonboat.ErrShardAlreadyExist) && pause.For(ctx, readPause) {
+		r.log.Debug().Msg("waiting for Raft to unload the damaged replica")
+		err = catchPanic(dir, r.startRaft)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot start shard %d: %w", r.shard, err)
+	}
+	r.started.Store(true)
+	select {
+	case <-r.machine.opened:
+		return r.machine.openErr
+	case <-ctx.Done():
+		return fmt.Errorf("cannot start shard %d in time: %w", r.shard, ctx.Err())
+	}
+}
+
+// openState opens the state. A quarantine ends if it was for files that are intact now, as after an outage of the disk.
+func (r *Replica) openState(ctx context.Context) error {
+	dir := r.host.opts.Dir
+	before, err := dir.Quarantined(r.record)
 	if err != nil {
 		return err
 	}
-	var members map[uint64]string
-	join := false
-	switch {
-	case known:
-	case r.record.Stage == datadir.Running:
-		return id.Lost(fmt.Sprintf("the Raft log in %s has no entries of shard %d", opts.Dir, r.shard))
-	default:
-		members, join = r.record.Founders, len(r.record.Founders) == 0
+	if before != nil && before.Diverged {
+		r.Quarantine(*before)
+		return nil
 	}
+	if r.machine.openIndex, err = r.machine.Machine.Open(r.host.opts.Stopping.Done()); err != nil {
+		return err
+	}
+	if r.machine.openIndex < r.stored.needs {
+		return fmt.Errorf("the state ends at entry %d, but has had entry %d", r.machine.openIndex, r.stored.needs)
+	}
+	if before == nil {
+		return nil
+	}
+	if err := r.Verify(ctx, 0); err != nil || r.Quarantined() != nil {
+		return err
+	}
+	r.log.Warn().Str("reason", before.Reason).Msg("the files of the replica are intact now, so its quarantine has ended; check the disk")
+	return fileutil.RemoveAll(dir.QuarantinePath(r.record))
+}
 
-	mark, err := openMark(opts.Dir.State(r.shard, r.id) + markSuffix)
-	if err != nil {
-		return fmt.Errorf("cannot open the state of shard %d: %w", r.shard, err)
+func (r *Replica) startRaft() error {
+	opts := &r.host.opts
+	var members map[uint64]string
+	if !r.stored.exists {
+		members = r.record.Founders
 	}
-	r.machine.mark = mark
-	err = r.host.raft.do(func(nh *dragonboat.NodeHost) error {
-		return nh.StartOnDiskReplica(members, join,
+	return r.host.raft.do(func(nh *dragonboat.NodeHost) error {
+		return nh.StartOnDiskReplica(members, !r.stored.exists && len(members) == 0,
 			func(uint64, uint64) dbsm.IOnDiskStateMachine { return r.machine },
 			config.Config{
 				ShardID: r.shard, ReplicaID: r.id, IsNonVoting: r.record.Learner,
@@ -48,33 +96,36 @@ func (r *Replica) start(ctx context.Context) error {
 				MaxInMemLogSize:         uint64(cmp.Or(opts.Memory.Unapplied, 128<<20)),
 			})
 	})
-	if err != nil {
-		return fmt.Errorf("cannot start shard %d: %w", r.shard, err)
-	}
-	r.started.Store(true)
-	select {
-	case <-r.machine.opened:
-	case <-ctx.Done():
-		return fmt.Errorf("cannot open the state of shard %d in time: %w", r.shard, ctx.Err())
-	}
-	if r.machine.openErr != nil {
-		return fmt.Errorf("cannot open the state of shard %d in %s: %w", r.shard,
-			opts.Dir.State(r.shard, r.id), r.machine.openErr)
-	}
-	return r.checkLog()
 }
 
-// checkLog returns an error if the Raft log has lost its end, as happens when its last
-// file is damaged: the engine takes that for a write that a crash cut short. Only
-// logged entries are applied, so a state or a mark that is ahead of the log proves the
-// loss (promise S2).
-func (r *Replica) checkLog() error {
-	opts := &r.host.opts
-	id := opts.Identity
-	applied := max(r.machine.openIndex, r.machine.mark.found)
-	if _, last := r.machine.raftLog.GetRange(); last < applied {
-		return id.Lost(fmt.Sprintf("the Raft log in %s ends at entry %d of shard %d, but its state has applied entry %d",
-			opts.Dir, last, r.shard, applied))
+// startAll checks all logs before it starts a replica, because they share their files. tables are those from
+// before the store was opened, which deletes unfinished ones.
+func (h *Host) startAll(ctx context.Context, tables []string) error {
+	for _, table := range tables {
+		if _, err := checkTable(table); err != nil {
+			return err
+		}
+	}
+	for _, r := range h.All() {
+		if err := r.checkLog(); err != nil {
+			return err
+		}
+	}
+	for _, r := range h.All() {
+		if err := r.start(ctx); err != nil {
+			return err
+		}
+		if err := h.SystemDamage(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SystemDamage returns a datadir.DamageError if the replica of the system shard is quarantined.
+func (h *Host) SystemDamage() error {
+	if q := h.System().Quarantined(); q != nil {
+		return &datadir.DamageError{Reason: "the state of the system shard is damaged: " + q.Reason}
 	}
 	return nil
 }

@@ -82,6 +82,9 @@ func (h *Host) updateSaved(update *pb.Update) {
 	if !ok || r.id != update.ReplicaID {
 		return
 	}
+	if err := r.machine.mark.record(update); err != nil {
+		writeFailed(err)
+	}
 	if update.Commit > 0 {
 		r.committed.Store(update.Commit)
 	}

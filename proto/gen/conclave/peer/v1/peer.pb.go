@@ -914,9 +914,11 @@ func (x *IdentifiedNode) GetPeerUrl() string {
 }
 
 type HashRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ShardId       uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
-	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	ShardId uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
+	Index   uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// The computation may stay throttled.
+	Background    bool `protobuf:"varint,3,opt,name=background,proto3" json:"background,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -963,6 +965,13 @@ func (x *HashRequest) GetIndex() uint64 {
 		return x.Index
 	}
 	return 0
+}
+
+func (x *HashRequest) GetBackground() bool {
+	if x != nil {
+		return x.Background
+	}
+	return false
 }
 
 type HashResponse struct {
@@ -1115,8 +1124,12 @@ type StatusResponse struct {
 	// When the first of the node's certificates, and the first of its CAs, expire. 0 without TLS.
 	CertificateExpiresMs int64 `protobuf:"varint,20,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"`
 	CaExpiresMs          int64 `protobuf:"varint,21,opt,name=ca_expires_ms,json=caExpiresMs,proto3" json:"ca_expires_ms,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// A quarantined replica is listed here, and not in shards.
+	Damage []*Damage `protobuf:"bytes,30,rep,name=damage,proto3" json:"damage,omitempty"`
+	// The number of times that the node has rebuilt damaged data in the last 24 hours.
+	RecentRebuilds uint32 `protobuf:"varint,31,opt,name=recent_rebuilds,json=recentRebuilds,proto3" json:"recent_rebuilds,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1282,6 +1295,93 @@ func (x *StatusResponse) GetCaExpiresMs() int64 {
 	return 0
 }
 
+func (x *StatusResponse) GetDamage() []*Damage {
+	if x != nil {
+		return x.Damage
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetRecentRebuilds() uint32 {
+	if x != nil {
+		return x.RecentRebuilds
+	}
+	return 0
+}
+
+// Damage is a quarantined replica, or replicas that differ.
+type Damage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if no replica could be quarantined.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// 0: all shards of the node.
+	ShardId uint64 `protobuf:"varint,2,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
+	// A sentence for the operator.
+	Problem string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The node is copying the shard, so no other node may.
+	Copying       bool `protobuf:"varint,4,opt,name=copying,proto3" json:"copying,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Damage) Reset() {
+	*x = Damage{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Damage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Damage) ProtoMessage() {}
+
+func (x *Damage) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Damage.ProtoReflect.Descriptor instead.
+func (*Damage) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Damage) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Damage) GetShardId() uint64 {
+	if x != nil {
+		return x.ShardId
+	}
+	return 0
+}
+
+func (x *Damage) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *Damage) GetCopying() bool {
+	if x != nil {
+		return x.Copying
+	}
+	return false
+}
+
 // QuotaAlarm is a namespace that is near or over a quota.
 type QuotaAlarm struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -1295,7 +1395,7 @@ type QuotaAlarm struct {
 
 func (x *QuotaAlarm) Reset() {
 	*x = QuotaAlarm{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1407,7 @@ func (x *QuotaAlarm) String() string {
 func (*QuotaAlarm) ProtoMessage() {}
 
 func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1420,7 @@ func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAlarm.ProtoReflect.Descriptor instead.
 func (*QuotaAlarm) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *QuotaAlarm) GetNamespaceId() uint32 {
@@ -1359,7 +1459,7 @@ type Binary struct {
 
 func (x *Binary) Reset() {
 	*x = Binary{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1471,7 @@ func (x *Binary) String() string {
 func (*Binary) ProtoMessage() {}
 
 func (x *Binary) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1484,7 @@ func (x *Binary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Binary.ProtoReflect.Descriptor instead.
 func (*Binary) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Binary) GetFormat() uint32 {
@@ -1428,7 +1528,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1540,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1553,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ShardStatus) GetShardId() uint64 {
@@ -1531,7 +1631,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1643,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1656,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TransferLeaderRequest) GetShardId() uint64 {
@@ -1588,7 +1688,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1600,7 +1700,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1613,7 +1713,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 var File_conclave_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -1699,10 +1799,13 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x19\n" +
-	"\bpeer_url\x18\x04 \x01(\tR\apeerUrl\">\n" +
+	"\bpeer_url\x18\x04 \x01(\tR\apeerUrl\"^\n" +
 	"\vHashRequest\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"8\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1e\n" +
+	"\n" +
+	"background\x18\x03 \x01(\bR\n" +
+	"background\"8\n" +
 	"\fHashResponse\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\tR\x04hash\"x\n" +
@@ -1710,7 +1813,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xad\x06\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\x88\a\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -1734,9 +1837,16 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x0emin_free_bytes\x18\x12 \x01(\x03R\fminFreeBytes\x12?\n" +
 	"\fquota_alarms\x18\x13 \x03(\v2\x1c.conclave.peer.v1.QuotaAlarmR\vquotaAlarms\x124\n" +
 	"\x16certificate_expires_ms\x18\x14 \x01(\x03R\x14certificateExpiresMs\x12\"\n" +
-	"\rca_expires_ms\x18\x15 \x01(\x03R\vcaExpiresMsB\x0e\n" +
+	"\rca_expires_ms\x18\x15 \x01(\x03R\vcaExpiresMs\x120\n" +
+	"\x06damage\x18\x1e \x03(\v2\x18.conclave.peer.v1.DamageR\x06damage\x12'\n" +
+	"\x0frecent_rebuilds\x18\x1f \x01(\rR\x0erecentRebuildsB\x0e\n" +
 	"\f_spare_bytesB\r\n" +
-	"\v_free_bytes\"l\n" +
+	"\v_free_bytes\"k\n" +
+	"\x06Damage\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x19\n" +
+	"\bshard_id\x18\x02 \x01(\x04R\ashardId\x12\x18\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x18\n" +
+	"\acopying\x18\x04 \x01(\bR\acopying\"l\n" +
 	"\n" +
 	"QuotaAlarm\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1d\n" +
@@ -1792,7 +1902,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -1810,11 +1920,12 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*HashResponse)(nil),           // 13: conclave.peer.v1.HashResponse
 	(*StatusRequest)(nil),          // 14: conclave.peer.v1.StatusRequest
 	(*StatusResponse)(nil),         // 15: conclave.peer.v1.StatusResponse
-	(*QuotaAlarm)(nil),             // 16: conclave.peer.v1.QuotaAlarm
-	(*Binary)(nil),                 // 17: conclave.peer.v1.Binary
-	(*ShardStatus)(nil),            // 18: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 19: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 20: conclave.peer.v1.TransferLeaderResponse
+	(*Damage)(nil),                 // 16: conclave.peer.v1.Damage
+	(*QuotaAlarm)(nil),             // 17: conclave.peer.v1.QuotaAlarm
+	(*Binary)(nil),                 // 18: conclave.peer.v1.Binary
+	(*ShardStatus)(nil),            // 19: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 20: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 21: conclave.peer.v1.TransferLeaderResponse
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
@@ -1823,27 +1934,28 @@ var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	1,  // 3: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
 	11, // 4: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
 	11, // 5: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	18, // 6: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	19, // 6: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
 	0,  // 7: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
-	17, // 8: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
-	16, // 9: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
-	5,  // 10: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	9,  // 11: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	12, // 12: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	14, // 13: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	19, // 14: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	2,  // 15: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	7,  // 16: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	10, // 17: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	13, // 18: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	15, // 19: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	20, // 20: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	3,  // 21: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	16, // [16:22] is the sub-list for method output_type
-	10, // [10:16] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	18, // 8: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
+	17, // 9: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
+	16, // 10: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
+	5,  // 11: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	9,  // 12: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	12, // 13: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	14, // 14: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	20, // 15: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	2,  // 16: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	7,  // 17: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	10, // 18: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	13, // 19: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	15, // 20: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	21, // 21: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	3,  // 22: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	17, // [17:23] is the sub-list for method output_type
+	11, // [11:17] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -1852,14 +1964,14 @@ func file_conclave_peer_v1_peer_proto_init() {
 		return
 	}
 	file_conclave_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{}
-	file_conclave_peer_v1_peer_proto_msgTypes[15].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

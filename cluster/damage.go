@@ -1,0 +1,88 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/repair"
+)
+
+// DamageError is the fatal error of a node whose Raft log or system shard is damaged. Its next Start rebuilds them.
+type DamageError = datadir.DamageError
+
+// Damage is a quarantined replica, or a shard whose replicas differ.
+type Damage struct {
+	// Node is empty if no replica could be quarantined. Shard is 0 for all shards of the node.
+	Node  string
+	Shard uint64
+	// Problem is a sentence with the cause, and the progress of the rebuild or the remedy.
+	Problem string
+}
+
+// Affects reports whether the damage is in a shard.
+func (d Damage) Affects(shard uint64) bool { return d.Shard == shard || d.Shard == datadir.AllShards }
+
+// RepairStats has a node's counters of scrubs and rebuilds.
+type RepairStats = repair.Stats
+
+// RepairStats returns their current values.
+func (c *Cluster) RepairStats() RepairStats { return c.repairer.Stats() }
+
+func (c *Cluster) damage() (all []Damage) {
+	for _, d := range c.repairer.Known() {
+		all = append(all, Damage{d.GetNode(), d.GetShardId(), d.GetProblem()})
+	}
+	return all
+}
+
+// openOrRebuild opens this node's data. If that is too damaged, it waits until the other nodes have rebuilt it.
+func (c *Cluster) openOrRebuild(ctx context.Context) error {
+	for {
+		err := c.open(ctx)
+		damage, damaged := errors.AsType[*DamageError](err)
+		if !damaged {
+			return err
+		}
+		if !c.id.Complete {
+			return c.id.Lost(damage.Reason)
+		}
+		c.disassemble(func() {})
+		c.replicas = nil
+		c.life.running, c.life.endWork = context.WithCancel(context.Background())
+		if err := c.rebuild(ctx, damage); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *Cluster) rebuild(ctx context.Context, damage *DamageError) (err error) {
+	cfg, caller := c.cfg, c.id
+	if cfg.Rebuilding != nil {
+		cfg.Rebuilding()
+	}
+	cfg.InitialCluster, caller.Seeded = cfg.knownPeers(c.id), false // so that the client accepts exactly these
+	client := cfg.startupClient(caller)
+	defer client.Close()
+	startup := repair.Startup{Local: c.repairs(client), Identity: c.id, Peers: cfg.InitialCluster, Damage: damage}
+	if c.id, err = startup.Rebuild(ctx); err != nil {
+		return err
+	}
+	if err := c.guard.Await(ctx, c.id, false); err != nil {
+		return err
+	}
+	return cfg.dir().PlaceLog(cfg.WALDir, c.id, cfg.Log)
+}
+
+func (c *Config) knownPeers(id datadir.Identity) []Peer {
+	return repair.KnownPeers(c.dir(), id, c.InitialCluster)
+}
+
+// configuredPeers returns InitialCluster. That was not written for a node that has replaced itself, which
+// uses the members that it knew.
+func (c *Config) configuredPeers(id datadir.Identity) []Peer {
+	if recorded := c.dir().Peers(id.ClusterID); recorded != nil && id.Join && recorded.Incarnation != id.Incarnation {
+		return append(c.knownPeers(id), Peer{Name: id.Name, URL: c.AdvertisePeerURL})
+	}
+	return c.InitialCluster
+}

@@ -1,0 +1,81 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
+)
+
+// These files are in the directory of a state, so that they are replaced together with it.
+const (
+	quarantineFile = "quarantine"
+	copiedFile     = "copied"
+)
+
+// Quarantine is the reason why a replica's state must not be used.
+type Quarantine struct {
+	// Reason may contain keys, so it is only logged.
+	Reason string `json:"reason"`
+	// Diverged is set if checksums cannot show the damage.
+	Diverged bool `json:"diverged,omitempty"`
+}
+
+// Quarantined returns the quarantine of a replica, or nil.
+func (d Dir) Quarantined(r Replica) (*Quarantine, error) {
+	q := new(Quarantine)
+	switch err := Dir(d.State(r.Shard, r.ID)).Load(quarantineFile, 1, q); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case err != nil && fileutil.Environmental(err):
+		return nil, err
+	case err != nil:
+		return &Quarantine{Reason: err.Error(), Diverged: true}, nil
+	}
+	return q, nil
+}
+
+// SaveQuarantine records a quarantine. A state that is missing needs no record.
+func (d Dir) SaveQuarantine(r Replica, q Quarantine) error {
+	if err := Dir(d.State(r.Shard, r.ID)).Save(quarantineFile, 1, q); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// QuarantinePath returns the file that records the quarantine of a replica.
+func (d Dir) QuarantinePath(r Replica) string {
+	return Dir(d.State(r.Shard, r.ID)).File(quarantineFile)
+}
+
+type copied struct {
+	Index uint64 `json:"index"`
+}
+
+// CopiedIndex returns the index at which a replica's state was copied from another node, or 0. Up to
+// there, it may be ahead of the Raft log.
+func (d Dir) CopiedIndex(r Replica) (uint64, error) {
+	var c copied
+	if err := Dir(d.State(r.Shard, r.ID)).Load(copiedFile, 1, &c); err != nil && fileutil.Environmental(err) {
+		return 0, err
+	}
+	return c.Index, nil
+}
+
+// DamageError means that a node cannot start until its data is rebuilt.
+type DamageError struct {
+	// Log is set if the Raft log is damaged. Otherwise it is the state of the system shard.
+	Log    bool
+	Reason string
+}
+
+// Error implements error.
+func (e *DamageError) Error() string { return e.Reason }
+
+// LogDamage returns a failure to read the Raft log as a DamageError, unless it has another cause.
+func LogDamage(err error) error {
+	if err == nil || fileutil.Environmental(err) {
+		return err
+	}
+	return &DamageError{Log: true, Reason: err.Error()}
+}

@@ -1,0 +1,112 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/internal/names"
+	"github.com/conclavehq/conclave/internal/pause"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// Startup rebuilds the data without which a node cannot start.
+type Startup struct {
+	Local
+	Identity datadir.Identity
+	Peers    []api.Peer
+	Damage   *datadir.DamageError
+}
+
+// noPeers returns the error of a damaged node that is the only one.
+func noPeers(name, why string) error {
+	return fmt.Errorf("%s: the data of node %q was lost or this is the wrong data directory, and no other node is known to have a copy; "+
+		"put back the files, or restore a backup with `conclave snapshot restore FILE --data-dir NEW_DIR`; "+
+		"if the cluster has other nodes, list them in --initial-cluster, or run `conclave member replace %[2]s`", why, name)
+}
+
+// Rebuild waits until a peer approves, and returns the identity with which the node can start.
+func (s *Startup) Rebuild(ctx context.Context) (datadir.Identity, error) {
+	id := s.Identity
+	if len(s.Peers) == 0 {
+		return id, noPeers(id.Name, s.Damage.Reason)
+	}
+	own := subject{id.Name, api.SystemShard}
+	if s.Damage.Log {
+		own.shard = datadir.AllShards
+	}
+	if err := s.checkHistory(own); err != nil {
+		return id, fmt.Errorf("%s; %w", s.Damage.Reason, err)
+	}
+	s.Log.Error().Str("reason", s.Damage.Reason).Msg("this node is damaged and has been quarantined; it starts once it is rebuilt from the majority")
+	for wait := minPause; ; wait = min(2*wait, maxPause) {
+		approval, err := s.ask(ctx)
+		if err == nil && s.Damage.Log {
+			return s.rejoin(approval)
+		}
+		if err == nil {
+			if err = s.copySystem(ctx, approval.GetSources()); err == nil {
+				return id, nil
+			}
+		}
+		s.Log.Warn().Msgf("this node cannot be rebuilt yet, because %v", err)
+		if !pause.For(ctx, jitter(wait/2)) {
+			return id, fmt.Errorf("%s; this node was not rebuilt, because %v: %w", s.Damage.Reason, err, ctx.Err())
+		}
+	}
+}
+
+// ask returns the first approval of a peer.
+func (s *Startup) ask(ctx context.Context) (*peerv1.ApproveResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
+	defer cancel()
+	var rejected, failed error
+	for _, p := range s.Peers {
+		approval, err := s.Client.Repairs(p.URL).Approve(ctx, &peerv1.ApproveRequest{Replace: s.Damage.Log, Generation: s.Identity.Generation})
+		if err == nil {
+			return approval, nil
+		}
+		if reason, ok := errors.AsType[*connect.Error](err); ok && reason.Code() == connect.CodeFailedPrecondition {
+			rejected = errors.New(reason.Message())
+		}
+		failed = fmt.Errorf("no other node with version 0.4.0 or later responds (%s: %w): start them, or run `conclave member replace %s` "+
+			"and start this node with an empty directory and --initial-cluster-state existing", p.Name, err, s.Identity.Name)
+	}
+	return nil, cmp.Or(rejected, failed)
+}
+
+// rejoin makes the node its own replacement. Its new replicas have other IDs, so none has a vote or an entry
+// to forget (promise S2).
+func (s *Startup) rejoin(as *peerv1.ApproveResponse) (datadir.Identity, error) {
+	id := s.Identity
+	id.Incarnation, id.Generation, id.ReplicaID = max(1, rand.Uint64()), as.GetGeneration(), as.GetReplicaId()
+	id.Join, id.Learner, id.Placed = true, as.GetJoinsAsLearner(), as.GetPlaced()
+	id.Complete, id.Seeded, id.Replicas = false, false, nil
+	if err := s.Dir.InstallIdentity(id); err != nil {
+		return id, fmt.Errorf("cannot set the damaged files aside: %w", err)
+	}
+	s.Log.Warn().Str("damaged_files", s.Dir.Damaged()).Msg("this node rejoins its cluster with new replicas; check the disk")
+	return id, nil
+}
+
+func (s *Startup) copySystem(ctx context.Context, sources []string) error {
+	known := slices.DeleteFunc(slices.Clone(s.Peers), func(p api.Peer) bool { return !slices.Contains(sources, p.Name) })
+	if len(known) == 0 {
+		return fmt.Errorf("it does not know the addresses of %s: list them in --initial-cluster", names.List(sources))
+	}
+	index, err := s.copyState(ctx, api.SystemShard, known[rand.N(len(known))])
+	if err == nil {
+		err = s.Dir.InstallCopy(s.Identity.Hosted()[0], index)
+	}
+	if err == nil {
+		s.logRebuilt(api.SystemShard)
+	}
+	return err
+}
