@@ -18,6 +18,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/profiles"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/restart"
 	"github.com/conclavehq/conclave/node"
 )
 
@@ -89,23 +90,28 @@ func addRun(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 			// does not serve them.
 			runtime.MemProfileRate = 0
 		}
-		running, err := node.Start(cmd.Context(), node.Options{
-			Settings: settings,
-			Debug:    profiles.Handler(),
-			Convert:  conversion.Directory,
-			Log:      logger,
-		})
-		if stop := cmd.Context(); stop.Err() != nil && (errors.Is(err, stop.Err()) || errors.Is(err, context.Cause(stop))) {
-			logger.Info().Msg("stopped during startup; the next start resumes it")
-			return nil
-		}
-		if err != nil {
-			return withExitCode(&settings, fmt.Errorf("cannot start: %w%s", err, startAdvice(err)))
-		}
-		go notifySystemd(cmd.Context(), running, logger)
-		return withExitCode(&settings, running.Wait(cmd.Context()))
+		crashBySignal(logger)
+		return withExitCode(&settings, restart.AfterDamage(cmd.Context(), logger, func() error {
+			return run(cmd.Context(), node.Options{Settings: settings, Debug: profiles.Handler(), Convert: conversion.Directory, Log: logger})
+		}))
 	}
 	return cmd
+}
+
+// run starts a node, and waits until it has stopped.
+func run(ctx context.Context, opts node.Options) error {
+	running, err := node.Start(ctx, opts)
+	if ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))) {
+		opts.Log.Info().Msg("stopped during startup; the next start resumes it")
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("cannot start: %w%s", err, startAdvice(err))
+	}
+	notifying, stop := context.WithCancelCause(ctx)
+	defer stop(errNodeEnded)
+	go notifySystemd(notifying, running, opts.Log)
+	return running.Wait(ctx)
 }
 
 // withExitCode gives a removed member its exit code. In etcd mode that is 0, as in etcd, so that

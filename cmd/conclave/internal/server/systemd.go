@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -10,6 +11,9 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/node"
 )
+
+// errNodeEnded ends the notifications for a node that the process may start again.
+var errNodeEnded = errors.New("the node has stopped")
 
 // notifySystemd notifies systemd when a node is ready, and that it is stopping once ctx is done. In
 // between, it resets the watchdog for as long as the node works. Without systemd, it does nothing.
@@ -32,7 +36,9 @@ func notifySystemd(ctx context.Context, running *node.Node, log zerolog.Logger) 
 		<-ctx.Done()
 	case <-ctx.Done():
 	}
-	tell(daemon.SdNotifyStopping)
+	if !errors.Is(context.Cause(ctx), errNodeEnded) {
+		tell(daemon.SdNotifyStopping)
+	}
 }
 
 // resetWatchdog resets a watchdog that waits for the given time, until ctx is done.
