@@ -197,7 +197,7 @@ sim: ## Simulate clusters under faults, with fixed seeds (docs/simulation.md)
 
 test-sim: ## Test the simulator, and run the directed tests of simulated clusters
 	$(TEST) -timeout=40m -p=1 ./test/sim/...
-	go run ./test/faults run --sim --out $(FAULTS_OUT) --spec test/faults/specs/sim/moves.yaml
+	go run ./test/faults run --sim --out $(FAULTS_OUT) --spec test/faults/specs/sim/moves.yaml,test/faults/specs/sim/damage.yaml
 
 race: ## Run the tests of the concurrent packages under the race detector
 	CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -p=2 -timeout=15m $(CONCURRENT)

@@ -114,7 +114,18 @@ groups:
         expr: sum by (job) (increase(conclave_corruptions_total[6h])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "A periodic check found that the replicas differ."
+          summary: "A comparison found that the replicas differ."
+      - alert: ConclaveReplicaDamaged
+        expr: max by (job) (conclave_damaged_replicas) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A damaged replica has not been rebuilt."
+      - alert: ConclaveReplicaRebuilt
+        expr: conclave_recent_rebuilds > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has rebuilt damaged data in the last 24 hours."
       - alert: ConclaveSplitBrain
         expr: conclave_has_successor == 1
         labels: {severity: critical}

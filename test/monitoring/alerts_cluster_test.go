@@ -175,12 +175,20 @@ func TestNodeAlerts(t *testing.T) {
 	free := scrape(t, c, n).value("conclave_disk_free_bytes")
 	must(t, n.Stop())
 	damage(t, n)
+	history := filepath.Join(n.Dir, "damaged")
+	for i := range 3 { // earlier rebuilds prevent another
+		must(t, os.MkdirAll(filepath.Join(history, fmt.Sprint("2-", time.Now().UnixMilli()-int64(i)*1000)), 0o700))
+	}
 	script := filepath.Join(t.TempDir(), "conclave")
 	must(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\nulimit -n 300 && exec %q \"$@\"\n", n.Binary), 0o700))
 	n.Binary, n.Flags = script, []string{fmt.Sprintf("--min-free-space=%.0f", free*0.7)}
 	must(t, n.Restart())
 	p.fires("ConclaveDiskSpaceLow")
 	p.fires("ConclaveReplicasDiffer")
+	p.fires("ConclaveReplicaDamaged")
+	p.fires("ConclaveReplicaRebuilt")
+	wantWarnings(t, c, "rebuilt damaged data in the last 24 hours: n3")
+	must(t, os.RemoveAll(history))
 
 	fillMemory(t, c)
 	p.fires("ConclaveMemoryLow")

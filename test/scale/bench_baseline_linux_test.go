@@ -50,13 +50,15 @@ func BenchmarkAgainstBaseline(b *testing.B) {
 // side is one of the compared clusters.
 type side struct {
 	client *conclave.Client
+	nodes  []openNode
 	done   atomic.Int64
 	took   time.Duration
 }
 
-func newSide(b *testing.B, program string, size int) *side {
+func newSide(b *testing.B, program string, size int, flags ...string) *side {
 	var endpoints []string
-	for _, n := range startProgram(b, program, size, func(int) []string { return nil }) {
+	nodes := startProgram(b, program, size, func(int) []string { return flags })
+	for _, n := range nodes {
 		endpoints = append(endpoints, n.url)
 	}
 	c, err := conclave.Dial(b.Context(), endpoints)
@@ -67,7 +69,7 @@ func newSide(b *testing.B, program string, size int) *side {
 	if _, err := c.Put(b.Context(), "k", "v"); err != nil {
 		b.Fatal(err)
 	}
-	return &side{client: c}
+	return &side{client: c, nodes: nodes}
 }
 
 func (s *side) turn(b *testing.B, callers int, operation func(context.Context, *conclave.Client, string) error) {

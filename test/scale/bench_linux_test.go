@@ -101,7 +101,7 @@ func fullestShare(p *conclavev1.GetPlacementResponse) float64 {
 // openNode is a node without TLS and authentication.
 type openNode struct {
 	*launch.Process
-	url string
+	url, dir string
 }
 
 func startOpen(b *testing.B, size int, flags ...string) []openNode {
@@ -124,7 +124,7 @@ func startProgram(b *testing.B, program string, size int, flags func(node int) [
 			b.Fatal(err)
 		}
 		b.Cleanup(process.Kill)
-		nodes = append(nodes, openNode{process, clients[i]})
+		nodes = append(nodes, openNode{process, clients[i], filepath.Join(dir, name)})
 	}
 	for _, n := range nodes {
 		if err := n.WaitReady(); err != nil {

@@ -115,7 +115,7 @@ func TestServerHasWhatCanBeDamaged(t *testing.T) {
 		files, err := damage.Files(dir, kind)
 		ok(t, err)
 		t.Logf("%s: %d %v", kind, len(files), files)
-		if len(files) == 0 && kind != damage.Snapshot && kind != damage.StateTable {
+		if len(files) == 0 && kind != damage.Snapshot && kind != damage.StateTable && kind != damage.StateBlob {
 			t.Errorf("there is no %s", kind)
 		}
 	}

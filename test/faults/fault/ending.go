@@ -32,23 +32,6 @@ func (s *Scene) try(ctx context.Context, n *rig.Node) (*attempt, error) {
 	return a, ctx.Err()
 }
 
-// readAll has a node that serves read its whole state, so that it meets what is damaged
-// there now and not at any later time.
-func (s *Scene) readAll(ctx context.Context, a *attempt) error {
-	within, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	go func() {
-		select {
-		case <-a.node.Exited():
-			cancel()
-		case <-within.Done():
-		}
-	}()
-	_, _ = s.Cluster.Hashes(within) // whether they are equal is looked at when the run is over
-	s.look(a)
-	return ctx.Err()
-}
-
 // look notes whether the process has ended.
 func (s *Scene) look(a *attempt) {
 	ends := s.Cluster.Ends()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/pause"
+	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/rig"
 )
 
@@ -240,4 +241,22 @@ func otherPort(raw string) string {
 	port, _ := strconv.Atoi(u.Port()) // the rig's URLs have one
 	u.Host = net.JoinHostPort(u.Hostname(), strconv.Itoa(port+100))
 	return u.String()
+}
+
+// othersGoOn waits until writes are acknowledged without the node that is down.
+func (s *Scene) othersGoOn(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	noise, err := s.Cluster.Dial(ctx, conclave.WithNamespace(Aside), conclave.WithoutPipeline())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = noise.Close() }()
+	for ctx.Err() == nil {
+		if _, err = noise.Put(ctx, "k", "v"); err == nil {
+			return nil
+		}
+		pause.For(ctx, 50*time.Millisecond)
+	}
+	return fmt.Errorf("the other nodes do not go on: %w", err)
 }

@@ -27,11 +27,12 @@ type Node struct {
 	disk                Disk // nil without disks
 	group               *group
 
-	mu     sync.Mutex // protects what follows
-	binary string
-	env    []string
-	extra  []string
-	life   *life // the newest one; nil before the first
+	mu      sync.Mutex // protects what follows
+	binary  string
+	env     []string
+	extra   []string
+	excused []string // the log lines of expected quarantines
+	life    *life    // the newest one; nil before the first
 }
 
 // life is one process of a node.

@@ -26,7 +26,7 @@ const late = 2 * time.Second
 const panicsTold = 3
 
 // processes complains of each process that ended without being asked to, and of every
-// panic in a log, also one that was caught.
+// panic in a log, also one that was caught, and of every unexpected quarantine.
 func (r *run) processes() error {
 	for _, end := range r.cluster.Ends() {
 		id, why := blame(end, r.turns)
@@ -39,7 +39,7 @@ func (r *run) processes() error {
 	for _, n := range r.cluster.Nodes() {
 		found, err := n.Panics(panicsTold)
 		errs = append(errs, err)
-		for _, line := range found {
+		for _, line := range append(found, n.Quarantines()...) {
 			now := r.history.Now()
 			r.history.Add(history.Record{Kind: history.Complaint, Key: "log of " + n.Name(), Reason: line, Call: now, Return: now})
 		}

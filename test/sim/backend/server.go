@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/restart"
 	"github.com/conclavehq/conclave/node"
 )
 
@@ -44,7 +45,11 @@ func serve(ctx context.Context, args, env []string, stderr io.Writer) error {
 		return err
 	}
 	standardLog = new(node.StandardLog(logger))
-	running, err := node.Start(ctx, node.Options{Settings: settings, Log: logger})
+	return restart.AfterDamage(ctx, logger, func() error { return runNode(ctx, node.Options{Settings: settings, Log: logger}) })
+}
+
+func runNode(ctx context.Context, opts node.Options) error {
+	running, err := node.Start(ctx, opts)
 	switch {
 	case err == nil:
 		return running.Wait(ctx)

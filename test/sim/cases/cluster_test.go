@@ -55,6 +55,11 @@ func simulate(t *testing.T, cfg rig.Config, test func(*cluster)) {
 		c.must(err)
 		test(c)
 		c.checkHashes()
+		for _, n := range c.Nodes() {
+			if lines := n.Quarantines(); len(lines) > 0 {
+				t.Errorf("%s was quarantined: %q", n.Name(), lines)
+			}
+		}
 	})
 }
 

@@ -23,11 +23,15 @@ const (
 	Snapshot Kind = "snapshot"
 	// StateTable is the state of a replica. (The log of its Pebble has no records.)
 	StateTable Kind = "state table"
+	// StateBlob has its large values.
+	StateBlob Kind = "state blob"
 	// StateManifest names those tables, and says how far that got (WITNESS).
 	StateManifest Kind = "state manifest"
 	// StatePointer is CURRENT, which names the state that is in use, and the mark of
 	// how far it was applied.
 	StatePointer Kind = "state pointer"
+	// Metadata is all other files.
+	Metadata Kind = "metadata"
 	// Identity says whose directory it is.
 	Identity Kind = "identity"
 )
@@ -38,10 +42,14 @@ var patterns = map[Kind][]string{
 	RaftTable:     {"raft/*/*/logdb-*/*.sst"},
 	RaftManifest:  {"raft/*/*/logdb-*/MANIFEST-*", "raft/*/*/logdb-*/CURRENT"},
 	Snapshot:      {"raft/*/*/snapshot-part-*/*/*/*"},
-	StateTable:    {"sm/*/db-*/*.sst", "sm/*/db-*/*.blob"},
+	StateTable:    {"sm/*/db-*/*.sst"},
+	StateBlob:     {"sm/*/db-*/*.blob"},
 	StateManifest: {"sm/*/db-*/MANIFEST-*", "sm/*/db-*/WITNESS"},
 	StatePointer:  {"sm/*/CURRENT", "sm/*.applied"},
-	Identity:      {"identity", "raft/dragonboat.ds"},
+	Identity:      {"identity"},
+	Metadata: {
+		"starts", "peers", "raft/dragonboat.ds", "raft/NODEHOST.ID", "raft/*/*/logdb-*/OPTIONS-*", "sm/*/copied", "sm/*/db-*/OPTIONS-*",
+	},
 }
 
 // Kinds lists all kinds, always in the same order.

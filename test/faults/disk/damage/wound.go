@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // Wound is what was done to a file.
@@ -42,6 +44,11 @@ func Truncate(rng *rand.Rand, path string) (Wound, error) {
 		cut := rng.Int64N(int64(len(content)))
 		return cut, size - cut, cut
 	})
+}
+
+// Delete removes the file.
+func Delete(_ *rand.Rand, path string) (Wound, error) {
+	return Wound{Path: path, How: "delete"}, fileutil.RemoveAll(path)
 }
 
 // Zero makes one block of 4 KiB zero, or what the file has of it.

@@ -1,0 +1,306 @@
+//go:build linux && amd64
+
+package cases
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/faults/disk"
+	"github.com/conclavehq/conclave/test/faults/disk/damage"
+	"github.com/conclavehq/conclave/test/faults/rig"
+)
+
+const (
+	blobFiles     = "sm/2-*/db-*/*.blob"
+	systemPointer = "sm/1-*/CURRENT"
+	logFiles      = "raft/*/*/logdb-0/*.log"
+	rebuilt       = "was rebuilt from the majority"
+)
+
+// price is large enough for a blob file, and incompressible.
+var price = func() string {
+	padding := make([]byte, 4000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(padding)
+	return "PRICE=100" + string(padding)
+}()
+
+// withPrice is simulate with a value in a blob file of each node, and in none of their caches.
+func withPrice(t *testing.T, cfg rig.Config, test func(*cluster)) {
+	simulate(t, cfg, func(c *cluster) {
+		c.put("price", price)
+		for _, n := range c.Nodes() {
+			defer n.ExpectQuarantines()()
+			c.must(c.Healthy(c.ctx))
+			c.stop(n)
+			c.start(n)
+		}
+		test(c)
+		for _, n := range c.Nodes() {
+			c.checkPrice(n)
+		}
+	})
+}
+
+func (c *cluster) stop(n *rig.Node) {
+	n.Terminate()
+	<-n.Exited()
+}
+
+func (c *cluster) checkPrice(n *rig.Node) {
+	c.t.Helper()
+	kv, err := c.at(n).Get(c.ctx, "price")
+	if c.must(err); kv.String() != price {
+		c.t.Fatalf("%s returns %.9q", n.Name(), kv)
+	}
+}
+
+func (c *cluster) files(n *rig.Node, pattern string) []string {
+	files, err := filepath.Glob(filepath.Join(n.Dir(), pattern))
+	c.must(err)
+	return files
+}
+
+// flip inverts a byte at the start of each file that matches. A second call undoes that.
+func (c *cluster) flip(n *rig.Node, pattern string) {
+	c.t.Helper()
+	if len(c.files(n, pattern)) == 0 {
+		c.t.Fatalf("%s has no %s", n.Name(), pattern)
+	}
+	for _, path := range c.files(n, pattern) {
+		file, err := os.OpenFile(path, os.O_RDWR, 0)
+		c.must(err)
+		var b [1]byte
+		_, _ = file.ReadAt(b[:], 1) // it may be empty
+		_, err = file.WriteAt([]byte{^b[0]}, 1)
+		c.must(errors.Join(err, file.Sync(), file.Close()))
+	}
+}
+
+func (c *cluster) await(what string, happened func() bool) {
+	c.t.Helper()
+	for deadline := time.Now().Add(time.Minute); !happened(); c.elapse(100 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			c.t.Fatalf("timeout: %s", what)
+		}
+	}
+}
+
+func (c *cluster) awaitLog(n *rig.Node, text string) {
+	c.t.Helper()
+	c.await(n.Name()+" logs "+text, func() bool { return n.Logged(text) })
+}
+
+func (c *cluster) awaitProblem(at *rig.Node, text string) {
+	c.t.Helper()
+	client := c.at(at)
+	c.await(at.Name()+" reports "+text, func() bool {
+		status, err := client.Status(c.ctx, at.ClientURL())
+		return err == nil && strings.Contains(strings.Join(status.Problems, "\n"), text)
+	})
+}
+
+// Whatever meets the damage first, the node keeps running, and its clients notice nothing. Promise S7
+func TestDamageWhileRunning(t *testing.T) {
+	for name, meet := range map[string]func(*cluster, *rig.Node){
+		"read":  (*cluster).checkPrice,
+		"apply": func(c *cluster, _ *rig.Node) { c.put("price", price) },
+		"hash":  func(c *cluster, _ *rig.Node) { c.checkHashes() },
+		"backup": func(c *cluster, n *rig.Node) {
+			if c.at(n).Backup(c.ctx, io.Discard, nil) != nil {
+				c.must(c.at(n).Backup(c.ctx, io.Discard, nil))
+			}
+		},
+		"watch": func(c *cluster, n *rig.Node) {
+			for event, err := range c.at(n).Watch(c.ctx, "price", conclave.FromRevision(1)) {
+				if c.must(err); event.KV.String() == price {
+					return
+				}
+				c.t.Fatalf("the watch returns %.9q", event.KV)
+			}
+		},
+		"I/O error": func(c *cluster, n *rig.Node) {
+			c.flip(n, blobFiles)
+			failing, err := n.Disk().Inject(n.PID(), disk.Injection{Calls: []string{"pread64"}, Errno: syscall.EIO})
+			c.must(err)
+			c.checkPrice(n)
+			c.must(failing.Stop())
+			c.awaitLog(n, syscall.EIO.Error())
+		},
+	} {
+		for role, choose := range map[string]func(*cluster) *rig.Node{"leader": (*cluster).leader, "follower": (*cluster).follower} {
+			t.Run(strings.ReplaceAll(name, "/", "")+" at the "+role, func(t *testing.T) {
+				withPrice(t, rig.Config{Nodes: 3}, func(c *cluster) {
+					n := choose(c)
+					end := c.load(c.at(n))
+					c.flip(n, blobFiles)
+					meet(c, n)
+					c.awaitLog(n, rebuilt)
+					c.must(c.Healthy(c.ctx))
+					end(500 * time.Millisecond)
+					if len(c.files(n, "damaged/2-*/2-*/db-*/*.blob")) == 0 {
+						t.Error("the damaged files were not kept")
+					}
+				})
+			})
+		}
+	}
+}
+
+// Promises S2, S7
+func TestDamageWithPlacement(t *testing.T) {
+	for _, nodes := range []int{3, 4} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			withPrice(t, rig.Config{Nodes: nodes, Flags: []string{"--corrupt-check-time", "2s"}}, func(c *cluster) {
+				_, err := c.Place(c.ctx, 3)
+				c.must(err)
+				end := c.load(c.client)
+				for _, pattern := range []string{blobFiles, systemPointer, logFiles} {
+					n := c.leader()
+					c.stop(n)
+					c.flip(n, pattern)
+					c.must(n.Start(c.ctx))
+					c.awaitLog(n, "check the disk")
+					c.must(c.Healthy(c.ctx))
+					c.must(c.Settled(c.ctx))
+					c.checkHashes()
+				}
+				end(3 * time.Second)
+			})
+		})
+	}
+}
+
+// The quarantine of a diverged leader survives a restart, and nothing is rebuilt without a quorum. Promise S7
+func TestDivergedReplica(t *testing.T) {
+	withPrice(t, rig.Config{Nodes: 3}, func(c *cluster) {
+		odd, other := c.Nodes()[0], c.Nodes()[1]
+		c.stop(odd)
+		c.must(damage.Forge(odd.Dir(), "PRICE=100", "PRICE=900"))
+		c.start(odd)
+		c.must(c.client.MoveLeader(c.ctx, odd.Name(), rig.DefaultShard))
+		_, err := c.at(other).CompareHashes(c.ctx)
+		c.must(err)
+		odd.Kill()
+		other.Kill()
+		c.must(odd.Start(c.ctx))
+		c.awaitProblem(c.Nodes()[2], "differs from the majority and is quarantined; it cannot be rebuilt yet, because only 1 of the 3")
+		kv, err := c.at(odd).Get(c.ctx, "price", conclave.Serializable(0))
+		if c.must(err); kv.String() != price {
+			t.Fatalf("the quarantined node returns %.9q", kv)
+		}
+		c.start(other)
+	})
+}
+
+// A move does not give a diverged leader a majority. Promise S7
+func TestMoveFromDivergedLeader(t *testing.T) {
+	withPrice(t, rig.Config{Nodes: 4, Flags: frequentSnapshots}, func(c *cluster) {
+		_, err := c.Place(c.ctx, 3)
+		c.must(err)
+		hosts, err := c.Hosts(c.ctx, rig.DefaultShard)
+		c.must(err)
+		odd, to := hosts[0], c.Nodes()[slices.IndexFunc(c.Nodes(), func(n *rig.Node) bool { return !slices.Contains(hosts, n) })]
+		c.stop(odd)
+		c.must(damage.Forge(odd.Dir(), "PRICE=100", "PRICE=900"))
+		c.start(odd)
+		c.fill(350)
+		c.must(c.client.MoveLeader(c.ctx, odd.Name(), rig.DefaultShard))
+		c.must(c.client.MoveShard(c.ctx, rig.DefaultShard, hosts[1].Name(), to.Name()))
+		c.must(c.Settled(c.ctx))
+	})
+}
+
+// With two damaged replicas, nothing is overwritten. Promise S7
+func TestTwoDamagedReplicas(t *testing.T) {
+	for name, test := range map[string]struct {
+		toggle  func(c *cluster, n *rig.Node, undo bool)
+		problem string
+	}{
+		"files":  {func(c *cluster, n *rig.Node, _ bool) { c.flip(n, blobFiles) }, "only 1 of the 3 replicas of shard 2"},
+		"system": {func(c *cluster, n *rig.Node, _ bool) { c.flip(n, systemPointer) }, "only 1 of the 3 replicas of shard 1"},
+		"logs":   {func(c *cluster, n *rig.Node, _ bool) { c.flip(n, "raft/*/*/logdb-0/CURRENT") }, "damaged Raft log"},
+		"values": {func(c *cluster, n *rig.Node, undo bool) {
+			from, to := "PRICE=100", "PRICE=9"+n.Name()
+			if undo {
+				from, to = to, from
+			}
+			c.must(damage.Forge(n.Dir(), from, to))
+		}, "there is no majority"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPrice(t, rig.Config{Nodes: 3, Flags: []string{"--corrupt-check-time", "2s"}}, func(c *cluster) {
+				two := c.Nodes()[:2]
+				for _, n := range two {
+					c.stop(n)
+					test.toggle(c, n, false)
+				}
+				c.must(errors.Join(two[0].Start(c.ctx), two[1].Start(c.ctx)))
+				c.awaitProblem(c.Nodes()[2], test.problem)
+				c.elapse(30 * time.Second)
+				for _, n := range c.Nodes() {
+					if replaced := c.files(n, "damaged/*"); len(replaced) > 0 {
+						t.Fatalf("files were replaced: %v", replaced)
+					}
+				}
+				c.stop(two[0])
+				test.toggle(c, two[0], true)
+				c.start(two[0])
+			})
+		})
+	}
+}
+
+func TestFailingDiskIsNotRebuiltForever(t *testing.T) {
+	withPrice(t, rig.Config{Nodes: 3, Flags: []string{"--corrupt-check-time", "1s"}}, func(c *cluster) {
+		n := c.follower()
+		for i := range 3 {
+			c.flip(n, blobFiles)
+			c.await("a rebuild", func() bool { return len(c.files(n, "damaged/2-*")) > i })
+			c.must(c.Healthy(c.ctx))
+		}
+		c.flip(n, blobFiles)
+		c.awaitProblem(c.leader(), "conclave member replace "+n.Name())
+		if kept := c.files(n, "damaged/*/*"); len(kept) != 1 {
+			t.Errorf("the node keeps %v", kept)
+		}
+		c.checkPrice(n)
+		c.must(os.RemoveAll(filepath.Join(n.Dir(), "damaged")))
+		c.must(c.Healthy(c.ctx))
+	})
+}
+
+func TestCrashInRebuild(t *testing.T) {
+	for name, pattern := range map[string]string{"state": "sm/2-*/CURRENT", "system": systemPointer, "log": "raft/*/*/logdb-0/CURRENT"} {
+		t.Run(name, func(t *testing.T) {
+			withPrice(t, rig.Config{Nodes: 3}, func(c *cluster) {
+				c.atEachCall(func(try crashing) {
+					n := c.follower()
+					n.Kill()
+					c.flip(n, pattern)
+					c.must(fileutil.RemoveAll(filepath.Join(n.Dir(), "damaged")))
+					c.fill(5)
+					if try(n, func() {
+						c.must(n.Start(c.ctx))
+						_ = c.Healthy(c.ctx) // checked below
+					}) {
+						<-n.Exited()
+						c.start(n)
+					}
+					c.checkHashes()
+				})
+			})
+		})
+	}
+}
