@@ -109,8 +109,18 @@ func (h *hosted) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 	return out, err
 }
 
-// Sync fails after a quarantine, so that the log keeps the entries that Update has dropped.
-func (h *hosted) Sync() error { return h.unlessQuarantined(h.Machine.Sync()) }
+// Sync fails after a quarantine, so that Dragonboat keeps the entries that the state lacks. The periodic call
+// and the one after a recovery remove no such entries, and Dragonboat would panic at their error.
+func (h *hosted) Sync() error {
+	err := h.Machine.Sync()
+	switch {
+	case h.replica.Quarantined() == nil:
+		return err
+	case calledFrom("/rsm.(*StateMachine).Handle"), calledFrom(".(*node).recover"):
+		return nil
+	}
+	return dbsm.ErrSnapshotStopped
+}
 
 // PrepareSnapshot leaves a quarantine to SaveSnapshot, after which Dragonboat closes its connection.
 func (h *hosted) PrepareSnapshot() (any, error) {

@@ -123,12 +123,15 @@ func (l engineLogger) Panicf(format string, args ...any) {
 }
 
 // opensRaft reports whether this goroutine is in catchPanic, which recovers panics.
-func opensRaft() bool {
+func opensRaft() bool { return calledFrom("/replica.catchPanic") }
+
+// calledFrom reports whether this goroutine is in a function whose name has a suffix.
+func calledFrom(suffix string) bool {
 	pcs := make([]uintptr, 128)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs)])
 	for {
 		frame, more := frames.Next()
-		if strings.HasSuffix(frame.Function, "/replica.catchPanic") {
+		if strings.HasSuffix(frame.Function, suffix) {
 			return true
 		}
 		if !more {

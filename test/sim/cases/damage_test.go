@@ -158,6 +158,21 @@ func TestDamageWhileRunning(t *testing.T) {
 	}
 }
 
+// Dragonboat syncs a replica just after its start.
+func TestDamageDuringReplay(t *testing.T) {
+	withPrice(t, rig.Config{Nodes: 3}, func(c *cluster) {
+		n := c.follower()
+		for range 3 {
+			c.put("price", price)
+			c.elapse(time.Second)
+			n.Kill()
+			c.flip(n, blobFiles)
+			c.start(n)
+			c.awaitLog(n, rebuilt)
+		}
+	})
+}
+
 // Promises S2, S7
 func TestDamageWithPlacement(t *testing.T) {
 	for _, nodes := range []int{3, 4} {
