@@ -3,29 +3,39 @@ package cluster
 import (
 	"context"
 	"io"
-	"sync/atomic"
 	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // Backup writes the state of every shard, including everything that was acknowledged before the
 // call. Each state is from one moment; that of the system shard, which has namespaces and users, is
 // the earliest. It fails if a shard has no quorum.
 func (c *Cluster) Backup(ctx context.Context, out io.Writer) error {
-	return noteSuccess(&c.backedUp.Cluster, c.backups.Backup(ctx, out))
+	return c.backups.Backup(ctx, out)
 }
 
 // BackupNamespace writes everything that a namespace has, as it is at one moment after the call
 // began. The history of its keys begins at revision from; 0 is all of it.
 func (c *Cluster) BackupNamespace(ctx context.Context, name string, from int64, out io.Writer) error {
-	return noteSuccess(&c.backedUp.Namespace, c.backups.BackupNamespace(ctx, name, from, out))
+	return c.backups.BackupNamespace(ctx, name, from, out)
 }
 
-// noteSuccess stores the current time if err is nil, and returns err.
-func noteSuccess(at *atomic.Int64, err error) error {
-	if err == nil {
-		at.Store(time.Now().Unix())
+// RescueNamespace writes a backup of a namespace whose shard has no quorum, from the reachable replica
+// with the most complete log.
+func (c *Cluster) RescueNamespace(ctx context.Context, name string, out io.Writer) error {
+	return c.backups.RescueNamespace(ctx, name, out)
+}
+
+// ConfirmBackup records in Stats that a backup of the whole cluster, or of a namespace, is stored. It
+// rejects the ID of another cluster, unless that is 0.
+func (c *Cluster) ConfirmBackup(_ context.Context, clusterID uint64, all bool, made time.Time) error {
+	if clusterID != 0 && clusterID != c.id.ClusterID {
+		return api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "the backup is of cluster %x, and this is cluster %x", clusterID, c.id.ClusterID)
 	}
-	return err
+	c.backups.Confirm(all, made)
+	return nil
 }
 
 // BackupBytes estimates the size of the backup of a namespace or, without a name, of all.

@@ -29,7 +29,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/system"
 	"github.com/conclavehq/conclave/cluster/internal/upgrade"
 	"github.com/conclavehq/conclave/cluster/transport"
-	"github.com/conclavehq/conclave/internal/stats"
 )
 
 // Cluster is this node as a member of its cluster. It is safe for concurrent use.
@@ -60,7 +59,6 @@ type Cluster struct {
 	leadership *leadership.Transfers
 	failover   *failover.Monitor
 
-	backedUp  stats.Backups
 	started   time.Time
 	members   *membership.Controller
 	registrar *registration.Registrar
@@ -111,11 +109,12 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		}
 		return err
 	}
+	c.backups.LoadConfirmed()
 	c.started = time.Now()
 	c.port.Serve(peerport.Node{
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Leadership: c.leadership,
 		Failover: c.failover, Registrar: c.registrar, Status: c.report,
-		Remote: &reader.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping},
+		Remote: &reader.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping, Rescue: c.backups.RescueReplica},
 	})
 	if err := c.guard.Err(); err != nil {
 		return err

@@ -16,7 +16,7 @@ type Stats struct {
 // Stats returns this node's counters.
 func (c *Cluster) Stats() Stats {
 	s := Stats{
-		Proposals: c.router.Proposals(), Applies: c.replicas.Applies(), Backups: &c.backedUp,
+		Proposals: c.router.Proposals(), Applies: c.replicas.Applies(), Backups: c.backups.Confirmed(),
 		Peers: make(map[string]*stats.Peer), Operations: make(map[uint64]*stats.Operations),
 	}
 	for _, name := range c.peers.Names() {

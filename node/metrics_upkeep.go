@@ -22,7 +22,7 @@ var (
 	caDesc = prometheus.NewDesc("conclave_ca_expires_seconds",
 		"Seconds until the CA expires, by type of port.", []string{"port"}, nil)
 	backupDesc = prometheus.NewDesc("conclave_backup_last_success_timestamp_seconds",
-		"When this node last sent a complete backup, by scope. Absent if it has sent none since it started.", []string{"scope"}, nil)
+		"When the newest backup that a client confirmed to this node was taken, by scope. Absent if there is none.", []string{"scope"}, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -163,6 +164,25 @@ func (g *Guard) BackupNamespace(ctx context.Context, name string, from int64, ou
 	err = g.cluster.BackupNamespace(ctx, name, from, out)
 	g.audit.did(ctx, t, "back up namespace "+name, err)
 	return err
+}
+
+// RescueNamespace is BackupNamespace for a shard without a quorum.
+func (g *Guard) RescueNamespace(ctx context.Context, name string, out io.Writer) error {
+	t, err := g.administrators(ctx)
+	if err != nil {
+		return err
+	}
+	err = g.cluster.RescueNamespace(ctx, name, out)
+	g.audit.did(ctx, t, "rescue namespace "+name, err)
+	return err
+}
+
+// ConfirmBackup records that an administrator of the cluster has stored a backup.
+func (g *Guard) ConfirmBackup(ctx context.Context, clusterID uint64, all bool, made time.Time) error {
+	if _, err := g.administrators(ctx); err != nil {
+		return err
+	}
+	return g.cluster.ConfirmBackup(ctx, clusterID, all, made)
 }
 
 // RestoreNamespace restores a backup of a namespace.

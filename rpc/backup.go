@@ -28,10 +28,14 @@ var errStalled = apierror.New(conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT,
 	"timed out: no data was transferred for %s; start again, and use a file if the other end of the pipe is slow", backupPatience)
 
 // Backup streams the state of the whole cluster.
-func (h clusterHandler) Backup(ctx context.Context, _ *conclavev1.BackupRequest, stream *connect.ServerStream[conclavev1.BackupResponse]) error {
-	return pump(ctx, func(out io.Writer) error { return h.cluster.Backup(ctx, out) }, backupSender(h.cluster.BackupBytes(""), func(data []byte, remaining int64) error {
+func (h clusterHandler) Backup(ctx context.Context, req *conclavev1.BackupRequest, stream *connect.ServerStream[conclavev1.BackupResponse]) error {
+	err := pump(ctx, func(out io.Writer) error { return h.cluster.Backup(ctx, out) }, backupSender(h.cluster.BackupBytes(""), func(data []byte, remaining int64) error {
 		return stream.Send(&conclavev1.BackupResponse{Data: data, Remaining: remaining})
 	}))
+	if err == nil && !req.GetWillConfirm() {
+		h.countSent(ctx, true)
+	}
+	return err
 }
 
 // BackupNamespace streams what a namespace has.
@@ -40,11 +44,25 @@ func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.Bac
 		return err
 	}
 	name := cmp.Or(req.GetNamespace(), cluster.DefaultNamespace)
-	return pump(ctx, func(out io.Writer) error {
+	keeper, supported := h.cluster.(backupKeeper)
+	switch {
+	case req.GetRescue() && !supported:
+		return errNoBackupKeeper
+	case req.GetRescue() && req.GetFromRevision() != 0:
+		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "rescue and from_revision cannot both be set")
+	}
+	err := pump(ctx, func(out io.Writer) error {
+		if req.GetRescue() {
+			return keeper.RescueNamespace(ctx, name, out)
+		}
 		return h.cluster.BackupNamespace(ctx, name, req.GetFromRevision(), out)
 	}, backupSender(h.cluster.BackupBytes(name), func(data []byte, remaining int64) error {
 		return stream.Send(&conclavev1.BackupNamespaceResponse{Data: data, Remaining: remaining})
 	}))
+	if err == nil && !req.GetWillConfirm() {
+		h.countSent(ctx, false)
+	}
+	return err
 }
 
 // backupSender sends a backup of about so many bytes.
@@ -66,16 +84,17 @@ func pump(ctx context.Context, write func(io.Writer) error, send func([]byte) er
 	}()
 	for buffer := make([]byte, backupBytes); ; {
 		n, err := io.ReadFull(out, buffer)
+		// An error that only wraps one of these is that of a broken connection to another node.
+		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
+			return apierror.Unanswered(ctx, err)
+		}
 		if n > 0 {
 			if err := send(buffer[:n]); err != nil {
 				return err
 			}
 		}
-		switch {
-		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		if err != nil {
 			return nil
-		case err != nil:
-			return apierror.Unanswered(ctx, err)
 		}
 	}
 }

@@ -129,5 +129,6 @@ func newProcedures(s *core, nodes clusterHandler, users authHandler, inspection 
 		nodes.calls(), transferHandler{s}.calls(), watchHandler{s}.calls(),
 		users.calls(), rateCalls(), counterCalls(), scheduleHandler{s}.calls(), barrierCalls(), partitionCalls(),
 		migrationHandler(users).calls(), inspection.calls(), placementHandler(users).calls(), upgradeHandler{s}.calls(),
+		backupHandler{s}.calls(),
 	)
 }

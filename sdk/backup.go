@@ -13,9 +13,11 @@ import (
 // Backup writes the state of the whole cluster: keys with their history, leases, locks,
 // elections, queues, services, users and roles. Each shard is as it was at one moment after the
 // call began. After an error, what was written is incomplete; it is not tried again. progress is
-// called with how much was written and about how much follows, unless it is nil.
+// called with how much was written and about how much follows, unless it is nil. The node counts the
+// backup as a success once it is sent; see ReadBackup for one that counts only when it is stored.
 func (c *Client) Backup(ctx context.Context, out io.Writer, progress func(done, remaining int64)) error {
-	return withOp(backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{}, out, progress), "back up the cluster")
+	_, err := backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{}, out, progress)
+	return withOp(err, "back up the cluster")
 }
 
 // BackupNamespace writes everything that the client's namespace has, as it was at one moment
@@ -23,10 +25,11 @@ func (c *Client) Backup(ctx context.Context, out io.Writer, progress func(done, 
 // is 0. Otherwise it is like Backup.
 func (c *Client) BackupNamespace(ctx context.Context, out io.Writer, from Revision, progress func(done, remaining int64)) error {
 	req := &conclavev1.BackupNamespaceRequest{Namespace: c.namespaceAddress(), FromRevision: int64(from)}
-	return withOp(backup(ctx, c, (*services).BackupNamespace, req, out, progress), "back up namespace %q", c.Namespace())
+	_, err := backup(ctx, c, (*services).BackupNamespace, req, out, progress)
+	return withOp(err, "back up namespace %q", c.Namespace())
 }
 
-// backup writes what a method streams.
+// backup writes what a method streams, and returns the node that it used.
 func backup[Req, Res any, P interface {
 	*Res
 	GetData() []byte
@@ -34,12 +37,12 @@ func backup[Req, Res any, P interface {
 }](ctx context.Context, c *Client,
 	method func(*services, context.Context, *Req) (*connect.ServerStreamForClient[Res], error),
 	req *Req, out io.Writer, progress func(done, remaining int64),
-) error {
+) (*node, error) {
 	var (
 		done   int64
 		failed error
 	)
-	_, _, err := receive(ctx, c, method, req, func(part *Res) bool {
+	at, _, err := receive(ctx, c, method, req, func(part *Res) bool {
 		res := P(part)
 		if _, failed = out.Write(res.GetData()); failed != nil {
 			return false
@@ -51,9 +54,9 @@ func backup[Req, Res any, P interface {
 		return true
 	})
 	if failed != nil {
-		return failed
+		return at, failed
 	}
-	return err
+	return at, err
 }
 
 // restoreBytes is how much of a backup is sent in one message.

@@ -7,18 +7,12 @@ import (
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
-// The fields of the shard's Meta table. Numbers are on disk.
-const (
-	fieldShard     uint8 = 1 // one ShardRecord
-	fieldNamespace uint8 = 2 // namespace u32: a NamespaceRecord each
-)
-
 // firstRevision is the revision of an empty, new namespace.
 const firstRevision = 1
 
 var (
-	shardKey        = keys.U8(keys.Prefix(keys.Shard, keys.Meta), fieldShard)
-	namespacePrefix = keys.U8(keys.Prefix(keys.Shard, keys.Meta), fieldNamespace)
+	shardKey        = keys.U8(keys.Prefix(keys.Shard, keys.Meta), keys.MetaShard)
+	namespacePrefix = keys.U8(keys.Prefix(keys.Shard, keys.Meta), keys.MetaNamespace)
 )
 
 func namespaceKey(ns keys.Namespace) []byte {

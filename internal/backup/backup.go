@@ -11,6 +11,7 @@ import (
 	"io"
 	"time"
 
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/statemachine/snapshot"
 )
@@ -53,6 +54,19 @@ type Namespace struct {
 	ID   uint32
 	// Protected reports that the cluster had authentication enabled.
 	Protected bool
+	// MaxBytes and MaxWrites are its quotas; 0 is no limit.
+	MaxBytes, MaxWrites int64
+	OwnShard            bool
+	// RescuedFrom is the running node whose replica was read without a quorum, if any.
+	RescuedFrom string
+}
+
+// NamespaceOf describes a row of the namespace table.
+func NamespaceOf(ns *logv1.Namespace, protected bool) *Namespace {
+	return &Namespace{
+		Name: ns.GetName(), ID: ns.GetId(), Protected: protected,
+		MaxBytes: ns.GetQuota().GetMaxBytes(), MaxWrites: ns.GetQuota().GetMaxWrites(), OwnShard: ns.GetOwnShard(),
+	}
 }
 
 // Write writes a backup. state writes the state of one shard.
@@ -60,8 +74,11 @@ func Write(out io.Writer, h Header, state func(shard uint64, out io.Writer) erro
 	sum := sha256.New()
 	both := io.MultiWriter(out, sum)
 	header := &storagev1.BackupHeader{ClusterId: h.Cluster, ShardIds: h.Shards, MadeMs: h.Made.UnixMilli(), Program: h.Program}
-	if h.Namespace != nil {
-		header.Namespace = &storagev1.BackupNamespace{Name: h.Namespace.Name, Id: h.Namespace.ID, Protected: h.Namespace.Protected}
+	if ns := h.Namespace; ns != nil {
+		header.Namespace = &storagev1.BackupNamespace{
+			Name: ns.Name, Id: ns.ID, Protected: ns.Protected,
+			MaxBytes: ns.MaxBytes, MaxWrites: ns.MaxWrites, OwnShard: ns.OwnShard, RescuedFrom: ns.RescuedFrom,
+		}
 	}
 	raw, err := header.MarshalVT()
 	if err != nil {
@@ -101,8 +118,10 @@ func NewReader(in io.Reader) (*Reader, error) {
 	r := &Reader{plain: in, sum: sha256.New()}
 	r.in = io.TeeReader(in, r.sum)
 	start := make([]byte, len(magic)+1+4)
-	if _, err := io.ReadFull(r.in, start); err != nil || !Begins(start) {
+	if _, err := io.ReadFull(r.in, start); !Begins(start) {
 		return nil, ErrForeign
+	} else if err != nil {
+		return nil, cutOff(err)
 	}
 	if version := start[len(magic)]; version != Version {
 		return nil, fmt.Errorf("%w: %d; this version supports format %d", ErrVersion, version, Version)
@@ -121,7 +140,10 @@ func NewReader(in io.Reader) (*Reader, error) {
 	}
 	r.header = Header{Cluster: h.GetClusterId(), Shards: h.GetShardIds(), Made: time.UnixMilli(h.GetMadeMs()), Program: h.GetProgram()}
 	if ns := h.GetNamespace(); ns != nil {
-		r.header.Namespace = &Namespace{Name: ns.GetName(), ID: ns.GetId(), Protected: ns.GetProtected()}
+		r.header.Namespace = &Namespace{
+			Name: ns.GetName(), ID: ns.GetId(), Protected: ns.GetProtected(),
+			MaxBytes: ns.GetMaxBytes(), MaxWrites: ns.GetMaxWrites(), OwnShard: ns.GetOwnShard(), RescuedFrom: ns.GetRescuedFrom(),
+		}
 	}
 	return r, nil
 }
@@ -152,6 +174,9 @@ func (r *Reader) checkSum() error {
 	want := r.sum.Sum(nil)
 	got := make([]byte, sha256.Size+1)
 	n, err := io.ReadFull(r.plain, got)
+	if n < sha256.Size {
+		return cutOff(err)
+	}
 	if !errors.Is(err, io.ErrUnexpectedEOF) || !bytes.Equal(got[:n], want) {
 		return fmt.Errorf("%w: checksum mismatch", ErrDamaged)
 	}

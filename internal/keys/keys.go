@@ -94,6 +94,12 @@ const (
 	RightsChange Table = 0x7B // revision u64
 )
 
+// The fields of the Meta table of the namespace Shard.
+const (
+	MetaShard     uint8 = 1 // one ShardRecord
+	MetaNamespace uint8 = 2 // namespace u32: a NamespaceRecord each
+)
+
 // Residence is where a table's records are kept.
 type Residence byte
 

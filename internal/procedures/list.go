@@ -89,6 +89,7 @@ var (
 	ListRoles          = Procedure[conclavev1.ListRolesRequest, conclavev1.ListRolesResponse]{conclavev1.Procedure_PROCEDURE_AUTH_LIST_ROLES, conclavev1connect.AuthServiceListRolesProcedure}
 	GrantPermission    = Procedure[conclavev1.GrantPermissionRequest, conclavev1.GrantPermissionResponse]{conclavev1.Procedure_PROCEDURE_AUTH_GRANT_PERMISSION, conclavev1connect.AuthServiceGrantPermissionProcedure}
 	RevokePermission   = Procedure[conclavev1.RevokePermissionRequest, conclavev1.RevokePermissionResponse]{conclavev1.Procedure_PROCEDURE_AUTH_REVOKE_PERMISSION, conclavev1connect.AuthServiceRevokePermissionProcedure}
+	ConfirmBackup      = Procedure[conclavev1.ConfirmBackupRequest, conclavev1.ConfirmBackupResponse]{conclavev1.Procedure_PROCEDURE_BACKUP_CONFIRM_BACKUP, conclavev1connect.BackupServiceConfirmBackupProcedure}
 	TakeRate           = Procedure[conclavev1.TakeRateRequest, conclavev1.TakeRateResponse]{conclavev1.Procedure_PROCEDURE_RATE_TAKE_RATE, conclavev1connect.RateServiceTakeRateProcedure}
 	SetRate            = Procedure[conclavev1.SetRateRequest, conclavev1.SetRateResponse]{conclavev1.Procedure_PROCEDURE_RATE_SET_RATE, conclavev1connect.RateServiceSetRateProcedure}
 	GetRate            = Procedure[conclavev1.GetRateRequest, conclavev1.GetRateResponse]{conclavev1.Procedure_PROCEDURE_RATE_GET_RATE, conclavev1connect.RateServiceGetRateProcedure}

@@ -90,5 +90,5 @@ type Operations struct {
 	Losses                      NewLosses
 }
 
-// Backups has the Unix times at which a node last sent a complete backup, or 0.
+// Backups has the Unix times of the newest backups that were confirmed to a node, or 0.
 type Backups struct{ Cluster, Namespace atomic.Int64 }

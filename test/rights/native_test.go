@@ -395,6 +395,8 @@ var native = []row{
 	{call: "conclave.v1.ClusterService/UpdateMember", body: `{"name":"nowhere","peerUrl":"http://127.0.0.1:1"}`, needs: "admin cluster", fails: "not_found"},
 	{call: "conclave.v1.ClusterService/CompareHashes", body: `{}`, needs: "admin cluster", shows: "replicas"},
 	{call: "conclave.v1.ClusterService/Backup", body: `{}`, needs: "admin cluster", shows: "data"},
+	{call: "conclave.v1.BackupService/ConfirmBackup", body: `{}`, needs: "admin cluster"},
+	{call: "conclave.v1.ClusterService/BackupNamespace", body: `{"rescue":true}`, needs: "admin cluster", shows: "data"},
 	{call: "conclave.v1.ClusterService/BackupNamespace", body: `{}`, needs: "admin cluster", shows: "data"},
 	{call: "conclave.v1.ClusterService/RestoreNamespace", body: `{"bumpRevision":"1","data":"bm90aGluZyBzYXZlZA=="}`, needs: "admin cluster", fails: "invalid_argument"},
 

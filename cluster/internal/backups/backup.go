@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -20,6 +21,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/system"
 	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/stats"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -34,6 +36,8 @@ type Options struct {
 	Reader   *reader.Reader
 	Router   *router.Router
 	Tables   *system.Tables
+	// Create creates a namespace.
+	Create func(context.Context, string, api.NamespaceOptions) (*logv1.Namespace, error)
 	// Recovery configures the staging of a namespace.
 	Recovery *recovery.Options
 	// Version is that of this binary, for the header of a backup.
@@ -41,11 +45,18 @@ type Options struct {
 	Log     zerolog.Logger
 }
 
-// Backups saves and restores. It keeps no state, and is safe for concurrent use.
-type Backups struct{ opts Options }
+// Backups saves and restores. It is safe for concurrent use.
+type Backups struct {
+	opts Options
+	// rescuing holds a token while a local replica is rescued.
+	rescuing chan struct{}
+	// confirming orders the changes of confirmed and of its file.
+	confirming sync.Mutex
+	confirmed  stats.Backups
+}
 
 // New returns the backups of a node.
-func New(opts Options) *Backups { return &Backups{opts} }
+func New(opts Options) *Backups { return &Backups{opts: opts, rescuing: make(chan struct{}, 1)} }
 
 // Backup writes the state of each shard, including everything that was acknowledged before the call.
 // Each state is from one moment; that of the system shard, which has the namespaces and users, is the
@@ -96,25 +107,38 @@ func (b *Backups) save(ctx context.Context, req *peerv1.SaveRequest, out io.Writ
 	case !errors.Is(err, api.ErrNoLeader):
 		return err
 	}
-	return api.Reject(logv1.Reason_REASON_WRONG_STATE, "cannot back up shard %d, which has no quorum (namespaces: %s): start its nodes; see `conclave shard list`",
+	return api.Reject(logv1.Reason_REASON_WRONG_STATE, "cannot back up shard %d, which has no quorum (namespaces: %s): start its nodes; see `conclave shard list`. If they are lost, save each namespace with --rescue",
 		req.GetShardId(), api.NamesIn(b.opts.Catalog.Namespaces(), req.GetShardId()))
 }
 
 // BackupNamespace writes everything that a namespace has, as it is at one moment after the call
 // began. The history of its keys begins at revision from; 0 is all of it.
 func (b *Backups) BackupNamespace(ctx context.Context, name string, from int64, out io.Writer) error {
-	ns, err := b.opts.Tables.Namespace(ctx, name)
+	ns, header, err := b.namespaceHeader(ctx, name)
 	if err != nil {
 		return err
 	}
 	if err := b.readable(ctx, ns, from); err != nil {
 		return err
 	}
-	header := b.backupHeader([]uint64{ns.Shard})
-	header.Namespace = &backup.Namespace{Name: ns.Name, ID: ns.ID, Protected: b.opts.Reader.Floor(api.SystemShard) > 0}
 	return backup.Write(out, header, func(shard uint64, out io.Writer) error {
 		return b.save(ctx, &peerv1.SaveRequest{ShardId: shard, NamespaceId: ns.ID, FromRevision: from}, out)
 	})
+}
+
+// namespaceHeader finds a namespace, and returns the header of its backup.
+func (b *Backups) namespaceHeader(ctx context.Context, name string) (api.Namespace, backup.Header, error) {
+	ns, err := b.opts.Tables.Namespace(ctx, name)
+	if err != nil {
+		return ns, backup.Header{}, err
+	}
+	row := b.opts.Catalog.NamespaceByID(ns.ID)
+	if row == nil {
+		return ns, backup.Header{}, api.Reject(logv1.Reason_REASON_NAMESPACE_NOT_FOUND, "namespace %q was deleted", ns.Name)
+	}
+	header := b.backupHeader([]uint64{ns.Shard})
+	header.Namespace = backup.NamespaceOf(row, b.opts.Reader.Floor(api.SystemShard) > 0)
+	return ns, header, nil
 }
 
 func (b *Backups) backupHeader(shards []uint64) backup.Header {

@@ -19,6 +19,9 @@ import (
 // floorFormat is the command format that brought Refound.floor.
 const floorFormat = 8
 
+// quotaFormat is the command format that brought quotas.
+const quotaFormat = 13
+
 // RestoreNamespace restores a backup of one namespace into an empty namespace, which it creates if
 // needed. The namespace cannot be used until the restore is complete. Its revision follows package
 // restored, at least bump above that of the backup, and the holds in the backup are released. After
@@ -36,7 +39,7 @@ func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64,
 	refusal, _ := errors.AsType[*api.RefusedError](err)
 	if refusal != nil && refusal.Refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND && !strings.Contains(name, "@") {
 		var made *logv1.Namespace
-		made, err = b.opts.Tables.CreateNamespace(ctx, name, api.NamespaceOptions{})
+		made, err = b.create(ctx, name, s.Settings())
 		ns, created = api.Namespace{Name: name, ID: made.GetId(), Shard: made.GetShardId()}, err == nil
 	}
 	if err != nil {
@@ -48,6 +51,19 @@ func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64,
 		return 0, err
 	}
 	return r.head.GetRevision(), nil
+}
+
+// create creates a namespace with those of its saved settings that this cluster supports.
+func (b *Backups) create(ctx context.Context, name string, saved api.NamespaceOptions) (*logv1.Namespace, error) {
+	if b.opts.Catalog.Format() < quotaFormat {
+		saved = api.NamespaceOptions{}
+	}
+	saved.OwnShard = saved.OwnShard && b.opts.Catalog.Placed()
+	created, err := b.opts.Create(ctx, name, saved)
+	if rejected, ok := errors.AsType[*api.RefusedError](err); ok && saved.OwnShard {
+		err = api.Reject(rejected.Refusal.GetReason(), "%v; to restore into a shared shard, create the namespace first", err)
+	}
+	return created, err
 }
 
 // restoration writes a staged namespace into the cluster.

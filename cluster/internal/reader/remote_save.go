@@ -21,6 +21,9 @@ var errSaveFailed = errors.New("could not write the snapshot")
 
 // Save implements ReplicaService.
 func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *connect.ServerStream[peerv1.SaveResponse]) error {
+	if req.GetRescue() {
+		return s.rescue(ctx, req, stream)
+	}
 	r, err := s.open(ctx, req.GetShardId(), 0, false)
 	if err != nil {
 		return err

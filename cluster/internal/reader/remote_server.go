@@ -3,6 +3,7 @@ package reader
 import (
 	"context"
 	"errors"
+	"io"
 	"time"
 
 	"connectrpc.com/connect"
@@ -22,6 +23,8 @@ type Server struct {
 	ElectionTimeout time.Duration
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context
+	// Rescue writes a namespace as of the end of a replica's log.
+	Rescue func(ctx context.Context, r *replica.Replica, namespace uint32, out io.Writer) error
 }
 
 var _ peerv1connect.ReplicaServiceHandler = (*Server)(nil)

@@ -67,7 +67,7 @@ func Rescue(ctx context.Context, opts Options, req RescueRequest, program string
 			return fmt.Errorf("the data in %s has no namespace %q", system.opts.Dir, req.Namespace)
 		}
 		header.Shards = []uint64{last.namespaces[i].GetShardId()}
-		header.Namespace = &backup.Namespace{Name: last.namespaces[i].GetName(), ID: last.namespaces[i].GetId(), Protected: last.protected}
+		header.Namespace = backup.NamespaceOf(last.namespaces[i], last.protected)
 	}
 	lost := slices.DeleteFunc(slices.Clone(header.Shards), func(id uint64) bool { return mostComplete(all, last, id) != nil })
 	if err := req.checkLost(last, lost); err != nil {

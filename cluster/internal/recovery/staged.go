@@ -25,11 +25,12 @@ const partBytes = 1 << 20
 // Staged is the namespace of a backup, in a state machine of its own that no log has. There it
 // is checked and made ready, before anything is written to the cluster.
 type Staged struct {
-	dir   string
-	log   offlineLog
-	id    uint32 // of the namespace
-	owned bool   // the owners of its sessions are users of this cluster
-	made  time.Time
+	dir      string
+	log      offlineLog
+	id       uint32 // of the namespace
+	owned    bool   // the owners of its sessions are users of this cluster
+	made     time.Time
+	settings api.NamespaceOptions
 }
 
 // Stage reads a whole backup of one namespace into a temporary directory, for a restore into the
@@ -51,6 +52,7 @@ func Stage(ctx context.Context, opts *Options, cluster uint64, in io.Reader) (*S
 		return nil, err
 	}
 	s := &Staged{id: ns.ID, made: r.Header().Made, owned: r.Header().Cluster == cluster}
+	s.settings = api.NamespaceOptions{MaxBytes: ns.MaxBytes, MaxWrites: ns.MaxWrites, OwnShard: ns.OwnShard}
 	if s.dir, err = os.MkdirTemp(opts.Dir.Scratch(), "restore-"); err != nil {
 		return nil, err
 	}
@@ -101,7 +103,8 @@ func (s *Staged) Records(ctx context.Context, send func([]*logv1.StoredRecord) e
 	}
 	out, in := io.Pipe()
 	defer func() { _ = out.Close() }() // ends the other goroutine
-	go func() { _ = in.CloseWithError(s.log.machine.SaveSnapshot(token, in, ctx.Done())) }()
+	// This also finishes a compaction that was in progress in a cluster backup.
+	go func() { _ = in.CloseWithError(s.log.machine.SaveNamespace(token, s.id, 0, in, ctx.Done())) }()
 	r, err := snapshot.NewReader(out)
 	if err != nil {
 		return err
@@ -139,6 +142,9 @@ func (s *Staged) Revision(ctx context.Context) (int64, error) {
 	answer, err := s.log.machine.Query(ctx, &queryv1.Query{NamespaceId: s.id, Body: &queryv1.Query_GetStatus{GetStatus: &queryv1.GetStatus{}}})
 	return answer.GetRevision(), err
 }
+
+// Settings returns those of the saved namespace.
+func (s *Staged) Settings() api.NamespaceOptions { return s.settings }
 
 // Made returns when the backup was taken.
 func (s *Staged) Made() time.Time { return s.made }

@@ -109,10 +109,15 @@ func (r *survivor) replay(machine replica.Machine) error {
 // read calls visit for the commands in the log from an index on, in order.
 func (r *survivor) read(from uint64, visit func([]dbsm.Entry) error) error {
 	_, last := r.log.GetRange()
+	return readLog(r.log.Entries, r.shard, from, last, visit)
+}
+
+// readLog calls visit for the commands in the entries from to last of a shard's log, in order.
+func readLog(log func(from, to, maxBytes uint64) ([]raftpb.Entry, error), shard, from, last uint64, visit func([]dbsm.Entry) error) error {
 	for from <= last {
-		entries, err := r.log.Entries(from, last+1, readBytes)
+		entries, err := log(from, last+1, readBytes)
 		if err != nil || len(entries) == 0 {
-			return fmt.Errorf("cannot read entry %d of the Raft log of shard %d: %w", from, r.shard, err)
+			return fmt.Errorf("cannot read entry %d of the Raft log of shard %d: %w", from, shard, err)
 		}
 		var commands []dbsm.Entry
 		for _, e := range entries {

@@ -23,7 +23,10 @@ const (
 )
 
 type BackupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The backup counts as a success only with BackupService.ConfirmBackup. Otherwise it counts
+	// once it is sent.
+	WillConfirm   bool `protobuf:"varint,1,opt,name=will_confirm,json=willConfirm,proto3" json:"will_confirm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -58,11 +61,23 @@ func (*BackupRequest) Descriptor() ([]byte, []int) {
 	return file_conclave_v1_cluster_proto_rawDescGZIP(), []int{0}
 }
 
+func (x *BackupRequest) GetWillConfirm() bool {
+	if x != nil {
+		return x.WillConfirm
+	}
+	return false
+}
+
 type BackupNamespaceRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// The history of keys begins at this revision. 0 is all of it.
-	FromRevision  int64 `protobuf:"varint,2,opt,name=from_revision,json=fromRevision,proto3" json:"from_revision,omitempty"`
+	FromRevision int64 `protobuf:"varint,2,opt,name=from_revision,json=fromRevision,proto3" json:"from_revision,omitempty"`
+	// As in BackupRequest.
+	WillConfirm bool `protobuf:"varint,3,opt,name=will_confirm,json=willConfirm,proto3" json:"will_confirm,omitempty"`
+	// Read the most complete reachable replica, which needs no quorum of the namespace's shard. The
+	// backup may lack acknowledged writes, and contain unacknowledged ones.
+	Rescue        bool `protobuf:"varint,4,opt,name=rescue,proto3" json:"rescue,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -109,6 +124,20 @@ func (x *BackupNamespaceRequest) GetFromRevision() int64 {
 		return x.FromRevision
 	}
 	return 0
+}
+
+func (x *BackupNamespaceRequest) GetWillConfirm() bool {
+	if x != nil {
+		return x.WillConfirm
+	}
+	return false
+}
+
+func (x *BackupNamespaceRequest) GetRescue() bool {
+	if x != nil {
+		return x.Rescue
+	}
+	return false
 }
 
 // BackupResponse has the next bytes of a backup. The format is in docs/disk-format.md.
@@ -1619,11 +1648,14 @@ var File_conclave_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x19conclave/v1/cluster.proto\x12\vconclave.v1\x1a\x1egoogle/protobuf/duration.proto\"\x0f\n" +
-	"\rBackupRequest\"[\n" +
+	"\x19conclave/v1/cluster.proto\x12\vconclave.v1\x1a\x1egoogle/protobuf/duration.proto\"2\n" +
+	"\rBackupRequest\x12!\n" +
+	"\fwill_confirm\x18\x01 \x01(\bR\vwillConfirm\"\x96\x01\n" +
 	"\x16BackupNamespaceRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12#\n" +
-	"\rfrom_revision\x18\x02 \x01(\x03R\ffromRevision\"B\n" +
+	"\rfrom_revision\x18\x02 \x01(\x03R\ffromRevision\x12!\n" +
+	"\fwill_confirm\x18\x03 \x01(\bR\vwillConfirm\x12\x16\n" +
+	"\x06rescue\x18\x04 \x01(\bR\x06rescue\"B\n" +
 	"\x0eBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1c\n" +
 	"\tremaining\x18\x02 \x01(\x03R\tremaining\"K\n" +

@@ -582,7 +582,13 @@ type BackupNamespace struct {
 	// The first column of its records.
 	Id uint32 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	// The cluster had authentication enabled.
-	Protected     bool `protobuf:"varint,3,opt,name=protected,proto3" json:"protected,omitempty"`
+	Protected bool `protobuf:"varint,3,opt,name=protected,proto3" json:"protected,omitempty"`
+	// Its settings, as in conclave.v1.Namespace. Releases before 0.4.0 omit them.
+	MaxBytes  int64 `protobuf:"varint,4,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	MaxWrites int64 `protobuf:"varint,5,opt,name=max_writes,json=maxWrites,proto3" json:"max_writes,omitempty"`
+	OwnShard  bool  `protobuf:"varint,6,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
+	// The running node whose replica was read without a quorum, if any.
+	RescuedFrom   string `protobuf:"bytes,7,opt,name=rescued_from,json=rescuedFrom,proto3" json:"rescued_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -638,6 +644,34 @@ func (x *BackupNamespace) GetProtected() bool {
 	return false
 }
 
+func (x *BackupNamespace) GetMaxBytes() int64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *BackupNamespace) GetMaxWrites() int64 {
+	if x != nil {
+		return x.MaxWrites
+	}
+	return 0
+}
+
+func (x *BackupNamespace) GetOwnShard() bool {
+	if x != nil {
+		return x.OwnShard
+	}
+	return false
+}
+
+func (x *BackupNamespace) GetRescuedFrom() string {
+	if x != nil {
+		return x.RescuedFrom
+	}
+	return ""
+}
+
 var File_conclave_storage_v1_archive_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_archive_proto_rawDesc = "" +
@@ -684,11 +718,16 @@ const file_conclave_storage_v1_archive_proto_rawDesc = "" +
 	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\x12\x17\n" +
 	"\amade_ms\x18\x03 \x01(\x03R\x06madeMs\x12\x18\n" +
 	"\aprogram\x18\x04 \x01(\tR\aprogram\x12B\n" +
-	"\tnamespace\x18\x05 \x01(\v2$.conclave.storage.v1.BackupNamespaceR\tnamespace\"S\n" +
+	"\tnamespace\x18\x05 \x01(\v2$.conclave.storage.v1.BackupNamespaceR\tnamespace\"\xcf\x01\n" +
 	"\x0fBackupNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x1c\n" +
-	"\tprotected\x18\x03 \x01(\bR\tprotectedB\xdd\x01\n" +
+	"\tprotected\x18\x03 \x01(\bR\tprotected\x12\x1b\n" +
+	"\tmax_bytes\x18\x04 \x01(\x03R\bmaxBytes\x12\x1d\n" +
+	"\n" +
+	"max_writes\x18\x05 \x01(\x03R\tmaxWrites\x12\x1b\n" +
+	"\town_shard\x18\x06 \x01(\bR\bownShard\x12!\n" +
+	"\frescued_from\x18\a \x01(\tR\vrescuedFromB\xdd\x01\n" +
 	"\x17com.conclave.storage.v1B\fArchiveProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
 var (

@@ -1,0 +1,114 @@
+package conclave
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/conclavehq/conclave/internal/procedures"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+)
+
+// BackupOptions selects what ReadBackup reads.
+type BackupOptions struct {
+	// All selects the whole cluster instead of the client's namespace.
+	All bool
+	// From is the revision at which the namespace's key history begins; 0 is all of it.
+	From Revision
+	// Rescue reads the namespace from its most complete reachable replica, without a quorum. The backup
+	// may then lack acknowledged writes, and contain unacknowledged ones.
+	Rescue bool
+	// Stall is how long the node may send nothing; 0 is no limit.
+	Stall time.Duration
+	// Progress, if set, is called with how much was read and about how much follows.
+	Progress func(done, remaining int64)
+}
+
+// ReadBackup passes a backup to store, which must read it to the end. The cluster counts it as a
+// success only after ConfirmBackup. ReadBackup does not retry, but after an error the client's next
+// call goes to another endpoint.
+func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(io.Reader) error) error {
+	if opts.All && (opts.Rescue || opts.From != 0) {
+		return invalid("From and Rescue apply only to the backup of a namespace")
+	}
+	streaming, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	in, out := io.Pipe()
+	used := make(chan *node, 1)
+	go func() {
+		at, err := c.streamBackup(streaming, opts, out)
+		if err != nil {
+			cancel(err) // the first cause is kept
+		}
+		_ = out.CloseWithError(err)
+		used <- at
+	}()
+	stalled := &Error{Reason: reasonUnavailable, Message: "the node sent no data for " + opts.Stall.String()}
+	if err := store(stallReader{in, opts.Stall, func() { cancel(stalled) }}); err != nil {
+		cancel(err)
+	}
+	_ = in.Close()
+	at := <-used
+	err := context.Cause(streaming)
+	if err != nil && ctx.Err() == nil {
+		c.endpoints.failOver(at)
+	}
+	if opts.All {
+		return withOp(err, "back up the cluster")
+	}
+	return withOp(err, "back up namespace %q", c.Namespace())
+}
+
+func (c *Client) streamBackup(ctx context.Context, opts BackupOptions, out io.Writer) (at *node, err error) {
+	if opts.All {
+		at, err = backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{WillConfirm: true}, out, opts.Progress)
+	} else {
+		at, err = backup(ctx, c, (*services).BackupNamespace, &conclavev1.BackupNamespaceRequest{
+			Namespace: c.namespaceAddress(), FromRevision: int64(opts.From), WillConfirm: true, Rescue: opts.Rescue,
+		}, out, opts.Progress)
+	}
+	if errors.Is(err, errEvicted) {
+		err = noAnswer("no response", err)
+	}
+	return at, err
+}
+
+// stallReader calls stalled if a read takes longer than limit, unless that is 0.
+type stallReader struct {
+	in      io.Reader
+	limit   time.Duration
+	stalled func()
+}
+
+// Read implements io.Reader.
+func (r stallReader) Read(into []byte) (int, error) {
+	if r.limit > 0 {
+		defer time.AfterFunc(r.limit, r.stalled).Stop()
+	}
+	return r.in.Read(into)
+}
+
+// StoredBackup describes a backup that is verified and stored.
+type StoredBackup struct {
+	// All reports whether it has the whole cluster.
+	All bool
+	// ClusterID, unless it is 0, makes any other cluster reject the confirmation.
+	ClusterID uint64
+	// Made is when it was taken; the zero time is now.
+	Made time.Time
+}
+
+// ConfirmBackup makes a backup count as a success in the cluster's metrics. It returns ErrNotUpgraded
+// if the nodes predate confirmations, and so have already counted it.
+func (c *Client) ConfirmBackup(ctx context.Context, stored StoredBackup) error {
+	req := &conclavev1.ConfirmBackupRequest{ClusterId: stored.ClusterID, All: stored.All}
+	if !stored.Made.IsZero() {
+		req.Made = timestamppb.New(stored.Made)
+	}
+	// A repetition has no effect.
+	_, err := retry(ctx, &attempts{client: c, effect: reads, optional: true}, procedures.ConfirmBackup, req)
+	return withOp(err, "confirm the backup")
+}
