@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"errors"
 	"os"
 	"regexp"
 	"slices"
@@ -11,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/cmd/conclave/internal/snapshot"
+	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
@@ -82,7 +84,8 @@ func (r manualRoles) tasks(cmd *cobra.Command) []profile.Task {
 		return r["put"]
 	case "snapshot restore":
 		if file, err := os.Stat(cmd.Flags().Arg(0)); err == nil && file.Mode().IsRegular() {
-			if header, err := snapshot.BackupHeader(cmd.Flags().Arg(0)); header == nil && err == nil {
+			data, _ := os.ReadFile(cmd.Flags().Arg(0))
+			if _, err := archive.NewReader(bytes.NewReader(data)); !errors.Is(err, archive.ErrForeign) {
 				return r["import"]
 			}
 		}

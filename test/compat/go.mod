@@ -149,4 +149,9 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
+require (
+	filippo.io/age v1.4.0 // indirect
+	filippo.io/hpke v0.4.0 // indirect
+)
+
 replace github.com/conclavehq/conclave => ../..

@@ -103,8 +103,8 @@ func newShardDropCommand(a *cli.App) *cobra.Command {
 		Long: `Delete a shard that has no namespace.
 
 With --lost, delete a shard that has lost its quorum permanently, with all its namespaces
-and its surviving replicas. First save each namespace from a stopped survivor with
-conclave snapshot save --data-dir.`,
+and its surviving replicas. First save each namespace with
+conclave snapshot save --rescue.`,
 		Example: "  conclave shard drop 8\n  conclave shard drop 6 --lost",
 		Args:    cli.Args("SHARD"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -52,6 +52,9 @@ func saveNext(ctx context.Context, a *cli.App, client *conclave.Client, s *savin
 		return err
 	}
 	name := series.newName(time.Now())
+	if len(s.recipients) > 0 {
+		name += ".age"
+	}
 	saved, err := save(ctx, a, client, s, filepath.Join(dir, name))
 	if err != nil {
 		return err
@@ -91,6 +94,9 @@ func seriesOf(ctx context.Context, a *cli.App, client *conclave.Client, s *savin
 		}
 		identity = append(identity, who.User)
 	}
+	for _, recipient := range slices.Compact(slices.Sorted(slices.Values(s.encryptTo))) {
+		identity = append(identity, recipient) // a file is no substitute for one that another key opens
+	}
 	sum := sha256.Sum256(fmt.Appendln(nil, identity...))
 	if s.every > 0 {
 		label += "-" + output.FormatDuration(s.every)
@@ -98,8 +104,8 @@ func seriesOf(ctx context.Context, a *cli.App, client *conclave.Client, s *savin
 	return series(fmt.Sprintf("conclave-%s-%x-", label, sum[:6])), nil
 }
 
-// seriesSuffix matches what newName appends.
-var seriesSuffix = regexp.MustCompile(`^\d{8}T\d{6}Z-[a-z2-7]{8}\.snapshot$`)
+// seriesSuffix matches what newName and saveNext append.
+var seriesSuffix = regexp.MustCompile(`^\d{8}T\d{6}Z-[a-z2-7]{8}\.snapshot(\.age)?$`)
 
 // newName returns a name that sorts by time. Its random part keeps two writers apart.
 func (s series) newName(now time.Time) string {
@@ -118,6 +124,7 @@ func (s series) prune(dir, latest string, keep int) error {
 	}
 	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
 		suffix, ours := strings.CutPrefix(e.Name(), string(s))
+		ours = ours && filepath.Ext(suffix) == filepath.Ext(latest) // not a copy that the user has encrypted or decrypted
 		return !ours || !seriesSuffix.MatchString(suffix) || !e.Type().IsRegular() || e.Name() == latest
 	})
 	for _, old := range entries[:max(0, len(entries)-(keep-1))] {

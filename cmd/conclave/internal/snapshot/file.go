@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
@@ -21,31 +20,37 @@ import (
 // presented as an archive.
 type snapshotFile struct {
 	path string
-	etcd *boltfile.File // nil for an archive
-	auth etcdauth.State
+	// One of archive and etcd is set.
+	archive *input
+	etcd    *boltfile.File
+	auth    etcdauth.State
 	// bare reports that the file was taken from a data directory of etcd.
 	bare bool
 }
 
-// openSnapshot detects a file's format and opens it. progress gets the number of records that were
-// read from a database file.
-func openSnapshot(ctx context.Context, path string, progress func(int64)) (*snapshotFile, error) {
-	in, err := os.Open(path)
-	if err != nil {
+// openSnapshot opens an unread input in the format keys or etcd. progress gets the number of records
+// that were read from a database file.
+func openSnapshot(ctx context.Context, in *input, progress func(int64)) (*snapshotFile, error) {
+	f := &snapshotFile{path: in.name}
+	if in.format == formatEtcd {
+		path, err := in.plainPath()
+		if err != nil {
+			return nil, err
+		}
+		if f.etcd, err = boltfile.Read(ctx, path, "", progress); err != nil {
+			return nil, snapshotFailed(in.name, err)
+		}
+		f.auth, f.bare = f.etcd.Auth, f.etcd.Size%archive.Align == 0
+		return f, nil
+	}
+	if err := in.retain(); err != nil {
 		return nil, err
 	}
 	reader, err := archive.NewReader(in)
-	_ = in.Close()
-	f := &snapshotFile{path: path}
-	switch {
-	case errors.Is(err, archive.ErrBolt):
-		if f.etcd, err = boltfile.Read(ctx, path, "", progress); err != nil {
-			return nil, err
-		}
-		f.auth, f.bare = f.etcd.Auth, f.etcd.Size%archive.Align == 0
-	case err != nil:
-		return nil, err
-	case reader.Header().Protected:
+	if err != nil {
+		return nil, snapshotFailed(in.name, err)
+	}
+	if f.archive = in; reader.Header().Protected {
 		f.auth = etcdauth.Withheld()
 	}
 	return f, nil
@@ -69,7 +74,8 @@ func restoreFile(ctx context.Context, a *cli.App, client *conclave.Client, f *sn
 // open returns the archive from its beginning.
 func (f *snapshotFile) open() (io.ReadCloser, error) {
 	if f.etcd == nil {
-		return os.Open(f.path)
+		_, err := f.archive.Seek(0, io.SeekStart)
+		return io.NopCloser(f.archive), err
 	}
 	out, in := io.Pipe()
 	go func() {
@@ -94,7 +100,7 @@ func snapshotFailed(path string, err error) error {
 		return fmt.Errorf("%s is not a snapshot", path)
 	case errors.Is(err, archive.ErrVersion):
 		return fmt.Errorf("%s: %w; use the version of conclave that wrote it, or a later one", path, err)
-	case errors.Is(err, archive.ErrDamaged), errors.Is(err, boltfile.ErrDamaged):
+	case errors.Is(err, archive.ErrDamaged), errors.Is(err, boltfile.ErrDamaged), errors.Is(err, errCiphertext):
 		return fmt.Errorf("%s: %w; nothing was restored from it", path, err)
 	}
 	return err

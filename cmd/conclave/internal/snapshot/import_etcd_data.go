@@ -74,22 +74,33 @@ func importEtcdData(ctx context.Context, a *cli.App, path string, bump int64, sk
 	var source *snapshotFile
 	if info.IsDir() {
 		source, err = openEtcdDirectory(ctx, a, path, options, show)
+		err = snapshotFailed(path, err)
 	} else {
-		source, err = openSnapshot(ctx, path, options.Progress)
+		source, err = openEtcdFile(ctx, a, path, options.Progress)
 	}
 	if err != nil {
-		return snapshotFailed(path, err)
+		return err
 	}
 	defer source.close()
-	if source.etcd == nil {
-		return fmt.Errorf("%s is not an etcd database file: restore it with conclave snapshot restore", path)
-	}
 	contents, result, err := restoreFile(ctx, a, client, source, bump, time.Hour, skipAuth, show)
 	if err != nil {
 		return importFailed(ctx, a, snapshotFailed(path, err))
 	}
 	result.Leases = contents.Leases
 	return printImport(a, path, result)
+}
+
+// openEtcdFile reads a database file.
+func openEtcdFile(ctx context.Context, a *cli.App, path string, progress func(int64)) (*snapshotFile, error) {
+	in, err := openInput(ctx, a, path, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer in.close()
+	if in.format != formatEtcd {
+		return nil, fmt.Errorf("%s is not an etcd database file: restore it with conclave snapshot restore", path)
+	}
+	return openSnapshot(ctx, in, progress)
 }
 
 // openEtcdDirectory reads a data directory, and reports what the user should know about it.

@@ -43,3 +43,15 @@ func connect(ctx context.Context, a *cli.App, what string) (*conclave.Client, er
 	}
 	return a.Dial(ctx)
 }
+
+// connectCluster is connect for a namespace that need not exist or have a quorum.
+func connectCluster(ctx context.Context, a *cli.App, what string) (*conclave.Client, error) {
+	err := a.Probe(ctx, what, func(ctx context.Context, c *conclave.Client) error {
+		_, _, err := c.Members(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return a.Dial(ctx)
+}

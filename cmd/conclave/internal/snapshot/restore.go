@@ -3,19 +3,24 @@ package snapshot
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/internal/migrate"
 )
 
 const snapshotRestoreHelp = `Restore a snapshot into an unused namespace of a running cluster, creating the namespace
 if necessary. FILE comes from "conclave snapshot save" or "etcdctl snapshot save". It is
 verified before anything is written, and the namespace becomes visible only when it is
-complete.
+complete. Use - for standard input. An encrypted file needs --identity.
+
+From a cluster backup, --namespace restores the namespace of that name with its quotas.
+Add --from-namespace to restore it under another name.
 
 Keys keep their revisions and versions, and leases restart with their full TTL. All locks,
 leaderships, claims and registrations are released. The revision continues at the current
@@ -35,6 +40,7 @@ as a new cluster. Run the command for each node with the same file, --initial-cl
 Holds end one TTL after the start, and new fencing tokens are greater than the old ones.`
 
 const snapshotRestoreExample = `  conclave snapshot restore backup.db -n restored
+  conclave snapshot restore all.backup --from-namespace billing -n billing-old
 
   # On n1 of a new cluster, and in the same way on n2 and n3
   conclave snapshot restore all.backup --data-dir n1 --name n1 \
@@ -43,11 +49,18 @@ const snapshotRestoreExample = `  conclave snapshot restore backup.db -n restore
 // maxBump keeps revisions far below the largest int64.
 const maxBump = 1 << 50
 
+// restoring holds the flags of snapshot restore.
+type restoring struct {
+	bump       int64
+	hold       time.Duration
+	node       newNode
+	skipAuth   bool
+	source     string
+	identities []string
+}
+
 func newSnapshotRestoreCommand(a *cli.App) *cobra.Command {
-	var bump int64
-	var hold time.Duration
-	var node newNode
-	var skipAuth bool
+	var r restoring
 	cmd := &cobra.Command{
 		Use:     "restore FILE",
 		Short:   "Restore a snapshot into a new namespace, or a backup into a new cluster",
@@ -55,58 +68,114 @@ func newSnapshotRestoreCommand(a *cli.App) *cobra.Command {
 		Example: snapshotRestoreExample,
 		Args:    cli.Args("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			header, err := BackupHeader(args[0])
-			whole := header != nil && header.Namespace == nil
-			switch {
-			case err != nil:
+			if err := r.check(cmd, a); err != nil {
 				return err
-			case whole && node.dir == "":
-				return cli.UsageErrorf("%s is a backup of a whole cluster, which is restored as a new cluster: set --data-dir to the data directory of a new node", args[0])
-			case whole:
-				return restoreAll(cmd.Context(), a, args[0], node)
-			case node.dir != "" && isEtcdSnapshot(args[0]):
-				if cmd.Flags().Changed("bump-revision") {
-					return cli.UsageErrorf("--bump-revision does not apply with --data-dir: revisions continue at the current time in microseconds")
-				}
-				return restoreEtcd(cmd.Context(), a, args[0], node)
-			case node.dir != "":
-				return cli.UsageErrorf("%s is not a backup of a whole cluster: start a cluster, and restore the file into a namespace without --data-dir", args[0])
-			case bump < 1 || bump > maxBump:
-				return cli.UsageErrorf("--bump-revision %d: must be 1 to %d", bump, int64(maxBump))
-			case hold < minHold || hold > cli.MaxTTL:
-				return cli.UsageErrorf("--lease-hold %s: must be %s to %s", output.FormatDuration(hold), output.FormatDuration(minHold), output.FormatDuration(cli.MaxTTL))
 			}
-			if header != nil {
-				return restoreNamespace(cmd.Context(), a, args[0], bump, header.Namespace.Protected && !skipAuth)
+			in, err := openInput(cmd.Context(), a, args[0], r.identities)
+			if err != nil {
+				return err
 			}
-			return restoreSnapshot(cmd.Context(), a, args[0], bump, hold, skipAuth)
+			defer in.close()
+			switch {
+			case in.format == formatAll:
+				return r.restoreBackup(cmd, a, in)
+			case r.source != "":
+				return cli.UsageErrorf("--from-namespace does not apply to %s, which has the keys of one namespace", in.name)
+			case r.node.dir == "":
+				return r.restoreSnapshot(cmd.Context(), a, in)
+			case in.format != formatEtcd:
+				return notWholeError(in)
+			case cmd.Flags().Changed("bump-revision"):
+				return cli.UsageErrorf("--bump-revision does not apply with --data-dir: revisions continue at the current time in microseconds")
+			}
+			return restoreEtcd(cmd.Context(), a, in, r.node)
 		},
 	}
-	cmd.Flags().Int64Var(&bump, "bump-revision", migrate.DefaultBump, "minimum amount to add to the snapshot's revision")
-	cmd.Flags().DurationVar(&hold, "lease-hold", migrate.DefaultHold, "for a keys-only file, how long leases stay alive if the restore is interrupted")
-	skipAuthFlag(cmd, &skipAuth)
-	node.flags(cmd.Flags())
+	cmd.Flags().Int64Var(&r.bump, "bump-revision", migrate.DefaultBump, "minimum amount to add to the snapshot's revision")
+	cmd.Flags().DurationVar(&r.hold, "lease-hold", migrate.DefaultHold, "for a keys-only file, how long leases stay alive if the restore is interrupted")
+	cmd.Flags().StringVar(&r.source, "from-namespace", "", "the namespace to take from a cluster backup (default: that of --namespace)")
+	identityFlag(cmd, &r.identities)
+	skipAuthFlag(cmd, &r.skipAuth)
+	r.node.flags(cmd.Flags())
 	return cmd
 }
 
-func restoreSnapshot(ctx context.Context, a *cli.App, path string, bump int64, hold time.Duration, skipAuth bool) error {
+func (r *restoring) check(cmd *cobra.Command, a *cli.App) error {
+	switch {
+	case cmd.Flags().Changed("from-namespace") && (r.source == "" || r.node.dir != "" || !namesNamespace(cmd, a)):
+		return cli.UsageErrorf("--from-namespace needs a name, and --namespace for the destination; it cannot be combined with --data-dir")
+	case r.node.dir != "":
+		if namesNamespace(cmd, a) {
+			a.Warnf("--namespace has no effect with --data-dir, which restores everything")
+		}
+	case r.bump < 1 || r.bump > maxBump:
+		return cli.UsageErrorf("--bump-revision %d: must be 1 to %d", r.bump, int64(maxBump))
+	case r.hold < minHold || r.hold > cli.MaxTTL:
+		return cli.UsageErrorf("--lease-hold %s: must be %s to %s", output.FormatDuration(r.hold), output.FormatDuration(minHold), output.FormatDuration(cli.MaxTTL))
+	}
+	return nil
+}
+
+// namesNamespace reports whether the command line itself has a namespace.
+func namesNamespace(cmd *cobra.Command, a *cli.App) bool {
+	return cmd.Flags().Changed("namespace") && a.Namespace() != ""
+}
+
+func notWholeError(in *input) error {
+	return cli.UsageErrorf("%s is not a backup of a whole cluster: start a cluster, and restore the file into a namespace without --data-dir", in.name)
+}
+
+// restoreBackup verifies a backup, and restores a cluster or a namespace from it.
+func (r *restoring) restoreBackup(cmd *cobra.Command, a *cli.App, in *input) error {
+	if err := in.retain(); err != nil {
+		return notRestored(err)
+	}
+	start, err := backup.NewReader(in)
+	if err != nil {
+		return notRestored(in.failed(err))
+	}
+	if _, err := in.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	switch whole := start.Header().Namespace == nil; {
+	case whole && r.node.dir != "":
+		return restoreAll(cmd.Context(), a, in, r.node)
+	case r.node.dir != "":
+		return notWholeError(in)
+	case whole && !namesNamespace(cmd, a):
+		return cli.UsageErrorf("%s is a backup of a whole cluster: set --namespace to restore one of its namespaces, or set --data-dir to the data directory of a new node", in.name)
+	}
+	found, err := readBackup(in)
+	if err != nil {
+		return notRestored(in.failed(err))
+	}
+	if _, err := in.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	return r.restoreNamespace(cmd.Context(), a, in, found)
+}
+
+func notRestored(err error) error { return fmt.Errorf("%w; nothing was restored from it", err) }
+
+// restoreSnapshot restores a snapshot in the format keys or etcd.
+func (r *restoring) restoreSnapshot(ctx context.Context, a *cli.App, in *input) error {
 	client, err := connect(ctx, a, "snapshot restore")
 	if err != nil {
 		return err
 	}
 	show := a.NewProgress()
 	defer show.End()
-	file, err := openSnapshot(ctx, path, func(keys int64) { show.Keys("reading", keys, 0, 0) })
+	file, err := openSnapshot(ctx, in, func(keys int64) { show.Keys("reading", keys, 0, 0) })
 	if err != nil {
-		return snapshotFailed(path, err)
+		return err
 	}
 	defer file.close()
-	contents, result, err := restoreFile(ctx, a, client, file, bump, hold, skipAuth, show)
+	contents, result, err := restoreFile(ctx, a, client, file, r.bump, r.hold, r.skipAuth, show)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return cli.Exit(cli.ExitFailed, "interrupted; run the same command again to start over in this namespace")
 	case err != nil:
-		return importFailed(ctx, a, snapshotFailed(path, err))
+		return importFailed(ctx, a, snapshotFailed(in.name, err))
 	}
 	data := map[string]any{
 		"revision": result.Revision, "keys": result.Keys, "leases": result.Leases,

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"os"
 	"strings"
 
 	"github.com/rs/zerolog"
@@ -15,7 +14,6 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
-	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/internal/boltfile"
 	"github.com/conclavehq/conclave/internal/config"
@@ -53,41 +51,25 @@ func (n *newNode) settings() (config.Server, error) {
 }
 
 // restoreAll makes a data directory from a backup. It needs no cluster.
-func restoreAll(ctx context.Context, a *cli.App, path string, n newNode) error {
+func restoreAll(ctx context.Context, a *cli.App, in *input, n newNode) error {
 	settings, err := n.settings()
 	if err != nil {
 		return cli.AsUsage(err)
 	}
 	settings.Memory().TuneGC()
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }()
 	failures := fatalLogger(a, "restored")
 	log.SetOutput(node.StandardLog(failures))
-	switch err := node.Restore(ctx, settings, failures, file); {
-	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrVersion):
-		return fmt.Errorf("%s: %w; nothing was restored from it", path, err)
+	switch err := node.Restore(ctx, settings, failures, in); {
+	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrVersion), errors.Is(err, errCiphertext):
+		return notRestored(in.failed(err))
 	case err != nil:
 		return err
 	}
 	return printRestored(a, n)
 }
 
-// isEtcdSnapshot reports whether a file is in etcd's format.
-func isEtcdSnapshot(path string) bool {
-	file, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = file.Close() }()
-	_, err = archive.NewReader(file)
-	return errors.Is(err, archive.ErrBolt)
-}
-
 // restoreEtcd makes a data directory from a snapshot in etcd's format.
-func restoreEtcd(ctx context.Context, a *cli.App, path string, n newNode) error {
+func restoreEtcd(ctx context.Context, a *cli.App, in *input, n newNode) error {
 	settings, err := n.settings()
 	if err != nil {
 		return cli.AsUsage(err)
@@ -100,9 +82,13 @@ func restoreEtcd(ctx context.Context, a *cli.App, path string, n newNode) error 
 			_, _ = fmt.Fprintln(a.Stderr(), "conclave: warning:", text)
 		}
 	}))
+	path, err := in.plainPath()
+	if err != nil {
+		return notRestored(err)
+	}
 	err = node.Offline(settings, failures, func(cfg cluster.Config) error { return conversion.Snapshot(ctx, cfg, path, warnings) })
 	if errors.Is(err, boltfile.ErrDamaged) {
-		return fmt.Errorf("%s: %w; nothing was restored from it", path, err)
+		return notRestored(in.failed(err))
 	}
 	if err != nil {
 		return err

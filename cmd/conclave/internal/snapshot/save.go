@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
+	"slices"
 	"time"
 
+	"filippo.io/age"
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
@@ -19,7 +19,6 @@ import (
 	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/boltfile"
 	"github.com/conclavehq/conclave/internal/etcdauth"
-	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/internal/version"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -33,19 +32,24 @@ current keys and their leases, and requires only read permission. --format etcd 
 and leases for etcdutl, plus users and roles if you are a cluster administrator. A warning
 lists what the file omits.
 
-FILE is replaced only when the snapshot is complete. Use - for standard output.
+FILE is replaced only when the snapshot is complete and verified. If a node fails, the save
+starts over at the next endpoint. Use - for standard output, which cannot start over.
+
+--encrypt-to encrypts the file with age. "age-keygen" creates a key pair.
 
 With --every or --keep, the argument is a directory. --every adds a file periodically until
 interrupted. --keep deletes all but the newest files; without --every it adds one file, for
-use with cron. Files of another cluster, namespace, format or interval are never deleted.
+use with cron. Files of another cluster, namespace, format, interval or set of recipients
+are never deleted.
 
+--rescue saves a namespace whose shard has lost its quorum from a running survivor.
 --data-dir reads the data directories of stopped nodes instead of a running cluster, to
 recover from quorum loss. It needs --namespace or --all, and must run as their owner.`
 
 const snapshotSaveExample = `  conclave snapshot save --all backup.conclave
-  conclave snapshot save --all - | gpg --encrypt -r ops > backup.gpg
+  conclave snapshot save --all --encrypt-to "$RECIPIENT" backup.age
   conclave snapshot save --all --every 1h --keep 24 /backups
-  conclave snapshot save --data-dir /var/lib/conclave --namespace blue blue.conclave`
+  conclave snapshot save --rescue --namespace blue blue.conclave`
 
 // The values of --format.
 const (
@@ -62,6 +66,10 @@ type saving struct {
 	every  time.Duration
 	keep   int
 	dirs   []string
+	rescue bool
+	// recipients are the parsed values of encryptTo.
+	encryptTo  []string
+	recipients []age.Recipient
 	// dropLost applies with dirs and all.
 	dropLost bool
 	// warned is the last warning about what a snapshot leaves out.
@@ -83,7 +91,11 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 			if len(s.dirs) > 0 {
 				return saveOffline(cmd, a, &s, args[0])
 			}
-			client, err := connect(cmd.Context(), a, "snapshot save")
+			dial := connect
+			if s.rescue {
+				dial = connectCluster
+			}
+			client, err := dial(cmd.Context(), a, "snapshot save")
 			if err != nil {
 				return err
 			}
@@ -105,11 +117,13 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 	set.IntVar(&s.keep, "keep", 0, "save a new file in the directory and keep this many (default with --every: all)")
 	set.StringArrayVar(&s.dirs, "data-dir", nil, "read this data directory of a stopped node; may be repeated")
 	set.BoolVar(&s.dropLost, "drop-lost", false, "with --all and --data-dir: omit the shards that no directory has, and their namespaces")
+	set.BoolVar(&s.rescue, "rescue", false, "save a namespace without a quorum, from its most complete running replica")
+	set.StringArrayVar(&s.encryptTo, "encrypt-to", nil, "encrypt to this age public `key`; may be repeated")
 	cli.CompleteFlag(cmd, "format", formatAll, formatKeys, formatEtcd)
 	return cmd
 }
 
-func (s *saving) check(cmd *cobra.Command) error {
+func (s *saving) check(cmd *cobra.Command) (err error) {
 	switch {
 	case s.dropLost && (!s.all || len(s.dirs) == 0):
 		return cli.UsageErrorf("--drop-lost needs --all and --data-dir")
@@ -123,8 +137,13 @@ func (s *saving) check(cmd *cobra.Command) error {
 		return cli.UsageErrorf("--every %s: must be at least 1s", s.every)
 	case cmd.Flags().Changed("keep") && s.keep < 1:
 		return cli.UsageErrorf("--keep %d: must be at least 1", s.keep)
+	case s.rescue && (s.format != formatAll || slices.ContainsFunc([]string{"all", "from-revision", "every", "keep", "data-dir"}, cmd.Flags().Changed)):
+		return cli.UsageErrorf("--rescue saves one namespace once: it cannot be combined with --all, --format, --from-revision, --every, --keep or --data-dir")
+	case len(s.encryptTo) > 0 && s.format == formatEtcd:
+		return cli.UsageErrorf("--encrypt-to and --format etcd cannot both be set: that format is built in an unencrypted temporary file; use --all, or pipe the output into age")
 	}
-	return nil
+	s.recipients, err = parseRecipients(s.encryptTo)
+	return err
 }
 
 // save writes one snapshot, and returns its summary.
@@ -146,19 +165,21 @@ func save(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, p
 		if scope, err = scopeOf(ctx, a, client, s.format); err != nil {
 			return err
 		}
-		sum := sha256.New()
-		out = io.MultiWriter(out, sum)
-		if s.format == formatEtcd {
-			saved, err = saveForEtcd(ctx, moment, scope.auth, out, part)
-		} else {
-			saved, err = saveArchive(ctx, moment, scope.auth.Enabled, out)
-		}
-		if err != nil {
+		return encrypt(out, s.recipients, func(out io.Writer) error {
+			sum := sha256.New()
+			out = io.MultiWriter(out, sum)
+			if s.format == formatEtcd {
+				saved, err = saveForEtcd(ctx, moment, scope.auth, out, part)
+			} else {
+				saved, err = saveArchive(ctx, moment, scope.auth.Enabled, out)
+			}
+			if err != nil {
+				return err
+			}
+			// etcdctl, too, writes this sum after a snapshot.
+			_, err = out.Write(sum.Sum(nil))
 			return err
-		}
-		// etcdctl, too, writes this sum after a snapshot.
-		_, err = out.Write(sum.Sum(nil))
-		return err
+		})
 	})
 	if errors.Is(err, conclave.ErrCompacted) {
 		return output.Result{}, errors.New("the revision was compacted during the snapshot; run the command again")
@@ -177,8 +198,16 @@ func saveArchive(ctx context.Context, moment *migrate.Moment, protected bool, ou
 	return snapshotOf(moment.Header, summary), err
 }
 
-// saveForEtcd writes a snapshot for etcdutl. It is made in a file beside part.
+// saveForEtcd writes a snapshot for etcdutl. It is made in a file beside part, if that is set.
 func saveForEtcd(ctx context.Context, moment *migrate.Moment, auth etcdauth.State, out io.Writer, part string) (s snapshotJSON, err error) {
+	if part == "" {
+		dir, err := os.MkdirTemp("", "conclave-")
+		if err != nil {
+			return s, err
+		}
+		defer func() { _ = os.RemoveAll(dir) }()
+		part = filepath.Join(dir, "part")
+	}
 	database := part + ".db"
 	if err := boltfile.Write(ctx, database, boltfile.Header{Revision: moment.Header.Revision, Auth: auth}, moment); err != nil {
 		return s, err
@@ -192,40 +221,4 @@ func saveForEtcd(ctx context.Context, moment *migrate.Moment, auth etcdauth.Stat
 	s = snapshotOf(moment.Header, moment.Summary())
 	s.Size, err = io.Copy(out, in)
 	return s, err
-}
-
-// writeAtomically passes a temporary file and its name to write, and renames the file once it is
-// complete and synced. If path is -, it writes to standard output.
-func writeAtomically(a *cli.App, path string, write func(out io.Writer, part string) error) (err error) {
-	if path == "-" {
-		dir, err := os.MkdirTemp("", "conclave-")
-		if err != nil {
-			return err
-		}
-		defer func() { _ = os.RemoveAll(dir) }()
-		return write(a.Stdout(), filepath.Join(dir, "part"))
-	}
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return cli.UsageErrorf("%s is a directory: name a file, or set --every or --keep", path)
-	}
-	part, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-")
-	if errors.Is(err, fs.ErrNotExist) {
-		return &fs.PathError{Op: "open", Path: path, Err: syscall.ENOENT} // without the temporary name
-	}
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			_ = part.Close()
-			_ = os.Remove(part.Name())
-		}
-	}()
-	if err := write(part, part.Name()); err != nil {
-		return err
-	}
-	if err := errors.Join(part.Sync(), part.Close()); err != nil {
-		return err
-	}
-	return fileutil.Rename(part.Name(), path)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/node"
 )
 
@@ -27,9 +28,11 @@ func saveOffline(cmd *cobra.Command, a *cli.App, s *saving, path string) error {
 	log.SetOutput(node.StandardLog(failures))
 	req := cluster.RescueRequest{Dirs: s.dirs, Namespace: namespace, DropLost: s.dropLost, Warn: a.Warnf}
 	var saved savedBackup
-	err := writeAtomically(a, path, func(out io.Writer, _ string) (err error) {
-		saved, err = writeVerified(out, func(out io.Writer) error { return node.Rescue(cmd.Context(), failures, req, out) })
-		return err
+	err := writeAtomically(a, path, func(out io.Writer, _ string) error {
+		return backup.Pipe(func(w io.Writer) error { return node.Rescue(cmd.Context(), failures, req, w) }, func(in io.Reader) (err error) {
+			saved, err = s.copyVerified(out, in)
+			return err
+		})
 	})
 	if err != nil {
 		return err

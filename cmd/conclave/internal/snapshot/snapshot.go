@@ -9,11 +9,10 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	"github.com/conclavehq/conclave/internal/archive"
-	"github.com/conclavehq/conclave/internal/migrate"
 )
 
 const snapshotHelp = `Back up and restore a namespace or the whole cluster. A namespace can be restored into any
-running cluster. A cluster backup is restored as a new cluster.
+running cluster, also from a cluster backup. A whole backup is restored as a new cluster.
 
 A snapshot is a point-in-time copy of all state: keys with their history, leases, locks,
 elections, jobs and services.
@@ -56,39 +55,5 @@ func snapshotOf(h archive.Header, s archive.Summary) snapshotJSON {
 func (s snapshotJSON) row() []string {
 	return []string{
 		s.Hash, fmt.Sprint(s.Revision), fmt.Sprint(s.Keys), fmt.Sprint(s.Leases), output.FormatSize(s.Size), s.Namespace, output.FormatTime(s.Made), s.Program,
-	}
-}
-
-func newSnapshotStatusCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "status FILE",
-		Short: "Verify a snapshot and summarize its contents",
-		Args:  cli.Args("FILE"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			switch header, err := BackupHeader(args[0]); {
-			case err != nil:
-				return err
-			case header != nil:
-				return showBackup(a, args[0])
-			}
-			show := a.NewProgress()
-			defer show.End()
-			checked := func(keys int64) { show.Keys("checking", keys, 0, 0) }
-			file, err := openSnapshot(cmd.Context(), args[0], checked)
-			if err != nil {
-				return snapshotFailed(args[0], err)
-			}
-			defer file.close()
-			contents, err := migrate.ReadContents(file.open, checked)
-			if file.etcd != nil {
-				contents.Bytes = file.etcd.Size
-			}
-			show.End()
-			if err != nil {
-				return snapshotFailed(args[0], err)
-			}
-			found := snapshotOf(contents.Header, contents.Summary)
-			return a.Print(output.Result{Data: found, Header: snapshotHead, Rows: [][]string{found.row()}})
-		},
 	}
 }
