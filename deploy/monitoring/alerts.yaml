@@ -137,11 +137,18 @@ groups:
         annotations:
           summary: "The CA for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
       - alert: ConclaveBackupOverdue
-        # A node forgets its last backup when it restarts.
-        expr: time() - max by (job) (max_over_time(conclave_backup_last_success_timestamp_seconds[7d])) > 26 * 60 * 60
+        # The range covers a node that is down or replaced. Without any backup, the age is counted from
+        # the earliest start of a node, which a restart does not reset.
+        expr: |
+          time() - (
+            max by (job) (max_over_time(conclave_backup_last_success_timestamp_seconds{scope="cluster"}[7d]))
+            or min by (job) (min_over_time(process_start_time_seconds{job=~".*conclave.*"}[7d]))
+              and on (job) last_over_time(conclave_shard_has_leader{shard="1"}[1h])
+          ) > 26 * 3600
+        for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The last backup was {{ $value | humanizeDuration }} ago."
+          summary: "No cluster backup was stored for {{ $value | humanizeDuration }}."
 
   # Every replica reports the same values for these, so the rules take the maximum.
   - name: conclave-recipes

@@ -3,7 +3,6 @@ package monitoring
 import (
 	"context"
 	"encoding/json"
-	"io"
 	"strings"
 	"testing"
 	"time"
@@ -57,7 +56,7 @@ func TestRecipeAlerts(t *testing.T) {
 		result(crashing.Semaphore("slots", 11).Lock(ctx))(t)
 		crashing.Detach()
 	}
-	must(t, c.Root.Backup(ctx, io.Discard, nil))
+	must(t, c.Root.ConfirmBackup(ctx, conclave.StoredBackup{All: true, Made: time.Now().Add(-27 * time.Hour)}))
 	result(c.Root.Schedule("later").Run(ctx))(t)
 	etcd := etcdClient(t, c, c.Nodes[0], profile.EtcdPort)
 	result(etcd.Put(ctx, "k", "v"))(t)

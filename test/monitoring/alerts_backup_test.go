@@ -1,0 +1,20 @@
+package monitoring
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+)
+
+// The alert's behavior over days, in simulated time.
+func TestBackupAlertOverTime(t *testing.T) {
+	t.Parallel()
+	program, err := exec.LookPath("promtool")
+	if err != nil && os.Getenv("CI") == "" {
+		t.Skip("needs promtool, such as Debian's")
+	}
+	must(t, err)
+	if out, err := exec.CommandContext(t.Context(), program, "test", "rules", "testdata/backup_alert.yaml").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
