@@ -52,6 +52,9 @@ func TestNamespaceDeletedDuringBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if all := listed(t, file); !all[0].Incomplete || all[1].Incomplete {
+		t.Errorf("only blue is incomplete in %+v", all)
+	}
 	next := prepareRig(t, 1)
 	a = next.nodes[0]
 	if err := cluster.Restore(within(t), a.config, bytes.NewReader(file)); err != nil {

@@ -2,17 +2,20 @@ package cluster_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine"
 )
 
 // The system shard has lost its quorum, but two other survivors would still grant the locks of a data shard.
@@ -115,5 +118,57 @@ func TestRescueWithoutALostShard(t *testing.T) {
 	rights, err := a.Rights(within(t), cluster.ReadOptions{}, &queryv1.GetRights{})
 	if err != nil || !slices.ContainsFunc(rights.GetUsers(), func(u *queryv1.User) bool { return u.GetName() == "alice" }) {
 		t.Errorf("the users: %v, %v", rights, err)
+	}
+}
+
+// One survivor has an acknowledged write only in its log, and the other lacks it. Through any node, the
+// rescue has that write.
+func TestRescueFromARunningSurvivor(t *testing.T) {
+	w, gates := newNetwork(), make(map[string]*sync.Mutex)
+	r := newPlacedRig(t, 5, w.configure, func(c *cluster.Config) {
+		gate := new(sync.Mutex)
+		gates[c.Name], c.DataShards = gate, 1
+		c.NewMachine = func(m cluster.MachineConfig) cluster.Machine {
+			if m.Shard == cluster.SystemShard || m.DataShards == 0 { // or temporary
+				return newMachine(m)
+			}
+			return gatedMachine{newMachine(m).(*statemachine.Machine), gate}
+		}
+	})
+	with, without := r.split(shard)
+	stale, complete, lost, outsider := with[0], with[1], with[2], without[0]
+	if err := errors.Join(
+		second(lost.CreateNamespace(within(t), "neighbor")),
+		outsider.TransferLeader(within(t), cluster.SystemShard, outsider.config.Name), lost.TransferLeader(within(t), shard, lost.config.Name),
+	); err != nil {
+		t.Fatal(err)
+	}
+	lost.putIn("neighbor", "k", "first")
+	lost.putIn("default", "applied", "v")
+	complete.wantIn("default", "applied", "v")
+	w.separate(stale.config.Name, lost.config.Name)
+	w.separate(stale.config.Name, complete.config.Name)
+	gates[complete.config.Name].Lock()
+	defer gates[complete.config.Name].Unlock()
+	lost.putIn("neighbor", "k", "second")
+	lost.putIn("default", "logged", "v")
+	lost.kill()
+
+	next := startRig(t, 1).nodes[0]
+	for _, through := range []*node{outsider, complete} {
+		var file bytes.Buffer
+		if err := through.RescueNamespace(within(t), "default", &file); err != nil {
+			t.Fatal(err)
+		}
+		if ns := listed(t, file.Bytes())[0]; ns.RescuedFrom != complete.config.Name || ns.Keys != 2 {
+			t.Errorf("the rescue has %+v", ns)
+		}
+		if _, err := next.RestoreNamespace(within(t), through.config.Name, 1, &file); err != nil {
+			t.Fatal(err)
+		}
+		next.wantIn(through.config.Name, "logged", "v")
+	}
+	if left, err := os.ReadDir(filepath.Join(complete.config.Dir, "scratch")); err != nil || len(left) > 0 {
+		t.Errorf("the rescue left %v (%v)", left, err)
 	}
 }

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 	"testing/synctest"
@@ -33,5 +34,12 @@ func TestBackupOfAClientThatStalls(t *testing.T) {
 				t.Errorf("the files were kept for %s", after)
 			}
 		})
+	}
+}
+
+func TestBackupFromAPeerThatDisconnects(t *testing.T) {
+	err := pump(t.Context(), func(io.Writer) error { return fmt.Errorf("peer: %w", io.ErrUnexpectedEOF) }, func([]byte) error { return nil })
+	if err == nil {
+		t.Error("an incomplete backup ends without an error")
 	}
 }

@@ -34,8 +34,8 @@ func Extract(out io.Writer, in io.Reader, ns Listed) error {
 	}
 }
 
-// extractState writes the same stream as the state machine's SaveNamespace, except that it leaves a
-// compaction unfinished.
+// extractState writes a stream like that of the state machine's SaveNamespace, but leaves the
+// compaction of the history as it is.
 func extractState(out io.Writer, in io.Reader, ns keys.Namespace) error {
 	return transform(out, in, func(records *snapshot.Reader, w *snapshot.Writer) error {
 		shard, head := &storagev1.ShardRecord{}, &storagev1.NamespaceRecord{Revision: firstRevision}

@@ -37,9 +37,9 @@ func TestBackupsRestore(t *testing.T) {
 			source.must(old, append([]string{"snapshot", "save", file}, flags...)...)
 			return file
 		}
-		restore := func(file, namespace string, commands [][]string) {
+		restore := func(file, namespace string, commands [][]string, flags ...string) {
 			target.must(now, "namespace", "create", namespace)
-			target.must(now, "snapshot", "restore", file, "-n", namespace)
+			target.must(now, append([]string{"snapshot", "restore", file, "-n", namespace}, flags...)...)
 			target.unchanged(source.record(old, commands), target.record(now, commands, "-n", namespace))
 		}
 		if release == firstRelease {
@@ -48,6 +48,15 @@ func TestBackupsRestore(t *testing.T) {
 		}
 		restore(save("--format", "keys"), "keys", keyLooks)
 		restore(save(), "complete", namespaceLooks)
+		restore(save("--all"), "extracted", namespaceLooks, "--from-namespace", "default")
+
+		// This binary's CLI works with the release's server.
+		file := filepath.Join(t.TempDir(), "backup")
+		if out := source.must(now, "snapshot", "save", "--all", file); strings.Contains(out, "warning") {
+			t.Errorf("the save prints %q", out)
+		}
+		source.must(now, "snapshot", "restore", file, "--from-namespace", "default", "-n", "extracted")
+		source.unchanged(source.record(old, keyLooks), source.record(old, keyLooks, "-n", "extracted"))
 
 		source.must(old, "role", "add", "auditor")
 		restored := newCluster(t, 1)

@@ -131,6 +131,8 @@ func TestBackUpAndRestore(t *testing.T) {
 		s.voters(3)
 	}
 
+	n1.run("conclave put -n billing total 8")
 	n1.run(manual.Blocks(t, "backup.md", "Restoring a namespace", 1)[0])
 	s.want("conclave get -n billing-yesterday total", "7")
+	s.want("conclave get -n billing-copy total", "8")
 }

@@ -2,8 +2,6 @@ package scale
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +9,7 @@ import (
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/manual"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
@@ -95,10 +94,10 @@ func leadersSpread(p *conclavev1.GetPlacementResponse) error {
 
 // TestLostShardRunbook runs the commands of the manual as they are printed.
 func TestLostShardRunbook(t *testing.T) {
-	r := newRig(t, profile.Config{Size: 7}) // the system shard keeps its quorum without three nodes
+	r := newRig(t, profile.Config{Size: 5, Flags: []string{"--data-shards", "1"}}) // the system shard needs all three survivors
 	r.run("placement", "set", "--replicas", "3")
 	r.await(settled)
-	r.run("namespace", "create", "blue", "--own-shard")
+	r.run("namespace", "create", "blue", "--own-shard", "--max-writes", "500")
 	shards := r.await(settled).GetShards()
 	lost := shards[len(shards)-1]
 	before, err := r.client("blue", profile.WriteKeys).Put(t.Context(), "k", "v")
@@ -119,27 +118,22 @@ func TestLostShardRunbook(t *testing.T) {
 		return nil
 	})
 
-	page, err := os.ReadFile("../../docs/scaling.md")
+	session, err := r.Root.NewSession(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "## A shard has lost its quorum")
-	_, block, _ := strings.Cut(section, "```sh\n")
-	block, _, _ = strings.Cut(block, "```")
-	local := strings.NewReplacer("/var/lib/conclave", survivor.Dir, "blue.backup", filepath.Join(t.TempDir(), "blue.backup"), "drop 6", fmt.Sprint("drop ", lost.GetShardId()))
-	for line := range strings.Lines(block) {
-		line, _, _ = strings.Cut(line, "#")
-		switch args := strings.Fields(local.Replace(line)); args[1] {
-		case "stop":
-			err = survivor.Stop()
-		case "start":
-			err = survivor.Restart()
-		default:
-			_, err = r.try(args[1:]...)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+	neighbor, err := session.Mutex("job").Lock(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := manual.Blocks(t, "scaling.md", "A shard has lost its quorum", 1)[0]
+	env := append(r.CLIEnv(profile.ClientPort, r.admin), manual.Path(t, map[string]string{"conclave": launch.Conclave.Path(t)}))
+	manual.Run(t, t.TempDir(), env, strings.ReplaceAll(block, "drop 6", fmt.Sprint("drop ", lost.GetShardId())))
+	if err := neighbor.Unlock(t.Context()); err != nil {
+		t.Errorf("the lock of another namespace: %v", err)
+	}
+	if all, err := r.Root.Namespaces(t.Context()); err != nil || !all[0].OwnShard || all[0].MaxWrites != 500 {
+		t.Errorf("the namespaces: %+v, %v", all, err)
 	}
 	c := r.client("blue", profile.ReadKeys, profile.WriteKeys)
 	if kv, err := c.Get(t.Context(), "k"); err != nil || string(kv.Value) != "v" {
