@@ -50,6 +50,11 @@ func (c *Cluster) LocalNamespaceByID(id uint32) (Namespace, bool) {
 	return Namespace{Name: ns.GetName(), ID: id, Shard: ns.GetShardId()}, true
 }
 
+// ProtectNamespace sets whether the deletion of a namespace is rejected.
+func (c *Cluster) ProtectNamespace(ctx context.Context, name string, protected bool) (*logv1.Namespace, error) {
+	return c.tables.ProtectNamespace(ctx, name, protected)
+}
+
 // DeleteNamespace deletes a namespace and everything in it. It returns when the name
 // can be reused. If ctx ends first, it returns ErrUnavailable, and the deletion
 // continues in the background.

@@ -94,6 +94,13 @@ func TestShardLosesItsQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.startAll(survivor)
+	if _, err := outside.ProtectNamespace(within(t), "default", true); err != nil {
+		t.Fatal(err)
+	}
+	wantSentence(t, second(outside.DropShard(within(t), shard, true)), "is protected")
+	if _, err := outside.ProtectNamespace(within(t), "default", false); err != nil {
+		t.Fatal(err)
+	}
 	if names, err := outside.DropShard(within(t), shard, true); err != nil || !slices.Equal(names, []string{"default"}) {
 		t.Fatal(names, err)
 	}

@@ -90,6 +90,9 @@ func TestRescueWithoutALostShard(t *testing.T) {
 	survivor.putIn("blue", "k", "v")
 	survivor.wantIn("blue", "k", "v")
 	before := survivor.putIn("default", "k", "v")
+	if _, err := survivor.ProtectNamespace(within(t), "default", true); err != nil { // which must not block the rescue
+		t.Fatal(err)
+	}
 	if err := survivor.ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "alice"}}}); err != nil {
 		t.Fatal(err)
 	}

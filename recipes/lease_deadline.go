@@ -62,6 +62,9 @@ func leaseExists(r Reader, leaseID int64) bool {
 	return found && term.deadline > r.Clock()
 }
 
+// LeaseAlive reports whether keys can be attached to a lease.
+func LeaseAlive(r Reader, leaseID int64) bool { return leaseExists(r, leaseID) }
+
 // leaseDeadline returns the log clock at which a lease ends unless renewed.
 func leaseDeadline(r Reader, leaseID int64) (Clock, bool) {
 	term, found := loadDeadline(r, leaseID)

@@ -96,12 +96,17 @@ func (j *job) infoWithoutBody(r Reader, queue string) *queryv1.JobInfo {
 		History:     j.rec.History,
 		Result:      j.rec.Result,
 		Headers:     j.rec.Headers,
+		RetainMs:    j.rec.RetainMs,
+	}
+	if j.rec.BackoffMs != defaultBackoffMS || j.rec.MaxBackoffMs != defaultMaxBackoff {
+		info.BackoffMs, info.MaxBackoffMs = j.rec.BackoffMs, j.rec.MaxBackoffMs
 	}
 	switch j.rec.State {
 	case logv1.JobState_JOB_STATE_DELAYED, logv1.JobState_JOB_STATE_CLAIMED:
 		info.DueInMs = max(j.rec.DueMs-int64(r.Clock()), 0)
 	case logv1.JobState_JOB_STATE_BLOCKED:
 		info.Behind = j.behind(r, queue)
+		info.BlockedDelayMs = max(j.rec.DueMs-int64(r.Clock()), 0)
 	}
 	return info
 }

@@ -91,6 +91,21 @@ func SetQuota(tx Tx, cmd *logv1.SetQuota) (*logv1.SetQuotaResult, *logv1.Refusal
 	return &logv1.SetQuotaResult{Namespace: saveNamespace(tx, cmd.GetName(), rec)}, nil
 }
 
+// ProtectNamespace sets whether the deletion of a namespace is rejected. One that is still being
+// created cannot be protected, because it is removed if its shard does not start.
+func ProtectNamespace(tx Tx, cmd *logv1.ProtectNamespace) (*logv1.ProtectNamespaceResult, *logv1.Refusal) {
+	rec := &storagev1.PlacementRecord{}
+	if !load(tx, namespaceKey(tx, cmd.GetName()), rec) || rec.GetState() != logv1.Namespace_STATE_ACTIVE {
+		return nil, refuse(logv1.Reason_REASON_NAMESPACE_NOT_FOUND, "there is no namespace %q", cmd.GetName())
+	}
+	rec.Protected = cmd.GetProtected()
+	return &logv1.ProtectNamespaceResult{Namespace: saveNamespace(tx, cmd.GetName(), rec)}, nil
+}
+
+func refuseProtected(name string) *logv1.Refusal {
+	return refuse(logv1.Reason_REASON_WRONG_STATE, "namespace %q is protected: to delete it, first run `conclave namespace set %s --protect=false`", name, name)
+}
+
 // quotaOrNone returns nil for a quota without limits.
 func quotaOrNone(quota *logv1.Quota) *logv1.Quota {
 	if quota.GetMaxBytes() <= 0 && quota.GetMaxWrites() <= 0 {
@@ -119,6 +134,8 @@ func DeleteNamespace(tx Tx, cmd *logv1.DeleteNamespace) (*logv1.DeleteNamespaceR
 	switch {
 	case name == defaultNamespace:
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "namespace %q can not be deleted", name)
+	case rec.GetProtected():
+		return nil, refuseProtected(name)
 	case cmd.GetFinished() && !deleting:
 		return nil, refuse(logv1.Reason_REASON_WRONG_STATE, "namespace %q is not being deleted", name)
 	case cmd.GetFinished():
@@ -188,6 +205,7 @@ func namespaceInfo(name string, rec *storagev1.PlacementRecord) *logv1.Namespace
 		CreatedMs: rec.GetCreatedMs(),
 		Quota:     rec.GetQuota(),
 		OwnShard:  rec.GetOwnShard(),
+		Protected: rec.GetProtected(),
 
 		FirstRevision: rec.GetFirstRevision(),
 	}

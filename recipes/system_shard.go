@@ -105,6 +105,11 @@ func ChangeShard(tx Tx, cmd *logv1.ChangeShard) (*logv1.ChangeShardResult, *logv
 		if shard.GetOwner() == 0 && slices.Equal(sharedShards(tx, nil), []uint64{shard.GetId()}) {
 			return nil, refuse(logv1.Reason_REASON_WRONG_STATE, "shard %d is the last shared shard: first run `conclave shard add`", shard.GetId())
 		}
+		for _, ns := range namespacesIn(tx, shard.GetId()) {
+			if ns.rec.GetProtected() {
+				return nil, refuseProtected(ns.name)
+			}
+		}
 		return &logv1.ChangeShardResult{Namespaces: dropShard(tx, shard.GetId())}, nil
 	default:
 		refusal = advanceReplica(tx, shard, cmd)

@@ -81,6 +81,19 @@ func (g *Guard) CreateNamespace(ctx context.Context, name string) (created *logv
 	return created, err
 }
 
+// ProtectNamespace sets whether the deletion of a namespace is rejected.
+func (g *Guard) ProtectNamespace(ctx context.Context, name string, protected bool) (changed *logv1.Namespace, err error) {
+	what := "remove the protection of namespace "
+	if protected {
+		what = "protect namespace "
+	}
+	err = g.administer(ctx, what+name, func(ctx context.Context) error {
+		changed, err = g.cluster.ProtectNamespace(ctx, name, protected)
+		return err
+	})
+	return changed, err
+}
+
 // DeleteNamespace deletes a namespace and everything in it.
 func (g *Guard) DeleteNamespace(ctx context.Context, name string) error {
 	return g.administer(ctx, "delete namespace "+name, func(ctx context.Context) error { return g.cluster.DeleteNamespace(ctx, name) })

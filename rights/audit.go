@@ -33,16 +33,28 @@ func NewAudit(out io.Writer) *Audit {
 
 // did records an act and its outcome.
 func (a *Audit) did(ctx context.Context, t *table, what string, err error) {
+	if event := a.begin(err); event != nil {
+		a.write(ctx, t, event, what)
+	}
+}
+
+// begin starts the record of an act. It returns nil if the act is not recorded.
+func (a *Audit) begin(err error) *zerolog.Event {
 	if a == nil || err != nil && !a.refusals.AllowN(time.Now(), 1) { // everybody can fail to log in
-		return
+		return nil
 	}
 	event := a.log.Log().Str("event", "act")
 	if err != nil {
-		event = event.Str("result", "failed").Str("why", err.Error())
-	} else {
-		event = event.Str("result", "done")
+		return event.Str("result", "failed").Str("why", err.Error())
 	}
-	a.write(ctx, t, event, what)
+	return event.Str("result", "done")
+}
+
+type actionKey struct{}
+
+// WithAction returns a context whose commands are audited with a description, which must contain no values.
+func WithAction(ctx context.Context, what string) context.Context {
+	return context.WithValue(ctx, actionKey{}, what)
 }
 
 // refused records that a call was refused.

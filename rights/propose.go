@@ -112,7 +112,13 @@ func (p *proposal) record(o cluster.Outcome) {
 		p.guard.refused(p.ctx, p.guard.table.Load(), refusal)
 		return
 	}
-	what := act(p.cmds[o.Index])
+	if p.recordDeletes(o) && p.cmds[o.Index].GetTxn() == nil { // a transaction may do more
+		return
+	}
+	what, described := p.ctx.Value(actionKey{}).(string)
+	if !described {
+		what = act(p.cmds[o.Index])
+	}
 	if c := callerOf(p.ctx); what == "" && c != nil && c.audited {
 		what = describe(p.cmds[o.Index])
 	}

@@ -124,7 +124,7 @@ func decode[Req any, P request[Req]](data []byte) (*Req, error) {
 // newProcedures returns all unary calls. A test checks that none is missing.
 func newProcedures(s *core, nodes clusterHandler, users authHandler, inspection *inspectHandler) []*procedure {
 	return slices.Concat(
-		kvCalls(), leaseHandler{s}.calls(), mutexCalls(), electionHandler{s}.calls(),
+		kvCalls(), revertHandler{s}.calls(), leaseHandler{s}.calls(), mutexCalls(), electionHandler{s}.calls(),
 		queueHandler{s}.calls(), registryHandler{s}.calls(), namespaceHandler{s}.calls(),
 		nodes.calls(), transferHandler{s}.calls(), watchHandler{s}.calls(),
 		users.calls(), rateCalls(), counterCalls(), scheduleHandler{s}.calls(), barrierCalls(), partitionCalls(),

@@ -171,6 +171,7 @@ func TestLeaseWithManyKeys(t *testing.T) {
 			commands = append(commands, command)
 		}
 		r.must(commands...)
+		r.doAt(timeStepMS) // so that any kind of delete records its time
 		return r
 	}
 	revoke := &logv1.Command{NamespaceId: 1, Body: &logv1.Command_RevokeLease{RevokeLease: &logv1.RevokeLease{LeaseId: 1}}}

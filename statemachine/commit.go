@@ -59,7 +59,7 @@ func (a *applier) saveHeads() {
 	for _, ns := range a.touched {
 		if ns.changed {
 			a.batch.Set(namespaceKey(ns.id), mustEncode(&storagev1.NamespaceRecord{
-				Revision: ns.revision, Dropped: ns.dropped, ClockAheadMs: ns.ahead, Restoration: ns.restoration,
+				Revision: ns.revision, Dropped: ns.dropped, ClockAheadMs: ns.ahead, Restoration: ns.restoration, KeysChangedMs: ns.keysChanged,
 			}))
 			ns.known, ns.changed = true, false
 		}

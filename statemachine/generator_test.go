@@ -471,6 +471,10 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 		c.NamespaceId = 0
 		c.Body = &logv1.Command_SetQuota{SetQuota: &logv1.SetQuota{Name: g.space(), MaxBytes: new(int64(g.small(3)))}}
 	},
+	"protect_namespace": func(g *generator, c *logv1.Command) {
+		c.NamespaceId = 0
+		c.Body = &logv1.Command_ProtectNamespace{ProtectNamespace: &logv1.ProtectNamespace{Name: g.space(), Protected: g.chance()}}
+	},
 	"set_etcd_namespace": func(g *generator, c *logv1.Command) {
 		c.NamespaceId = 0
 		c.Body = &logv1.Command_SetEtcdNamespace{SetEtcdNamespace: &logv1.SetEtcdNamespace{User: g.name("u", 3), NamespaceId: uint32(g.small(3))}}

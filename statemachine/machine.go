@@ -132,7 +132,7 @@ func newApplier(db *store.DB) (*applier, error) {
 	scanNamespaces(batch, func(id keys.Namespace, rec *storagev1.NamespaceRecord) {
 		ns := &namespace{
 			id: id, revision: rec.GetRevision(), dropped: rec.GetDropped(), known: true,
-			ahead: rec.GetClockAheadMs(), restoration: rec.GetRestoration(),
+			ahead: rec.GetClockAheadMs(), restoration: rec.GetRestoration(), keysChanged: rec.GetKeysChangedMs(),
 		}
 		a.namespaces[id] = ns
 		if !ns.dropped {

@@ -25,6 +25,8 @@ type reader struct {
 	// restoration identifies the namespace's last restore, 0 if there was none.
 	restoration uint64
 	counts      *mvcc.Counts
+	// keysChanged is as in namespace.
+	keysChanged int64
 
 	// ctx is the caller's, and stop is closed when the machine closes. Both stop long
 	// reads.
@@ -45,7 +47,7 @@ func (m *Machine) newReader(ctx context.Context, view *store.View, ns keys.Names
 		view: view, kv: mvcc.Read(view, ns), ns: ns,
 		clock:    recipes.Clock(loadShard(view).GetClockMs() + rec.GetClockAheadMs()),
 		revision: rec.GetRevision(), dropped: rec.GetDropped(), restored: restoring(rec.GetRestoration()),
-		restoration: rec.GetRestoration().GetAttempt(), counts: &m.counts,
+		restoration: rec.GetRestoration().GetAttempt(), counts: &m.counts, keysChanged: rec.GetKeysChangedMs(),
 		ctx: ctx, stop: m.hashes.stop,
 	}
 }

@@ -195,7 +195,10 @@ func (t *tx) HashKeys(revision recipes.Revision) uint32 {
 }
 
 // CompactTo removes the history before a revision.
-func (t *tx) CompactTo(rev recipes.Revision) int64 { return t.kv.Compact(int64(rev)) }
+func (t *tx) CompactTo(rev recipes.Revision) int64 {
+	t.dropTimes(int64(rev))
+	return t.kv.Compact(int64(rev))
+}
 
 // emitKV emits the event of a changed key, if the namespace is watched.
 func (t *tx) emitKV(event *queryv1.KVEvent) {

@@ -76,6 +76,7 @@ func (t *tx) pendingRevision() int64 {
 
 // BeginCompaction makes the history before a revision unreadable, and removes a part of it.
 func (t *tx) BeginCompaction(rev recipes.Revision, limit int) (removed int64, more bool) {
+	t.dropTimes(int64(rev))
 	return t.kv.BeginCompaction(int64(rev), limit)
 }
 

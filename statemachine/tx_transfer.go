@@ -13,6 +13,7 @@ func (t *tx) Export(q *queryv1.ExportKeys) (*queryv1.ExportKeysResult, *logv1.Re
 
 // Restart moves the namespace to a revision and removes all history.
 func (t *tx) Restart(rev recipes.Revision) {
+	t.dropTimes(t.revision)
 	t.AdvanceTo(rev)
 	t.kv.Restart(int64(rev))
 	t.restarted = true

@@ -73,7 +73,7 @@ func (b *batch) add(command []byte) Place {
 func (b *batch) encode(dst []byte) []byte {
 	dst = entry.AppendHeader(dst, &logv1.Header{
 		Epoch: b.epoch, ClockMs: b.stamp, BatchId: b.id, Follows: b.follows, Format: entry.HeaderFormat(b.format),
-		WallMs: time.Now().UnixMilli(), // for people to read; no rule depends on it
+		WallMs: time.Now().UnixMilli(), // no timer depends on it
 	})
 	for _, command := range b.commands {
 		if command != nil {

@@ -31,6 +31,8 @@ const (
 	Revisions Table = 0x12 // revision u64, sub u32
 	LeaseKeys Table = 0x13 // lease i64, raw key
 
+	RevisionTimes Table = 0x14 // inverted revision u64
+
 	Lease         Table = 0x20 // lease i64
 	LeaseOwns     Table = 0x21 // lease i64, kind u8, rest as the kind has it
 	LeaseDeadline Table = 0x22 // lease i64
@@ -109,7 +111,7 @@ const (
 // Where returns the residence of a table.
 func Where(t Table) Residence {
 	switch t {
-	case Latest, History, Revisions, Job, JobBody, JobState:
+	case Latest, History, Revisions, RevisionTimes, Job, JobBody, JobState:
 		return Cold
 	case DerivedTimer, NamespaceCount:
 		return Derived

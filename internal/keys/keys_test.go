@@ -29,6 +29,7 @@ func TestKeysMatchTheGoldenFile(t *testing.T) {
 		{"Latest", append(at(keys.Latest), kv...)},
 		{"History", keys.NewestFirst(keys.Escaped(at(keys.History), kv), 300)},
 		{"Revisions", keys.U32(keys.U64(at(keys.Revisions), 300), 2)},
+		{"RevisionTimes", keys.NewestFirst(at(keys.RevisionTimes), 300)},
 		{"LeaseKeys", append(keys.I64(at(keys.LeaseKeys), 5), kv...)},
 		{"Lease", keys.I64(at(keys.Lease), -5)},
 		{"LeaseOwns", keys.Name(keys.U8(keys.I64(at(keys.LeaseOwns), 5), 1), name)},

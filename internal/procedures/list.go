@@ -148,4 +148,6 @@ var (
 	DropShard          = Procedure[conclavev1.DropShardRequest, conclavev1.DropShardResponse]{conclavev1.Procedure_PROCEDURE_PLACEMENT_DROP_SHARD, conclavev1connect.PlacementServiceDropShardProcedure}
 	GetUpgrade         = Procedure[conclavev1.GetUpgradeRequest, conclavev1.GetUpgradeResponse]{conclavev1.Procedure_PROCEDURE_UPGRADE_GET_UPGRADE, conclavev1connect.UpgradeServiceGetUpgradeProcedure}
 	FinalizeUpgrade    = Procedure[conclavev1.FinalizeUpgradeRequest, conclavev1.FinalizeUpgradeResponse]{conclavev1.Procedure_PROCEDURE_UPGRADE_FINALIZE_UPGRADE, conclavev1connect.UpgradeServiceFinalizeUpgradeProcedure}
+	RevertKeys         = Procedure[conclavev1.RevertKeysRequest, conclavev1.RevertKeysResponse]{conclavev1.Procedure_PROCEDURE_UNDO_REVERT_KEYS, conclavev1connect.UndoServiceRevertKeysProcedure}
+	ProtectNamespace   = Procedure[conclavev1.ProtectNamespaceRequest, conclavev1.ProtectNamespaceResponse]{conclavev1.Procedure_PROCEDURE_UNDO_PROTECT_NAMESPACE, conclavev1connect.UndoServiceProtectNamespaceProcedure}
 )

@@ -126,6 +126,12 @@ func Job(j *queryv1.JobInfo) *conclavev1.Job {
 		AnyOrder:    j.GetAnyOrder(),
 		LeaseId:     j.GetLeaseId(),
 		BodySize:    j.GetBodySize(),
+
+		Retain:       OptionalDuration(j.GetRetainMs()),
+		BlockedDelay: OptionalDuration(j.GetBlockedDelayMs()),
+	}
+	if j.GetBackoffMs() > 0 {
+		out.Backoff = &conclavev1.Backoff{Initial: OptionalDuration(j.GetBackoffMs()), Max: OptionalDuration(j.GetMaxBackoffMs())}
 	}
 	if len(j.GetResult()) > 0 {
 		out.Result = value(j.GetResult())

@@ -67,6 +67,8 @@ func gone(key, value []byte, revision int64) bool {
 	case keys.History:
 		end, _ := mustEnded(value)
 		return end <= revision
+	case keys.RevisionTimes:
+		return bytes.Compare(key, periodKey(keys.NamespaceOf(key), revision)) > 0
 	case keys.Revisions:
 		at, _, err := keys.ReadU64(key[keys.HeaderLen:])
 		check(err)

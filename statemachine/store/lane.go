@@ -10,7 +10,7 @@ import (
 
 // coldTables are the cold tables in key order. Each has a lane in a batch.
 var coldTables = [...]keys.Table{
-	keys.Latest, keys.History, keys.Revisions, keys.Job, keys.JobBody, keys.JobState,
+	keys.Latest, keys.History, keys.Revisions, keys.RevisionTimes, keys.Job, keys.JobBody, keys.JobState,
 }
 
 // laneOf returns the index of a cold table in coldTables.

@@ -77,6 +77,9 @@ func TestRollback(t *testing.T) {
 	if state, err := c.Root.Upgrade(ctx); err != nil || state.Finalized || state.ActiveFormat != 13 || state.FinalizeIn == nil || *state.FinalizeIn < 23*time.Hour {
 		t.Fatalf("after the upgrade of all nodes: %+v, %v", state, err)
 	}
+	if _, err := c.Root.ProtectNamespace(ctx, "default", true); !errors.Is(err, conclave.ErrNotUpgraded) {
+		t.Fatalf("protection before the upgrade is finalized: %v", err)
+	}
 	if _, err := app.FinalizeUpgrade(ctx); !errors.Is(err, conclave.ErrPermissionDenied) {
 		t.Fatalf("an application finalizes the upgrade: %v", err)
 	}

@@ -202,6 +202,7 @@ var native = []row{
 	{call: "conclave.v1.KVService/Range", body: `{"span":{"key":"b/","end":"b0"},"countOnly":true}`, needs: "read key prefix"},
 	{call: "conclave.v1.KVService/Range", body: `{"span":{"key":"$name","fromKey":true},"limit":1}`, needs: "read key on", before: hasKey, shows: "secret"},
 	{call: "conclave.v1.KVService/Range", body: `{"span":{"prefix":true},"keysOnly":true}`, needs: "read key all"},
+	{call: "conclave.v1.UndoService/RevertKeys", body: `{"prefix":"b/","toRevision":"$revision","dryRun":true}`, needs: "read key prefix", before: hasKey},
 	{call: "conclave.v1.KVService/Delete", body: `{"span":{"key":"$name"}}`, needs: "write key", before: hasKey, shows: `"deleted":"1"`},
 	{call: "conclave.v1.KVService/Delete", body: `{"span":{"key":"$name"},"previous":true}`, needs: "write key; read key", before: hasKey, shows: "secret"},
 	{call: "conclave.v1.KVService/Delete", body: `{"span":{"key":"b/","prefix":true}}`, needs: "write key prefix", before: hasKey},
@@ -408,6 +409,7 @@ var native = []row{
 	{call: "conclave.v1.PlacementService/DropShard", body: `{"shardId":2}`, needs: "admin cluster", fails: "failed_precondition"},
 
 	{call: "conclave.v1.NamespaceService/CreateNamespace", body: `{"name":"$new"}`, needs: "admin cluster"},
+	{call: "conclave.v1.UndoService/ProtectNamespace", body: `{"name":"$space","protected":false}`, needs: "admin cluster", before: hasNamespace},
 	{call: "conclave.v1.TenantService/SetQuota", body: `{"name":"$space","maxWrites":"100"}`, needs: "admin cluster", before: hasNamespace},
 	{call: "conclave.v1.NamespaceService/DeleteNamespace", body: `{"name":"$space"}`, needs: "admin cluster", before: hasNamespace},
 	{call: "conclave.v1.NamespaceService/ListNamespaces", body: `{}`, needs: "user", item: `"name":"other"`, lists: "anything in other"},

@@ -1,11 +1,13 @@
 package recovery
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 // checkLost returns an error unless the backup may omit the shards that no directory has.
@@ -56,6 +58,9 @@ func (r *remains) latest() (at time.Time) {
 
 // dropShards deletes shards and their namespaces from a copy of the system shard.
 func dropShards(system *offlineLog, rows []*logv1.Shard, shards []uint64) error {
+	if err := unprotect(system, shards); err != nil {
+		return fmt.Errorf("cannot omit the shards %v: %w", shards, err)
+	}
 	for _, row := range rows {
 		if !slices.Contains(shards, row.GetId()) {
 			continue
@@ -66,4 +71,16 @@ func dropShards(system *offlineLog, rows []*logv1.Shard, shards []uint64) error 
 		}
 	}
 	return nil
+}
+
+// unprotect removes the protection of the namespaces in lost shards. It must not block a rescue, because
+// there is no cluster in which an operator could remove it.
+func unprotect(system *offlineLog, shards []uint64) error {
+	answer, err := system.machine.Query(context.Background(), &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
+	for _, ns := range answer.GetListNamespaces().GetNamespaces() {
+		if err == nil && ns.GetProtected() && slices.Contains(shards, ns.GetShardId()) {
+			_, err = system.apply(&logv1.Command{Body: &logv1.Command_ProtectNamespace{ProtectNamespace: &logv1.ProtectNamespace{Name: ns.GetName()}}})
+		}
+	}
+	return err
 }

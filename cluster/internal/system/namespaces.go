@@ -121,6 +121,13 @@ func (t *Tables) createDefault(ctx context.Context) error {
 	return err
 }
 
+// ProtectNamespace sets whether the deletion of a namespace is rejected.
+func (t *Tables) ProtectNamespace(ctx context.Context, name string, protected bool) (*logv1.Namespace, error) {
+	protect := &logv1.ProtectNamespace{Name: name, Protected: protected}
+	result, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_ProtectNamespace{ProtectNamespace: protect}})
+	return result.GetProtectNamespace().GetNamespace(), err
+}
+
 // DeleteNamespace deletes a namespace and everything in it. It returns when the name
 // can be reused. If ctx ends first, it returns ErrUnavailable, and the deletion
 // continues in the background.

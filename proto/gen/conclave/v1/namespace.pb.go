@@ -38,7 +38,9 @@ type Namespace struct {
 	// An estimate of its size. Absent unless it was requested and its shard responded.
 	UsedBytes *int64 `protobuf:"varint,8,opt,name=used_bytes,json=usedBytes,proto3,oneof" json:"used_bytes,omitempty"`
 	// Its shard has no other namespace.
-	OwnShard      bool `protobuf:"varint,9,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
+	OwnShard bool `protobuf:"varint,9,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
+	// Its deletion is rejected.
+	Protected     bool `protobuf:"varint,10,opt,name=protected,proto3" json:"protected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -132,6 +134,13 @@ func (x *Namespace) GetUsedBytes() int64 {
 func (x *Namespace) GetOwnShard() bool {
 	if x != nil {
 		return x.OwnShard
+	}
+	return false
+}
+
+func (x *Namespace) GetProtected() bool {
+	if x != nil {
+		return x.Protected
 	}
 	return false
 }
@@ -433,7 +442,7 @@ var File_conclave_v1_namespace_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_namespace_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/v1/namespace.proto\x12\vconclave.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa2\x02\n" +
+	"\x1bconclave/v1/namespace.proto\x12\vconclave.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc0\x02\n" +
 	"\tNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bshard_id\x18\x02 \x01(\x04R\ashardId\x12\x14\n" +
@@ -445,7 +454,9 @@ const file_conclave_v1_namespace_proto_rawDesc = "" +
 	"max_writes\x18\a \x01(\x03R\tmaxWrites\x12\"\n" +
 	"\n" +
 	"used_bytes\x18\b \x01(\x03H\x00R\tusedBytes\x88\x01\x01\x12\x1b\n" +
-	"\town_shard\x18\t \x01(\bR\bownShardB\r\n" +
+	"\town_shard\x18\t \x01(\bR\bownShard\x12\x1c\n" +
+	"\tprotected\x18\n" +
+	" \x01(\bR\tprotectedB\r\n" +
 	"\v_used_bytes\"\x85\x01\n" +
 	"\x16CreateNamespaceRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +

@@ -166,6 +166,8 @@ const (
 	Procedure_PROCEDURE_PLACEMENT_DROP_SHARD          Procedure = 255
 	Procedure_PROCEDURE_UPGRADE_GET_UPGRADE           Procedure = 260
 	Procedure_PROCEDURE_UPGRADE_FINALIZE_UPGRADE      Procedure = 261
+	Procedure_PROCEDURE_UNDO_REVERT_KEYS              Procedure = 290
+	Procedure_PROCEDURE_UNDO_PROTECT_NAMESPACE        Procedure = 291
 )
 
 // Enum value maps for Procedure.
@@ -311,6 +313,8 @@ var (
 		255: "PROCEDURE_PLACEMENT_DROP_SHARD",
 		260: "PROCEDURE_UPGRADE_GET_UPGRADE",
 		261: "PROCEDURE_UPGRADE_FINALIZE_UPGRADE",
+		290: "PROCEDURE_UNDO_REVERT_KEYS",
+		291: "PROCEDURE_UNDO_PROTECT_NAMESPACE",
 	}
 	Procedure_value = map[string]int32{
 		"PROCEDURE_UNSPECIFIED":                   0,
@@ -453,6 +457,8 @@ var (
 		"PROCEDURE_PLACEMENT_DROP_SHARD":          255,
 		"PROCEDURE_UPGRADE_GET_UPGRADE":           260,
 		"PROCEDURE_UPGRADE_FINALIZE_UPGRADE":      261,
+		"PROCEDURE_UNDO_REVERT_KEYS":              290,
+		"PROCEDURE_UNDO_PROTECT_NAMESPACE":        291,
 	}
 )
 
@@ -1089,7 +1095,7 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\tCallError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
-	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xd0&\n" +
+	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\x98'\n" +
 	"\tProcedure\x12\x19\n" +
 	"\x15PROCEDURE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10PROCEDURE_KV_PUT\x10\x01\x12\x14\n" +
@@ -1231,7 +1237,9 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\x1ePROCEDURE_PLACEMENT_MOVE_SHARD\x10\xfe\x01\x12#\n" +
 	"\x1ePROCEDURE_PLACEMENT_DROP_SHARD\x10\xff\x01\x12\"\n" +
 	"\x1dPROCEDURE_UPGRADE_GET_UPGRADE\x10\x84\x02\x12'\n" +
-	"\"PROCEDURE_UPGRADE_FINALIZE_UPGRADE\x10\x85\x022\xae\x01\n" +
+	"\"PROCEDURE_UPGRADE_FINALIZE_UPGRADE\x10\x85\x02\x12\x1f\n" +
+	"\x1aPROCEDURE_UNDO_REVERT_KEYS\x10\xa2\x02\x12%\n" +
+	" PROCEDURE_UNDO_PROTECT_NAMESPACE\x10\xa3\x022\xae\x01\n" +
 	"\x0fPipelineService\x12K\n" +
 	"\bPipeline\x12\x1c.conclave.v1.PipelineRequest\x1a\x1d.conclave.v1.PipelineResponse(\x010\x01\x12N\n" +
 	"\tWatchMany\x12\x1d.conclave.v1.WatchManyRequest\x1a\x1e.conclave.v1.WatchManyResponse(\x010\x01B\xae\x01\n" +

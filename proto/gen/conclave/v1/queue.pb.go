@@ -1617,7 +1617,12 @@ type Job struct {
 	// Of a claimed job: the session of its worker.
 	LeaseId int64 `protobuf:"varint,19,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// The size of the whole body in bytes. SearchJobs may return only its beginning.
-	BodySize      int64 `protobuf:"varint,20,opt,name=body_size,json=bodySize,proto3" json:"body_size,omitempty"`
+	BodySize int64 `protobuf:"varint,20,opt,name=body_size,json=bodySize,proto3" json:"body_size,omitempty"`
+	// As enqueued; absent for the defaults.
+	Backoff *Backoff             `protobuf:"bytes,21,opt,name=backoff,proto3" json:"backoff,omitempty"`
+	Retain  *durationpb.Duration `protobuf:"bytes,22,opt,name=retain,proto3" json:"retain,omitempty"`
+	// Of a blocked job: the rest of its own delay.
+	BlockedDelay  *durationpb.Duration `protobuf:"bytes,23,opt,name=blocked_delay,json=blockedDelay,proto3" json:"blocked_delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1790,6 +1795,27 @@ func (x *Job) GetBodySize() int64 {
 		return x.BodySize
 	}
 	return 0
+}
+
+func (x *Job) GetBackoff() *Backoff {
+	if x != nil {
+		return x.Backoff
+	}
+	return nil
+}
+
+func (x *Job) GetRetain() *durationpb.Duration {
+	if x != nil {
+		return x.Retain
+	}
+	return nil
+}
+
+func (x *Job) GetBlockedDelay() *durationpb.Duration {
+	if x != nil {
+		return x.BlockedDelay
+	}
+	return nil
 }
 
 type GetJobRequest struct {
@@ -2573,7 +2599,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x06worker\x18\x02 \x01(\v2\x11.conclave.v1.CardR\x06worker\x120\n" +
 	"\x05ended\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05ended\x12\x18\n" +
 	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xff\x05\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xa2\a\n" +
 	"\x03Job\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12+\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\x12&\n" +
@@ -2595,7 +2621,10 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x06behind\x18\x11 \x01(\x04R\x06behind\x12\x1b\n" +
 	"\tany_order\x18\x12 \x01(\bR\banyOrder\x12\x19\n" +
 	"\blease_id\x18\x13 \x01(\x03R\aleaseId\x12\x1b\n" +
-	"\tbody_size\x18\x14 \x01(\x03R\bbodySize\x1a:\n" +
+	"\tbody_size\x18\x14 \x01(\x03R\bbodySize\x12.\n" +
+	"\abackoff\x18\x15 \x01(\v2\x14.conclave.v1.BackoffR\abackoff\x121\n" +
+	"\x06retain\x18\x16 \x01(\v2\x19.google.protobuf.DurationR\x06retain\x12>\n" +
+	"\rblocked_delay\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\fblockedDelay\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Z\n" +
@@ -2769,43 +2798,46 @@ var file_conclave_v1_queue_proto_depIdxs = []int32{
 	20, // 32: conclave.v1.Job.history:type_name -> conclave.v1.JobAttempt
 	35, // 33: conclave.v1.Job.result:type_name -> conclave.v1.Value
 	33, // 34: conclave.v1.Job.headers:type_name -> conclave.v1.Job.HeadersEntry
-	21, // 35: conclave.v1.GetJobResponse.job:type_name -> conclave.v1.Job
-	0,  // 36: conclave.v1.PeekJobsRequest.state:type_name -> conclave.v1.JobState
-	21, // 37: conclave.v1.PeekJobsResponse.jobs:type_name -> conclave.v1.Job
-	36, // 38: conclave.v1.QueueStats.oldest_ready:type_name -> google.protobuf.Duration
-	26, // 39: conclave.v1.GetQueueResponse.stats:type_name -> conclave.v1.QueueStats
-	26, // 40: conclave.v1.ListQueuesResponse.queues:type_name -> conclave.v1.QueueStats
-	1,  // 41: conclave.v1.QueueService.Enqueue:input_type -> conclave.v1.EnqueueRequest
-	3,  // 42: conclave.v1.QueueService.ClaimJobs:input_type -> conclave.v1.ClaimJobsRequest
-	6,  // 43: conclave.v1.QueueService.ExtendClaim:input_type -> conclave.v1.ExtendClaimRequest
-	8,  // 44: conclave.v1.QueueService.AckJob:input_type -> conclave.v1.AckJobRequest
-	10, // 45: conclave.v1.QueueService.NackJob:input_type -> conclave.v1.NackJobRequest
-	12, // 46: conclave.v1.QueueService.BuryJob:input_type -> conclave.v1.BuryJobRequest
-	14, // 47: conclave.v1.QueueService.KickJobs:input_type -> conclave.v1.KickJobsRequest
-	16, // 48: conclave.v1.QueueService.CancelJob:input_type -> conclave.v1.CancelJobRequest
-	18, // 49: conclave.v1.QueueService.CancelClaim:input_type -> conclave.v1.CancelClaimRequest
-	22, // 50: conclave.v1.QueueService.GetJob:input_type -> conclave.v1.GetJobRequest
-	24, // 51: conclave.v1.QueueService.PeekJobs:input_type -> conclave.v1.PeekJobsRequest
-	27, // 52: conclave.v1.QueueService.GetQueue:input_type -> conclave.v1.GetQueueRequest
-	29, // 53: conclave.v1.QueueService.ListQueues:input_type -> conclave.v1.ListQueuesRequest
-	2,  // 54: conclave.v1.QueueService.Enqueue:output_type -> conclave.v1.EnqueueResponse
-	4,  // 55: conclave.v1.QueueService.ClaimJobs:output_type -> conclave.v1.ClaimJobsResponse
-	7,  // 56: conclave.v1.QueueService.ExtendClaim:output_type -> conclave.v1.ExtendClaimResponse
-	9,  // 57: conclave.v1.QueueService.AckJob:output_type -> conclave.v1.AckJobResponse
-	11, // 58: conclave.v1.QueueService.NackJob:output_type -> conclave.v1.NackJobResponse
-	13, // 59: conclave.v1.QueueService.BuryJob:output_type -> conclave.v1.BuryJobResponse
-	15, // 60: conclave.v1.QueueService.KickJobs:output_type -> conclave.v1.KickJobsResponse
-	17, // 61: conclave.v1.QueueService.CancelJob:output_type -> conclave.v1.CancelJobResponse
-	19, // 62: conclave.v1.QueueService.CancelClaim:output_type -> conclave.v1.CancelClaimResponse
-	23, // 63: conclave.v1.QueueService.GetJob:output_type -> conclave.v1.GetJobResponse
-	25, // 64: conclave.v1.QueueService.PeekJobs:output_type -> conclave.v1.PeekJobsResponse
-	28, // 65: conclave.v1.QueueService.GetQueue:output_type -> conclave.v1.GetQueueResponse
-	30, // 66: conclave.v1.QueueService.ListQueues:output_type -> conclave.v1.ListQueuesResponse
-	54, // [54:67] is the sub-list for method output_type
-	41, // [41:54] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	37, // 35: conclave.v1.Job.backoff:type_name -> conclave.v1.Backoff
+	36, // 36: conclave.v1.Job.retain:type_name -> google.protobuf.Duration
+	36, // 37: conclave.v1.Job.blocked_delay:type_name -> google.protobuf.Duration
+	21, // 38: conclave.v1.GetJobResponse.job:type_name -> conclave.v1.Job
+	0,  // 39: conclave.v1.PeekJobsRequest.state:type_name -> conclave.v1.JobState
+	21, // 40: conclave.v1.PeekJobsResponse.jobs:type_name -> conclave.v1.Job
+	36, // 41: conclave.v1.QueueStats.oldest_ready:type_name -> google.protobuf.Duration
+	26, // 42: conclave.v1.GetQueueResponse.stats:type_name -> conclave.v1.QueueStats
+	26, // 43: conclave.v1.ListQueuesResponse.queues:type_name -> conclave.v1.QueueStats
+	1,  // 44: conclave.v1.QueueService.Enqueue:input_type -> conclave.v1.EnqueueRequest
+	3,  // 45: conclave.v1.QueueService.ClaimJobs:input_type -> conclave.v1.ClaimJobsRequest
+	6,  // 46: conclave.v1.QueueService.ExtendClaim:input_type -> conclave.v1.ExtendClaimRequest
+	8,  // 47: conclave.v1.QueueService.AckJob:input_type -> conclave.v1.AckJobRequest
+	10, // 48: conclave.v1.QueueService.NackJob:input_type -> conclave.v1.NackJobRequest
+	12, // 49: conclave.v1.QueueService.BuryJob:input_type -> conclave.v1.BuryJobRequest
+	14, // 50: conclave.v1.QueueService.KickJobs:input_type -> conclave.v1.KickJobsRequest
+	16, // 51: conclave.v1.QueueService.CancelJob:input_type -> conclave.v1.CancelJobRequest
+	18, // 52: conclave.v1.QueueService.CancelClaim:input_type -> conclave.v1.CancelClaimRequest
+	22, // 53: conclave.v1.QueueService.GetJob:input_type -> conclave.v1.GetJobRequest
+	24, // 54: conclave.v1.QueueService.PeekJobs:input_type -> conclave.v1.PeekJobsRequest
+	27, // 55: conclave.v1.QueueService.GetQueue:input_type -> conclave.v1.GetQueueRequest
+	29, // 56: conclave.v1.QueueService.ListQueues:input_type -> conclave.v1.ListQueuesRequest
+	2,  // 57: conclave.v1.QueueService.Enqueue:output_type -> conclave.v1.EnqueueResponse
+	4,  // 58: conclave.v1.QueueService.ClaimJobs:output_type -> conclave.v1.ClaimJobsResponse
+	7,  // 59: conclave.v1.QueueService.ExtendClaim:output_type -> conclave.v1.ExtendClaimResponse
+	9,  // 60: conclave.v1.QueueService.AckJob:output_type -> conclave.v1.AckJobResponse
+	11, // 61: conclave.v1.QueueService.NackJob:output_type -> conclave.v1.NackJobResponse
+	13, // 62: conclave.v1.QueueService.BuryJob:output_type -> conclave.v1.BuryJobResponse
+	15, // 63: conclave.v1.QueueService.KickJobs:output_type -> conclave.v1.KickJobsResponse
+	17, // 64: conclave.v1.QueueService.CancelJob:output_type -> conclave.v1.CancelJobResponse
+	19, // 65: conclave.v1.QueueService.CancelClaim:output_type -> conclave.v1.CancelClaimResponse
+	23, // 66: conclave.v1.QueueService.GetJob:output_type -> conclave.v1.GetJobResponse
+	25, // 67: conclave.v1.QueueService.PeekJobs:output_type -> conclave.v1.PeekJobsResponse
+	28, // 68: conclave.v1.QueueService.GetQueue:output_type -> conclave.v1.GetQueueResponse
+	30, // 69: conclave.v1.QueueService.ListQueues:output_type -> conclave.v1.ListQueuesResponse
+	57, // [57:70] is the sub-list for method output_type
+	44, // [44:57] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_queue_proto_init() }

@@ -1291,6 +1291,8 @@ type Namespace struct {
 	OwnShard bool `protobuf:"varint,7,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
 	// If the name may have been used before: the revision above which its writes and job IDs begin.
 	FirstRevision int64 `protobuf:"varint,8,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
+	// Its deletion is rejected.
+	Protected     bool `protobuf:"varint,9,opt,name=protected,proto3" json:"protected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1379,6 +1381,13 @@ func (x *Namespace) GetFirstRevision() int64 {
 		return x.FirstRevision
 	}
 	return 0
+}
+
+func (x *Namespace) GetProtected() bool {
+	if x != nil {
+		return x.Protected
+	}
+	return false
 }
 
 // Quota has the limits of a namespace; 0 is no limit. Leaders enforce them before they log a
@@ -1541,6 +1550,103 @@ func (x *SetQuotaResult) GetNamespace() *Namespace {
 	return nil
 }
 
+// ProtectNamespace sets whether the deletion of a namespace is rejected.
+type ProtectNamespace struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Protected     bool                   `protobuf:"varint,2,opt,name=protected,proto3" json:"protected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProtectNamespace) Reset() {
+	*x = ProtectNamespace{}
+	mi := &file_conclave_log_v1_system_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProtectNamespace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProtectNamespace) ProtoMessage() {}
+
+func (x *ProtectNamespace) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_system_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProtectNamespace.ProtoReflect.Descriptor instead.
+func (*ProtectNamespace) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ProtectNamespace) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ProtectNamespace) GetProtected() bool {
+	if x != nil {
+		return x.Protected
+	}
+	return false
+}
+
+type ProtectNamespaceResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     *Namespace             `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProtectNamespaceResult) Reset() {
+	*x = ProtectNamespaceResult{}
+	mi := &file_conclave_log_v1_system_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProtectNamespaceResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProtectNamespaceResult) ProtoMessage() {}
+
+func (x *ProtectNamespaceResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_system_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProtectNamespaceResult.ProtoReflect.Descriptor instead.
+func (*ProtectNamespaceResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ProtectNamespaceResult) GetNamespace() *Namespace {
+	if x != nil {
+		return x.Namespace
+	}
+	return nil
+}
+
 type CreateNamespace struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1553,7 +1659,7 @@ type CreateNamespace struct {
 
 func (x *CreateNamespace) Reset() {
 	*x = CreateNamespace{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[23]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1671,7 @@ func (x *CreateNamespace) String() string {
 func (*CreateNamespace) ProtoMessage() {}
 
 func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[23]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1684,7 @@ func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespace.ProtoReflect.Descriptor instead.
 func (*CreateNamespace) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{23}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CreateNamespace) GetName() string {
@@ -1611,7 +1717,7 @@ type CreateNamespaceResult struct {
 
 func (x *CreateNamespaceResult) Reset() {
 	*x = CreateNamespaceResult{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[24]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1729,7 @@ func (x *CreateNamespaceResult) String() string {
 func (*CreateNamespaceResult) ProtoMessage() {}
 
 func (x *CreateNamespaceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[24]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1742,7 @@ func (x *CreateNamespaceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespaceResult.ProtoReflect.Descriptor instead.
 func (*CreateNamespaceResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{24}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CreateNamespaceResult) GetNamespace() *Namespace {
@@ -1660,7 +1766,7 @@ type DeleteNamespace struct {
 
 func (x *DeleteNamespace) Reset() {
 	*x = DeleteNamespace{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[25]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1672,7 +1778,7 @@ func (x *DeleteNamespace) String() string {
 func (*DeleteNamespace) ProtoMessage() {}
 
 func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[25]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1685,7 +1791,7 @@ func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespace.ProtoReflect.Descriptor instead.
 func (*DeleteNamespace) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{25}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteNamespace) GetName() string {
@@ -1718,7 +1824,7 @@ type DeleteNamespaceResult struct {
 
 func (x *DeleteNamespaceResult) Reset() {
 	*x = DeleteNamespaceResult{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[26]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1730,7 +1836,7 @@ func (x *DeleteNamespaceResult) String() string {
 func (*DeleteNamespaceResult) ProtoMessage() {}
 
 func (x *DeleteNamespaceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[26]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1743,7 +1849,7 @@ func (x *DeleteNamespaceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespaceResult.ProtoReflect.Descriptor instead.
 func (*DeleteNamespaceResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{26}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteNamespaceResult) GetNamespace() *Namespace {
@@ -1762,7 +1868,7 @@ type DropNamespace struct {
 
 func (x *DropNamespace) Reset() {
 	*x = DropNamespace{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[27]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1774,7 +1880,7 @@ func (x *DropNamespace) String() string {
 func (*DropNamespace) ProtoMessage() {}
 
 func (x *DropNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[27]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1787,7 +1893,7 @@ func (x *DropNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropNamespace.ProtoReflect.Descriptor instead.
 func (*DropNamespace) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{27}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{29}
 }
 
 type DropNamespaceResult struct {
@@ -1798,7 +1904,7 @@ type DropNamespaceResult struct {
 
 func (x *DropNamespaceResult) Reset() {
 	*x = DropNamespaceResult{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[28]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1810,7 +1916,7 @@ func (x *DropNamespaceResult) String() string {
 func (*DropNamespaceResult) ProtoMessage() {}
 
 func (x *DropNamespaceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[28]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1823,7 +1929,7 @@ func (x *DropNamespaceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropNamespaceResult.ProtoReflect.Descriptor instead.
 func (*DropNamespaceResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{28}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{30}
 }
 
 // ComputeHash makes every replica hash its state at this entry's index.
@@ -1835,7 +1941,7 @@ type ComputeHash struct {
 
 func (x *ComputeHash) Reset() {
 	*x = ComputeHash{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[29]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1953,7 @@ func (x *ComputeHash) String() string {
 func (*ComputeHash) ProtoMessage() {}
 
 func (x *ComputeHash) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[29]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1966,7 @@ func (x *ComputeHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHash.ProtoReflect.Descriptor instead.
 func (*ComputeHash) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{29}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{31}
 }
 
 type ComputeHashResult struct {
@@ -1872,7 +1978,7 @@ type ComputeHashResult struct {
 
 func (x *ComputeHashResult) Reset() {
 	*x = ComputeHashResult{}
-	mi := &file_conclave_log_v1_system_proto_msgTypes[30]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1884,7 +1990,7 @@ func (x *ComputeHashResult) String() string {
 func (*ComputeHashResult) ProtoMessage() {}
 
 func (x *ComputeHashResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_system_proto_msgTypes[30]
+	mi := &file_conclave_log_v1_system_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1897,7 +2003,7 @@ func (x *ComputeHashResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHashResult.ProtoReflect.Descriptor instead.
 func (*ComputeHashResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{30}
+	return file_conclave_log_v1_system_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ComputeHashResult) GetIndex() uint64 {
@@ -1998,7 +2104,7 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\x05floor\x18\x05 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\x05floor\x12 \n" +
 	"\x06linger\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x06linger\"%\n" +
 	"\rRefoundResult\x12\x14\n" +
-	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\xed\x02\n" +
+	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\x8b\x03\n" +
 	"\tNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x19\n" +
@@ -2008,7 +2114,8 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\x12,\n" +
 	"\x05quota\x18\x06 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12\x1b\n" +
 	"\town_shard\x18\a \x01(\bR\bownShard\x12%\n" +
-	"\x0efirst_revision\x18\b \x01(\x03R\rfirstRevision\"X\n" +
+	"\x0efirst_revision\x18\b \x01(\x03R\rfirstRevision\x12\x1c\n" +
+	"\tprotected\x18\t \x01(\bR\tprotected\"X\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATE_ACTIVE\x10\x01\x12\x12\n" +
@@ -2027,6 +2134,11 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"_max_bytesB\r\n" +
 	"\v_max_writes\"J\n" +
 	"\x0eSetQuotaResult\x128\n" +
+	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"D\n" +
+	"\x10ProtectNamespace\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
+	"\tprotected\x18\x02 \x01(\bR\tprotected\"R\n" +
+	"\x16ProtectNamespaceResult\x128\n" +
 	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"z\n" +
 	"\x0fCreateNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
@@ -2060,41 +2172,43 @@ func file_conclave_log_v1_system_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_log_v1_system_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_log_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_conclave_log_v1_system_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_conclave_log_v1_system_proto_goTypes = []any{
-	(Node_Stage)(0),               // 0: conclave.log.v1.Node.Stage
-	(Namespace_State)(0),          // 1: conclave.log.v1.Namespace.State
-	(*ClaimEpoch)(nil),            // 2: conclave.log.v1.ClaimEpoch
-	(*ClaimEpochResult)(nil),      // 3: conclave.log.v1.ClaimEpochResult
-	(*Node)(nil),                  // 4: conclave.log.v1.Node
-	(*RegisterNode)(nil),          // 5: conclave.log.v1.RegisterNode
-	(*RegisterNodeResult)(nil),    // 6: conclave.log.v1.RegisterNodeResult
-	(*ReplaceNode)(nil),           // 7: conclave.log.v1.ReplaceNode
-	(*ReplaceNodeResult)(nil),     // 8: conclave.log.v1.ReplaceNodeResult
-	(*AddNode)(nil),               // 9: conclave.log.v1.AddNode
-	(*AddNodeResult)(nil),         // 10: conclave.log.v1.AddNodeResult
-	(*RemoveNode)(nil),            // 11: conclave.log.v1.RemoveNode
-	(*RemoveNodeResult)(nil),      // 12: conclave.log.v1.RemoveNodeResult
-	(*PromoteNode)(nil),           // 13: conclave.log.v1.PromoteNode
-	(*PromoteNodeResult)(nil),     // 14: conclave.log.v1.PromoteNodeResult
-	(*UpdateNode)(nil),            // 15: conclave.log.v1.UpdateNode
-	(*UpdateNodeResult)(nil),      // 16: conclave.log.v1.UpdateNodeResult
-	(*FinishNode)(nil),            // 17: conclave.log.v1.FinishNode
-	(*FinishNodeResult)(nil),      // 18: conclave.log.v1.FinishNodeResult
-	(*Refound)(nil),               // 19: conclave.log.v1.Refound
-	(*RefoundResult)(nil),         // 20: conclave.log.v1.RefoundResult
-	(*Namespace)(nil),             // 21: conclave.log.v1.Namespace
-	(*Quota)(nil),                 // 22: conclave.log.v1.Quota
-	(*SetQuota)(nil),              // 23: conclave.log.v1.SetQuota
-	(*SetQuotaResult)(nil),        // 24: conclave.log.v1.SetQuotaResult
-	(*CreateNamespace)(nil),       // 25: conclave.log.v1.CreateNamespace
-	(*CreateNamespaceResult)(nil), // 26: conclave.log.v1.CreateNamespaceResult
-	(*DeleteNamespace)(nil),       // 27: conclave.log.v1.DeleteNamespace
-	(*DeleteNamespaceResult)(nil), // 28: conclave.log.v1.DeleteNamespaceResult
-	(*DropNamespace)(nil),         // 29: conclave.log.v1.DropNamespace
-	(*DropNamespaceResult)(nil),   // 30: conclave.log.v1.DropNamespaceResult
-	(*ComputeHash)(nil),           // 31: conclave.log.v1.ComputeHash
-	(*ComputeHashResult)(nil),     // 32: conclave.log.v1.ComputeHashResult
+	(Node_Stage)(0),                // 0: conclave.log.v1.Node.Stage
+	(Namespace_State)(0),           // 1: conclave.log.v1.Namespace.State
+	(*ClaimEpoch)(nil),             // 2: conclave.log.v1.ClaimEpoch
+	(*ClaimEpochResult)(nil),       // 3: conclave.log.v1.ClaimEpochResult
+	(*Node)(nil),                   // 4: conclave.log.v1.Node
+	(*RegisterNode)(nil),           // 5: conclave.log.v1.RegisterNode
+	(*RegisterNodeResult)(nil),     // 6: conclave.log.v1.RegisterNodeResult
+	(*ReplaceNode)(nil),            // 7: conclave.log.v1.ReplaceNode
+	(*ReplaceNodeResult)(nil),      // 8: conclave.log.v1.ReplaceNodeResult
+	(*AddNode)(nil),                // 9: conclave.log.v1.AddNode
+	(*AddNodeResult)(nil),          // 10: conclave.log.v1.AddNodeResult
+	(*RemoveNode)(nil),             // 11: conclave.log.v1.RemoveNode
+	(*RemoveNodeResult)(nil),       // 12: conclave.log.v1.RemoveNodeResult
+	(*PromoteNode)(nil),            // 13: conclave.log.v1.PromoteNode
+	(*PromoteNodeResult)(nil),      // 14: conclave.log.v1.PromoteNodeResult
+	(*UpdateNode)(nil),             // 15: conclave.log.v1.UpdateNode
+	(*UpdateNodeResult)(nil),       // 16: conclave.log.v1.UpdateNodeResult
+	(*FinishNode)(nil),             // 17: conclave.log.v1.FinishNode
+	(*FinishNodeResult)(nil),       // 18: conclave.log.v1.FinishNodeResult
+	(*Refound)(nil),                // 19: conclave.log.v1.Refound
+	(*RefoundResult)(nil),          // 20: conclave.log.v1.RefoundResult
+	(*Namespace)(nil),              // 21: conclave.log.v1.Namespace
+	(*Quota)(nil),                  // 22: conclave.log.v1.Quota
+	(*SetQuota)(nil),               // 23: conclave.log.v1.SetQuota
+	(*SetQuotaResult)(nil),         // 24: conclave.log.v1.SetQuotaResult
+	(*ProtectNamespace)(nil),       // 25: conclave.log.v1.ProtectNamespace
+	(*ProtectNamespaceResult)(nil), // 26: conclave.log.v1.ProtectNamespaceResult
+	(*CreateNamespace)(nil),        // 27: conclave.log.v1.CreateNamespace
+	(*CreateNamespaceResult)(nil),  // 28: conclave.log.v1.CreateNamespaceResult
+	(*DeleteNamespace)(nil),        // 29: conclave.log.v1.DeleteNamespace
+	(*DeleteNamespaceResult)(nil),  // 30: conclave.log.v1.DeleteNamespaceResult
+	(*DropNamespace)(nil),          // 31: conclave.log.v1.DropNamespace
+	(*DropNamespaceResult)(nil),    // 32: conclave.log.v1.DropNamespaceResult
+	(*ComputeHash)(nil),            // 33: conclave.log.v1.ComputeHash
+	(*ComputeHashResult)(nil),      // 34: conclave.log.v1.ComputeHashResult
 }
 var file_conclave_log_v1_system_proto_depIdxs = []int32{
 	0,  // 0: conclave.log.v1.Node.stage:type_name -> conclave.log.v1.Node.Stage
@@ -2111,14 +2225,15 @@ var file_conclave_log_v1_system_proto_depIdxs = []int32{
 	1,  // 11: conclave.log.v1.Namespace.state:type_name -> conclave.log.v1.Namespace.State
 	22, // 12: conclave.log.v1.Namespace.quota:type_name -> conclave.log.v1.Quota
 	21, // 13: conclave.log.v1.SetQuotaResult.namespace:type_name -> conclave.log.v1.Namespace
-	22, // 14: conclave.log.v1.CreateNamespace.quota:type_name -> conclave.log.v1.Quota
-	21, // 15: conclave.log.v1.CreateNamespaceResult.namespace:type_name -> conclave.log.v1.Namespace
-	21, // 16: conclave.log.v1.DeleteNamespaceResult.namespace:type_name -> conclave.log.v1.Namespace
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	21, // 14: conclave.log.v1.ProtectNamespaceResult.namespace:type_name -> conclave.log.v1.Namespace
+	22, // 15: conclave.log.v1.CreateNamespace.quota:type_name -> conclave.log.v1.Quota
+	21, // 16: conclave.log.v1.CreateNamespaceResult.namespace:type_name -> conclave.log.v1.Namespace
+	21, // 17: conclave.log.v1.DeleteNamespaceResult.namespace:type_name -> conclave.log.v1.Namespace
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_system_proto_init() }
@@ -2134,7 +2249,7 @@ func file_conclave_log_v1_system_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_system_proto_rawDesc), len(file_conclave_log_v1_system_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   31,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

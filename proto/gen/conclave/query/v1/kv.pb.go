@@ -678,6 +678,254 @@ func (x *GetKeyHistoryResult) GetCompactedRevision() int64 {
 	return 0
 }
 
+// DiffKeys is a query for the keys with a prefix whose value, lease or existence differs from that
+// at a revision, in order.
+type DiffKeys struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Prefix []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// If the revision is 0, it is that of the time, in Unix milliseconds.
+	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	TimeMs   int64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// If either is set: only keys that had changed by then.
+	UntilRevision int64 `protobuf:"varint,4,opt,name=until_revision,json=untilRevision,proto3" json:"until_revision,omitempty"`
+	UntilMs       int64 `protobuf:"varint,5,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	// next of the previous page.
+	From          []byte `protobuf:"bytes,6,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiffKeys) Reset() {
+	*x = DiffKeys{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiffKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiffKeys) ProtoMessage() {}
+
+func (x *DiffKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
+func (*DiffKeys) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DiffKeys) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *DiffKeys) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *DiffKeys) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *DiffKeys) GetUntilRevision() int64 {
+	if x != nil {
+		return x.UntilRevision
+	}
+	return 0
+}
+
+func (x *DiffKeys) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+func (x *DiffKeys) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+type DiffKeysResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	UntilRevision int64                  `protobuf:"varint,2,opt,name=until_revision,json=untilRevision,proto3" json:"until_revision,omitempty"`
+	Keys          []*KeyDiff             `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Where the next page begins; empty if there is none. A page may be empty and not the last.
+	Next          []byte `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiffKeysResult) Reset() {
+	*x = DiffKeysResult{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiffKeysResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiffKeysResult) ProtoMessage() {}
+
+func (x *DiffKeysResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiffKeysResult.ProtoReflect.Descriptor instead.
+func (*DiffKeysResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *DiffKeysResult) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *DiffKeysResult) GetUntilRevision() int64 {
+	if x != nil {
+		return x.UntilRevision
+	}
+	return 0
+}
+
+func (x *DiffKeysResult) GetKeys() []*KeyDiff {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *DiffKeysResult) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+// KeyDiff compares a key with its state at a revision.
+type KeyDiff struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The version at the revision, without the key; absent if there was none.
+	Old *v1.KeyValue `protobuf:"bytes,2,opt,name=old,proto3" json:"old,omitempty"`
+	// The newest version, without key and value.
+	Last *v1.KeyValue `protobuf:"bytes,3,opt,name=last,proto3" json:"last,omitempty"`
+	// The revision that ended the old version or, without one, created the newest.
+	FirstChange int64 `protobuf:"varint,4,opt,name=first_change,json=firstChange,proto3" json:"first_change,omitempty"`
+	// The revision that deleted the newest version, 0 if the key exists.
+	Deleted int64 `protobuf:"varint,5,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// The old version has a lease that has ended.
+	LeaseEnded    bool `protobuf:"varint,6,opt,name=lease_ended,json=leaseEnded,proto3" json:"lease_ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyDiff) Reset() {
+	*x = KeyDiff{}
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyDiff) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyDiff) ProtoMessage() {}
+
+func (x *KeyDiff) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_kv_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
+func (*KeyDiff) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_kv_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *KeyDiff) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *KeyDiff) GetOld() *v1.KeyValue {
+	if x != nil {
+		return x.Old
+	}
+	return nil
+}
+
+func (x *KeyDiff) GetLast() *v1.KeyValue {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *KeyDiff) GetFirstChange() int64 {
+	if x != nil {
+		return x.FirstChange
+	}
+	return 0
+}
+
+func (x *KeyDiff) GetDeleted() int64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+func (x *KeyDiff) GetLeaseEnded() bool {
+	if x != nil {
+		return x.LeaseEnded
+	}
+	return false
+}
+
 var File_conclave_query_v1_kv_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_kv_proto_rawDesc = "" +
@@ -729,7 +977,27 @@ const file_conclave_query_v1_kv_proto_rawDesc = "" +
 	"\x13GetKeyHistoryResult\x129\n" +
 	"\bversions\x18\x01 \x03(\v2\x1d.conclave.query.v1.KeyVersionR\bversions\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12-\n" +
-	"\x12compacted_revision\x18\x03 \x01(\x03R\x11compactedRevisionB\xca\x01\n" +
+	"\x12compacted_revision\x18\x03 \x01(\x03R\x11compactedRevision\"\xad\x01\n" +
+	"\bDiffKeys\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x03R\brevision\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12%\n" +
+	"\x0euntil_revision\x18\x04 \x01(\x03R\runtilRevision\x12\x19\n" +
+	"\buntil_ms\x18\x05 \x01(\x03R\auntilMs\x12\x12\n" +
+	"\x04from\x18\x06 \x01(\fR\x04from\"\x97\x01\n" +
+	"\x0eDiffKeysResult\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\x12%\n" +
+	"\x0euntil_revision\x18\x02 \x01(\x03R\runtilRevision\x12.\n" +
+	"\x04keys\x18\x03 \x03(\v2\x1a.conclave.query.v1.KeyDiffR\x04keys\x12\x12\n" +
+	"\x04next\x18\x04 \x01(\fR\x04next\"\xd5\x01\n" +
+	"\aKeyDiff\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12+\n" +
+	"\x03old\x18\x02 \x01(\v2\x19.conclave.log.v1.KeyValueR\x03old\x12-\n" +
+	"\x04last\x18\x03 \x01(\v2\x19.conclave.log.v1.KeyValueR\x04last\x12!\n" +
+	"\ffirst_change\x18\x04 \x01(\x03R\vfirstChange\x12\x18\n" +
+	"\adeleted\x18\x05 \x01(\x03R\adeleted\x12\x1f\n" +
+	"\vlease_ended\x18\x06 \x01(\bR\n" +
+	"leaseEndedB\xca\x01\n" +
 	"\x15com.conclave.query.v1B\aKvProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
 var (
@@ -745,7 +1013,7 @@ func file_conclave_query_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_query_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_query_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_conclave_query_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_conclave_query_v1_kv_proto_goTypes = []any{
 	(KVEvent_Type)(0),           // 0: conclave.query.v1.KVEvent.Type
 	(*HashKeys)(nil),            // 1: conclave.query.v1.HashKeys
@@ -758,22 +1026,28 @@ var file_conclave_query_v1_kv_proto_goTypes = []any{
 	(*KeyVersion)(nil),          // 8: conclave.query.v1.KeyVersion
 	(*GetKeyHistory)(nil),       // 9: conclave.query.v1.GetKeyHistory
 	(*GetKeyHistoryResult)(nil), // 10: conclave.query.v1.GetKeyHistoryResult
-	(*v1.KeyValue)(nil),         // 11: conclave.log.v1.KeyValue
-	(*Visible)(nil),             // 12: conclave.query.v1.Visible
+	(*DiffKeys)(nil),            // 11: conclave.query.v1.DiffKeys
+	(*DiffKeysResult)(nil),      // 12: conclave.query.v1.DiffKeysResult
+	(*KeyDiff)(nil),             // 13: conclave.query.v1.KeyDiff
+	(*v1.KeyValue)(nil),         // 14: conclave.log.v1.KeyValue
+	(*Visible)(nil),             // 15: conclave.query.v1.Visible
 }
 var file_conclave_query_v1_kv_proto_depIdxs = []int32{
 	0,  // 0: conclave.query.v1.KVEvent.type:type_name -> conclave.query.v1.KVEvent.Type
-	11, // 1: conclave.query.v1.KVEvent.kv:type_name -> conclave.log.v1.KeyValue
-	11, // 2: conclave.query.v1.KVEvent.previous:type_name -> conclave.log.v1.KeyValue
-	12, // 3: conclave.query.v1.ListKeys.visible:type_name -> conclave.query.v1.Visible
+	14, // 1: conclave.query.v1.KVEvent.kv:type_name -> conclave.log.v1.KeyValue
+	14, // 2: conclave.query.v1.KVEvent.previous:type_name -> conclave.log.v1.KeyValue
+	15, // 3: conclave.query.v1.ListKeys.visible:type_name -> conclave.query.v1.Visible
 	8,  // 4: conclave.query.v1.ListKeysResult.keys:type_name -> conclave.query.v1.KeyVersion
-	11, // 5: conclave.query.v1.KeyVersion.kv:type_name -> conclave.log.v1.KeyValue
+	14, // 5: conclave.query.v1.KeyVersion.kv:type_name -> conclave.log.v1.KeyValue
 	8,  // 6: conclave.query.v1.GetKeyHistoryResult.versions:type_name -> conclave.query.v1.KeyVersion
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	13, // 7: conclave.query.v1.DiffKeysResult.keys:type_name -> conclave.query.v1.KeyDiff
+	14, // 8: conclave.query.v1.KeyDiff.old:type_name -> conclave.log.v1.KeyValue
+	14, // 9: conclave.query.v1.KeyDiff.last:type_name -> conclave.log.v1.KeyValue
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_kv_proto_init() }
@@ -788,7 +1062,7 @@ func file_conclave_query_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_kv_proto_rawDesc), len(file_conclave_query_v1_kv_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -99,6 +99,7 @@ type Query struct {
 	//	*Query_CountKeys
 	//	*Query_ListKeys
 	//	*Query_GetKeyHistory
+	//	*Query_DiffKeys
 	//	*Query_GetLease
 	//	*Query_ListLeases
 	//	*Query_ListWaits
@@ -246,6 +247,15 @@ func (x *Query) GetGetKeyHistory() *GetKeyHistory {
 	if x != nil {
 		if x, ok := x.Body.(*Query_GetKeyHistory); ok {
 			return x.GetKeyHistory
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetDiffKeys() *DiffKeys {
+	if x != nil {
+		if x, ok := x.Body.(*Query_DiffKeys); ok {
+			return x.DiffKeys
 		}
 	}
 	return nil
@@ -658,6 +668,10 @@ type Query_GetKeyHistory struct {
 	GetKeyHistory *GetKeyHistory `protobuf:"bytes,15,opt,name=get_key_history,json=getKeyHistory,proto3,oneof"`
 }
 
+type Query_DiffKeys struct {
+	DiffKeys *DiffKeys `protobuf:"bytes,16,opt,name=diff_keys,json=diffKeys,proto3,oneof"`
+}
+
 type Query_GetLease struct {
 	GetLease *GetLease `protobuf:"bytes,20,opt,name=get_lease,json=getLease,proto3,oneof"`
 }
@@ -838,6 +852,8 @@ func (*Query_ListKeys) isQuery_Body() {}
 
 func (*Query_GetKeyHistory) isQuery_Body() {}
 
+func (*Query_DiffKeys) isQuery_Body() {}
+
 func (*Query_GetLease) isQuery_Body() {}
 
 func (*Query_ListLeases) isQuery_Body() {}
@@ -939,6 +955,7 @@ type Answer struct {
 	//	*Answer_CountKeys
 	//	*Answer_ListKeys
 	//	*Answer_GetKeyHistory
+	//	*Answer_DiffKeys
 	//	*Answer_GetLease
 	//	*Answer_ListLeases
 	//	*Answer_ListWaits
@@ -1100,6 +1117,15 @@ func (x *Answer) GetGetKeyHistory() *GetKeyHistoryResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_GetKeyHistory); ok {
 			return x.GetKeyHistory
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetDiffKeys() *DiffKeysResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_DiffKeys); ok {
+			return x.DiffKeys
 		}
 	}
 	return nil
@@ -1511,6 +1537,10 @@ type Answer_GetKeyHistory struct {
 	GetKeyHistory *GetKeyHistoryResult `protobuf:"bytes,15,opt,name=get_key_history,json=getKeyHistory,proto3,oneof"`
 }
 
+type Answer_DiffKeys struct {
+	DiffKeys *DiffKeysResult `protobuf:"bytes,16,opt,name=diff_keys,json=diffKeys,proto3,oneof"`
+}
+
 type Answer_GetLease struct {
 	GetLease *GetLeaseResult `protobuf:"bytes,20,opt,name=get_lease,json=getLease,proto3,oneof"`
 }
@@ -1690,6 +1720,8 @@ func (*Answer_CountKeys) isAnswer_Body() {}
 func (*Answer_ListKeys) isAnswer_Body() {}
 
 func (*Answer_GetKeyHistory) isAnswer_Body() {}
+
+func (*Answer_DiffKeys) isAnswer_Body() {}
 
 func (*Answer_GetLease) isAnswer_Body() {}
 
@@ -2566,7 +2598,7 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\x9c\x1d\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xe2\x1d\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2579,6 +2611,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"count_keys\x18\r \x01(\v2\x1c.conclave.query.v1.CountKeysB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\tcountKeys\x12D\n" +
 	"\tlist_keys\x18\x0e \x01(\v2\x1b.conclave.query.v1.ListKeysB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\blistKeys\x12T\n" +
 	"\x0fget_key_history\x18\x0f \x01(\v2 .conclave.query.v1.GetKeyHistoryB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rgetKeyHistory\x12D\n" +
+	"\tdiff_keys\x18\x10 \x01(\v2\x1b.conclave.query.v1.DiffKeysB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bdiffKeys\x12D\n" +
 	"\tget_lease\x18\x14 \x01(\v2\x1b.conclave.query.v1.GetLeaseB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\bgetLease\x12J\n" +
 	"\vlist_leases\x18\x15 \x01(\v2\x1d.conclave.query.v1.ListLeasesB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\n" +
 	"listLeases\x12G\n" +
@@ -2636,7 +2669,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"\xa4\x1c\n" +
+	"\x04body\"\xe6\x1c\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2650,6 +2683,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"count_keys\x18\r \x01(\v2\".conclave.query.v1.CountKeysResultH\x00R\tcountKeys\x12@\n" +
 	"\tlist_keys\x18\x0e \x01(\v2!.conclave.query.v1.ListKeysResultH\x00R\blistKeys\x12P\n" +
 	"\x0fget_key_history\x18\x0f \x01(\v2&.conclave.query.v1.GetKeyHistoryResultH\x00R\rgetKeyHistory\x12@\n" +
+	"\tdiff_keys\x18\x10 \x01(\v2!.conclave.query.v1.DiffKeysResultH\x00R\bdiffKeys\x12@\n" +
 	"\tget_lease\x18\x14 \x01(\v2!.conclave.query.v1.GetLeaseResultH\x00R\bgetLease\x12F\n" +
 	"\vlist_leases\x18\x15 \x01(\v2#.conclave.query.v1.ListLeasesResultH\x00R\n" +
 	"listLeases\x12C\n" +
@@ -2812,104 +2846,106 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*CountKeys)(nil),              // 15: conclave.query.v1.CountKeys
 	(*ListKeys)(nil),               // 16: conclave.query.v1.ListKeys
 	(*GetKeyHistory)(nil),          // 17: conclave.query.v1.GetKeyHistory
-	(*GetLease)(nil),               // 18: conclave.query.v1.GetLease
-	(*ListLeases)(nil),             // 19: conclave.query.v1.ListLeases
-	(*ListWaits)(nil),              // 20: conclave.query.v1.ListWaits
-	(*CountLeases)(nil),            // 21: conclave.query.v1.CountLeases
-	(*ListPossessions)(nil),        // 22: conclave.query.v1.ListPossessions
-	(*GetMutex)(nil),               // 23: conclave.query.v1.GetMutex
-	(*ListMutexes)(nil),            // 24: conclave.query.v1.ListMutexes
-	(*GetWaitGraph)(nil),           // 25: conclave.query.v1.GetWaitGraph
-	(*ListHolds)(nil),              // 26: conclave.query.v1.ListHolds
-	(*GetElection)(nil),            // 27: conclave.query.v1.GetElection
-	(*ListElections)(nil),          // 28: conclave.query.v1.ListElections
-	(*GetJob)(nil),                 // 29: conclave.query.v1.GetJob
-	(*PeekJobs)(nil),               // 30: conclave.query.v1.PeekJobs
-	(*GetQueue)(nil),               // 31: conclave.query.v1.GetQueue
-	(*ListQueues)(nil),             // 32: conclave.query.v1.ListQueues
-	(*SearchJobs)(nil),             // 33: conclave.query.v1.SearchJobs
-	(*GroupDeadJobs)(nil),          // 34: conclave.query.v1.GroupDeadJobs
-	(*ListWorkers)(nil),            // 35: conclave.query.v1.ListWorkers
-	(*ListInstances)(nil),          // 36: conclave.query.v1.ListInstances
-	(*ListServices)(nil),           // 37: conclave.query.v1.ListServices
-	(*ListNodes)(nil),              // 38: conclave.query.v1.ListNodes
-	(*ListNamespaces)(nil),         // 39: conclave.query.v1.ListNamespaces
-	(*GetPlacement)(nil),           // 40: conclave.query.v1.GetPlacement
-	(*GetUsage)(nil),               // 41: conclave.query.v1.GetUsage
-	(*FindRequest)(nil),            // 42: conclave.query.v1.FindRequest
-	(*GetStatus)(nil),              // 43: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 44: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 45: conclave.query.v1.GetHead
-	(*GetImport)(nil),              // 46: conclave.query.v1.GetImport
-	(*ExportKeys)(nil),             // 47: conclave.query.v1.ExportKeys
-	(*GetRate)(nil),                // 48: conclave.query.v1.GetRate
-	(*ListRates)(nil),              // 49: conclave.query.v1.ListRates
-	(*GetCounter)(nil),             // 50: conclave.query.v1.GetCounter
-	(*ListCounters)(nil),           // 51: conclave.query.v1.ListCounters
-	(*GetBarrier)(nil),             // 52: conclave.query.v1.GetBarrier
-	(*ListBarriers)(nil),           // 53: conclave.query.v1.ListBarriers
-	(*GetSchedule)(nil),            // 54: conclave.query.v1.GetSchedule
-	(*ListSchedules)(nil),          // 55: conclave.query.v1.ListSchedules
-	(*ListDueSchedules)(nil),       // 56: conclave.query.v1.ListDueSchedules
-	(*GetGroup)(nil),               // 57: conclave.query.v1.GetGroup
-	(*ListGroups)(nil),             // 58: conclave.query.v1.ListGroups
-	(*v1.Refusal)(nil),             // 59: conclave.log.v1.Refusal
-	(*v1.RangeResult)(nil),         // 60: conclave.log.v1.RangeResult
-	(*v1.TxnResult)(nil),           // 61: conclave.log.v1.TxnResult
-	(*HashKeysResult)(nil),         // 62: conclave.query.v1.HashKeysResult
-	(*CountKeysResult)(nil),        // 63: conclave.query.v1.CountKeysResult
-	(*ListKeysResult)(nil),         // 64: conclave.query.v1.ListKeysResult
-	(*GetKeyHistoryResult)(nil),    // 65: conclave.query.v1.GetKeyHistoryResult
-	(*GetLeaseResult)(nil),         // 66: conclave.query.v1.GetLeaseResult
-	(*ListLeasesResult)(nil),       // 67: conclave.query.v1.ListLeasesResult
-	(*ListWaitsResult)(nil),        // 68: conclave.query.v1.ListWaitsResult
-	(*CountLeasesResult)(nil),      // 69: conclave.query.v1.CountLeasesResult
-	(*ListPossessionsResult)(nil),  // 70: conclave.query.v1.ListPossessionsResult
-	(*GetMutexResult)(nil),         // 71: conclave.query.v1.GetMutexResult
-	(*ListMutexesResult)(nil),      // 72: conclave.query.v1.ListMutexesResult
-	(*GetWaitGraphResult)(nil),     // 73: conclave.query.v1.GetWaitGraphResult
-	(*ListHoldsResult)(nil),        // 74: conclave.query.v1.ListHoldsResult
-	(*GetElectionResult)(nil),      // 75: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 76: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 77: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 78: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 79: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 80: conclave.query.v1.ListQueuesResult
-	(*SearchJobsResult)(nil),       // 81: conclave.query.v1.SearchJobsResult
-	(*GroupDeadJobsResult)(nil),    // 82: conclave.query.v1.GroupDeadJobsResult
-	(*ListWorkersResult)(nil),      // 83: conclave.query.v1.ListWorkersResult
-	(*ListInstancesResult)(nil),    // 84: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 85: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 86: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 87: conclave.query.v1.ListNamespacesResult
-	(*GetPlacementResult)(nil),     // 88: conclave.query.v1.GetPlacementResult
-	(*GetUsageResult)(nil),         // 89: conclave.query.v1.GetUsageResult
-	(*FindRequestResult)(nil),      // 90: conclave.query.v1.FindRequestResult
-	(*GetStatusResult)(nil),        // 91: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 92: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 93: conclave.query.v1.GetHeadResult
-	(*GetImportResult)(nil),        // 94: conclave.query.v1.GetImportResult
-	(*ExportKeysResult)(nil),       // 95: conclave.query.v1.ExportKeysResult
-	(*GetRateResult)(nil),          // 96: conclave.query.v1.GetRateResult
-	(*ListRatesResult)(nil),        // 97: conclave.query.v1.ListRatesResult
-	(*GetCounterResult)(nil),       // 98: conclave.query.v1.GetCounterResult
-	(*ListCountersResult)(nil),     // 99: conclave.query.v1.ListCountersResult
-	(*GetBarrierResult)(nil),       // 100: conclave.query.v1.GetBarrierResult
-	(*ListBarriersResult)(nil),     // 101: conclave.query.v1.ListBarriersResult
-	(*GetScheduleResult)(nil),      // 102: conclave.query.v1.GetScheduleResult
-	(*ListSchedulesResult)(nil),    // 103: conclave.query.v1.ListSchedulesResult
-	(*ListDueSchedulesResult)(nil), // 104: conclave.query.v1.ListDueSchedulesResult
-	(*GetGroupResult)(nil),         // 105: conclave.query.v1.GetGroupResult
-	(*ListGroupsResult)(nil),       // 106: conclave.query.v1.ListGroupsResult
-	(v1.TicketOutcome)(0),          // 107: conclave.log.v1.TicketOutcome
-	(*v1.ClaimedJob)(nil),          // 108: conclave.log.v1.ClaimedJob
-	(*KVEvent)(nil),                // 109: conclave.query.v1.KVEvent
-	(*EndedHold)(nil),              // 110: conclave.query.v1.EndedHold
-	(*Leader)(nil),                 // 111: conclave.query.v1.Leader
-	(*v1.Instance)(nil),            // 112: conclave.log.v1.Instance
-	(*MutexHold)(nil),              // 113: conclave.query.v1.MutexHold
-	(*v1.Namespace)(nil),           // 114: conclave.log.v1.Namespace
-	(*v1.Node)(nil),                // 115: conclave.log.v1.Node
+	(*DiffKeys)(nil),               // 18: conclave.query.v1.DiffKeys
+	(*GetLease)(nil),               // 19: conclave.query.v1.GetLease
+	(*ListLeases)(nil),             // 20: conclave.query.v1.ListLeases
+	(*ListWaits)(nil),              // 21: conclave.query.v1.ListWaits
+	(*CountLeases)(nil),            // 22: conclave.query.v1.CountLeases
+	(*ListPossessions)(nil),        // 23: conclave.query.v1.ListPossessions
+	(*GetMutex)(nil),               // 24: conclave.query.v1.GetMutex
+	(*ListMutexes)(nil),            // 25: conclave.query.v1.ListMutexes
+	(*GetWaitGraph)(nil),           // 26: conclave.query.v1.GetWaitGraph
+	(*ListHolds)(nil),              // 27: conclave.query.v1.ListHolds
+	(*GetElection)(nil),            // 28: conclave.query.v1.GetElection
+	(*ListElections)(nil),          // 29: conclave.query.v1.ListElections
+	(*GetJob)(nil),                 // 30: conclave.query.v1.GetJob
+	(*PeekJobs)(nil),               // 31: conclave.query.v1.PeekJobs
+	(*GetQueue)(nil),               // 32: conclave.query.v1.GetQueue
+	(*ListQueues)(nil),             // 33: conclave.query.v1.ListQueues
+	(*SearchJobs)(nil),             // 34: conclave.query.v1.SearchJobs
+	(*GroupDeadJobs)(nil),          // 35: conclave.query.v1.GroupDeadJobs
+	(*ListWorkers)(nil),            // 36: conclave.query.v1.ListWorkers
+	(*ListInstances)(nil),          // 37: conclave.query.v1.ListInstances
+	(*ListServices)(nil),           // 38: conclave.query.v1.ListServices
+	(*ListNodes)(nil),              // 39: conclave.query.v1.ListNodes
+	(*ListNamespaces)(nil),         // 40: conclave.query.v1.ListNamespaces
+	(*GetPlacement)(nil),           // 41: conclave.query.v1.GetPlacement
+	(*GetUsage)(nil),               // 42: conclave.query.v1.GetUsage
+	(*FindRequest)(nil),            // 43: conclave.query.v1.FindRequest
+	(*GetStatus)(nil),              // 44: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 45: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 46: conclave.query.v1.GetHead
+	(*GetImport)(nil),              // 47: conclave.query.v1.GetImport
+	(*ExportKeys)(nil),             // 48: conclave.query.v1.ExportKeys
+	(*GetRate)(nil),                // 49: conclave.query.v1.GetRate
+	(*ListRates)(nil),              // 50: conclave.query.v1.ListRates
+	(*GetCounter)(nil),             // 51: conclave.query.v1.GetCounter
+	(*ListCounters)(nil),           // 52: conclave.query.v1.ListCounters
+	(*GetBarrier)(nil),             // 53: conclave.query.v1.GetBarrier
+	(*ListBarriers)(nil),           // 54: conclave.query.v1.ListBarriers
+	(*GetSchedule)(nil),            // 55: conclave.query.v1.GetSchedule
+	(*ListSchedules)(nil),          // 56: conclave.query.v1.ListSchedules
+	(*ListDueSchedules)(nil),       // 57: conclave.query.v1.ListDueSchedules
+	(*GetGroup)(nil),               // 58: conclave.query.v1.GetGroup
+	(*ListGroups)(nil),             // 59: conclave.query.v1.ListGroups
+	(*v1.Refusal)(nil),             // 60: conclave.log.v1.Refusal
+	(*v1.RangeResult)(nil),         // 61: conclave.log.v1.RangeResult
+	(*v1.TxnResult)(nil),           // 62: conclave.log.v1.TxnResult
+	(*HashKeysResult)(nil),         // 63: conclave.query.v1.HashKeysResult
+	(*CountKeysResult)(nil),        // 64: conclave.query.v1.CountKeysResult
+	(*ListKeysResult)(nil),         // 65: conclave.query.v1.ListKeysResult
+	(*GetKeyHistoryResult)(nil),    // 66: conclave.query.v1.GetKeyHistoryResult
+	(*DiffKeysResult)(nil),         // 67: conclave.query.v1.DiffKeysResult
+	(*GetLeaseResult)(nil),         // 68: conclave.query.v1.GetLeaseResult
+	(*ListLeasesResult)(nil),       // 69: conclave.query.v1.ListLeasesResult
+	(*ListWaitsResult)(nil),        // 70: conclave.query.v1.ListWaitsResult
+	(*CountLeasesResult)(nil),      // 71: conclave.query.v1.CountLeasesResult
+	(*ListPossessionsResult)(nil),  // 72: conclave.query.v1.ListPossessionsResult
+	(*GetMutexResult)(nil),         // 73: conclave.query.v1.GetMutexResult
+	(*ListMutexesResult)(nil),      // 74: conclave.query.v1.ListMutexesResult
+	(*GetWaitGraphResult)(nil),     // 75: conclave.query.v1.GetWaitGraphResult
+	(*ListHoldsResult)(nil),        // 76: conclave.query.v1.ListHoldsResult
+	(*GetElectionResult)(nil),      // 77: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 78: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 79: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 80: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 81: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 82: conclave.query.v1.ListQueuesResult
+	(*SearchJobsResult)(nil),       // 83: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobsResult)(nil),    // 84: conclave.query.v1.GroupDeadJobsResult
+	(*ListWorkersResult)(nil),      // 85: conclave.query.v1.ListWorkersResult
+	(*ListInstancesResult)(nil),    // 86: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 87: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 88: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 89: conclave.query.v1.ListNamespacesResult
+	(*GetPlacementResult)(nil),     // 90: conclave.query.v1.GetPlacementResult
+	(*GetUsageResult)(nil),         // 91: conclave.query.v1.GetUsageResult
+	(*FindRequestResult)(nil),      // 92: conclave.query.v1.FindRequestResult
+	(*GetStatusResult)(nil),        // 93: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 94: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 95: conclave.query.v1.GetHeadResult
+	(*GetImportResult)(nil),        // 96: conclave.query.v1.GetImportResult
+	(*ExportKeysResult)(nil),       // 97: conclave.query.v1.ExportKeysResult
+	(*GetRateResult)(nil),          // 98: conclave.query.v1.GetRateResult
+	(*ListRatesResult)(nil),        // 99: conclave.query.v1.ListRatesResult
+	(*GetCounterResult)(nil),       // 100: conclave.query.v1.GetCounterResult
+	(*ListCountersResult)(nil),     // 101: conclave.query.v1.ListCountersResult
+	(*GetBarrierResult)(nil),       // 102: conclave.query.v1.GetBarrierResult
+	(*ListBarriersResult)(nil),     // 103: conclave.query.v1.ListBarriersResult
+	(*GetScheduleResult)(nil),      // 104: conclave.query.v1.GetScheduleResult
+	(*ListSchedulesResult)(nil),    // 105: conclave.query.v1.ListSchedulesResult
+	(*ListDueSchedulesResult)(nil), // 106: conclave.query.v1.ListDueSchedulesResult
+	(*GetGroupResult)(nil),         // 107: conclave.query.v1.GetGroupResult
+	(*ListGroupsResult)(nil),       // 108: conclave.query.v1.ListGroupsResult
+	(v1.TicketOutcome)(0),          // 109: conclave.log.v1.TicketOutcome
+	(*v1.ClaimedJob)(nil),          // 110: conclave.log.v1.ClaimedJob
+	(*KVEvent)(nil),                // 111: conclave.query.v1.KVEvent
+	(*EndedHold)(nil),              // 112: conclave.query.v1.EndedHold
+	(*Leader)(nil),                 // 113: conclave.query.v1.Leader
+	(*v1.Instance)(nil),            // 114: conclave.log.v1.Instance
+	(*MutexHold)(nil),              // 115: conclave.query.v1.MutexHold
+	(*v1.Namespace)(nil),           // 116: conclave.log.v1.Namespace
+	(*v1.Node)(nil),                // 117: conclave.log.v1.Node
 }
 var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	12,  // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
@@ -2918,119 +2954,121 @@ var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	15,  // 3: conclave.query.v1.Query.count_keys:type_name -> conclave.query.v1.CountKeys
 	16,  // 4: conclave.query.v1.Query.list_keys:type_name -> conclave.query.v1.ListKeys
 	17,  // 5: conclave.query.v1.Query.get_key_history:type_name -> conclave.query.v1.GetKeyHistory
-	18,  // 6: conclave.query.v1.Query.get_lease:type_name -> conclave.query.v1.GetLease
-	19,  // 7: conclave.query.v1.Query.list_leases:type_name -> conclave.query.v1.ListLeases
-	20,  // 8: conclave.query.v1.Query.list_waits:type_name -> conclave.query.v1.ListWaits
-	21,  // 9: conclave.query.v1.Query.count_leases:type_name -> conclave.query.v1.CountLeases
-	22,  // 10: conclave.query.v1.Query.list_possessions:type_name -> conclave.query.v1.ListPossessions
-	23,  // 11: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
-	24,  // 12: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
-	25,  // 13: conclave.query.v1.Query.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraph
-	26,  // 14: conclave.query.v1.Query.list_holds:type_name -> conclave.query.v1.ListHolds
-	27,  // 15: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
-	28,  // 16: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
-	29,  // 17: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
-	30,  // 18: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
-	31,  // 19: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
-	32,  // 20: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
-	33,  // 21: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
-	34,  // 22: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
-	35,  // 23: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
-	36,  // 24: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
-	37,  // 25: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
-	38,  // 26: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
-	39,  // 27: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
-	40,  // 28: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
-	41,  // 29: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
-	42,  // 30: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
-	43,  // 31: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	44,  // 32: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	45,  // 33: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
-	3,   // 34: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
-	46,  // 35: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
-	47,  // 36: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
-	48,  // 37: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
-	49,  // 38: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
-	50,  // 39: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
-	51,  // 40: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
-	52,  // 41: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
-	53,  // 42: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
-	54,  // 43: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
-	55,  // 44: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
-	56,  // 45: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
-	57,  // 46: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
-	58,  // 47: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
-	59,  // 48: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
-	60,  // 49: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
-	61,  // 50: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
-	62,  // 51: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
-	63,  // 52: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
-	64,  // 53: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
-	65,  // 54: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
-	66,  // 55: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
-	67,  // 56: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
-	68,  // 57: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
-	69,  // 58: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
-	70,  // 59: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
-	71,  // 60: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
-	72,  // 61: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
-	73,  // 62: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
-	74,  // 63: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
-	75,  // 64: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	76,  // 65: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	77,  // 66: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	78,  // 67: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	79,  // 68: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	80,  // 69: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	81,  // 70: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
-	82,  // 71: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
-	83,  // 72: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
-	84,  // 73: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	85,  // 74: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	86,  // 75: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	87,  // 76: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	88,  // 77: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
-	89,  // 78: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
-	90,  // 79: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
-	91,  // 80: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	92,  // 81: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	93,  // 82: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
-	4,   // 83: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
-	94,  // 84: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
-	95,  // 85: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
-	96,  // 86: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
-	97,  // 87: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
-	98,  // 88: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
-	99,  // 89: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
-	100, // 90: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
-	101, // 91: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
-	102, // 92: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
-	103, // 93: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
-	104, // 94: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
-	105, // 95: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
-	106, // 96: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
-	107, // 97: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
-	108, // 98: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
-	109, // 99: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
-	4,   // 100: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
-	6,   // 101: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
-	7,   // 102: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
-	8,   // 103: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
-	9,   // 104: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
-	10,  // 105: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
-	11,  // 106: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	110, // 107: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
-	0,   // 108: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
-	111, // 109: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
-	112, // 110: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
-	113, // 111: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
-	114, // 112: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
-	115, // 113: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
-	114, // [114:114] is the sub-list for method output_type
-	114, // [114:114] is the sub-list for method input_type
-	114, // [114:114] is the sub-list for extension type_name
-	114, // [114:114] is the sub-list for extension extendee
-	0,   // [0:114] is the sub-list for field type_name
+	18,  // 6: conclave.query.v1.Query.diff_keys:type_name -> conclave.query.v1.DiffKeys
+	19,  // 7: conclave.query.v1.Query.get_lease:type_name -> conclave.query.v1.GetLease
+	20,  // 8: conclave.query.v1.Query.list_leases:type_name -> conclave.query.v1.ListLeases
+	21,  // 9: conclave.query.v1.Query.list_waits:type_name -> conclave.query.v1.ListWaits
+	22,  // 10: conclave.query.v1.Query.count_leases:type_name -> conclave.query.v1.CountLeases
+	23,  // 11: conclave.query.v1.Query.list_possessions:type_name -> conclave.query.v1.ListPossessions
+	24,  // 12: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
+	25,  // 13: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
+	26,  // 14: conclave.query.v1.Query.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraph
+	27,  // 15: conclave.query.v1.Query.list_holds:type_name -> conclave.query.v1.ListHolds
+	28,  // 16: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
+	29,  // 17: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
+	30,  // 18: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
+	31,  // 19: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
+	32,  // 20: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
+	33,  // 21: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
+	34,  // 22: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
+	35,  // 23: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
+	36,  // 24: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
+	37,  // 25: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
+	38,  // 26: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
+	39,  // 27: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
+	40,  // 28: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
+	41,  // 29: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
+	42,  // 30: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
+	43,  // 31: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
+	44,  // 32: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	45,  // 33: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	46,  // 34: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	3,   // 35: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
+	47,  // 36: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
+	48,  // 37: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
+	49,  // 38: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
+	50,  // 39: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
+	51,  // 40: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
+	52,  // 41: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
+	53,  // 42: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
+	54,  // 43: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
+	55,  // 44: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
+	56,  // 45: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
+	57,  // 46: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
+	58,  // 47: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
+	59,  // 48: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
+	60,  // 49: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
+	61,  // 50: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
+	62,  // 51: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
+	63,  // 52: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
+	64,  // 53: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
+	65,  // 54: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
+	66,  // 55: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
+	67,  // 56: conclave.query.v1.Answer.diff_keys:type_name -> conclave.query.v1.DiffKeysResult
+	68,  // 57: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
+	69,  // 58: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
+	70,  // 59: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
+	71,  // 60: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
+	72,  // 61: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
+	73,  // 62: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
+	74,  // 63: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
+	75,  // 64: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
+	76,  // 65: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
+	77,  // 66: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	78,  // 67: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	79,  // 68: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	80,  // 69: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	81,  // 70: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	82,  // 71: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	83,  // 72: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
+	84,  // 73: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
+	85,  // 74: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
+	86,  // 75: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	87,  // 76: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	88,  // 77: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	89,  // 78: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	90,  // 79: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
+	91,  // 80: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
+	92,  // 81: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
+	93,  // 82: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	94,  // 83: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	95,  // 84: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	4,   // 85: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
+	96,  // 86: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
+	97,  // 87: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
+	98,  // 88: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
+	99,  // 89: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
+	100, // 90: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
+	101, // 91: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
+	102, // 92: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
+	103, // 93: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
+	104, // 94: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
+	105, // 95: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
+	106, // 96: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
+	107, // 97: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
+	108, // 98: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
+	109, // 99: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
+	110, // 100: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
+	111, // 101: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
+	4,   // 102: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
+	6,   // 103: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
+	7,   // 104: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
+	8,   // 105: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
+	9,   // 106: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
+	10,  // 107: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
+	11,  // 108: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
+	112, // 109: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
+	0,   // 110: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
+	113, // 111: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
+	114, // 112: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
+	115, // 113: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
+	116, // 114: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
+	117, // 115: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
+	116, // [116:116] is the sub-list for method output_type
+	116, // [116:116] is the sub-list for method input_type
+	116, // [116:116] is the sub-list for extension type_name
+	116, // [116:116] is the sub-list for extension extendee
+	0,   // [0:116] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_query_proto_init() }
@@ -3059,6 +3097,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_CountKeys)(nil),
 		(*Query_ListKeys)(nil),
 		(*Query_GetKeyHistory)(nil),
+		(*Query_DiffKeys)(nil),
 		(*Query_GetLease)(nil),
 		(*Query_ListLeases)(nil),
 		(*Query_ListWaits)(nil),
@@ -3109,6 +3148,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_CountKeys)(nil),
 		(*Answer_ListKeys)(nil),
 		(*Answer_GetKeyHistory)(nil),
+		(*Answer_DiffKeys)(nil),
 		(*Answer_GetLease)(nil),
 		(*Answer_ListLeases)(nil),
 		(*Answer_ListWaits)(nil),

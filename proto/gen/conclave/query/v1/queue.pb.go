@@ -46,10 +46,16 @@ type JobInfo struct {
 	Behind   uint64 `protobuf:"varint,17,opt,name=behind,proto3" json:"behind,omitempty"`
 	AnyOrder bool   `protobuf:"varint,18,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
 	// CLAIMED: the session of its worker.
-	LeaseId       int64 `protobuf:"varint,19,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	BodySize      int64 `protobuf:"varint,20,opt,name=body_size,json=bodySize,proto3" json:"body_size,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LeaseId  int64 `protobuf:"varint,19,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	BodySize int64 `protobuf:"varint,20,opt,name=body_size,json=bodySize,proto3" json:"body_size,omitempty"`
+	// Both are 0 for the default backoff.
+	BackoffMs    int64 `protobuf:"varint,21,opt,name=backoff_ms,json=backoffMs,proto3" json:"backoff_ms,omitempty"`
+	MaxBackoffMs int64 `protobuf:"varint,22,opt,name=max_backoff_ms,json=maxBackoffMs,proto3" json:"max_backoff_ms,omitempty"`
+	RetainMs     int64 `protobuf:"varint,23,opt,name=retain_ms,json=retainMs,proto3" json:"retain_ms,omitempty"`
+	// BLOCKED: the rest of its own delay.
+	BlockedDelayMs int64 `protobuf:"varint,24,opt,name=blocked_delay_ms,json=blockedDelayMs,proto3" json:"blocked_delay_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *JobInfo) Reset() {
@@ -218,6 +224,34 @@ func (x *JobInfo) GetLeaseId() int64 {
 func (x *JobInfo) GetBodySize() int64 {
 	if x != nil {
 		return x.BodySize
+	}
+	return 0
+}
+
+func (x *JobInfo) GetBackoffMs() int64 {
+	if x != nil {
+		return x.BackoffMs
+	}
+	return 0
+}
+
+func (x *JobInfo) GetMaxBackoffMs() int64 {
+	if x != nil {
+		return x.MaxBackoffMs
+	}
+	return 0
+}
+
+func (x *JobInfo) GetRetainMs() int64 {
+	if x != nil {
+		return x.RetainMs
+	}
+	return 0
+}
+
+func (x *JobInfo) GetBlockedDelayMs() int64 {
+	if x != nil {
+		return x.BlockedDelayMs
 	}
 	return 0
 }
@@ -1393,7 +1427,7 @@ var File_conclave_query_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/queue.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xc4\x05\n" +
+	"\x1dconclave/query/v1/queue.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xd0\x06\n" +
 	"\aJobInfo\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12/\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x12\n" +
@@ -1416,7 +1450,12 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\x06behind\x18\x11 \x01(\x04R\x06behind\x12\x1b\n" +
 	"\tany_order\x18\x12 \x01(\bR\banyOrder\x12\x19\n" +
 	"\blease_id\x18\x13 \x01(\x03R\aleaseId\x12\x1b\n" +
-	"\tbody_size\x18\x14 \x01(\x03R\bbodySize\x1a:\n" +
+	"\tbody_size\x18\x14 \x01(\x03R\bbodySize\x12\x1d\n" +
+	"\n" +
+	"backoff_ms\x18\x15 \x01(\x03R\tbackoffMs\x12$\n" +
+	"\x0emax_backoff_ms\x18\x16 \x01(\x03R\fmaxBackoffMs\x12\x1b\n" +
+	"\tretain_ms\x18\x17 \x01(\x03R\bretainMs\x12(\n" +
+	"\x10blocked_delay_ms\x18\x18 \x01(\x03R\x0eblockedDelayMs\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"5\n" +

@@ -50,6 +50,34 @@ func (m *JobInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BlockedDelayMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BlockedDelayMs))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc0
+	}
+	if m.RetainMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RetainMs))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xb8
+	}
+	if m.MaxBackoffMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxBackoffMs))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xb0
+	}
+	if m.BackoffMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BackoffMs))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xa8
+	}
 	if m.BodySize != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BodySize))
 		i--
@@ -1350,6 +1378,18 @@ func (m *JobInfo) SizeVT() (n int) {
 	if m.BodySize != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.BodySize))
 	}
+	if m.BackoffMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BackoffMs))
+	}
+	if m.MaxBackoffMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.MaxBackoffMs))
+	}
+	if m.RetainMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.RetainMs))
+	}
+	if m.BlockedDelayMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BlockedDelayMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2390,6 +2430,82 @@ func (m *JobInfo) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.BodySize |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 21:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BackoffMs", wireType)
+			}
+			m.BackoffMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BackoffMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 22:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MaxBackoffMs", wireType)
+			}
+			m.MaxBackoffMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MaxBackoffMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 23:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RetainMs", wireType)
+			}
+			m.RetainMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RetainMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 24:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BlockedDelayMs", wireType)
+			}
+			m.BlockedDelayMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BlockedDelayMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

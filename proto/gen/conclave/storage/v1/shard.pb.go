@@ -133,7 +133,9 @@ type NamespaceRecord struct {
 	// clock.
 	ClockAheadMs int64 `protobuf:"varint,3,opt,name=clock_ahead_ms,json=clockAheadMs,proto3" json:"clock_ahead_ms,omitempty"`
 	// The namespace is being restored.
-	Restoration   *RestorationRecord `protobuf:"bytes,4,opt,name=restoration,proto3" json:"restoration,omitempty"`
+	Restoration *RestorationRecord `protobuf:"bytes,4,opt,name=restoration,proto3" json:"restoration,omitempty"`
+	// From command format 14: the leader's wall clock at the last change of a key.
+	KeysChangedMs int64 `protobuf:"varint,5,opt,name=keys_changed_ms,json=keysChangedMs,proto3" json:"keys_changed_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -194,6 +196,13 @@ func (x *NamespaceRecord) GetRestoration() *RestorationRecord {
 		return x.Restoration
 	}
 	return nil
+}
+
+func (x *NamespaceRecord) GetKeysChangedMs() int64 {
+	if x != nil {
+		return x.KeysChangedMs
+	}
+	return 0
 }
 
 // RestorationRecord is how far the restoration of a namespace has come.
@@ -326,12 +335,13 @@ const file_conclave_storage_v1_shard_proto_rawDesc = "" +
 	"\x05floor\x18\x05 \x01(\x04R\x05floor\x12\x1d\n" +
 	"\n" +
 	"floor_down\x18\x06 \x01(\bR\tfloorDown\x12\"\n" +
-	"\rlast_batch_id\x18\a \x01(\x04R\vlastBatchId\"\xb7\x01\n" +
+	"\rlast_batch_id\x18\a \x01(\x04R\vlastBatchId\"\xdf\x01\n" +
 	"\x0fNamespaceRecord\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x18\n" +
 	"\adropped\x18\x02 \x01(\bR\adropped\x12$\n" +
 	"\x0eclock_ahead_ms\x18\x03 \x01(\x03R\fclockAheadMs\x12H\n" +
-	"\vrestoration\x18\x04 \x01(\v2&.conclave.storage.v1.RestorationRecordR\vrestoration\"\\\n" +
+	"\vrestoration\x18\x04 \x01(\v2&.conclave.storage.v1.RestorationRecordR\vrestoration\x12&\n" +
+	"\x0fkeys_changed_ms\x18\x05 \x01(\x03R\rkeysChangedMs\"\\\n" +
 	"\x11RestorationRecord\x12\x18\n" +
 	"\aattempt\x18\x01 \x01(\x04R\aattempt\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x19\n" +

@@ -51,6 +51,7 @@ func (m *NamespaceRecord) CloneVT() *NamespaceRecord {
 	r.Dropped = m.Dropped
 	r.ClockAheadMs = m.ClockAheadMs
 	r.Restoration = m.Restoration.CloneVT()
+	r.KeysChangedMs = m.KeysChangedMs
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -152,6 +153,9 @@ func (this *NamespaceRecord) EqualVT(that *NamespaceRecord) bool {
 		return false
 	}
 	if !this.Restoration.EqualVT(that.Restoration) {
+		return false
+	}
+	if this.KeysChangedMs != that.KeysChangedMs {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -313,6 +317,11 @@ func (m *NamespaceRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.KeysChangedMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.KeysChangedMs))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.Restoration != nil {
 		size, err := m.Restoration.MarshalToSizedBufferVT(dAtA[:i])
@@ -487,6 +496,9 @@ func (m *NamespaceRecord) SizeVT() (n int) {
 	if m.Restoration != nil {
 		l = m.Restoration.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.KeysChangedMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.KeysChangedMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -835,6 +847,25 @@ func (m *NamespaceRecord) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeysChangedMs", wireType)
+			}
+			m.KeysChangedMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.KeysChangedMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1362,6 +1393,25 @@ func (m *NamespaceRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeysChangedMs", wireType)
+			}
+			m.KeysChangedMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.KeysChangedMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -99,6 +99,7 @@ func (m *PlacementRecord) CloneVT() *PlacementRecord {
 	r.CreatedMs = m.CreatedMs
 	r.OwnShard = m.OwnShard
 	r.FirstRevision = m.FirstRevision
+	r.Protected = m.Protected
 	if rhs := m.Quota; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Quota }); ok {
 			r.Quota = vtpb.CloneVT()
@@ -274,6 +275,9 @@ func (this *PlacementRecord) EqualVT(that *PlacementRecord) bool {
 		return false
 	}
 	if this.FirstRevision != that.FirstRevision {
+		return false
+	}
+	if this.Protected != that.Protected {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -565,6 +569,16 @@ func (m *PlacementRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Protected {
+		i--
+		if m.Protected {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.FirstRevision != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FirstRevision))
 		i--
@@ -796,6 +810,9 @@ func (m *PlacementRecord) SizeVT() (n int) {
 	}
 	if m.FirstRevision != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.FirstRevision))
+	}
+	if m.Protected {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1640,6 +1657,26 @@ func (m *PlacementRecord) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Protected", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Protected = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2574,6 +2611,26 @@ func (m *PlacementRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Protected", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Protected = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
