@@ -41,12 +41,13 @@ type namespaceJSON struct {
 	MaxBytes  int64  `json:"max_bytes,omitempty"`
 	MaxWrites int64  `json:"max_writes,omitempty"`
 	OwnShard  bool   `json:"own_shard,omitempty"`
+	Protected bool   `json:"protected,omitempty"`
 }
 
 func namespaceView(n conclave.NamespaceInfo) namespaceJSON {
 	view := namespaceJSON{
 		Name: n.Name, ID: n.ID, Shard: n.Shard, State: n.State, Created: n.Created,
-		MaxBytes: n.MaxBytes, MaxWrites: n.MaxWrites, OwnShard: n.OwnShard,
+		MaxBytes: n.MaxBytes, MaxWrites: n.MaxWrites, OwnShard: n.OwnShard, Protected: n.Protected,
 	}
 	if n.HasUsage {
 		view.UsedBytes = &n.UsedBytes
@@ -54,10 +55,10 @@ func namespaceView(n conclave.NamespaceInfo) namespaceJSON {
 	return view
 }
 
-var namespaceHead = []string{"NAME", "ID", "SHARD", "STATE", "CREATED", "USED", "MAX SIZE", "MAX WRITES"}
+var namespaceHead = []string{"NAME", "ID", "SHARD", "STATE", "CREATED", "USED", "MAX SIZE", "MAX WRITES", "PROTECTED"}
 
 func namespaceRow(n conclave.NamespaceInfo) []string {
-	used, maxSize, maxWrites := "-", "-", "-"
+	used, maxSize, maxWrites, protected := "-", "-", "-", "-"
 	if n.HasUsage {
 		used = output.FormatSize(n.UsedBytes)
 	}
@@ -67,7 +68,10 @@ func namespaceRow(n conclave.NamespaceInfo) []string {
 	if n.MaxWrites > 0 {
 		maxWrites = fmt.Sprint(n.MaxWrites, "/s")
 	}
-	return []string{n.Name, fmt.Sprint(n.ID), fmt.Sprint(n.Shard), n.State, output.FormatTime(n.Created), used, maxSize, maxWrites}
+	if n.Protected {
+		protected = "yes"
+	}
+	return []string{n.Name, fmt.Sprint(n.ID), fmt.Sprint(n.Shard), n.State, output.FormatTime(n.Created), used, maxSize, maxWrites, protected}
 }
 
 func newNamespaceCreateCommand(a *cli.App) *cobra.Command {
@@ -135,27 +139,6 @@ func namespaceName(ctx context.Context, c *conclave.Client, arg string) (string,
 		}
 	}
 	return "", fmt.Errorf("there is no namespace with the address %q; see conclave namespace list", arg)
-}
-
-func newNamespaceDeleteCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:               "delete NAME",
-		Short:             "Delete a namespace and everything in it",
-		Args:              cli.Args("NAME"),
-		ValidArgsFunction: a.Complete(namespaceNames),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				name, err := namespaceName(ctx, c, args[0])
-				if err != nil {
-					return err
-				}
-				if err := c.DeleteNamespace(ctx, name); err != nil {
-					return err
-				}
-				return a.PrintOne(map[string]any{"name": name}, fmt.Sprintf("namespace %s deleted", name), []string{"NAME"}, name)
-			})
-		},
-	}
 }
 
 // namespaceNames lists namespace names for shell completion.

@@ -13,11 +13,14 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const namespaceSetHelp = `Change the limits of a namespace. A limit of 0 removes it.
+const namespaceSetHelp = `Change the limits or the protection of a namespace. A limit of 0 removes it.
 
 Both limits apply to writes that add data, such as puts, jobs, sessions and lock acquisitions.
 Renewals, releases, deletes and compaction always work. The size includes the key history,
-so compact after deleting.`
+so compact after deleting.
+
+With --protect, the cluster rejects the deletion of the namespace and of its shard. Its
+keys and jobs can still be deleted.`
 
 // limitFlags are the flags for a namespace's limits.
 type limitFlags struct{ size, writes string }
@@ -55,9 +58,10 @@ func orZero(limit *int64) int64 {
 
 func newNamespaceSetCommand(a *cli.App) *cobra.Command {
 	var limits limitFlags
+	var protect bool
 	cmd := &cobra.Command{
 		Use:               "set NAME",
-		Short:             "Change the limits of a namespace",
+		Short:             "Change the limits or the protection of a namespace",
 		Long:              namespaceSetHelp,
 		Example:           "  conclave namespace set billing --max-size 8GiB --max-writes 2000/s",
 		Args:              cli.Args("NAME"),
@@ -67,15 +71,22 @@ func newNamespaceSetCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if change == (conclave.QuotaChange{}) {
-				return cli.UsageErrorf("set --max-size or --max-writes")
+			setsQuota, setsProtection := change != (conclave.QuotaChange{}), cmd.Flags().Changed("protect")
+			if !setsQuota && !setsProtection {
+				return cli.UsageErrorf("set --max-size or --max-writes, or --protect")
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 				name, err := namespaceName(ctx, c, args[0])
 				if err != nil {
 					return err
 				}
-				n, err := c.SetQuota(ctx, name, change)
+				var n conclave.NamespaceInfo
+				if setsProtection { // first, because it is rejected during an upgrade
+					n, err = c.ProtectNamespace(ctx, name, protect)
+				}
+				if setsQuota && err == nil {
+					n, err = c.SetQuota(ctx, name, change)
+				}
 				if err != nil {
 					return err
 				}
@@ -84,5 +95,6 @@ func newNamespaceSetCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	limits.addTo(cmd)
+	cmd.Flags().BoolVar(&protect, "protect", false, "reject the deletion of the namespace; --protect=false allows it again")
 	return cmd
 }

@@ -78,6 +78,19 @@ func (a *App) Dial(ctx context.Context) (*conclave.Client, error) {
 
 // DialAs returns a new client for a user, which may be nil. The caller must close it.
 func (a *App) DialAs(ctx context.Context, user conclave.Option) (*conclave.Client, error) {
+	return a.dial(ctx, user, a.namespace)
+}
+
+// DialNamespace returns a new client for another namespace. The caller must close it.
+func (a *App) DialNamespace(ctx context.Context, namespace string) (*conclave.Client, error) {
+	user, err := a.login.option(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return a.dial(ctx, user, namespace)
+}
+
+func (a *App) dial(ctx context.Context, user conclave.Option, namespace string) (*conclave.Client, error) {
 	security, endpoints, err := a.tls.secure(a.endpoints)
 	if err != nil {
 		return nil, err
@@ -87,8 +100,8 @@ func (a *App) DialAs(ctx context.Context, user conclave.Option) (*conclave.Clien
 	if security != nil {
 		options = append(options, security)
 	}
-	if a.namespace != "" {
-		options = append(options, conclave.WithNamespace(a.namespace))
+	if namespace != "" {
+		options = append(options, conclave.WithNamespace(namespace))
 	}
 	if user != nil {
 		options = append(options, user)

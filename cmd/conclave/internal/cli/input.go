@@ -63,6 +63,23 @@ func UntilDone[T any](ctx context.Context, do func() (T, error)) (T, error) {
 	}
 }
 
+// Interactive reports whether all standard streams are terminals, so that a person can answer a question.
+func (a *App) Interactive() bool {
+	return output.IsTerminal(a.in) && output.IsTerminal(a.out) && output.IsTerminal(a.stderr)
+}
+
+// Confirm asks a question, and reports whether the answer is yes.
+func (a *App) Confirm(ctx context.Context, question string) (bool, error) {
+	fmt.Fprint(a.stderr, question, " [y/N] ")
+	answer := bufio.NewScanner(Interruptible(ctx, a.in))
+	if !answer.Scan() || answer.Err() != nil {
+		fmt.Fprintln(a.stderr)
+		return false, answer.Err()
+	}
+	text := strings.ToLower(strings.TrimSpace(answer.Text()))
+	return text == "y" || text == "yes", nil
+}
+
 // ReadNewPassword reads a user's new password: twice from a terminal, otherwise from the first line
 // of standard input.
 func (a *App) ReadNewPassword(ctx context.Context, name string) (string, error) {

@@ -13,7 +13,7 @@ import (
 )
 
 const delHelp = `Delete a key, all keys with a prefix, or the range [KEY, RANGE-END), and print how
-many were deleted. Deleting a missing key is not an error.
+many were deleted. Deleting a missing key is not an error. conclave revert undoes a delete.
 
 --guard works as in conclave put.`
 

@@ -107,6 +107,6 @@ func printKVs(w io.Writer, kvs []conclave.KV) {
 func Commands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		newPutCommand(a), newGetCommand(a), newDelCommand(a), newWatchCommand(a),
-		newTxnCommand(a), newCompactCommand(a), newLeaseCommand(a),
+		newTxnCommand(a), newRevertCommand(a), newCompactCommand(a), newLeaseCommand(a),
 	}
 }

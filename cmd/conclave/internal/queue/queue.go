@@ -40,7 +40,8 @@ func newQueueCommand(a *cli.App) *cobra.Command {
 		newQueuePutCommand(a), newQueueTakeCommand(a), newQueueAckCommand(a), newQueueNackCommand(a),
 		queues.ListCommand(a, "List queues and count their jobs"),
 		queues.ShowCommand(a, "stats QUEUE", "Count the jobs of a queue", getStats), newQueuePeekCommand(a),
-		newQueueKickCommand(a), newQueueBuryCommand(a), newQueueCancelCommand(a), newQueuePurgeCommand(a), newQueueDeleteCommand(a))
+		newQueueKickCommand(a), newQueueBuryCommand(a), newQueueCancelCommand(a), newQueuePurgeCommand(a), newQueueDeleteCommand(a),
+		newQueueCopyCommand(a))
 	group.Example = queueExample
 	return group
 }
