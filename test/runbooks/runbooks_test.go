@@ -112,7 +112,7 @@ func TestNoSpace(t *testing.T) {
 func TestBackUpAndRestore(t *testing.T) {
 	s := newSite(t, launch.Conclave.Path(t), "")
 	n1 := s.hosts[0]
-	n1.run("conclave put color blue; conclave namespace create billing; conclave put -n billing total 7")
+	n1.run("conclave put color blue; conclave namespace create billing; conclave put -n billing total 7; conclave namespace set billing --protect")
 	n1.run(manual.Blocks(t, "backup.md", "Taking a backup", 1)[0])
 	n1.run("conclave snapshot status /var/backups/*")
 	n1.run(fmt.Sprintf("cp backup.conclave %s; cp backup.conclave %s", s.hosts[1].root, s.hosts[2].root))
@@ -127,6 +127,7 @@ func TestBackUpAndRestore(t *testing.T) {
 		s.ready()
 		s.want("conclave get color", "blue")
 		numbers = s.wantAbove(numbers)
+		s.want("conclave namespace list -w json", `"protected":true`)
 		s.wantClosed()
 		s.voters(3)
 	}
