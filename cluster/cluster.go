@@ -31,7 +31,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/system"
 	"github.com/conclavehq/conclave/cluster/internal/upgrade"
 	"github.com/conclavehq/conclave/cluster/transport"
-	"github.com/conclavehq/conclave/internal/stats"
 )
 
 // Cluster is this node as a member of its cluster. It is safe for concurrent use.
@@ -62,7 +61,6 @@ type Cluster struct {
 	leadership *leadership.Transfers
 	failover   *failover.Monitor
 
-	backedUp  stats.Backups
 	started   time.Time
 	members   *membership.Controller
 	registrar *registration.Registrar
