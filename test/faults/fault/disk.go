@@ -146,7 +146,7 @@ func diskFull(ctx context.Context, s *Scene) error {
 			return err
 		}
 	}
-	return s.revive(ctx, nodes...)
+	return s.reviveStarved(ctx, nodes...)
 }
 
 // slowDisk is F18.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -178,6 +179,19 @@ func (s *Scene) revive(ctx context.Context, nodes ...*rig.Node) error {
 		}
 	}
 	return nil
+}
+
+// reviveStarved is revive for nodes that have lacked a resource until now, and may just be exiting for that.
+func (s *Scene) reviveStarved(ctx context.Context, nodes ...*rig.Node) error {
+	deadline := time.Now().Add(time.Second)
+	for _, n := range nodes {
+		pause.Unless(ctx, n.Exited(), time.Until(deadline))
+	}
+	running := slices.DeleteFunc(slices.Clone(nodes), ended)
+	if err := s.revive(ctx, nodes...); err == nil || !slices.ContainsFunc(running, ended) {
+		return err
+	}
+	return s.revive(ctx, nodes...)
 }
 
 // reviveFree revives the nodes that no injection has taken. A concurrent scene leaves that to the one
