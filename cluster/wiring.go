@@ -46,7 +46,7 @@ func (c *Cluster) assemble() {
 		Tick: cfg.Tick, HeartbeatTicks: cfg.HeartbeatTicks, ElectionTicks: cfg.ElectionTicks,
 		SnapshotEntries: cfg.SnapshotEntries, CompactionOverhead: cfg.CompactionOverhead, SnapshotBytes: cfg.SnapshotBytes,
 		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),
-		Replaceable: len(cfg.knownPeers(c.id)) > 0, Fatal: c.fatal,
+		Fatal:    c.fatal,
 		Progress: func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
 		Mux:      c.port.Mux(), Now: cfg.Clock.Now, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
 	})

@@ -94,7 +94,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	}
 	if status.Placed {
 		for _, shard := range placement.Shards {
-			out.ToleratedFailures = min(out.ToleratedFailures, max(0, spareVoters(shard)-quarantined[shard.ID]))
+			out.ToleratedFailures = min(out.ToleratedFailures, spareVoters(shard))
 		}
 	} else {
 		for _, lost := range quarantined {

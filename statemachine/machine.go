@@ -114,7 +114,9 @@ func (m *Machine) openDB() (*store.DB, error) {
 	if fresh {
 		number = 1
 	}
-	db, err := store.Open(m.dir.db(number), m.config.Store)
+	opts := m.config.Store
+	opts.Existing = !fresh
+	db, err := store.Open(m.dir.db(number), opts)
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,11 @@ func (b blobFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 			return nil, err
 		}
 	}
-	return b.FS.Open(name, opts...)
+	file, err := b.FS.Open(name, opts...)
+	if ext := filepath.Ext(name); err != nil || ext != ".blob" && ext != ".sst" {
+		return file, err
+	}
+	return checkedFile{file, name, b.log}, nil
 }
 
 func checkFooter(disk vfs.FS, name string) error {

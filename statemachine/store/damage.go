@@ -30,6 +30,7 @@ func (l *logger) checkDamage(err error) bool {
 	failed, _ := errors.AsType[*fs.PathError](err)
 	switch {
 	case errors.Is(err, ErrDamaged):
+		l.damage("%v", err)
 	case failed != nil && failed.Op == "read" && !fileutil.Environmental(err):
 		l.damage("I/O error: %v", failed)
 	case pebble.IsCorruptionError(err) || errors.Is(err, errBlobDamaged) || errors.Is(err, fs.ErrNotExist) ||

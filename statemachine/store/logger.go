@@ -63,7 +63,7 @@ func (l *logger) listener() *pebble.EventListener {
 			if errors.Is(err, pebble.ErrCancelledCompaction) || errors.Is(err, pebble.ErrClosed) {
 				return
 			}
-			if !l.checkDamage(err) {
+			if !l.checkDamage(err) && !l.damaged.Load() {
 				l.Fatalf("background write: %v", err)
 			}
 		},

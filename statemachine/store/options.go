@@ -68,6 +68,8 @@ func NewFileCache(files int) *FileCache { return pebble.NewFileCache(min(1+files
 type Options struct {
 	// FS is the file system; nil means the operating system's.
 	FS vfs.FS
+	// Existing makes Open fail instead of creating a DB.
+	Existing bool
 	// Cache is shared with other DBs; nil means a separate one of DefaultCacheBytes.
 	Cache *Cache
 	// Files is shared with other DBs; nil means a separate one for 990 files.
@@ -101,9 +103,10 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 	}
 	logger := &logger{log: o.Log, fatal: o.Fatal, onDamage: o.Damaged}
 	opts := &pebble.Options{
-		Cache:     o.Cache,
-		FileCache: o.Files,
-		CacheSize: DefaultCacheBytes,
+		Cache:            o.Cache,
+		FileCache:        o.Files,
+		ErrorIfNotExists: o.Existing,
+		CacheSize:        DefaultCacheBytes,
 		// Not FormatNewest: upgrading Pebble must not change the format on disk.
 		FormatMajorVersion: pebble.FormatValueSeparation,
 		// The Raft log has every commit until Sync has made it durable here.

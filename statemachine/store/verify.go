@@ -140,7 +140,7 @@ func (d *DB) verifyFile(ctx context.Context, path string, throttle *pause.Thrott
 		return err
 	}
 	defer func() { _ = file.Close() }() // it was only read
-	readable, err := sstable.NewSimpleReadable(throttledFile{file, ctx, throttle})
+	readable, err := sstable.NewSimpleReadable(throttledFile{checkedFile{file, path, d.log}, ctx, throttle})
 	if err != nil {
 		return err
 	}

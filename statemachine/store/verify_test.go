@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"errors"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -83,5 +84,33 @@ func TestCompactionSurvivesDamage(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestLargeBlockIsCheckedBeforePebble(t *testing.T) {
+	dir := t.TempDir()
+	if _, err := Open(dir, Options{Existing: true}); err == nil {
+		t.Fatal("an empty directory opens as an existing DB")
+	}
+	db, err := Open(dir, Options{Damaged: func(string) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	batch, value := db.NewBatch(), make([]byte, 1<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
+	batch.Set(coldKey(1), value)
+	commit(t, batch)
+	if err := errors.Join(db.Sync(), db.Verify(t.Context(), 0)); err != nil {
+		t.Fatal(err)
+	}
+	files, _ := filepath.Glob(filepath.Join(dir, "*.blob"))
+	content, err := os.ReadFile(files[0])
+	copy(content[5000:], "XXXXXXXX")
+	if err := errors.Join(err, os.WriteFile(files[0], content, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if value, err := get(db.pebble, coldKey(1)); value != nil || !errors.Is(err, ErrDamaged) {
+		t.Errorf("the read returned %d bytes and %v", len(value), err)
 	}
 }

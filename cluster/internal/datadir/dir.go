@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -84,6 +85,11 @@ func (d Dir) CheckEmpty() error {
 func (d Dir) CheckLog(id Identity) error {
 	if _, err := os.Stat(d.RaftLog()); errors.Is(err, fs.ErrNotExist) {
 		return LogDamage(errors.New("the Raft log is missing from " + string(d)))
+	}
+	for _, name := range []string{"CURRENT", "MANIFEST-*", "*.log"} { // opening the store without them would change it
+		if found, err := d.LogFiles("logdb-*/" + name); len(found) == 0 {
+			return LogDamage(cmp.Or(err, fmt.Errorf("the file %s of the Raft log is missing from %s", name, d.RaftLog())))
+		}
 	}
 	err := d.Load(startsFile, startsVersion, new(History))
 	if errors.Is(err, fs.ErrNotExist) {

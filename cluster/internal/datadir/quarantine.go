@@ -48,6 +48,17 @@ func (d Dir) QuarantinePath(r Replica) string {
 	return Dir(d.State(r.Shard, r.ID)).File(quarantineFile)
 }
 
+// QuarantineLog makes the next start check all files of the Raft log, and not only what its replicas need.
+func (d Dir) QuarantineLog(reason string) error {
+	return d.Save(quarantineFile, 1, Quarantine{Reason: reason})
+}
+
+// LogQuarantined reports whether QuarantineLog was called after the last ReleaseLog.
+func (d Dir) LogQuarantined() bool { return exists(d.File(quarantineFile)) }
+
+// ReleaseLog ends the quarantine of the Raft log.
+func (d Dir) ReleaseLog() error { return fileutil.RemoveAll(d.File(quarantineFile)) }
+
 type copied struct {
 	Index uint64 `json:"index"`
 }

@@ -45,7 +45,7 @@ func (g *Governor) Placement() api.Placement {
 		for _, r := range shard.Replicas {
 			described := describe(r, row)
 			if node := nodes[r.Node]; node != nil && !r.Lost {
-				described.Reachable = node.Reachable
+				described.Reachable = node.Reachable && !r.Quarantined
 				if node.Replicas++; r.Node == shard.Leader {
 					node.Leaders++
 				}

@@ -85,7 +85,8 @@ func (g *Governor) shard(row *logv1.Shard, nodes map[string]reporter) planner.Sh
 		}
 		shard.Replicas = append(shard.Replicas, planner.Replica{
 			ID: r.GetId(), Node: r.GetNode(), Role: roles[r.GetRole()], Replaces: r.GetReplaces(),
-			Lost: g.Catalog.Node(r.GetNode()).GetGeneration() != r.GetGeneration(),
+			Lost:        g.Catalog.Node(r.GetNode()).GetGeneration() != r.GetGeneration(),
+			Quarantined: peers.Quarantined(nodes[r.GetNode()].status, shard.ID),
 		})
 		// The last size on a dead node would block a repair even after the shard has shrunk.
 		if n, ok := nodes[r.GetNode()]; ok && (n.Silent == 0 || shard.Leader == "") {

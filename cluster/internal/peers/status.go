@@ -129,3 +129,8 @@ func OverLimit(node *peerv1.StatusResponse) bool {
 	return node.GetBinary() != nil &&
 		(node.GetNoSpace() || node.GetMemoryPressure() != 0 || over(bytes, node.GetQuotaBytes()) || over(memory, node.GetMemoryLimitBytes()))
 }
+
+// Quarantined reports whether a node has quarantined its replica of a shard.
+func Quarantined(node *peerv1.StatusResponse, shard uint64) bool {
+	return slices.ContainsFunc(node.GetDamage(), func(d *peerv1.Damage) bool { return d.GetNode() == node.GetName() && d.GetShardId() == shard })
+}

@@ -78,7 +78,7 @@ func (st *state) seats() (seats []*seat, movable []*leadership, low int) {
 		}
 		l := &leadership{shard: s, at: at}
 		for _, r := range s.voters {
-			if !r.Lost && r.node.mayLead() {
+			if !r.Lost && !r.Quarantined && r.node.mayLead() {
 				l.candidates = append(l.candidates, byName[r.Node])
 			}
 		}

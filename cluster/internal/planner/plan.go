@@ -105,7 +105,7 @@ func (st *state) repair(s *shard) bool {
 	}
 	// A silent node that is draining does not wait: drain has it.
 	dead := s.voter(func(r *replica) bool {
-		return !r.responds() && r.node.Silent >= st.view.RepairAfter && !r.node.Draining
+		return r.node.Silent > 0 && r.node.Silent >= st.view.RepairAfter && !r.node.Draining
 	})
 	switch {
 	case len(s.voters) < st.view.Replicas && st.hasSpareNode(s):

@@ -116,7 +116,7 @@ func (s *shard) count() {
 // available reports whether the node can get a replica now, if it has room.
 func (n *node) available() bool { return n.Eligible && n.Silent == 0 }
 
-func (r *replica) responds() bool { return !r.Lost && r.node.Silent == 0 }
+func (r *replica) responds() bool { return !r.Lost && !r.Quarantined && r.node.Silent == 0 }
 
 func (r *replica) leads() bool { return r.shard.Leader == r.Node }
 

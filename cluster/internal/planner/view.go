@@ -60,6 +60,8 @@ type Replica struct {
 	Replaces uint64
 	// Lost is set if its node was replaced or removed, so its data is gone.
 	Lost bool
+	// Quarantined is set while its node rebuilds it.
+	Quarantined bool
 }
 
 // Shard is a shard with its replicas.

@@ -199,7 +199,7 @@ func (r *Repairer) sources(ctx context.Context, shard uint64, damaged string) ([
 		return err != nil
 	})
 	if 2*len(running) <= len(voters) {
-		remedy := "start an intact node with --force-new-cluster"
+		remedy := "stop all nodes and start an intact one with --force-new-cluster, which ends all sessions"
 		if shard != api.SystemShard && r.Catalog.Placed() {
 			remedy = fmt.Sprintf("rescue its namespaces and run `conclave shard drop %d --lost`", shard)
 		}
@@ -211,7 +211,8 @@ func (r *Repairer) sources(ctx context.Context, shard uint64, damaged string) ([
 		if err != nil {
 			return nil, fmt.Errorf("the replicas of shard %d cannot be compared (%w): see `conclave status`", shard, err)
 		}
-		if _, nodes := c.majority(); len(nodes) > 0 && !slices.Contains(nodes, damaged) {
+		_, nodes := c.majority()
+		if nodes = slices.DeleteFunc(nodes, func(node string) bool { return node == damaged }); 2*len(nodes) > len(c.voters) {
 			return nodes, nil
 		}
 	}

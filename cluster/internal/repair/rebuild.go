@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/pause"
 )
@@ -27,19 +28,24 @@ func (r *Repairer) isolate(ctx context.Context) {
 		}
 		r.announce(ctx)
 		for _, s := range r.quarantined() {
-			if s.Leads() {
-				resigning, cancel := context.WithTimeout(ctx, resignTimeout)
-				if err := r.Leadership.Resign(resigning, s); err != nil {
-					s.Log().Debug().Err(err).Msg("cannot transfer leadership; the other replicas will elect a leader")
-				}
-				cancel()
-			}
+			r.resign(ctx, s)
 			if err := r.Replicas.Suspend(s); err != nil {
 				r.Fatal(err)
 				return
 			}
 			signal(r.suspended)
 		}
+	}
+}
+
+func (r *Repairer) resign(ctx context.Context, s *replica.Replica) {
+	if !s.Leads() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
+	defer cancel()
+	if err := r.Leadership.Resign(ctx, s); err != nil {
+		s.Log().Debug().Err(err).Msg("cannot transfer leadership after a quarantine")
 	}
 }
 
@@ -53,7 +59,10 @@ func (r *Repairer) announce(ctx context.Context) {
 // Check returns an error if this node cannot run with its quarantined replicas.
 func (r *Repairer) Check() error {
 	if damaged := r.quarantined(); len(damaged) > 0 && !r.hasPeers() {
-		return noPeers(r.id.Name, fmt.Sprintf("the state of shard %d is damaged: %s", damaged[0].Shard(), damaged[0].Quarantined().Reason))
+		s := damaged[0]
+		return fmt.Errorf("%w; to try the intact part of the state, delete %s and start with --corrupt-check-time 0",
+			noPeers(r.id.Name, fmt.Sprintf("the state of shard %d is damaged: %s", s.Shard(), s.Quarantined().Reason)),
+			r.Dir.QuarantinePath(datadir.Replica{Shard: s.Shard(), ID: s.ID()}))
 	}
 	return r.Replicas.SystemDamage()
 }
@@ -71,6 +80,9 @@ func (r *Repairer) rebuildAll(ctx context.Context) {
 			} else if ctx.Err() == nil {
 				r.notes.set(own, "it cannot be rebuilt yet, because "+err.Error(), false)
 				s.Log().Warn().Msgf("the replica cannot be rebuilt yet, because %v", err)
+				if !r.Catalog.Placed() { // the leader of the system shard changes all memberships through its own replicas
+					r.resign(ctx, r.Replicas.System())
+				}
 			}
 		}
 		if kept := r.prune(); !kept && len(r.quarantined()) == 0 {

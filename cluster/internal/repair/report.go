@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -70,7 +71,7 @@ func (r *Repairer) Report() (found []*peerv1.Damage) {
 	}
 	for s, n := range notes {
 		stillDown := s.node != r.id.Name && time.Since(n.at) < requestLasts && r.Peers.Reports().Of(s.node).Asked.Before(n.at)
-		if s.node == "" || stillDown {
+		if s.node == "" || stillDown || s == (subject{r.id.Name, datadir.AllShards}) {
 			found = append(found, &peerv1.Damage{Node: s.node, ShardId: s.shard, Problem: n.text, Copying: n.copying})
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -20,7 +19,13 @@ const (
 
 // scrub checks this node's files, and compares the replicas of the shards that it leads, until ctx is done.
 func (r *Repairer) scrub(ctx context.Context) {
-	if r.ScrubInterval <= 0 || !received(ctx, r.Ready) {
+	if !received(ctx, r.Ready) {
+		return
+	}
+	if err := r.verifyLog(ctx); err != nil && ctx.Err() == nil { // damage may have ended the last process
+		r.Log.Warn().Err(err).Msg("cannot verify the Raft log")
+	}
+	if r.ScrubInterval <= 0 {
 		return
 	}
 	for wait := jitter(r.ScrubInterval / firstScrubPart); pause.For(ctx, wait); wait = r.ScrubInterval {
@@ -50,21 +55,14 @@ func (r *Repairer) scrubOnce(ctx context.Context) (failed error) {
 			failed = errors.Join(failed, fmt.Errorf("shard %d: %w", s.Shard(), err))
 		}
 	}
-	err := r.Replicas.VerifyLog(ctx, scrubRate)
-	if _, damaged := errors.AsType[*datadir.DamageError](err); damaged && r.hasPeers() {
-		r.Fatal(err)
-	} else if damaged {
-		r.Log.Error().Err(err).Msg("the Raft log is damaged, so this node may not start again: run `conclave snapshot save --all` now")
-		r.notes.set(subject{}, "the Raft log is damaged: run `conclave snapshot save --all` now, and restore the backup on a sound disk", false)
-	}
-	return errors.Join(failed, err, r.Replicas.RestoreIdentity())
+	return errors.Join(failed, r.Replicas.RestoreIdentity(), r.verifyLog(ctx))
 }
 
 // reviewDisputes compares disputed shards again, until ctx is done.
 func (r *Repairer) reviewDisputes(ctx context.Context) {
 	for received(ctx, r.disputed) && pause.For(ctx, maxPause) {
 		for s := range r.notes.current() {
-			if s.node != "" || s.shard == datadir.AllShards {
+			if s.node != "" {
 				continue
 			}
 			if r.Catalog.Table().Deleted(s.shard) {

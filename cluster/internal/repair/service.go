@@ -89,12 +89,8 @@ func (r *Repairer) approve(ctx context.Context, from peers.Caller, req *peerv1.A
 
 // replace replaces a node if a majority of each of its data shards agrees, and returns its new record.
 func (r *Repairer) replace(ctx context.Context, node *logv1.Node, takeTurn func() error) (*logv1.Node, error) {
-	for _, shard := range r.Catalog.Shards()[1:] {
-		if r.Catalog.Hosts(node.GetName(), shard) {
-			if _, err := r.sources(ctx, shard, node.GetName()); err != nil {
-				return nil, err
-			}
-		}
+	if err := r.mayReplace(ctx, node.GetName(), r.Catalog.Shards()[1:]); err != nil {
+		return nil, err
 	}
 	if err := takeTurn(); err != nil {
 		return nil, err

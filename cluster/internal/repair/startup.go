@@ -48,6 +48,9 @@ func (s *Startup) Rebuild(ctx context.Context) (datadir.Identity, error) {
 	s.Log.Error().Str("reason", s.Damage.Reason).Msg("this node is damaged and has been quarantined; it starts once it is rebuilt from the majority")
 	for wait := minPause; ; wait = min(2*wait, maxPause) {
 		approval, err := s.ask(ctx)
+		if _, removed := errors.AsType[*api.RemovedError](err); removed {
+			return id, err
+		}
 		if err == nil && s.Damage.Log {
 			return s.rejoin(approval)
 		}
@@ -72,6 +75,14 @@ func (s *Startup) ask(ctx context.Context) (*peerv1.ApproveResponse, error) {
 		approval, err := s.Client.Repairs(p.URL).Approve(ctx, &peerv1.ApproveRequest{Replace: s.Damage.Log, Generation: s.Identity.Generation})
 		if err == nil {
 			return approval, nil
+		}
+		known, id := s.Client.IdentifyAny(ctx, p.URL), s.Identity
+		if known.GetClusterId() == id.ClusterID && known.GetRemovedGeneration() >= id.Generation {
+			return nil, &api.RemovedError{Name: id.Name}
+		}
+		if known.GetFormerClusterId() == id.ClusterID {
+			rejected = fmt.Errorf("node %s has formed a new cluster: run `conclave member add %s --peer-urls URL` there, "+
+				"and start this node with an empty directory and --initial-cluster-state existing", p.Name, id.Name)
 		}
 		if reason, ok := errors.AsType[*connect.Error](err); ok && reason.Code() == connect.CodeFailedPrecondition {
 			rejected = errors.New(reason.Message())

@@ -40,9 +40,6 @@ type Options struct {
 	Format func() uint32
 	// Progress returns the applied indexes of the reachable replicas of a shard, by node.
 	Progress func(shard uint64) map[string]uint64
-	// Replaceable is set if the node has peers. Then damage in the part of the log that it no longer
-	// needs also prevents its start, because the store cannot compact that.
-	Replaceable bool
 	// Fatal is called if a quarantine cannot be recorded.
 	Fatal func(error)
 	// Stopping is done when the node begins to reject calls.
@@ -58,6 +55,8 @@ type Host struct {
 	store   raftio.ILogDB
 	onBatch raftio.MessageHandler
 	durable raftdb.Durable
+	// oldTables has the tables of the log from before Open, which deletes the unfinished ones.
+	oldTables []string
 	// replicas is replaced as a whole, never changed, so readers need no lock.
 	replicas atomic.Pointer[[]*Replica]
 	alone    atomic.Bool
@@ -120,11 +119,8 @@ func (h *Host) DeleteLeftovers() error {
 
 // Open opens the Raft log and starts the replicas. Call Close even if it fails.
 func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *transport.Registry) (err error) {
-	var tables []string
-	if h.opts.Replaceable {
-		if tables, err = h.logTables(); err != nil {
-			return err
-		}
+	if h.oldTables, err = h.logTables(); err != nil {
+		return datadir.LogDamage(err)
 	}
 	nodeHost, err := openHost(h.opts.Dir, func() (*dragonboat.NodeHost, error) {
 		config := HostConfig(h.opts.Dir, h.opts.Identity, h.opts.PeerURL, h.opts.Tick)
@@ -138,7 +134,7 @@ func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *t
 		return err
 	}
 	h.raft = newRaftHost(nodeHost)
-	if err := h.startAll(ctx, tables); err != nil {
+	if err := h.startAll(ctx); err != nil {
 		return err
 	}
 	return h.resume(ctx)

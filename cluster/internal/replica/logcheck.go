@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lni/dragonboat/v4/raftio"
@@ -90,15 +91,18 @@ func (r *Replica) readLog(store raftio.ILogDB) error {
 }
 
 // logTables returns the tables of the log store.
-func (h *Host) logTables() ([]string, error) { return logFiles(h.opts.Dir, "logdb-*/*.sst") }
+func (h *Host) logTables() ([]string, error) { return h.opts.Dir.LogFiles("logdb-*/*.sst") }
 
 // VerifyLog checks the tables of the log store while it is in use, and returns a datadir.DamageError for a damaged one.
 func (h *Host) VerifyLog(ctx context.Context, bytesPerSecond int64) error {
+	if err := h.opts.Dir.CheckLog(h.opts.Identity); err != nil {
+		return err
+	}
 	tables, err := h.logTables()
 	throttle := pause.Throttle{BytesPerSecond: bytesPerSecond}
 	for _, table := range tables {
 		size, err := checkTable(table)
-		for before := int64(-1); err != nil && size != before && pause.For(ctx, tablePause); {
+		for before := int64(-1); err != nil && size != before && !slices.Contains(h.oldTables, table) && pause.For(ctx, tablePause); {
 			h.opts.Log.Debug().Err(err).Msg("checking a table of the Raft log again")
 			before = size
 			size, err = checkTable(table)

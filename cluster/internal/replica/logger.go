@@ -119,7 +119,7 @@ func (l engineLogger) Panicf(format string, args ...any) {
 	if failed := engineWrite.Load(); failed != nil {
 		log.Fatal().Str("engine", string(l)).Msgf("the Raft log cannot be written: %v; exiting", *failed)
 	}
-	log.Fatal().Str("engine", string(l)).Msgf("the Raft log on disk is unreliable: %s; exiting", said)
+	log.Fatal().Str("engine", string(l)).Msgf("the Raft log on disk is unreliable: %s; exiting, and the next start checks it", said)
 }
 
 // opensRaft reports whether this goroutine is in catchPanic, which recovers panics.

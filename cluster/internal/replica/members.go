@@ -42,6 +42,9 @@ func (m Members) Removed(id uint64) bool {
 // Members reads the membership of the shard linearizably. A request that is lost in a leader
 // change is retried.
 func (r *Replica) Members(ctx context.Context) (Members, error) {
+	if r.Quarantined() != nil {
+		return Members{}, api.Reject(logv1.Reason_REASON_WRONG_STATE, "this node's replica of shard %d is quarantined: use another endpoint", r.shard)
+	}
 	for {
 		_, moved := r.Leadership()
 		attempt, cancel := context.WithTimeout(ctx, readTimeout)

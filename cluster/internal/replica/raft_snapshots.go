@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -36,7 +35,7 @@ var finished = regexp.MustCompile(`^snapshot-[0-9A-F]{16}$`)
 // checkSnapshots checks the engine's snapshot files in a data directory. The engine
 // itself panics on a damaged block, in a goroutine where the panic cannot be recovered.
 func checkSnapshots(dir datadir.Dir) error {
-	files, err := logFiles(dir, "snapshot-part-*/snapshot-*-*/snapshot-*/snapshot-*.gbsnap")
+	files, err := dir.LogFiles("snapshot-part-*/snapshot-*-*/snapshot-*/snapshot-*.gbsnap")
 	if err != nil {
 		return err
 	}
@@ -115,21 +114,12 @@ func (r *Replica) hasState(snapshot pb.Snapshot) (bool, error) {
 		return false, nil
 	}
 	name := fmt.Sprintf("snapshot-%016X", snapshot.Index)
-	files, err := logFiles(r.host.opts.Dir, fmt.Sprintf("snapshot-part-*/snapshot-%d-%d/%s/%s.gbsnap", r.shard, r.id, name, name))
+	files, err := r.host.opts.Dir.LogFiles(fmt.Sprintf("snapshot-part-*/snapshot-%d-%d/%s/%s.gbsnap", r.shard, r.id, name, name))
 	if err != nil || len(files) == 0 {
 		return false, cmp.Or(err, errors.New(name+" is missing"))
 	}
 	info, err := os.Stat(files[0])
 	return err == nil && info.Size() > emptySnapshotBytes, err
-}
-
-// logFiles returns the engine's files that match a pattern. The directory's own name is not a pattern.
-func logFiles(dir datadir.Dir, pattern string) ([]string, error) {
-	files, err := fs.Glob(os.DirFS(dir.RaftLog()), "*/*/"+pattern)
-	for i := range files {
-		files[i] = filepath.Join(dir.RaftLog(), files[i])
-	}
-	return files, err
 }
 
 func checkBlocks(blocks io.Reader, left int64) error {

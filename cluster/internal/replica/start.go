@@ -98,11 +98,15 @@ func (r *Replica) startRaft() error {
 	})
 }
 
-// startAll checks all logs before it starts a replica, because they share their files. tables are those from
-// before the store was opened, which deletes unfinished ones.
-func (h *Host) startAll(ctx context.Context, tables []string) error {
-	for _, table := range tables {
-		if _, err := checkTable(table); err != nil {
+// startAll checks all logs before it starts a replica, because they share their files.
+func (h *Host) startAll(ctx context.Context) error {
+	if h.opts.Dir.LogQuarantined() {
+		for _, table := range h.oldTables {
+			if _, err := checkTable(table); err != nil {
+				return err
+			}
+		}
+		if err := h.opts.Dir.ReleaseLog(); err != nil {
 			return err
 		}
 	}

@@ -277,9 +277,29 @@ func TestTwoDamagedReplicas(t *testing.T) {
 	}
 }
 
+// Nodes with damaged logs keep the quorum, and are replaced one at a time. Promise S7
+func TestDamagedLogsKeepTheQuorum(t *testing.T) {
+	withPrice(t, rig.Config{Nodes: 3, Flags: []string{"--corrupt-check-time", "2s"}}, func(c *cluster) {
+		down, two := c.Nodes()[2], c.Nodes()[:2]
+		c.stop(down)
+		end := c.load(c.client)
+		for _, n := range two {
+			c.flip(n, "raft/*/*/logdb-0/*.sst")
+			c.awaitProblem(n, n.Name()+" has a damaged Raft log")
+		}
+		c.elapse(15 * time.Second)
+		c.start(down)
+		for _, n := range two {
+			c.awaitLog(n, "rejoins its cluster")
+		}
+		end(3 * time.Second)
+	})
+}
+
 func TestFailingDiskIsNotRebuiltForever(t *testing.T) {
 	withPrice(t, rig.Config{Nodes: 3, Flags: []string{"--corrupt-check-time", "1s"}}, func(c *cluster) {
 		n := c.follower()
+		c.must(c.client.MoveLeader(c.ctx, n.Name(), 1))
 		for i := range 3 {
 			c.flip(n, blobFiles)
 			c.await("a rebuild", func() bool { return len(c.files(n, "damaged/2-*")) > i })
@@ -291,6 +311,13 @@ func TestFailingDiskIsNotRebuiltForever(t *testing.T) {
 			t.Errorf("the node keeps %v", kept)
 		}
 		c.checkPrice(n)
+		c.await("another leader of the system shard", func() bool {
+			leader, err := c.LeaderOf(c.ctx, 1)
+			return err == nil && leader != n
+		})
+		if err := c.client.MoveLeader(c.ctx, n.Name(), 0); !strings.Contains(fmt.Sprint(err), "is quarantined") {
+			t.Errorf("the transfer to the quarantined node returned %v", err)
+		}
 		c.must(os.RemoveAll(filepath.Join(n.Dir(), "damaged")))
 		c.must(c.Healthy(c.ctx))
 	})
