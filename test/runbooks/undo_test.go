@@ -16,7 +16,7 @@ func TestUndo(t *testing.T) {
 	s.hosts[0].run(`conclave namespace create billing --max-size 1GiB
 conclave user add worker:password; conclave role add worker; conclave user grant-role worker worker
 export CONCLAVE_NAMESPACE=billing
-conclave role grant worker read,write queue emails
+conclave role grant worker read,write queue --prefix emails
 conclave put config/a one; conclave put config/b two
 conclave queue put emails purged; conclave queue put emails survivor --delay 1h`)
 	s.hosts[0].run("conclave snapshot save --all backup.conclave")

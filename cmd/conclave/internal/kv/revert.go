@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -113,14 +114,19 @@ func revertFailed(ctx context.Context, a *cli.App, report *revertReport, o concl
 	}
 	message, code := a.Explain(ctx, err)
 	rejection, _ := errors.AsType[*conclave.Error](err)
+	// An age would select another state by then.
+	repeat := "; to continue, repeat the command with" + pointFlag("to", "rev", o.ToTime, o.To) + pointFlag("until", "until-rev", o.UntilTime, o.Until)
 	switch {
-	case errors.Is(err, conclave.ErrCompacted):
-		message += "; older keys can only come from a backup"
+	case rejection != nil && errors.Is(err, conclave.ErrCompacted):
+		cause, _, _ := strings.Cut(message, ";") // the server's advice is for watchers
+		message = fmt.Sprintf("%s; the oldest state is --rev %d, and earlier ones can only come from a backup", cause, rejection.Revision)
+	case errors.Is(err, conclave.ErrNoSpace), errors.Is(err, conclave.ErrQuotaExceeded):
+		cause, _, _ := strings.Cut(message, ";") // the server advises a compaction
+		message = cause + "; raise the limit or add space, but do not compact the history that the revert needs" + repeat
 	case rejection != nil && rejection.Reason == "NOT_OWNER":
 		message += "; omit --leased, or use a role with admin on leases"
 	case !o.DryRun && (report.To != 0 || errors.Is(err, conclave.ErrOutcomeUnknown) || errors.Is(err, conclave.ErrLeaseNotFound)):
-		// An age would select another state by then.
-		message += "; to continue, repeat the command with" + pointFlag("to", "rev", o.ToTime, o.To) + pointFlag("until", "until-rev", o.UntilTime, o.Until)
+		message += repeat
 	}
 	return cli.Exit(code, message)
 }
