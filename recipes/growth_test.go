@@ -121,6 +121,7 @@ var commandRows = []string{
 	"create-namespace name=new shard-ids=2",
 	"delete-namespace name=n100",
 	"set-quota name=n100 max-bytes=1000",
+	"protect-namespace name=n100 protected=true",
 	strings.TrimSuffix(withPolicy, "; "),
 	withPolicy + "drain-node name=n3",
 	withPolicy + "add-shard shard=4 nodes=n1 namespace=new",

@@ -42,6 +42,7 @@ type host struct {
 }
 
 // newSite starts the cluster with a program. settings are further lines of each configuration.
+// They override the profile's.
 func newSite(t *testing.T, program, settings string) *site {
 	testtier.Slow(t)
 	certificates, err := profile.New(t.TempDir())
@@ -63,7 +64,9 @@ func newSite(t *testing.T, program, settings string) *site {
 		config := strings.Replace(example, "name: n1", "name: "+h.name, 1) + "listen-etcd-urls: https://10.0.0.1:2379\n" + settings
 		config = strings.ReplaceAll(config, "urls: https://10.0.0.1", fmt.Sprint("urls: https://10.0.0.", i+1))
 		for j := 0; j < len(flags); j += 2 {
-			config += strings.TrimPrefix(flags[j], "--") + ": " + flags[j+1] + "\n"
+			if key := strings.TrimPrefix(flags[j], "--") + ": "; !strings.Contains("\n"+settings, "\n"+key) {
+				config += key + flags[j+1] + "\n"
+			}
 		}
 		systemd := httptest.NewServer(http.HandlerFunc(h.systemctl))
 		h.systemd = systemd.URL

@@ -12,7 +12,7 @@ import (
 )
 
 func TestUndo(t *testing.T) {
-	s := newSite(t, launch.Conclave.Path(t), "audit-log: /var/backups/audit.json\n")
+	s := newSite(t, launch.Conclave.Path(t), "audit-log: /var/backups/audit.json\nauto-compaction-retention: 1h\n")
 	s.hosts[0].run(`conclave namespace create billing --max-size 1GiB
 conclave user add worker:password; conclave role add worker; conclave user grant-role worker worker
 export CONCLAVE_NAMESPACE=billing
