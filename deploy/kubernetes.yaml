@@ -1,12 +1,12 @@
 # A three-node cluster with mTLS and an hourly backup. Follow docs/kubernetes.md, which creates the
-# Secrets conclave-nodes and conclave-backup.
+# Secrets conclave-nodes and conclave-backup. Rendered from deploy/helm by `make manifest`.
 apiVersion: v1
 kind: Service
 metadata:
   name: conclave
-  labels: &labels {app.kubernetes.io/name: conclave}
+  labels: {app.kubernetes.io/name: conclave}
 spec:
-  selector: *labels
+  selector: {app.kubernetes.io/name: conclave}
   ports:
     - {name: client, port: 7400}
     - {name: etcd, port: 2379}
@@ -16,11 +16,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: conclave-nodes
-  labels: &labels {app.kubernetes.io/name: conclave}
+  labels: {app.kubernetes.io/name: conclave}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: *labels
+  selector: {app.kubernetes.io/name: conclave}
   ports:
     - {name: client, port: 7400}
     - {name: peer, port: 7401}
@@ -30,12 +30,12 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: conclave
-  labels: &labels {app.kubernetes.io/name: conclave}
+  labels: {app.kubernetes.io/name: conclave}
 spec:
   maxUnavailable: 1
-  selector: {matchLabels: *labels}
+  selector: {matchLabels: {app.kubernetes.io/name: conclave}}
 ---
-# These settings apply only to a pod with an empty volume.
+# Changing these settings restarts no pod. The initial cluster applies only to an empty volume.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -43,22 +43,24 @@ metadata:
   labels: {app.kubernetes.io/name: conclave}
 data:
   CONCLAVE_INITIAL_CLUSTER: conclave-0=https://conclave-0.conclave-nodes:7401,conclave-1=https://conclave-1.conclave-nodes:7401,conclave-2=https://conclave-2.conclave-nodes:7401
-  CONCLAVE_INITIAL_CLUSTER_STATE: new # change to "existing" once all three pods are ready
+  CONCLAVE_INITIAL_CLUSTER_STATE: new # change to "existing" once all pods are ready
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: conclave
-  labels: &labels {app.kubernetes.io/name: conclave}
+  labels: {app.kubernetes.io/name: conclave}
 spec:
   serviceName: conclave-nodes
   replicas: 3
   podManagementPolicy: Parallel # no pod is ready until a quorum is running
-  selector: {matchLabels: *labels}
+  selector: {matchLabels: {app.kubernetes.io/name: conclave}}
   template:
     metadata:
-      labels: *labels
-      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "7403"}
+      labels: {app.kubernetes.io/name: conclave}
+      annotations:
+        prometheus.io/port: "7403"
+        prometheus.io/scrape: "true"
     spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
@@ -70,15 +72,22 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
-        - {maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: *labels}}
-        - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: *labels}}
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}
       containers:
         - name: conclave
-          image: conclave
+          image: conclave:0.4.0-dev
           command:
             - conclave
             - server
             - --name=$(NAME)
+            - --zone=$(ZONE)
             - --data-dir=/var/lib/conclave
             - --listen-peer-urls=https://0.0.0.0:7401
             - --initial-advertise-peer-urls=https://$(NAME).conclave-nodes:7401
@@ -101,6 +110,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             # For `kubectl exec`. The certificate is only for mTLS; log in with --user.
             - {name: CONCLAVE_ENDPOINTS, value: "https://127.0.0.1:7400"}
             - {name: CONCLAVE_CACERT, value: /etc/conclave/ca.pem}
@@ -111,20 +122,30 @@ spec:
             - {name: peer, containerPort: 7401}
             - {name: metrics, containerPort: 7403}
             - {name: etcd, containerPort: 2379}
-          # The node sizes its buffers from the limit; see "Sizing" in docs/operations.md.
-          resources:
-            requests: {cpu: 500m, memory: 2Gi}
-            limits: {memory: 2Gi}
+          # With placement, a rollout must also wait for the pod's data replicas.
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            httpGet: {path: "/readyz?shards", port: metrics}
             periodSeconds: 5
             timeoutSeconds: 5
+          # Allows an hour, because a recovery copies the whole state before the node serves.
+          startupProbe:
+            httpGet: {path: /livez, port: metrics}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 1800
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             initialDelaySeconds: 30
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # The node sizes its buffers from the limit; see "Sizing" in docs/operations.md.
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 2Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -146,6 +167,7 @@ kind: PersistentVolumeClaim
 metadata:
   name: conclave-backup
   labels: {app.kubernetes.io/name: conclave-backup}
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   accessModes: [ReadWriteOnce]
   resources: {requests: {storage: 50Gi}}
@@ -154,7 +176,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: conclave-backup
-  labels: &labels {app.kubernetes.io/name: conclave-backup}
+  labels: {app.kubernetes.io/name: conclave-backup}
 spec:
   schedule: "17 * * * *"
   concurrencyPolicy: Forbid
@@ -164,7 +186,7 @@ spec:
       activeDeadlineSeconds: 3000
       template:
         metadata:
-          labels: *labels
+          labels: {app.kubernetes.io/name: conclave-backup}
         spec:
           restartPolicy: Never
           enableServiceLinks: false
@@ -178,7 +200,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: backup
-              image: conclave
+              image: conclave:0.4.0-dev
               command: [conclave, snapshot, save, --all, --keep=24, /backups]
               env:
                 - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}
@@ -186,8 +208,11 @@ spec:
                 - {name: CONCLAVE_CERT, value: /etc/conclave/backup.pem}
                 - {name: CONCLAVE_KEY, value: /etc/conclave/backup-key.pem}
               resources:
-                requests: {cpu: 100m, memory: 64Mi}
-                limits: {memory: 256Mi}
+                limits:
+                  memory: 256Mi
+                requests:
+                  cpu: 100m
+                  memory: 64Mi
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

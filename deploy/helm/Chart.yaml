@@ -1,0 +1,7 @@
+apiVersion: v2
+name: conclave
+description: A coordination service with locks, elections, queues and etcd's API
+type: application
+# Both are the version in internal/version.
+version: 0.4.0-dev
+appVersion: 0.4.0-dev

@@ -1,0 +1,29 @@
+{{- if .Values.networkPolicy.enabled }}
+{{- $name := .Release.Name }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+  labels: {{ include "conclave.labels" . }}
+spec:
+  podSelector: {matchLabels: {{ include "conclave.labels" . }}}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 7401}]
+      from:
+        - podSelector: {matchLabels: {{ include "conclave.labels" . }}}
+    - ports: [{port: 7400}, {port: 2379}]
+      from:
+        {{- range list "" "-backup" "-placement" }}
+        - podSelector: {matchLabels: {app.kubernetes.io/name: {{ $name }}{{ . }}}}
+        {{- end }}
+        {{- with .Values.networkPolicy.clients }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    {{- /* A rule without peers would allow all. */}}
+    {{- with .Values.networkPolicy.metrics }}
+    - ports: [{port: 7403}]
+      from:
+        {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,105 @@
+# docs/kubernetes.md has the procedures. Objects are named after the release, which is NAME below.
+
+image:
+  repository: conclave
+  tag: "" # default: the chart's appVersion
+  pullSecrets: [] # names of Secrets
+
+# The number of nodes. In a running cluster, change it by one, after `member add` or `member remove`.
+replicas: 3
+
+# What a pod with an empty volume does: "new" bootstraps a cluster, and "existing" only joins one.
+# Set "existing" once all pods are ready.
+clusterState: new
+
+# More flags for `conclave server` (docs/configuration.md), such as --finalize-after=0.
+extraArgs: []
+
+# Of a node, and of a restore Job. The node sizes its buffers from the memory limit; see "Sizing" in
+# docs/operations.md.
+resources:
+  requests: {cpu: 500m, memory: 2Gi}
+  limits: {memory: 2Gi}
+
+# The nodes' volumes. Kubernetes does not allow changing these in a StatefulSet.
+storage:
+  name: data # the prefix of the claims; a restore needs a new one
+  size: 10Gi
+  className: "" # default: the cluster's default class
+
+zones:
+  # The pod label that becomes --zone. Kubernetes 1.35 and later copy it from the pod's machine.
+  podLabel: topology.kubernetes.io/zone
+  # Leave a pod pending instead of spreading the pods unevenly over zones.
+  required: false
+
+# A Job sets this policy (docs/scaling.md) as the user "backup". Placement cannot be disabled again.
+placement:
+  enabled: false
+  replicas: 3
+  repairAfter: 5m
+  balance: true
+
+tls:
+  # Mount only the pod's own node key from the Secret NAME-nodes. Kubernetes does not update such
+  # mounts, so a renewal needs a rolling restart. With false, it does not, but each pod has all keys.
+  keyPerPod: true
+  # Get all certificates from cert-manager's csi-driver instead of Secrets.
+  certManager:
+    enabled: false
+    issuer: {name: "", kind: Issuer, group: cert-manager.io} # a CA of this cluster alone
+    duration: 2160h
+
+# Allows one voluntary eviction at a time.
+disruptionBudget:
+  enabled: true
+
+# Restricts incoming traffic. Only nodes reach the peer port. The lists are NetworkPolicy peers, and
+# an empty one allows none.
+networkPolicy:
+  enabled: false
+  clients: # ports 7400 and 2379, besides the chart's own pods
+    - podSelector: {}
+  metrics: # port 7403
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
+
+# Objects of the Prometheus Operator.
+monitoring:
+  podMonitor: false
+  rules: false # they cover all clusters, so enable them in one release per Prometheus
+  labels: {} # by which Prometheus selects both
+
+backup:
+  enabled: true
+  schedule: "17 * * * *"
+  deadlineSeconds: 3000
+  keep: 24 # files on the volume
+  storage: {size: 50Gi, className: ""}
+  encryptTo: [] # age recipients (public keys)
+  resources:
+    requests: {cpu: 100m, memory: 64Mi}
+    limits: {memory: 256Mi}
+  offsite:
+    remote: "" # rclone's REMOTE:PATH; requires encryptTo
+    secret: "" # has rclone.conf; default: NAME-rclone
+    image: rclone/rclone:1.73.3
+    resources:
+      requests: {cpu: 100m, memory: 128Mi}
+      limits: {memory: 512Mi}
+
+restore:
+  # The name of a backup at backup.offsite.remote or, without one, on the backup volume. While it is
+  # set, ALL NODES ARE STOPPED, and one Job per node restores it into a new volume.
+  file: ""
+  identitySecret: "" # has identity.txt, the age identity for an encrypted backup
+
+# After permanent quorum loss, the name of the pod that runs alone with --force-new-cluster.
+forceNewCluster: ""
+
+# Of the nodes.
+podAnnotations: {prometheus.io/scrape: "true", prometheus.io/port: "7403"}
+
+# Of all pods.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
