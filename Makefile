@@ -5,9 +5,9 @@ SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help build packages image run fuzz soak generate bench clean ci ci-full
+.PHONY: help build packages image manifest run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
-.PHONY: test-remote test-hostile test-scale test-harness test-packages compat faults race race-build
+.PHONY: test-remote test-hostile test-scale test-harness test-packages test-chart compat faults race race-build
 .PHONY: test-clients test-clients-full test-database test-database-full bench-database sim test-sim
 .PHONY: lint lint-windows check-generated check-breaking console test-console
 
@@ -40,6 +40,10 @@ TSC  := clients/typescript/node_modules/.bin/tsc
 
 # A prefix for commands that need Python and its tools.
 PYTHON = PATH="$$($(CURDIR)/.ci/python):$$PATH"
+
+# Prefixes for tests that need Kubernetes, and Helm, rclone or SeaweedFS.
+KUBERNETES   = CONCLAVE_TEST_KUBERNETES=$$($(CURDIR)/.ci/kubernetes)
+DEPLOY_TOOLS = CONCLAVE_TEST_DEPLOY_TOOLS=$$($(CURDIR)/.ci/deploy-tools)
 
 # The Python programs outside clients/python.
 SCRIPTS := benchmarks/contenders/contender.py test/database/driver.py
@@ -77,9 +81,12 @@ image: ## Build the container images conclave and conclave-etcd with docker
 	GOOS=linux $(MAKE) --no-print-directory build PROGRAM=dist/image/bin/
 	ln -s conclave dist/image/bin/etcd
 	ln -s conclave dist/image/bin/etcdctl
-	docker build --file deploy/Dockerfile --tag conclave dist/image
+	docker build --file deploy/Dockerfile --tag conclave --tag conclave:$(subst +,_,$(VERSION)) dist/image
 	docker build --file deploy/Dockerfile.etcd --tag conclave-etcd dist/image
 	rm -r dist/image
+
+manifest: ## Render deploy/kubernetes.yaml from the Helm chart; needs micromamba
+	tools=$$(.ci/deploy-tools) && text=$$(PATH="$${tools:+$$tools:}$$PATH" deploy/render) && echo "$$text" >deploy/kubernetes.yaml
 
 run: ## Start a single node that keeps its data in ./default.conclave
 	go run ./cmd/conclave server
@@ -105,6 +112,9 @@ CLIENTS := TestProduction|TestWire|TestPackages
 
 # The tests of the SQL fence that do not run for every commit.
 DATABASE := TestCasesWithOtherDrivers|TestWeakerMethodsLoseUpdates
+
+# The tests of the Helm chart and of the manifest that is rendered from it.
+CHART := TestChart.*|TestNewClusterAndManifest
 
 # CI replaces GOTEST to record timings. `make lint` runs go vet. The result cache is off where
 # tests start the binary, because it does not notice that the binary has changed.
@@ -177,6 +187,9 @@ test-packages: ## Install the packages and run the image for this platform; need
 	$(MAKE) --no-print-directory packages PLATFORMS="linux/$$(go env GOARCH)"
 	deploy/check
 
+test-chart: build ## Run the Helm chart and docs/kubernetes.md on a real control plane; needs root and micromamba
+	cd test/compat && $(KUBERNETES) $(DEPLOY_TOOLS) $(TEST) -parallel=3 -run='^($(CHART))$$' ./kubernetes
+
 soak: build ## Run a mixed load in the production profile for SOAKTIME (45m), and check for leaks
 	$(TEST) -timeout=0 -v ./test/soak -duration=$(SOAKTIME)
 
@@ -185,7 +198,7 @@ fuzz: ## Run each fuzz target for FUZZTIME (10m)
 
 compat: build ## Run etcd's tools and clients, and Kubernetes, against Conclave, and etcd beside it
 	$(TEST) -run='^($(DEBIAN))$$' ./rpc/etcdv2
-	cd test/compat && CONCLAVE_TEST_KUBERNETES=$$($(CURDIR)/.ci/kubernetes) $(TEST) -p=2 ./...
+	cd test/compat && $(KUBERNETES) $(TEST) -p=2 -skip='^($(CHART))$$' ./...
 
 faults: build ## Inject every fault into real processes, and replay the regression seeds; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \

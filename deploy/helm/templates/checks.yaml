@@ -77,4 +77,12 @@
       {{- fail (printf "replicas would go from %d to %d: change it by one, after `member add` or `member remove`" $members $replicas) }}
     {{- end }}
   {{- end }}
+{{- else }}
+  {{- range (lookup "batch/v1" "Job" .Release.Namespace "").items }}
+    {{- if and (not $v.restore.file) (eq (dig "metadata" "labels" "app.kubernetes.io/name" "" .) (print $name "-restore")) (not .status.succeeded) }}
+      {{- if hasPrefix (printf "%s-%s-" $v.storage.name $name) (first .spec.template.spec.volumes).persistentVolumeClaim.claimName }}
+        {{- fail (printf "the Job %s has not succeeded: wait for it, repeat it, or return to the previous storage.name" .metadata.name) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
 {{- end }}

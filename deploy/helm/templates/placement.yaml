@@ -5,7 +5,7 @@ containers:
   - name: placement
     image: {{ include "conclave.image" . }}
     {{- with .Values.placement }}
-    command: [conclave, placement, set, --command-timeout=1m, --dial-timeout=1m, --replicas={{ .replicas }}, --repair-after={{ .repairAfter }}, --balance={{ .balance }}]
+    command: [conclave, placement, set, --timeout=1m, --replicas={{ .replicas }}, --repair-after={{ .repairAfter }}, --balance={{ .balance }}]
     {{- end }}
     {{- include "conclave.jobEnv" . | nindent 4 }}
     {{- include "conclave.container" .Values.backup.resources | nindent 4 }}

@@ -3,6 +3,7 @@
 // temporary directories and addresses moved to loopback ports. It also runs control planes
 // and Kubernetes' storage tests as tenants of a cluster with placement.
 //
-// CONCLAVE_TEST_KUBERNETES names the directory of Kubernetes' programs; `make compat` sets it.
+// CONCLAVE_TEST_KUBERNETES names the directory of Kubernetes' programs, and
+// CONCLAVE_TEST_DEPLOY_TOOLS that of Helm and rclone; `make test-chart` sets both.
 // The tests need root, because kubeadm writes each node's files in a chroot.
 package kubernetes

@@ -25,25 +25,31 @@ const (
 	apiserverSum    = "h1:9Jq73PeHAA0RThpW7ou6lBcO2+SxLcPrAgleONSMUNQ="
 )
 
+func goTool(t *testing.T, dir string, args ...string) []byte {
+	cmd := exec.CommandContext(t.Context(), "go", args...)
+	var stderr bytes.Buffer
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("go %v: %v\n%s%s", args, err, out, &stderr)
+	}
+	return out
+}
+
+// download returns the directory of a Go module, which must have the given checksum.
+func download(t *testing.T, name, sum string) string {
+	var module struct{ Dir, Sum string }
+	if err := json.Unmarshal(goTool(t, t.TempDir(), "mod", "download", "-json", name), &module); err != nil || module.Sum != sum {
+		t.Fatalf("%s has the checksum %s: %v", name, module.Sum, err)
+	}
+	return module.Dir
+}
+
 // buildStorageSuite builds Kubernetes' tests of its etcd storage. Only the function that starts etcd
 // is replaced.
 func buildStorageSuite(t *testing.T) string {
 	dir := t.TempDir()
-	goTool := func(args ...string) []byte {
-		cmd := exec.CommandContext(t.Context(), "go", args...)
-		var stderr bytes.Buffer
-		cmd.Dir, cmd.Stderr = dir, &stderr
-		out, err := cmd.Output()
-		if err != nil {
-			t.Fatalf("go %v: %v\n%s%s", args, err, out, &stderr)
-		}
-		return out
-	}
-	var module struct{ Dir, Sum string }
-	if err := json.Unmarshal(goTool("mod", "download", "-json", apiserverModule), &module); err != nil || module.Sum != apiserverSum {
-		t.Fatalf("%s has the checksum %s: %v", apiserverModule, module.Sum, err)
-	}
-	must(t, os.CopyFS(dir, os.DirFS(module.Dir)))
+	must(t, os.CopyFS(dir, os.DirFS(download(t, apiserverModule, apiserverSum))))
 	server := filepath.Join(dir, "pkg/storage/etcd3/testserver")
 	original, err := os.ReadFile(filepath.Join(server, "test_server.go"))
 	must(t, err)
@@ -51,7 +57,7 @@ func buildStorageSuite(t *testing.T) string {
 	replacement, err := os.ReadFile("testdata/conclave.go")
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(server, "conclave.go"), replacement, 0o644))
-	goTool("test", "-c", "-trimpath", "-vet=off", "-o", "suite", "./pkg/storage/etcd3")
+	goTool(t, dir, "test", "-c", "-trimpath", "-vet=off", "-o", "suite", "./pkg/storage/etcd3")
 	return filepath.Join(dir, "suite")
 }
 

@@ -1,0 +1,64 @@
+package kubernetes
+
+import (
+	"os/exec"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/conclavehq/conclave/test/launch"
+)
+
+// newIdentity writes an age identity to a file, and returns its recipient.
+func (s *site) newIdentity(file string) string {
+	identity, err := age.GenerateX25519Identity()
+	must(s.t, err)
+	s.write(file, identity.String()+"\n")
+	return identity.Recipient().String()
+}
+
+// serveBucket starts an S3 server with the bucket "backups", as the remote "offsite" of rclone.conf.
+func (s *site) serveBucket() {
+	address := launch.Addresses(1)[0]
+	s.write("rclone.conf", "[offsite]\ntype = s3\nprovider = Rclone\naccess_key_id = id\nsecret_access_key = key\nendpoint = http://"+address+"\n")
+	s.step("mkdir -p s3/backups")
+	cmd := exec.Command(deployTool(s.t, "rclone"), "serve", "s3", "--addr", address, "--auth-key", "id,key", "s3")
+	cmd.Dir, cmd.Env = s.root, s.variables
+	server, err := launch.Start(cmd)
+	must(s.t, err)
+	s.t.Cleanup(server.Kill)
+	s.eventually("rclone --config rclone.conf lsf offsite:", "backups/")
+}
+
+// backUpOffsite checks that the bucket gets every encrypted backup, also one whose upload failed, and
+// no other.
+func (s *site) backUpOffsite() {
+	steps := s.blocks("Backups", 2)
+	s.serveBucket()
+	s.variables = append(s.variables, "AGE_RECIPIENT="+s.newIdentity("identity.txt"))
+	s.step(steps[1])
+	s.step(strings.Replace(steps[0], "=offsite:", "=unknown:", 1))
+	s.step(strings.Replace(steps[1], "=Complete", "=Failed", 1))
+	s.step("kubectl delete secret conclave-rclone\n" + steps[0])
+	s.step(s.cli(0, "put greeting saved"))
+	s.step(steps[1])
+	s.step("ls claims/*/*.snapshot")
+	s.step("head -qn1 s3/backups/conclave/*", `^(age-encryption.org/v1\n){2}$`)
+	s.step(s.cli(0, "put greeting later"))
+}
+
+// restoreOffsite first restores with a wrong key, which must leave a way back to the old volumes.
+func (s *site) restoreOffsite() {
+	steps := s.blocks("Restoring a cluster", 2)
+	s.rejected("change --set restore.file=file", "a restore needs new volumes")
+	s.newIdentity("wrong.txt")
+	s.step(strings.NewReplacer("identity.txt", "identity.txt=wrong.txt", "=Complete", "=Failed").Replace(steps[0]))
+	s.rejected(steps[1], "has not succeeded")
+	s.step(strings.Replace(steps[1], "restore.file=", "restore.file=,storage.name=data", 1))
+	s.healthy(3, "later")
+
+	s.step(steps[0])
+	s.step(steps[1])
+	s.healthy(3, "saved")
+	s.step("kubectl get cronjob conclave-backup -o jsonpath={.spec.suspend}", "^false$")
+}

@@ -1,0 +1,75 @@
+package kubernetes
+
+import (
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// The module with the Prometheus Operator's types and their definitions, and its checksum.
+const (
+	operatorModule = "github.com/prometheus-operator/prometheus-operator@v0.86.1"
+	operatorSum    = "h1:pHUuiRErcFb3nFDox7RxoxpEN0FyT24GtYOkr2GBu04="
+)
+
+// A release with another name and all options works, and can be installed again from its backup volume.
+func TestChartOptions(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, "locks")
+	namespace, _, _ := strings.Cut(s.blocks("Installing", 3)[0], "\n\n")
+	s.step(namespace + "\nconclave cert ca --dir issuer")
+	s.step("kubectl create --warnings-as-errors=false --filename=" + download(t, operatorModule, operatorSum) +
+		"/example/prometheus-operator-crd/monitoring.coreos.com_{podmonitors,prometheusrules}.yaml")
+	s.eventually("kubectl get podmonitors,prometheusrules")
+	s.write("values.yaml", allOptions)
+	s.step("helm template locks deploy/helm -f values.yaml | kubectl create --dry-run=server --validate=strict -f -")
+	s.step("helm install locks deploy/helm -f values.yaml; kubectl rollout status statefulset locks")
+	s.wantOwnKeys()
+	s.awaitLog("locks-0", `256 ?MiB|268435456`)
+	s.rejected("change --set replicas=4", "requires clusterState=existing")
+	s.step("kubectl exec locks-0 -- conclave put greeting hello")
+	rename := strings.NewReplacer("conclave-", "locks-").Replace
+	s.step(rename(s.blocks("Authentication", 1)[0]))
+
+	var rule struct{ Spec any }
+	var source any
+	must(t, json.Unmarshal([]byte(s.step("kubectl get prometheusrule locks -o json")), &rule))
+	must(t, yaml.Unmarshal([]byte(s.read("deploy/monitoring/alerts.yaml")), &source))
+	if !reflect.DeepEqual(rule.Spec, source) {
+		t.Errorf("the rules differ from alerts.yaml: %v", rule.Spec)
+	}
+	s.step("kubectl get podmonitor -l release=prometheus -o yaml", "replacement: conclave/conclave/locks")
+
+	const ingress = `kubectl get networkpolicy locks -o jsonpath='{range .spec.ingress[*]}{.ports[*].port}: {.from[*].*.matchLabels.*};{end}'`
+	s.step(ingress, "^7401: locks;7400 2379: locks locks-backup locks-placement billing;7403: monitoring;$")
+	s.step("change --set-json 'networkPolicy.clients=[],networkPolicy.metrics=[]'")
+	s.step(ingress, "^7401: locks;7400 2379: locks locks-backup locks-placement;$")
+
+	s.step(rename(s.blocks("Zones and placement", 1)[0]))
+	s.step(rename(s.blocks("Backups", 2)[1]))
+	s.step(s.cli(0, "put greeting later"))
+	s.step(`helm uninstall locks
+		helm install locks deploy/helm -f values.yaml --set "clusterState=existing,storage.name=second,restore.file=$(basename claims/*/*.snapshot)"
+		kubectl wait --for condition=Complete job -l app.kubernetes.io/name=locks-restore --timeout 1m
+		change --set restore.file=`)
+	s.healthy(3, "hello")
+	s.step(s.cli(0, "placement show"), `\b7m`)
+}
+
+const allOptions = `
+image: {pullSecrets: [registry]}
+extraArgs: [--finalize-after=0, --initial-cluster-token=locks]
+resources: {requests: {memory: 256Mi}, limits: {memory: 256Mi}}
+storage: {className: fast}
+zones: {required: true}
+placement: {enabled: true, repairAfter: 7m}
+tls: {certManager: {enabled: true, issuer: {name: issuer}}}
+networkPolicy: {enabled: true, clients: [{namespaceSelector: {matchLabels: {team: billing}}}]}
+monitoring: {podMonitor: true, rules: true, labels: {release: prometheus}}
+nodeSelector: {kubernetes.io/os: linux}
+tolerations: [{key: dedicated, operator: Exists}]
+priorityClassName: system-cluster-critical
+`

@@ -1,0 +1,112 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/version"
+)
+
+// The procedures of docs/kubernetes.md work, one after the other, on a cluster that begins with 0.3.0.
+func TestChartLifecycle(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, "conclave")
+	s.step(strings.Join(s.blocks("Installing", 3), ""))
+	s.step(s.blocks("Authentication", 1)[0])
+	s.wantOwnKeys()
+	s.rejected("helm upgrade conclave deploy/helm --set backup.keep=5", "pass --reset-then-reuse-values")
+
+	s.upgrade()
+	s.replaceVolume()
+	s.recoverQuorum()
+	s.scaleWithPlacement()
+	s.backUpOffsite()
+	s.restoreOffsite()
+
+	s.step("helm uninstall conclave; kubectl get pvc", "conclave-backup +Pending", "data-conclave-0 +Pending", "restored-conclave-2 +Pending")
+}
+
+// wantOwnKeys checks that each container has one node key, whose certificate is for its addresses.
+func (s *site) wantOwnKeys() {
+	s.t.Helper()
+	for i := range 3 {
+		name := fmt.Sprint(s.release, "-", i)
+		etc := filepath.Join(s.root, "pods", name, "conclave/etc")
+		s.step("grep -Rl 'PRIVATE KEY' "+etc+" | xargs -n1 basename | sort", "^exec-key.pem\nnode-key.pem\n$")
+		pair, err := authority.Load(etc+"/conclave/node.pem", etc+"/conclave/node-key.pem")
+		must(s.t, err)
+		for _, host := range []string{name + "." + s.release + "-nodes.conclave.svc", s.release + ".conclave.svc", s.release} {
+			must(s.t, pair.Cert.VerifyHostname(host))
+		}
+	}
+}
+
+func (s *site) upgrade() {
+	steps := s.blocks("Upgrading and rolling back", 3)
+	s.step(steps[0])
+	s.wantVersion(version.Version)
+	s.step(s.cli(0, "put greeting upgraded"))
+	s.step(steps[1])
+	s.wantVersion("0.3.0")
+	s.healthy(3, "upgraded")
+	s.step(steps[0])
+	s.step(s.cli(0, "upgrade status"), "upgrade: not finalized")
+	s.eventually(steps[2]) // the last node may still be registering its version
+	s.step(s.cli(0, "upgrade status"), "upgrade: finalized")
+}
+
+// loseVolume gives a pod a new volume.
+func (s *site) loseVolume(pod string) {
+	s.step("kubectl delete pvc/data-" + pod + " pod/" + pod)
+}
+
+// awaitLog waits until the latest container of a pod has logged a pattern.
+func (s *site) awaitLog(pod, pattern string) {
+	s.t.Helper()
+	await(s.t, s.controllers, func(context.Context) error { return match(s.process(pod).Output(), pattern) })
+}
+
+func (s *site) replaceVolume() {
+	evict := func() error {
+		return s.call("POST", "pods/conclave-0/eviction?dryRun=All", `{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"conclave-0"}}`, nil)
+	}
+	await(s.t, s.controllers, func(context.Context) error { return evict() })
+	s.loseVolume("conclave-2")
+	s.awaitLog("conclave-2", "member replace")
+	await(s.t, s.controllers, func(context.Context) error { return match(fmt.Sprint(evict()), "disruption budget") })
+	s.step(s.blocks("Replacing a lost volume", 1)[0])
+	s.healthy(3, "upgraded")
+}
+
+func (s *site) recoverQuorum() {
+	steps := s.blocks("Recovering from quorum loss", 2)
+	s.rejected("change --set forceNewCluster=conclave-1", "first stop all nodes")
+	for _, pod := range []string{"conclave-0", "conclave-2"} {
+		s.loseVolume(pod)
+		s.awaitLog(pod, "member replace")
+	}
+	s.step(steps[0])
+	s.awaitLog("conclave-1", "now a new cluster")
+	s.step(steps[1])
+	s.healthy(3, "upgraded")
+}
+
+func (s *site) scaleWithPlacement() {
+	steps := s.blocks("Scaling up and down", 2)
+	before := s.process("conclave-2")
+	s.rejected("change --set replicas=1", "change it by one")
+	s.step(steps[0])
+	s.healthy(4, "upgraded")
+	s.step(s.blocks("Zones and placement", 1)[0])
+	s.step(s.cli(0, "placement show"), "3 replicas per shard")
+	s.step(s.cli(0, "member list"), "conclave-0.*east", "conclave-1.*west", "conclave-2.*north", "conclave-3.*east")
+	s.step(steps[1])
+	s.healthy(3, "upgraded")
+	if !before.Runs() {
+		s.t.Error("scaling restarted another pod")
+	}
+}

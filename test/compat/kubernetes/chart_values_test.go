@@ -1,0 +1,61 @@
+package kubernetes
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/internal/version"
+	"github.com/conclavehq/conclave/test/manual"
+)
+
+func helmEnv(t *testing.T) []string {
+	home := t.TempDir()
+	return []string{manual.Path(t, map[string]string{"helm": deployTool(t, "helm")}), "HOME=" + home, "KUBECONFIG=" + home + "/none"}
+}
+
+// The chart passes the linter, has the product's version, is complete when packaged, and is the source
+// of deploy/kubernetes.yaml.
+func TestChartFiles(t *testing.T) {
+	manual.Run(t, manual.Root(t), append(helmEnv(t), "VERSION="+version.Version, "OPTIONS="+allOptions), `
+		helm lint --strict deploy/helm
+		helm lint --strict deploy/helm -f <(echo "$OPTIONS")
+		grep -x "appVersion: $VERSION" deploy/helm/Chart.yaml
+		helm package deploy/helm --destination ~
+		helm template conclave ~/conclave-$VERSION.tgz --set monitoring.rules=true | grep ConclaveNoLeader
+		deploy/render | diff deploy/kubernetes.yaml - # if they differ, run make manifest`)
+}
+
+func TestChartRejectsBadValues(t *testing.T) {
+	env := helmEnv(t)
+	for values, want := range map[string]string{
+		"replica=3":                            "'replica' not allowed",
+		"backup.offsite.remot=s3:b":            "'remot' not allowed",
+		"replicas=0":                           "/replicas",
+		"clusterState=old":                     "'new', 'existing'",
+		"resources.limits.memory=512m":         "/resources/limits/memory",
+		"storage.size=10GB":                    "/storage/size",
+		"storage.name=certificates":            "another volume",
+		"backup.schedule=hourly":               "/backup/schedule",
+		"backup.keep=0":                        "/backup/keep",
+		"placement.replicas=4":                 "3, 5, 7",
+		"placement.enabled=true,replicas=2":    "add nodes first",
+		"networkPolicy.clients[0].app=x":       "'app' not allowed",
+		"image.repository=conclave:1":          "move it to image.tag",
+		"extraArgs={--force-new-cluster}":      "remove --force-new-cluster",
+		"tls.certManager.enabled=true":         "requires tls.certManager.issuer.name",
+		"backup.encryptTo={AGE-SECRET-KEY-1X}": "takes age public keys",
+		"backup.offsite.remote=bucket":         "must be REMOTE:PATH",
+		"backup.offsite.remote=s3://b":         "not a URL",
+		"backup.offsite.remote=s3:b":           "requires backup.encryptTo",
+		"restore.file=dir/file":                "without a directory",
+		"restore.file=file.age":                "set restore.identitySecret",
+		"restore.file=file":                    "requires clusterState=existing",
+		"restore.file=f,forceNewCluster=c":     "set either",
+		"forceNewCluster=conclave-3":           "from conclave-0 to conclave-2",
+	} {
+		out, err := manual.Try(t.Context(), manual.Root(t), env, "helm template conclave deploy/helm --set '"+values+"'")
+		if err == nil || !strings.Contains(out, want) || strings.Contains(out, "SECRET-KEY") {
+			t.Errorf("%s: %v, want a failure with %q:\n%s", values, err, want, out)
+		}
+	}
+}
