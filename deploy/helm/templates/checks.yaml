@@ -61,8 +61,15 @@
 {{- if and (eq (get $config "CONCLAVE_INITIAL_CLUSTER_STATE") "existing") (eq $v.clusterState "new") }}
   {{- fail "the cluster exists, but clusterState is new: pass --reset-then-reuse-values, or all of your values with clusterState=existing" }}
 {{- end }}
+{{- $members := len (splitList "," (get $config "CONCLAVE_INITIAL_CLUSTER")) }}
+{{- if and $config (ne $replicas $members) (not $v.restore.file) }}
+  {{- if eq $v.clusterState "new" }}
+    {{- fail "changing replicas requires clusterState=existing" }}
+  {{- else if or (gt $replicas (add1 $members)) (lt $replicas (sub $members 1)) }}
+    {{- fail (printf "replicas would go from %d to %d: change it by one, after `member add` or `member remove`" $members $replicas) }}
+  {{- end }}
+{{- end }}
 {{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec }}
-  {{- $members := len (splitList "," (get $config "CONCLAVE_INITIAL_CLUSTER")) }}
   {{- $claim := (first .volumeClaimTemplates).metadata.name }}
   {{- if $v.restore.file }}
     {{- if eq $claim $v.storage.name }}
@@ -70,12 +77,6 @@
     {{- end }}
   {{- else if and $v.forceNewCluster (gt (int .replicas) 1) }}
     {{- fail (printf "forceNewCluster can lose writes. If the quorum is permanently lost, first stop all nodes with `kubectl delete statefulset %s`" $name) }}
-  {{- else if and $config (ne $replicas $members) }}
-    {{- if eq $v.clusterState "new" }}
-      {{- fail "changing replicas requires clusterState=existing" }}
-    {{- else if or (gt $replicas (add1 $members)) (lt $replicas (sub $members 1)) }}
-      {{- fail (printf "replicas would go from %d to %d: change it by one, after `member add` or `member remove`" $members $replicas) }}
-    {{- end }}
   {{- end }}
 {{- else }}
   {{- range (lookup "batch/v1" "Job" .Release.Namespace "").items }}

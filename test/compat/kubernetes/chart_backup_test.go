@@ -20,9 +20,9 @@ func (s *site) newIdentity(file string) string {
 // serveBucket starts an S3 server with the bucket "backups", as the remote "offsite" of rclone.conf.
 func (s *site) serveBucket() {
 	address := launch.Addresses(1)[0]
-	s.write("rclone.conf", "[offsite]\ntype = s3\nprovider = Rclone\naccess_key_id = id\nsecret_access_key = key\nendpoint = http://"+address+"\n")
+	s.write("rclone.conf", "[offsite]\ntype = s3\nprovider = Rclone\naccess_key_id = conclave\nsecret_access_key = test-secret\nendpoint = http://"+address+"\n")
 	s.step("mkdir -p s3/backups")
-	cmd := exec.Command(deployTool(s.t, "rclone"), "serve", "s3", "--addr", address, "--auth-key", "id,key", "s3")
+	cmd := exec.Command(deployTool(s.t, "rclone"), "serve", "s3", "--addr", address, "--auth-key", "conclave,test-secret", "s3")
 	cmd.Dir, cmd.Env = s.root, s.variables
 	server, err := launch.Start(cmd)
 	must(s.t, err)

@@ -29,6 +29,8 @@ func TestNewClusterAndManifest(t *testing.T) {
 	s.step(steps[1])
 	s.healthy(3, "hello")
 	s.wantOwnKeys()
+	s.step(s.blocks("Scaling up and down", 2)[0]) // changes a field that kubectl has managed
+	s.healthy(4, "hello")
 }
 
 // wantVersion checks the version of three nodes.
