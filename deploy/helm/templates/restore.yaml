@@ -11,7 +11,7 @@ restartPolicy: Never
 {{- if $remote }}
 initContainers:
   - name: download
-    command: [rclone, copy, --verbose, --error-on-no-transfer, --include=/{{ $restore.file }}, {{ quote $remote }}, /backups]
+    command: [rclone, copy, --verbose, --include=/{{ $restore.file }}, {{ quote $remote }}, /backups]
     {{- include "conclave.rclone" . | nindent 4 }}
 {{- end }}
 containers:
