@@ -280,13 +280,15 @@ func TestTwoDamagedReplicas(t *testing.T) {
 // Nodes with damaged logs keep the quorum, and are replaced one at a time. Promise S7
 func TestDamagedLogsKeepTheQuorum(t *testing.T) {
 	withPrice(t, rig.Config{Nodes: 3, Flags: []string{"--corrupt-check-time", "2s"}}, func(c *cluster) {
-		down, two := c.Nodes()[2], c.Nodes()[:2]
+		two := c.Nodes()[1:]
+		running, down := two[0], two[1]
+		c.must(c.client.MoveLeader(c.ctx, "n1", 0)) // a leader would read the damage, and exit
 		c.stop(down)
 		end := c.load(c.client)
 		for _, n := range two {
 			c.flip(n, "raft/*/*/logdb-0/*.sst")
-			c.awaitProblem(n, n.Name()+" has a damaged Raft log")
 		}
+		c.awaitProblem(running, running.Name()+" has a damaged Raft log")
 		c.elapse(15 * time.Second)
 		c.start(down)
 		for _, n := range two {
