@@ -1,10 +1,8 @@
 package fault
 
 import (
-	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/conclavehq/conclave/test/faults/rig"
 )
@@ -54,22 +52,13 @@ func TestTry(t *testing.T) {
 			}
 		}
 	}
-	for does, meets := range map[string]bool{"": false, endsLate: true} {
-		n.Kill()
-		s.tell(t, n, does)
-		began, err := s.try(t.Context(), n)
-		if err != nil || !began.ready {
-			t.Fatalf("%q: %+v, %v", does, began, err)
-		}
-		within, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		if !meets {
-			cancel() // a fake never has a hash
-		}
-		err = s.readAll(within, began)
-		cancel()
-		if (err != nil) == meets || began.ready == meets {
-			t.Errorf("%q: %v, %+v", does, err, began)
-		}
+	n.Kill()
+	s.tell(t, n, endsLate)
+	if began, err := s.try(t.Context(), n); err != nil || !began.ready {
+		t.Fatalf("%+v, %v", began, err)
+	}
+	if err := s.healed(t.Context(), n, 0); err == nil {
+		t.Error("a node that ends after its start counts as healed")
 	}
 }
 
