@@ -20,7 +20,7 @@ import (
 func (r *Replica) start(ctx context.Context) error {
 	dir := r.host.opts.Dir
 	err := r.openState(ctx)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, dbsm.ErrOpenStopped) && r.stored.exists && showsDamage(err) {
+	if err != nil && ctx.Err() == nil && r.stored.exists && showsDamage(err) {
 		r.damaged(err.Error())
 	}
 	if r.Quarantined() != nil {
@@ -62,7 +62,7 @@ func (r *Replica) openState(ctx context.Context) error {
 		r.Quarantine(*before)
 		return nil
 	}
-	if r.machine.openIndex, err = r.machine.Machine.Open(r.host.opts.Stopping.Done()); err != nil {
+	if r.machine.openIndex, err = r.machine.Machine.Open(r.machine.usable.Done()); err != nil {
 		return err
 	}
 	if r.machine.openIndex < r.stored.needs {

@@ -57,7 +57,7 @@ func TestTry(t *testing.T) {
 	if began, err := s.try(t.Context(), n); err != nil || !began.ready {
 		t.Fatalf("%+v, %v", began, err)
 	}
-	if err := s.healed(t.Context(), n, 0); err == nil {
+	if _, err := s.Cluster.Hashes(t.Context()); err == nil || s.healed(t.Context(), n, 1) == nil {
 		t.Error("a node that ends after its start counts as healed")
 	}
 }
