@@ -20,7 +20,7 @@ func TestOutsiderReachesNoLog(t *testing.T) {
 		"neighbor": `{"namespace":"blue","rights":["admin"]}`,
 		"monitor":  `{"thing":"cluster","rights":["read"]}`,
 	} {
-		token, before := s.user(name, permission), s.applied()
+		token := s.user(name, permission)
 		const id = `"requestId":{"client":"c","sequence":"1"}`
 		for _, c := range [][2]string{
 			{"LeaseService/GrantLease", `"ttl":"60s"`},
@@ -37,12 +37,11 @@ func TestOutsiderReachesNoLog(t *testing.T) {
 			{"RegistryService/RegisterInstance", id},
 		} {
 			for _, call := range []func(token, call, body string) answer{s.connect, s.pipeline} {
-				if a := call(token, "conclave.v1."+c[0], "{"+c[1]+"}"); a.code == "" {
-					t.Errorf("%s: %s succeeded: %s", name, c, a.body)
-				}
-			}
-			if after := s.applied(); after != before {
-				t.Fatalf("%s: %s reached the log: %s, then %s", name, c, before, after)
+				s.wantUnlogged(name, c, func() {
+					if a := call(token, "conclave.v1."+c[0], "{"+c[1]+"}"); a.code == "" {
+						t.Errorf("%s: %s succeeded: %s", name, c, a.body)
+					}
+				})
 			}
 		}
 		for _, c := range [][2]string{
@@ -55,16 +54,29 @@ func TestOutsiderReachesNoLog(t *testing.T) {
 			{"v3lockpb.Lock/Lock", `{"name":"bA=="}`},
 			{"v3electionpb.Election/Campaign", `{"name":"bA=="}`},
 		} {
-			if a := s.grpc(token, c[0], c[1]); s.applied() != before {
-				t.Fatalf("%s: %s reached the log: %+v", name, c, a)
-			}
+			s.wantUnlogged(name, c, func() { s.grpc(token, c[0], c[1]) })
 		}
 		for _, c := range [][2]string{{"PUT", "value=1&ttl=60"}, {"PUT", "dir=true&ttl=60"}, {"PUT", "refresh=true&ttl=60"}, {"POST", "ttl=60"}, {"DELETE", ""}} {
-			if status, body := s.v2(token, c[0], "/v2/keys/a", c[1]); status != http.StatusUnauthorized || s.applied() != before {
-				t.Fatalf("%s: v2 %s was not rejected before the log: %d %s", name, c, status, body)
-			}
+			s.wantUnlogged(name, c, func() {
+				if status, body := s.v2(token, c[0], "/v2/keys/a", c[1]); status != http.StatusUnauthorized {
+					t.Errorf("%s: v2 %s: %d %s", name, c, status, body)
+				}
+			})
 		}
 	}
+}
+
+// wantUnlogged fails the test if a call adds a log entry. While a lease exists, the leader also logs its clock
+// regularly, so a call that coincides with an entry is repeated.
+func (s *site) wantUnlogged(user string, request [2]string, call func()) {
+	s.t.Helper()
+	for range 4 {
+		before := s.applied()
+		if call(); s.applied() == before {
+			return
+		}
+	}
+	s.t.Fatalf("%s: %s reached the log", user, request)
 }
 
 // Promise A2: a wait that fails with PERMISSION_DENIED leaves no grant behind, even if it was granted
