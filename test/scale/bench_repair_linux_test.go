@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -37,6 +38,17 @@ func (s *side) fill(b *testing.B, total, size int) {
 	writing.Wait()
 }
 
+// useLeader makes the first node lead, and the client call only that one. Forwarding would cost more than a scrub.
+func (s *side) useLeader(b *testing.B) {
+	c, err := conclave.Dial(b.Context(), []string{s.nodes[0].url}, conclave.WithFixedEndpoints())
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = c.Close() })
+	s.client = c
+	eventually(b, func() error { return c.MoveLeader(b.Context(), "n0", 0) })
+}
+
 func (s *side) signal(b *testing.B, signal syscall.Signal) {
 	for _, n := range s.nodes {
 		if err := syscall.Kill(n.PID(), signal); err != nil {
@@ -46,17 +58,25 @@ func (s *side) signal(b *testing.B, signal syscall.Signal) {
 }
 
 // BenchmarkScrub compares the puts of three nodes that scrub without a pause with those of three that never do.
-// Each cluster is frozen during the other's turns.
+// The cluster that starts first is about 2% faster, so it measures both orders.
 func BenchmarkScrub(b *testing.B) {
+	b.ReportMetric(math.Sqrt(compareScrubs(b, "0", "1ms")/compareScrubs(b, "1ms", "0")), "rate-ratio")
+}
+
+// compareScrubs returns the rate of puts with the second interval, divided by that with the first. Each cluster
+// is frozen outside its turns.
+func compareScrubs(b *testing.B, intervals ...string) float64 {
 	var sides []*side
-	for _, interval := range []string{"0", "1ms"} {
+	for _, interval := range intervals {
 		s := newSide(b, launch.Conclave.Path(b), 3, "--corrupt-check-time", interval, "--election-timeout", "3000")
-		s.fill(b, 32<<20, 256)
-		s.fill(b, 96<<20, 16<<10)
+		s.useLeader(b)
+		s.fill(b, 8<<20, 256)
+		s.fill(b, 16<<20, 16<<10)
+		b.Cleanup(func() { s.signal(b, syscall.SIGCONT) })
 		sides = append(sides, s)
 	}
 	value := strings.Repeat("v", 100)
-	for turn := range 600 {
+	for turn := range 400 {
 		i := (turn + 1) / 2 % 2
 		sides[1-i].signal(b, syscall.SIGSTOP)
 		sides[i].signal(b, syscall.SIGCONT)
@@ -65,8 +85,8 @@ func BenchmarkScrub(b *testing.B) {
 			return err
 		})
 	}
-	sides[1].signal(b, syscall.SIGCONT)
-	b.ReportMetric(sides[1].rate()/sides[0].rate(), "rate-ratio")
+	sides[0].signal(b, syscall.SIGSTOP)
+	return sides[1].rate() / sides[0].rate()
 }
 
 // BenchmarkRebuild measures the slowest put and get, in the same shard and in another, of clients of a follower
