@@ -41,7 +41,7 @@ func TestEndsThatNobodyAskedFor(t *testing.T) {
 	if len(ends) != 2 || ends[0].Node != "n1" || !ends[0].Killed || ends[0].Panicked || ends[0].Said == "" {
 		t.Fatalf("the ends are %+v", ends)
 	}
-	if e := ends[1]; e.Node != "n3" || e.Killed || !e.Panicked || e.State != "exit status 2" {
+	if e := ends[1]; e.Node != "n3" || e.Killed || !e.Panicked || e.State != "signal: aborted" {
 		t.Errorf("the end of n3 is %+v", e)
 	}
 	if err := c.Healthy(ctx); !errors.As(err, &Unwell{}) || !strings.Contains(err.Error(), "n1 has no process") {
