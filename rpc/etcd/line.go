@@ -168,6 +168,10 @@ func (p *place) reclaim(ctx context.Context) (revision int64, err error) {
 		if !limited && !errors.Is(err, cluster.ErrNoSpace) || !pause.For(ctx, wait) {
 			break
 		}
+		// A rejection does not show whether the key still exists.
+		if _, err := p.readKey(ctx); errors.Is(err, errPlaceLost) {
+			return 0, err
+		}
 		p.config.Log.Debug().Err(err).Msg("cannot write the key of a granted Lock or Campaign call; retrying")
 	}
 	if err := p.decided(ctx, result, err); err != nil {

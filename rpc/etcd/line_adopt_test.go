@@ -2,6 +2,7 @@ package etcd_test
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -144,5 +146,56 @@ func TestAdoptionOverWriteQuota(t *testing.T) {
 	unlock(t, s.native, holder.GetKey())
 	if _, err := take(t, answer); err != nil {
 		t.Errorf("the call failed with %v, and left %v", err, lineOf(t, s.native, "l"))
+	}
+}
+
+// limited is a node that rejects all commands because of the size quota while full is set.
+type limited struct {
+	*site
+	full     atomic.Bool
+	rejected atomic.Int32
+}
+
+func (n *limited) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
+	if n.full.Load() {
+		n.rejected.Add(1)
+		return nil, &cluster.QuotaError{Message: "over the size quota"}
+	}
+	return n.site.Propose(ctx, shard, cmd)
+}
+
+// Promise S6: a granted call that cannot write its key again is answered when the limit ends, or when the key
+// is deleted.
+func TestAdoptionOverSizeQuota(t *testing.T) {
+	for _, ends := range []string{"limit", "lease"} {
+		t.Run("the "+ends+" ends", func(t *testing.T) {
+			s := newSite(t)
+			node := &limited{site: s}
+			holder, lease := lock(t, s.native, "l", grant(t, s.native, 0, 60).GetID()), grant(t, s.native, 0, 60).GetID()
+			answer := lockLater(within(t), serveOver(t, node), "l", lease)
+			key := waitLine(t, s.native, "l", 2)[1].GetKey()
+			if _, err := pb.NewKVClient(s.native).Put(within(t), &pb.PutRequest{Key: key, IgnoreLease: true}); err != nil {
+				t.Fatal(err)
+			}
+			node.full.Store(true)
+			unlock(t, s.native, holder.GetKey())
+			eventually(t, func() error {
+				if node.rejected.Load() < 2 {
+					return errors.New("the call does not retry its write")
+				}
+				return nil
+			})
+			waits(t, answer)
+			want := ""
+			if ends == "limit" {
+				node.full.Store(false)
+			} else {
+				revoke(t, s.native, lease)
+				want = "mutex: session is expired"
+			}
+			if _, err := take(t, answer); status.Convert(err).Message() != want {
+				t.Errorf("the call returned %v, want %q", err, want)
+			}
+		})
 	}
 }

@@ -137,17 +137,26 @@ func (p *place) stillThere(ctx context.Context) (revision int64, err error) {
 	if p.granted {
 		p.renewOnce(ctx) // the caller has all of it before it
 	}
-	answer, err := p.read(ctx, cluster.ReadOptions{}, &logv1.Range{Key: []byte(p.key), KeysOnly: true})
+	answer, err := p.readKey(ctx)
 	if err != nil {
 		return 0, err
 	}
-	switch kvs := answer.GetRange().GetKvs(); {
-	case len(kvs) == 0 || kvs[0].GetCreateRevision() != p.created:
-		return 0, errPlaceLost
-	case kvs[0].GetModRevision() != p.written:
+	if answer.GetRange().GetKvs()[0].GetModRevision() != p.written {
 		return p.reclaim(ctx)
 	}
 	return answer.GetRevision(), nil
+}
+
+// readKey reads the place's key linearizably, or returns errPlaceLost.
+func (p *place) readKey(ctx context.Context) (*queryv1.Answer, error) {
+	answer, err := p.read(ctx, cluster.ReadOptions{}, &logv1.Range{Key: []byte(p.key), KeysOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	if kvs := answer.GetRange().GetKvs(); len(kvs) == 0 || kvs[0].GetCreateRevision() != p.created {
+		return nil, errPlaceLost
+	}
+	return answer, nil
 }
 
 // read reads keys of the line's namespace.
