@@ -46,6 +46,18 @@ func classify(command *logv1.Command) limits {
 		if !addsMetadata(body.UpdateInstance) {
 			return 0
 		}
+	case *logv1.Command_SetCounter:
+		if body.SetCounter.GetValue() == 0 && !body.SetCounter.GetGiven() {
+			return 0 // it deletes the counter
+		}
+	case *logv1.Command_SetRate:
+		if body.SetRate.GetRate() == nil {
+			return 0
+		}
+	case *logv1.Command_SetMutexLimit:
+		if body.SetMutexLimit.GetRemove() {
+			return 0
+		}
 	case *logv1.Command_RestoreNamespace:
 		if body.RestoreNamespace.GetAbandon() {
 			return 0

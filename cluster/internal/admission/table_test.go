@@ -32,6 +32,10 @@ var variants = []string{
 	`update_instance{status:INSTANCE_STATUS_DOWN}`,
 	`update_instance{metadata{key:"k"}}`,
 	`update_instance{metadata{key:"k" value:"v"}}`,
+	`set_counter{value:1}`,
+	`set_counter{given:true}`,
+	`set_rate{rate{}}`,
+	`set_mutex_limit{remove:true}`,
 	`restore_namespace{abandon:true}`,
 	`create_namespace{name:"default"}`,
 }
