@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"testing"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -84,6 +85,61 @@ func TestRestoredNamespace(t *testing.T) {
 	}
 	if _, err := b.RestoreNamespace(within(t), "undo", 1000, bytes.NewReader(backup.Bytes())); err == nil {
 		t.Error("a namespace in use was replaced")
+	}
+}
+
+// interleaved calls a function whenever its deadline is read, which each call to the cluster does first.
+type interleaved struct {
+	context.Context
+	step func()
+}
+
+func (c interleaved) Deadline() (time.Time, bool) {
+	c.step()
+	return c.Context.Deadline()
+}
+
+// A failed restore keeps the namespace that it created if a client or another restore has written to it.
+func TestFailedRestoreKeepsDataOfOthers(t *testing.T) {
+	n := newRig(t, 1).nodes[0]
+	n.put("k", "v")
+	var backup bytes.Buffer
+	if err := n.BackupNamespace(within(t), "default", 0, &backup); err != nil {
+		t.Fatal(err)
+	}
+	read := func(ns cluster.Namespace) (*queryv1.Answer, error) {
+		return n.Query(within(t), ns.Shard, cluster.ReadOptions{}, &queryv1.Query{
+			NamespaceId: ns.ID, Body: &queryv1.Query_Range{Range: &logv1.Range{Key: []byte("k")}},
+		})
+	}
+	for name, interfere := range map[string]func(cluster.Namespace) (done bool){
+		"client": func(ns cluster.Namespace) bool {
+			result, err := n.Propose(within(t), ns.Shard, in(ns, putCommand("k", "v")))
+			return err == nil && result.GetRefusal() == nil
+		},
+		"restore": func(ns cluster.Namespace) bool {
+			if answer, err := read(ns); err == nil && answer.GetRefusal() == nil {
+				return false // the first restore has not begun
+			}
+			_, err := n.RestoreNamespace(within(t), ns.Name, 1, bytes.NewReader(backup.Bytes()))
+			return err == nil
+		},
+	} {
+		done := false
+		ctx := interleaved{within(t), func() {
+			if ns, err := n.Namespace(within(t), name); err == nil && !done {
+				done = interfere(ns)
+			}
+		}}
+		if _, err := n.RestoreNamespace(ctx, name, 1, bytes.NewReader(backup.Bytes())); err == nil || !done {
+			t.Fatalf("%s: the restore returned %v, and was disturbed: %t", name, err, done)
+		}
+		ns, err := n.Namespace(within(t), name)
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		} else if answer, err := read(ns); err != nil || len(answer.GetRange().GetKvs()) != 1 {
+			t.Errorf("%s: the namespace has %v: %v", name, answer, err)
+		}
 	}
 }
 

@@ -47,7 +47,7 @@ func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64,
 	}
 	r := &restoration{opts: &b.opts, namespace: ns, attempt: rand.Uint64() | 1}
 	if err = r.run(ctx, s, bump); err != nil {
-		r.abandon(context.WithoutCancel(ctx), created)
+		r.abandon(context.WithoutCancel(ctx), created && !r.usedByOthers(err))
 		return 0, err
 	}
 	return r.head.GetRevision(), nil
@@ -126,10 +126,20 @@ func (r *restoration) send(ctx context.Context, part *logv1.RestoreNamespace) er
 	return err
 }
 
-// abandon removes what was written, and the namespace if it was created for this.
-func (r *restoration) abandon(ctx context.Context, created bool) {
+// usedByOthers reports whether the namespace may have data of others after the restoration has failed: a
+// client wrote first, another restore took over, or the last part may have opened the namespace to clients.
+func (r *restoration) usedByOthers(failure error) bool {
+	if rejected, ok := errors.AsType[*api.RefusedError](failure); ok {
+		reason := rejected.Refusal.GetReason()
+		return reason == logv1.Reason_REASON_NAMESPACE_NOT_EMPTY || reason == logv1.Reason_REASON_WRONG_STATE
+	}
+	return r.head.GetRevision() != 0 && errors.Is(failure, api.ErrOutcomeUnknown)
+}
+
+// abandon removes what was written, and the namespace if remove is set.
+func (r *restoration) abandon(ctx context.Context, remove bool) {
 	err := r.send(ctx, &logv1.RestoreNamespace{Abandon: true})
-	if err == nil && created {
+	if err == nil && remove {
 		err = r.opts.Tables.DeleteNamespace(ctx, r.namespace.Name)
 	}
 	if err != nil {
