@@ -11,10 +11,15 @@ import (
 	"filippo.io/age"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
-// ageMagic begins a binary age file.
-const ageMagic = "age-encryption.org/"
+const (
+	// ageMagic begins a binary age file.
+	ageMagic = "age-encryption.org/"
+	// maxIdentityBytes is how much of an identity file is read, in case it is a backup instead.
+	maxIdentityBytes = 16 << 20
+)
 
 var errCiphertext = errors.New("the encrypted snapshot is truncated or damaged")
 
@@ -61,7 +66,7 @@ func readIdentities(paths []string) (all []age.Identity, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("--identity: %w", err)
 		}
-		parsed, err := age.ParseIdentities(file)
+		parsed, err := parseIdentities(file)
 		_ = file.Close()
 		if err != nil {
 			return nil, cli.UsageErrorf("--identity %s is not a private key file from age-keygen: %w", path, err)
@@ -69,6 +74,20 @@ func readIdentities(paths []string) (all []age.Identity, err error) {
 		all = append(all, parsed...)
 	}
 	return all, nil
+}
+
+// parseIdentities parses an identity file in any encoding that an editor or a shell saves, and ignores
+// the spaces around a pasted key.
+func parseIdentities(file io.Reader) ([]age.Identity, error) {
+	var text strings.Builder
+	lines := fileutil.Lines(io.LimitReader(file, maxIdentityBytes))
+	for lines.Scan() {
+		fmt.Fprintln(&text, strings.TrimSpace(lines.Text()))
+	}
+	if err := lines.Err(); err != nil {
+		return nil, err
+	}
+	return age.ParseIdentities(strings.NewReader(text.String()))
 }
 
 // decryptionFailed explains an error of age. The result never matches io.ErrUnexpectedEOF, which
