@@ -51,6 +51,11 @@ func saveNext(ctx context.Context, a *cli.App, client *conclave.Client, s *savin
 	if err != nil {
 		return err
 	}
+	if s.keep > 0 { // before the save, which may need the space
+		if err := series.removeAbandoned(dir, time.Now()); err != nil {
+			a.Warnf("cannot delete the partial files of earlier saves: %v", err)
+		}
+	}
 	name := series.newName(time.Now())
 	if len(s.recipients) > 0 {
 		name += ".age"
@@ -129,6 +134,32 @@ func (s series) prune(dir, latest string, keep int) error {
 	})
 	for _, old := range entries[:max(0, len(entries)-(keep-1))] {
 		if failed := os.Remove(filepath.Join(dir, old.Name())); !errors.Is(failed, os.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
+// abandonedAfter is how long a partial file must be unchanged before its save counts as dead.
+const abandonedAfter = 24 * time.Hour
+
+// partialSuffix matches what writeAtomically and saveForEtcd append to the name of a partial file.
+var partialSuffix = regexp.MustCompile(`\.part-\d+(\.db)?$`)
+
+// removeAbandoned deletes the partial files that killed saves have left in the series.
+func (s series) removeAbandoned(dir string, now time.Time) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		suffix, ours := strings.CutPrefix(e.Name(), string(s))
+		complete := partialSuffix.ReplaceAllString(suffix, "")
+		if !ours || complete == suffix || !seriesSuffix.MatchString(complete) || !e.Type().IsRegular() {
+			continue
+		}
+		info, failed := e.Info()
+		if failed == nil && now.Sub(info.ModTime()) > abandonedAfter {
+			failed = os.Remove(filepath.Join(dir, e.Name()))
+		}
+		if !errors.Is(failed, os.ErrNotExist) {
 			err = errors.Join(err, failed)
 		}
 	}

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -45,5 +46,39 @@ func TestPruneTouchesOnlyItsSeries(t *testing.T) {
 	}
 	if diff := cmp.Diff(slices.Sorted(slices.Values(append(want, folder))), got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestOnlyAbandonedPartialFilesAreRemoved(t *testing.T) {
+	const ours, other = series("conclave-all-0123456789ab-"), series("conclave-all-ba9876543210-")
+	dir, now := t.TempDir(), time.Now()
+	name, old := ours.newName(now), now.Add(-abandonedAfter-time.Minute)
+	files := []struct {
+		name    string
+		written time.Time
+		removed bool
+	}{
+		{name + ".part-1", old, true},
+		{name + ".age.part-2", old, true},
+		{name + ".part-1.db", old, true},
+		{name + ".part-3", now.Add(-time.Hour), false},
+		{name, old, false},
+		{name + ".part-1.saved", old, false},
+		{name + ".gpg.part-1", old, false},
+		{other.newName(now) + ".part-1", old, false},
+	}
+	for _, f := range files {
+		path := filepath.Join(dir, f.name)
+		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, f.written, f.written)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := ours.removeAbandoned(dir, now); err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		if _, err := os.Stat(filepath.Join(dir, f.name)); errors.Is(err, os.ErrNotExist) != f.removed {
+			t.Errorf("%s: %v; want removed = %t", f.name, err, f.removed)
+		}
 	}
 }
