@@ -21,6 +21,8 @@ var Simulated = []Fault{
 		What: "a node loses power while a namespace is saved or restored"},
 	{ID: "F36", Name: "drain-at-limit", Family: "load", Disks: true, Every: time.Second, Hold: time.Second, Inject: drainAtLimit,
 		What: "a disk runs low, or a namespace reaches a quota: workers and waiters must still finish"},
+	{ID: "F37", Name: "undo-crash", Family: "mixed", Disks: true, Every: time.Second, Inject: undoCrash,
+		What: "a node loses power while deleted keys are reverted beside a writer, in a protected namespace"},
 }
 
 // crashPoint is F33. Half of the time the node is down first, so that it needs a snapshot.
