@@ -65,6 +65,12 @@ func (d Dir) setAside(shard uint64, replace func() error, paths ...string) error
 	return fileutil.Rename(pending, filepath.Join(d.Damaged(), fmt.Sprintf("%d-%d", shard, time.Now().UnixMilli())))
 }
 
+// hasSetAside reports whether an interrupted InstallIdentity has moved the link to a Raft log in --wal-dir.
+func (d Dir) hasSetAside(place string) bool {
+	target, err := os.Readlink(filepath.Join(d.Damaged(), pendingDir, raftDir))
+	return err == nil && target == place
+}
+
 // Rebuild is the record of a rebuild: a directory, with the damaged files until Discard.
 type Rebuild struct {
 	Shard uint64

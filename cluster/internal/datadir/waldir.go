@@ -40,6 +40,8 @@ func (d Dir) PlaceLog(walDir string, id Identity, log zerolog.Logger) error {
 	case !linked && exists(link):
 		log.Warn().Msgf("--wal-dir has no effect, because the Raft log of this node is in %s: to move it, stop the node and run `mv %s %s`", link, link, place)
 		return nil
+	case !linked && d.hasSetAside(place):
+		return nil // CheckLog reports the log as missing, so the interrupted rebuild continues
 	case !exists(place) && id.Complete:
 		return fmt.Errorf("the Raft log of this node is not in %s (--wal-dir): mount its disk or, if it was moved, move it there as %s; "+
 			"if the log is lost, this node must be replaced: see `conclave member replace`", dir, place)
