@@ -132,6 +132,7 @@ func (m *Machine) openDB() (*store.DB, error) {
 // newApplier loads what apply needs in memory, and rebuilds the derived tables.
 func newApplier(db *store.DB) (_ *applier, err error) {
 	batch := db.NewBatch()
+	defer db.CatchMalformed(&err)
 	defer catchDamage(&batch, &err)
 	a := &applier{db: db, shard: loadShard(batch), namespaces: make(map[keys.Namespace]*namespace)}
 	if a.shard.GetFormat() > FloorFormat {

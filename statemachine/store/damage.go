@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"regexp"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -40,4 +41,23 @@ func (l *logger) checkDamage(err error) bool {
 		return false
 	}
 	return true
+}
+
+// malformed matches the panics with which the owner's decoders reject a stored record.
+var malformed = regexp.MustCompile(`^(mvcc: damaged state|recipes: record .* does not decode|statemachine: cannot decode the record)`)
+
+// CatchMalformed reports a panic at a record that does not decode to Options.Damaged, if that is set, and turns it
+// into ErrDamaged. Such a record was wrong before it got its checksum. It must be deferred.
+func (d *DB) CatchMalformed(err *error) {
+	if d.log.onDamage == nil {
+		return
+	}
+	switch r := recover(); {
+	case r == nil:
+	case malformed.MatchString(fmt.Sprint(r)):
+		d.log.damage("damaged data: %v", r)
+		*err = ErrDamaged
+	default:
+		panic(r)
+	}
 }
