@@ -36,6 +36,15 @@ func (c *Cluster) damage() (all []Damage) {
 	return all
 }
 
+// admitSnapshot reports whether a snapshot fits on the disk. If not, the damaged files yield to the leader's next attempt.
+func (c *Cluster) admitSnapshot(shard, from uint64) bool {
+	fits := c.disk.AdmitSnapshot(c.life.running, shard, from)
+	if !fits {
+		c.repairer.FreeSpace()
+	}
+	return fits
+}
+
 // openOrRebuild opens this node's data. If that is too damaged, it waits until the other nodes have rebuilt it.
 func (c *Cluster) openOrRebuild(ctx context.Context) error {
 	for {

@@ -188,8 +188,8 @@ func (r *Repairer) accuse(ctx context.Context, node string, req *peerv1.Quaranti
 	return err
 }
 
-// sources returns the nodes from which the replica of a shard on a damaged node may be rebuilt.
-func (r *Repairer) sources(ctx context.Context, shard uint64, damaged string) ([]string, error) {
+// quorum returns the voters of a shard that run without a damaged node, or an error unless they are a majority.
+func (r *Repairer) quorum(ctx context.Context, shard uint64, damaged string) ([]string, error) {
 	voters := r.voters(shard)
 	running := slices.DeleteFunc(slices.Clone(voters), func(node string) bool {
 		if node == damaged {
@@ -205,6 +205,14 @@ func (r *Repairer) sources(ctx context.Context, shard uint64, damaged string) ([
 		}
 		return nil, fmt.Errorf("only %d of the %d replicas of shard %d are running and intact: start the other nodes or, if their data is lost, %s",
 			len(running), len(voters), shard, remedy)
+	}
+	return running, nil
+}
+
+// sources returns the nodes from which the replica of a shard on a damaged node may be rebuilt.
+func (r *Repairer) sources(ctx context.Context, shard uint64, damaged string) ([]string, error) {
+	if _, err := r.quorum(ctx, shard, damaged); err != nil {
+		return nil, err
 	}
 	if !r.isDisputed(shard) { // else reviewDisputes compares them, at a lower rate
 		c, err := r.Compare(ctx, shard, false)

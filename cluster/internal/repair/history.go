@@ -55,8 +55,12 @@ func (l *Local) discard(all bool) (kept []datadir.Rebuild, err error) {
 
 // prune deletes what rebuilds have left and is not kept, and reports whether any record remains.
 func (r *Repairer) prune() bool {
-	free, need := r.Space.RoomFor(0)
-	kept, err := r.discard(free < 2*need) // before they cause a rejected write
+	free, least := r.Space.RoomFor(0)
+	low := free < 2*least // before they cause a rejected write
+	if _, need := r.Space.RoomFor(2 * r.awaitedBytes()); free < need {
+		low = true
+	}
+	kept, err := r.discard(r.needsRoom.Swap(false) || low)
 	if err := errors.Join(err, os.RemoveAll(r.Dir.Rebuilding())); err != nil {
 		r.Log.Warn().Err(err).Msg("cannot delete damaged files")
 	}
@@ -68,4 +72,23 @@ func (r *Repairer) prune() bool {
 	}
 	r.recentRebuilds.Store(count)
 	return len(kept) > 0
+}
+
+// awaitedBytes returns the size of the largest shard without a replica on this node. The planner adds one,
+// as after a rebuild of the Raft log, only if twice as much is free.
+func (r *Repairer) awaitedBytes() (largest int64) {
+	for _, report := range r.Peers.Reports() {
+		for _, s := range report.Status.GetShards() {
+			if _, local := r.Replicas.Replica(s.GetShardId()); !local {
+				largest = max(largest, s.GetStateBytes())
+			}
+		}
+	}
+	return largest
+}
+
+// FreeSpace has the damaged files deleted soon, because a snapshot does not fit. It does not block.
+func (r *Repairer) FreeSpace() {
+	r.needsRoom.Store(true)
+	signal(r.suspended)
 }

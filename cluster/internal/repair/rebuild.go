@@ -16,6 +16,8 @@ import (
 // resignTimeout is how long a quarantined leader may take to transfer its leadership.
 const resignTimeout = time.Second
 
+var errMembersChanged = errors.New("the members have changed")
+
 // isolate stops the replicas that are quarantined, until ctx is done.
 func (r *Repairer) isolate(ctx context.Context) {
 	for received(ctx, r.Replicas.HealthChanged()) {
@@ -98,6 +100,9 @@ func (r *Repairer) rebuild(ctx context.Context, s *replica.Replica, own subject)
 	if err := r.checkHistory(own); err != nil {
 		return err
 	}
+	if err := r.checkRoom(ctx, s); err != nil {
+		return err
+	}
 	sources, err := r.sources(ctx, own.shard, own.node)
 	if err != nil {
 		return err
@@ -110,7 +115,7 @@ func (r *Repairer) rebuild(ctx context.Context, s *replica.Replica, own subject)
 	if s.HasLog() {
 		p := r.Peers.Get(sources[rand.N(len(sources))])
 		if p == nil {
-			return errors.New("the members have changed")
+			return errMembersChanged
 		}
 		from = api.Peer{Name: p.Name(), URL: p.URL()}
 	}
@@ -126,4 +131,18 @@ func (r *Repairer) rebuild(ctx context.Context, s *replica.Replica, own subject)
 	}
 	r.logRebuilt(own.shard)
 	return nil
+}
+
+// checkRoom returns an error if the copy of a state cannot fit. It precedes the comparison, for which the
+// intact replicas would read their whole state at each attempt.
+func (r *Repairer) checkRoom(ctx context.Context, s *replica.Replica) error {
+	running, err := r.quorum(ctx, s.Shard(), r.id.Name)
+	if err != nil || !s.HasLog() {
+		return err
+	}
+	p := r.Peers.Get(running[rand.N(len(running))])
+	if p == nil {
+		return errMembersChanged
+	}
+	return r.makeRoom(ctx, s.Shard(), api.Peer{Name: p.Name(), URL: p.URL()})
 }

@@ -67,10 +67,12 @@ type Options struct {
 type Repairer struct {
 	Options
 	id datadir.Identity
-	// suspended holds a token when there may be a replica to rebuild, and disputed when replicas differ.
+	// suspended holds a token when there may be a replica to rebuild or files to delete, and disputed when replicas differ.
 	suspended, disputed                    chan struct{}
 	notes                                  notes
 	mismatches, recentRebuilds, scrubbedMS atomic.Int64
+	// needsRoom is set from FreeSpace until the damaged files are deleted.
+	needsRoom atomic.Bool
 }
 
 // New returns the repairer of a node.

@@ -80,7 +80,7 @@ func (r *Repairer) approve(ctx context.Context, from peers.Caller, req *peerv1.A
 		}
 	}
 	if node.GetGeneration() != req.GetGeneration()+1 {
-		return nil, errors.New("the members have changed")
+		return nil, errMembersChanged
 	}
 	return &peerv1.ApproveResponse{
 		Generation: node.GetGeneration(), ReplicaId: node.GetReplicaId(), JoinsAsLearner: node.GetJoinsAsLearner(), Placed: r.Catalog.Placed(),
