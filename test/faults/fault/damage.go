@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -15,7 +16,9 @@ import (
 	"github.com/conclavehq/conclave/test/faults/rig"
 )
 
-// damageFiles is F19. A lock is held throughout.
+const largeKey = "large"
+
+// damageFiles is F19. A lock is held throughout, and a large value is read through the damaged node.
 func damageFiles(ctx context.Context, s *Scene) error {
 	if err := s.Cluster.Healthy(ctx); err != nil {
 		return err
@@ -30,13 +33,14 @@ func damageFiles(ctx context.Context, s *Scene) error {
 		return err
 	}
 	defer func() { _ = c.Close() }() // ends the session
-	hold, err := holdAndWrite(ctx, c)
+	value := strings.Repeat(fmt.Sprintf("%016x", s.Rand.Uint64()), 150)
+	hold, err := holdAndWrite(ctx, c, value)
 	if err != nil {
 		return err
 	}
 	defer n.ExpectQuarantines()()
 	s.begin(n.Name(), false)
-	if err := s.damageOne(ctx, n); err != nil {
+	if err := s.damageOne(ctx, n, value); err != nil {
 		return fmt.Errorf("%s: %w", s.target, err)
 	}
 	if err := hold.Unlock(ctx); err != nil {
@@ -46,10 +50,10 @@ func damageFiles(ctx context.Context, s *Scene) error {
 }
 
 // holdAndWrite takes a lock, and writes a value for a blob file.
-func holdAndWrite(ctx context.Context, c *conclave.Client) (*conclave.Hold, error) {
+func holdAndWrite(ctx context.Context, c *conclave.Client, value string) (*conclave.Hold, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if _, err := c.Put(ctx, "large", strings.Repeat("value ", 400)); err != nil {
+	if _, err := c.Put(ctx, largeKey, value); err != nil {
 		return nil, err
 	}
 	session, err := c.NewSession(ctx, conclave.WithTTL(10*time.Second))
@@ -59,10 +63,10 @@ func holdAndWrite(ctx context.Context, c *conclave.Client) (*conclave.Hold, erro
 	return session.Mutex("held").Lock(ctx)
 }
 
-func (s *Scene) damageOne(ctx context.Context, n *rig.Node) error {
+func (s *Scene) damageOne(ctx context.Context, n *rig.Node, value string) error {
 	if s.Rand.IntN(4) == 0 && s.wound(n, damage.StateTable, damage.StateBlob) != "" {
 		s.target += ", while it runs"
-		return s.healed(ctx, n, 2) // the first scrub may have passed the file
+		return s.healed(ctx, n, value, 2) // the first scrub may have passed the file
 	}
 	if s.Rand.IntN(2) == 0 {
 		n.Kill()
@@ -77,7 +81,7 @@ func (s *Scene) damageOne(ctx context.Context, n *rig.Node) error {
 		return err
 	}
 	if kind != damage.Identity || began.ready {
-		return s.healed(ctx, n, 1)
+		return s.healed(ctx, n, value, 1)
 	}
 	if wrong := began.wrongEnd(); wrong != "" {
 		s.complain("%s: %s", s.target, wrong)
@@ -85,18 +89,24 @@ func (s *Scene) damageOne(ctx context.Context, n *rig.Node) error {
 	if err := s.replace(ctx, n); err != nil {
 		return err
 	}
-	return s.healed(ctx, n, 0)
+	return s.healed(ctx, n, value, 0)
 }
 
 // wound damages a file of one of some kinds, and returns that kind, or "" if there is no such file.
 func (s *Scene) wound(n *rig.Node, kinds ...damage.Kind) damage.Kind {
-	ways := []func(*rand.Rand, string) (damage.Wound, error){damage.Flip, damage.Flip, damage.Truncate, damage.Delete, damage.Zero, damage.Torn}
+	ways := []func(*rand.Rand, string) (damage.Wound, error){
+		damage.Flip, damage.Flip, damage.Truncate, damage.Truncate, damage.Delete, damage.Delete, damage.Zero, damage.Torn,
+	}
 	for _, i := range s.Rand.Perm(len(kinds)) {
 		path, err := damage.Pick(s.Rand, n.Dir(), kinds[i])
 		if err != nil {
 			continue
 		}
-		if wound, err := ways[s.Rand.IntN(len(ways))](s.Rand, path); err == nil { // a running node may have removed it
+		way := ways[s.Rand.IntN(len(ways))]
+		if kinds[i] == damage.Marker {
+			way = damage.Delete
+		}
+		if wound, err := way(s.Rand, path); err == nil { // a running node may have removed it
 			s.target = fmt.Sprintf("%s: %s: %s", n.Name(), kinds[i], wound)
 			return kinds[i]
 		}
@@ -105,11 +115,20 @@ func (s *Scene) wound(n *rig.Node, kinds ...damage.Kind) damage.Kind {
 }
 
 // healed waits until a node has completed more scrubs, and all shards have their replicas, which must be equal.
-func (s *Scene) healed(ctx context.Context, n *rig.Node, scrubs int) error {
+// In half of the cases, a read of the large value precedes the scrubs.
+func (s *Scene) healed(ctx context.Context, n *rig.Node, value string, scrubs int) error {
+	if s.Rand.IntN(2) == 0 {
+		if err := s.readLarge(ctx, n, value); err != nil {
+			return err
+		}
+	}
 	if err := n.AwaitScrubs(ctx, scrubs); err != nil {
 		return err
 	}
 	if err := s.Cluster.Healthy(ctx); err != nil {
+		return err
+	}
+	if err := s.readLarge(ctx, n, value); err != nil {
 		return err
 	}
 	shards, err := s.Cluster.Hashes(ctx)
@@ -119,4 +138,21 @@ func (s *Scene) healed(ctx context.Context, n *rig.Node, scrubs int) error {
 		}
 	}
 	return err
+}
+
+// readLarge checks the large value through one node, which may be restarting.
+func (s *Scene) readLarge(ctx context.Context, n *rig.Node, want string) error {
+	return repeat(ctx, func(ctx context.Context) error {
+		c, err := s.Cluster.DialNode(ctx, n, conclave.WithNamespace(Aside))
+		if err != nil {
+			return err
+		}
+		defer func() { _ = c.Close() }() // it has no session
+		kv, err := c.Get(ctx, largeKey)
+		if errors.Is(err, conclave.ErrKeyNotFound) || err == nil && kv.String() != want {
+			s.complain("%s: a read returned %.40q and %v, want %.40q", s.target, kv, err, want)
+			return nil
+		}
+		return err
+	})
 }

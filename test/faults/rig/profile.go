@@ -36,8 +36,8 @@ func (c *Cluster) Dial(ctx context.Context, opts ...conclave.Option) (*conclave.
 }
 
 // DialNode is Dial for a client that uses only one node.
-func (c *Cluster) DialNode(ctx context.Context, n *Node) (*conclave.Client, error) {
-	return conclave.Dial(ctx, []string{n.ClientURL()}, conclave.WithTLS(c.root), conclave.WithFixedEndpoints())
+func (c *Cluster) DialNode(ctx context.Context, n *Node, opts ...conclave.Option) (*conclave.Client, error) {
+	return conclave.Dial(ctx, []string{n.ClientURL()}, append([]conclave.Option{conclave.WithTLS(c.root), conclave.WithFixedEndpoints()}, opts...)...)
 }
 
 // CLIEnv returns the environment in which the CLI has every permission.

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,6 +22,7 @@ import (
 	"github.com/conclavehq/conclave/test/faults/disk"
 	"github.com/conclavehq/conclave/test/faults/disk/damage"
 	"github.com/conclavehq/conclave/test/faults/rig"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 const (
@@ -155,6 +158,103 @@ func TestDamageWhileRunning(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// fileName matches the part of a path that names the state of a shard, or a number.
+var fileName = regexp.MustCompile(`^sm/[0-9]+|[0-9][0-9A-F]*`)
+
+// filePatterns returns a pattern for each kind of file that a stopped node has, with the states of the system
+// shard and of the default shard first. It fails the test if the fault F19 does not know a file.
+func (c *cluster) filePatterns(n *rig.Node) (patterns []string) {
+	var known []string
+	for _, kind := range damage.Kinds() {
+		files, err := damage.Files(n.Dir(), kind)
+		c.must(err)
+		known = append(known, files...)
+	}
+	var states []string
+	c.must(filepath.WalkDir(n.Dir(), func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		pattern := fileName.ReplaceAllStringFunc(strings.TrimPrefix(path, n.Dir()+"/"), func(part string) string {
+			if strings.HasPrefix(part, "sm/") {
+				return part
+			}
+			return "*"
+		})
+		switch {
+		case strings.HasPrefix(pattern, "sm/1-"), strings.HasPrefix(pattern, "sm/2-"):
+			states = append(states, pattern)
+		case strings.HasPrefix(pattern, "sm/"):
+			return nil
+		default:
+			patterns = append(patterns, pattern)
+		}
+		if !slices.ContainsFunc(c.files(n, pattern), func(file string) bool { return slices.Contains(known, file) }) {
+			c.t.Errorf("package damage has no kind for %s", pattern)
+		}
+		return nil
+	}))
+	slices.Sort(states)
+	slices.Sort(patterns)
+	return slices.Compact(append(states, patterns...))
+}
+
+// Each kind of file is damaged in turn. The node recovers without a command, and no client notices. Promise S7
+func TestDamageOfEachFile(t *testing.T) {
+	for name, wound := range map[string]func(*rand.Rand, string) (damage.Wound, error){
+		"flip": damage.Flip, "truncate": damage.Truncate, "delete": damage.Delete,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPrice(t, rig.Config{Nodes: 3, Flags: append([]string{"--corrupt-check-time", "1s"}, frequentSnapshots...)}, func(c *cluster) {
+				n, random := c.leader(), rand.New(rand.NewPCG(simtest.Seed(), 0))
+				markers := func() []string {
+					files, err := damage.Files(n.Dir(), damage.Marker)
+					c.must(err)
+					return files
+				}
+				recovers := func() {
+					c.must(n.Start(c.ctx))
+					c.must(n.WaitReady(c.ctx))
+					c.checkPrice(n)
+					c.must(n.AwaitScrubs(c.ctx, 1))
+					c.must(c.Healthy(c.ctx))
+					c.checkHashes()
+					c.stop(n)
+					c.must(fileutil.RemoveAll(filepath.Join(n.Dir(), "damaged")))
+				}
+				end := c.load(c.client)
+				c.fill(250)
+				c.stop(n)
+				c.flip(n, "sm/2-*/CURRENT") // only a rebuilt state has the file copied
+				recovers()
+				for _, pattern := range c.filePatterns(n) {
+					for len(c.files(n, pattern)) == 0 { // a node that has replaced itself has no snapshots yet
+						c.start(n)
+						c.fill(250)
+						c.stop(n)
+					}
+					path := slices.Max(c.files(n, pattern))
+					if name != "delete" && slices.Contains(markers(), path) {
+						continue
+					}
+					if pattern == "identity" { // only a running node can write it again
+						c.start(n)
+					}
+					done, err := wound(random, path)
+					c.must(err)
+					if c.t.Log(done); pattern == "identity" {
+						c.must(n.AwaitScrubs(c.ctx, 2))
+						c.stop(n)
+					}
+					recovers()
+				}
+				c.start(n)
+				end(3 * time.Second)
+			})
+		})
 	}
 }
 

@@ -30,6 +30,8 @@ const (
 	// StatePointer is CURRENT, which names the state that is in use, and the mark of
 	// how far it was applied.
 	StatePointer Kind = "state pointer"
+	// Marker is the files without content, such as locks and those whose name is the information. They can only be deleted.
+	Marker Kind = "marker"
 	// Metadata is all other files.
 	Metadata Kind = "metadata"
 	// Identity says whose directory it is.
@@ -47,8 +49,9 @@ var patterns = map[Kind][]string{
 	StateManifest: {"sm/*/db-*/MANIFEST-*", "sm/*/db-*/WITNESS"},
 	StatePointer:  {"sm/*/CURRENT", "sm/*.applied"},
 	Identity:      {"identity"},
+	Marker:        {"LOCK", "raft/LOCK", "raft/*/*/logdb-*/LOCK", "sm/*/db-*/LOCK", "sm/*/db-*/marker.*", "sm/*/db-*/*.log"},
 	Metadata: {
-		"starts", "peers", "raft/dragonboat.ds", "raft/NODEHOST.ID", "raft/*/*/logdb-*/OPTIONS-*", "sm/*/copied", "sm/*/db-*/OPTIONS-*",
+		"starts", "peers", "last-backup", "raft/dragonboat.ds", "raft/NODEHOST.ID", "raft/*/*/logdb-*/OPTIONS-*", "sm/*/copied", "sm/*/db-*/OPTIONS-*",
 	},
 }
 
@@ -82,7 +85,7 @@ func Files(dataDir string, kind Kind) ([]string, error) {
 			return true // a running process may have removed it
 		}
 		used, err := used(path)
-		return err != nil || used == 0
+		return err != nil || used == 0 && kind != Marker
 	})
 	slices.Sort(found)
 	return found, nil
