@@ -377,6 +377,11 @@ var All = []Plant{
 		Package: "./cluster/internal/admission", Test: "TestWorstNodeOfAShard",
 	},
 	{
+		Name: "mutant_93", Bug: "a revert overwrites a concurrent write",
+		Fault: "F37", Workloads: "Counters; the harness", Checker: "a key differs after the revert",
+		Package: "./sdk", Test: "TestRevertBesideAWriter",
+	},
+	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
 		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,
