@@ -66,7 +66,7 @@ func holdAndWrite(ctx context.Context, c *conclave.Client, value string) (*concl
 func (s *Scene) damageOne(ctx context.Context, n *rig.Node, value string) error {
 	if s.Rand.IntN(4) == 0 && s.wound(n, damage.StateTable, damage.StateBlob) != "" {
 		s.target += ", while it runs"
-		return s.healed(ctx, n, value, 2) // the first scrub may have passed the file
+		return s.recovers(ctx, n, value, 2) // the first scrub may have passed the file
 	}
 	if s.Rand.IntN(2) == 0 {
 		n.Kill()
@@ -81,7 +81,7 @@ func (s *Scene) damageOne(ctx context.Context, n *rig.Node, value string) error 
 		return err
 	}
 	if kind != damage.Identity || began.ready {
-		return s.healed(ctx, n, value, 1)
+		return s.recovers(ctx, n, value, 1)
 	}
 	if wrong := began.wrongEnd(); wrong != "" {
 		s.complain("%s: %s", s.target, wrong)
@@ -89,7 +89,7 @@ func (s *Scene) damageOne(ctx context.Context, n *rig.Node, value string) error 
 	if err := s.replace(ctx, n); err != nil {
 		return err
 	}
-	return s.healed(ctx, n, value, 0)
+	return s.recovers(ctx, n, value, 0)
 }
 
 // wound damages a file of one of some kinds, and returns that kind, or "" if there is no such file.
@@ -114,21 +114,25 @@ func (s *Scene) wound(n *rig.Node, kinds ...damage.Kind) damage.Kind {
 	return ""
 }
 
-// healed waits until a node has completed more scrubs, and all shards have their replicas, which must be equal.
-// In half of the cases, a read of the large value precedes the scrubs.
-func (s *Scene) healed(ctx context.Context, n *rig.Node, value string, scrubs int) error {
+// recovers is healed, followed by a read of the large value. In half of the cases, one also precedes the scrubs.
+func (s *Scene) recovers(ctx context.Context, n *rig.Node, value string, scrubs int) error {
 	if s.Rand.IntN(2) == 0 {
 		if err := s.readLarge(ctx, n, value); err != nil {
 			return err
 		}
 	}
+	if err := s.healed(ctx, n, scrubs); err != nil {
+		return err
+	}
+	return s.readLarge(ctx, n, value)
+}
+
+// healed waits until a node has completed more scrubs, and all shards have their replicas, which must be equal.
+func (s *Scene) healed(ctx context.Context, n *rig.Node, scrubs int) error {
 	if err := n.AwaitScrubs(ctx, scrubs); err != nil {
 		return err
 	}
 	if err := s.Cluster.Healthy(ctx); err != nil {
-		return err
-	}
-	if err := s.readLarge(ctx, n, value); err != nil {
 		return err
 	}
 	shards, err := s.Cluster.Hashes(ctx)
