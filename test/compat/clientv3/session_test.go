@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/conclavehq/conclave/test/compat/rig"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -50,19 +49,32 @@ func testSession(t *testing.T, s site) {
 	<-lost.Done()
 }
 
+// cancelingWatcher cancels a call once it waits. etcd's client leaves its key if the call ends earlier.
+type cancelingWatcher struct {
+	clientv3.Watcher
+	cancel context.CancelFunc
+}
+
+func (w cancelingWatcher) Watch(ctx context.Context, key string, opts ...clientv3.OpOption) clientv3.WatchChan {
+	defer w.cancel()
+	return w.Watcher.Watch(ctx, key, opts...)
+}
+
 func testMutex(t *testing.T, s site) {
 	c, ctx := s.client(t), rig.Within(t, rig.Patience)
 	one := concurrency.NewMutex(session(t, c), key(t, "m"))
-	two := concurrency.NewMutex(session(t, s.client(t)), key(t, "m"))
+	short, cancel := context.WithCancel(ctx)
+	defer cancel()
+	other := s.client(t)
+	other.Watcher = cancelingWatcher{other.Watcher, cancel}
+	two := concurrency.NewMutex(session(t, other), key(t, "m"))
 	if err := one.Lock(ctx); err != nil {
 		t.Fatal(err)
 	}
 	if err := two.TryLock(ctx); !errors.Is(err, concurrency.ErrLocked) {
 		t.Errorf("try: %v", err)
 	}
-	short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
-	defer cancel()
-	if err := two.Lock(short); !errors.Is(err, context.DeadlineExceeded) {
+	if err := two.Lock(short); !errors.Is(err, context.Canceled) {
 		t.Errorf("lock for a while: %v", err)
 	}
 	if got, err := c.Get(ctx, key(t, "m"), clientv3.WithPrefix()); err != nil || got.Count != 1 || string(got.Kvs[0].Key) != one.Key() {
