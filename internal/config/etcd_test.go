@@ -174,3 +174,26 @@ tls-max-version: TLS1.3
 		t.Errorf("a slip that opens a port: %v", err)
 	}
 }
+
+// The image for kubeadm scrubs, unless the pod's flags or variables turn that off.
+func TestEtcdImageScrubs(t *testing.T) {
+	image, err := os.ReadFile("../../deploy/Dockerfile.etcd")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var environ []string
+	for line := range strings.Lines(string(image)) {
+		if variable, ok := strings.CutPrefix(strings.TrimSpace(line), "ENV "); ok {
+			environ = append(environ, variable)
+		}
+	}
+	if s, err := loadEtcd(t, environ); err != nil || s.CorruptCheckTime != Default().CorruptCheckTime {
+		t.Errorf("the interval is %v: %v", s.CorruptCheckTime, err)
+	}
+	if s, err := loadEtcd(t, environ, "--corrupt-check-time=0"); err != nil || s.CorruptCheckTime != 0 {
+		t.Errorf("with a flag, the interval is %v: %v", s.CorruptCheckTime, err)
+	}
+	if s, err := loadEtcd(t, append(environ, "CONCLAVE_CORRUPT_CHECK_TIME=0")); err != nil || s.CorruptCheckTime != 0 {
+		t.Errorf("with a variable, the interval is %v: %v", s.CorruptCheckTime, err)
+	}
+}
