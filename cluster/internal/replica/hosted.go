@@ -119,8 +119,16 @@ func (h *hosted) Sync() error {
 	case calledFrom("/rsm.(*StateMachine).Handle"), calledFrom(".(*node).recover"):
 		return nil
 	}
-	return dbsm.ErrSnapshotStopped
+	return skipSnapshot{}
 }
+
+// skipSnapshot matches an unexported error of Dragonboat. It is one of the two at which Dragonboat skips a snapshot
+// whose directory does not exist yet. At ErrSnapshotStopped, it would panic when it removes that directory.
+type skipSnapshot struct{}
+
+func (skipSnapshot) Error() string { return "snapshot out of date" }
+
+func (s skipSnapshot) Is(target error) bool { return target.Error() == s.Error() }
 
 // PrepareSnapshot leaves a quarantine to SaveSnapshot, after which Dragonboat closes its connection.
 func (h *hosted) PrepareSnapshot() (any, error) {
@@ -139,7 +147,7 @@ func (h *hosted) SaveSnapshot(token any, out io.Writer, stop <-chan struct{}) er
 	return h.unlessQuarantined(h.Machine.SaveSnapshot(token, out, stop))
 }
 
-// unlessQuarantined returns err or, after a quarantine, the only error at which Dragonboat abandons a snapshot.
+// unlessQuarantined returns err or, after a quarantine, the only error at which Dragonboat abandons a stream.
 func (h *hosted) unlessQuarantined(err error) error {
 	if h.replica.Quarantined() != nil {
 		return dbsm.ErrSnapshotStopped
