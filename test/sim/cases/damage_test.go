@@ -332,8 +332,11 @@ func TestMoveFromDivergedLeader(t *testing.T) {
 		c.start(odd)
 		c.fill(350)
 		c.must(c.client.MoveLeader(c.ctx, odd.Name(), rig.DefaultShard))
-		c.must(c.client.MoveShard(c.ctx, rig.DefaultShard, hosts[1].Name(), to.Name()))
+		c.must(c.at(c.Nodes()[0]).MoveShard(c.ctx, rig.DefaultShard, hosts[1].Name(), to.Name())) // Settled asks that node
 		c.must(c.Settled(c.ctx))
+		if hosts, err := c.Hosts(c.ctx, rig.DefaultShard); !slices.Contains(hosts, to) {
+			t.Fatalf("the replica has not moved to %s: %v", to.Name(), err)
+		}
 	})
 }
 
