@@ -59,7 +59,18 @@ func TestCannotStart(t *testing.T) {
 		{"damaged state", func(t *testing.T) {
 			damage("sm/2-1/CURRENT", 0)(t)
 		}, "the state of shard 2 is damaged"},
-		{"damaged log", damage("raft/NODEHOST.ID", 12), "the Raft log in"},
+		{"damaged log", func(t *testing.T) {
+			const name = "snapshot-00000000FFFFFFFF"
+			logs, err := filepath.Glob(filepath.Join(own.Dir, "raft/*/*/logdb-0"))
+			if len(logs) != 1 {
+				t.Fatalf("the logs are %v: %v", logs, err)
+			}
+			dir := filepath.Join(logs[0], "../snapshot-part-2/snapshot-2-1", name)
+			t.Cleanup(func() { _ = os.RemoveAll(dir) })
+			if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, name+".gbsnap"), nil, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}, "the Raft log in"},
 		{"no port", func(*testing.T) { n.config.PeerListeners = []net.Listener{} }, "needs an address to listen on"},
 		{"bad URL", func(*testing.T) { n.config.InitialCluster = []cluster.Peer{{Name: "a", URL: "10.0.0.1:7401"}} }, "must look like http://host:7401"},
 		{"directory is a file", func(t *testing.T) {

@@ -35,6 +35,9 @@ func openHost(dir datadir.Dir, open func() (*dragonboat.NodeHost, error)) (raft 
 	if err := checkSnapshots(dir); err != nil {
 		return nil, datadir.LogDamage(err)
 	}
+	if err := removeCorruptFlagFiles(dir); err != nil {
+		return nil, fmt.Errorf("cannot open the Raft log in %s: %w", dir, err)
+	}
 	engineWrite.Store(nil)
 	err = catchPanic(dir, func() (err error) {
 		raft, err = open()
