@@ -212,8 +212,12 @@ test-sim: ## Test the simulator, and run the directed tests of simulated cluster
 	$(TEST) -timeout=40m -p=1 ./test/sim/...
 	go run ./test/faults run --sim --out $(FAULTS_OUT) --spec test/faults/specs/sim/moves.yaml,test/faults/specs/sim/damage.yaml
 
+# The tests of cluster and TestOverload have wall-clock bounds, so nothing runs beside them.
+RACE = CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -timeout=25m
 race: ## Run the tests of the concurrent packages under the race detector
-	CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -p=2 -timeout=15m $(CONCURRENT)
+	$(RACE) ./cluster
+	$(RACE) -run='^($(TIMED))$$' ./rpc
+	$(RACE) -p=2 -skip='^($(TIMED))$$' $(filter-out ./cluster,$(filter $(CONCURRENT:/...=) $(CONCURRENT:...=%),$(TESTED)))
 
 # Fills the build cache for `race`.
 race-build:
