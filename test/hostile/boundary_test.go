@@ -12,10 +12,11 @@ import (
 	"testing"
 	"time"
 
-	_ "go.etcd.io/etcd/api/v3/etcdserverpb"
-	_ "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	_ "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	_ "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
@@ -97,6 +98,7 @@ func TestBoundaries(t *testing.T) {
 		})
 	}
 	ways := append(doors(t, n), olderDoor(n))
+	observeLeader(t, ways[:len(ways)-1], y)
 	made, err := generate(n, ways, y, work)
 	close(work)
 	calling.Wait()
@@ -114,6 +116,31 @@ func TestBoundaries(t *testing.T) {
 	}
 	t.Logf("%d requests in %v with seed %d: %v", made, time.Since(began).Round(time.Millisecond), *seed, y.answers)
 	by.judge(t, base)
+}
+
+// observeLeader requires a response to Observe at each door that serves it. Observe accepts any name and waits for a
+// leader, so whether a random request gets a response depends on the timing of the others.
+func observeLeader(t *testing.T, ways []door, y *tally) {
+	t.Helper()
+	observe := method{path: v3electionpb.Election_Observe_FullMethodName, streaming: true}
+	call := func(d *door, m method, request proto.Message) {
+		body, err := proto.Marshal(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), opTimeout)
+		defer cancel()
+		code, said, err := d.send(ctx, m, body)
+		if y.note(sent{door: d, method: m, body: body}, code, said, err); code != codes.OK {
+			t.Errorf("%s over %s returned %v: %s", m.path, d.name, code, said)
+		}
+	}
+	for i := range ways {
+		if d := &ways[i]; d.fits(observe) {
+			call(d, method{path: etcdserverpb.KV_Put_FullMethodName}, &etcdserverpb.PutRequest{Key: []byte("observed/1")})
+			call(d, observe, &v3electionpb.LeaderRequest{Name: []byte("observed")})
+		}
+	}
 }
 
 // generate makes requests until there are enough, or the process has ended. The last
