@@ -37,7 +37,7 @@ func (c *Cluster) damage() (all []Damage) {
 }
 
 // admitSnapshot reports whether a snapshot fits on the disk. If not, the damaged files yield to the leader's next attempt.
-func (c *Cluster) admitSnapshot(shard, from uint64) bool {
+func (c *Cluster) admitSnapshot(shard uint64, from string) bool {
 	fits := c.disk.AdmitSnapshot(c.life.running, shard, from)
 	if !fits {
 		c.repairer.FreeSpace()

@@ -124,7 +124,7 @@ func (c *Cluster) transportConfig(self transport.Hello, registry *transport.Regi
 		OnRefused:              c.registrar.RejectedBy,
 		OnDisconnected:         c.failover.Disconnected,
 		AcceptSnapshot:         c.replicas.Runs,
-		RoomForSnapshot:        c.admitSnapshot,
+		SnapshotFits:           c.admitSnapshot,
 		SnapshotBytesPerSecond: c.cfg.SnapshotBytesPerSecond,
 		Log:                    c.cfg.Log,
 	}

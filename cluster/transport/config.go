@@ -63,9 +63,14 @@ type Config struct {
 	// so a production node should set it. Nil accepts all.
 	AcceptSnapshot func(shardID, replicaID uint64) bool
 
-	// RoomForSnapshot reports whether the disk has room for a snapshot that begins to
-	// arrive from a replica. Dragonboat panics if the disk fills up. Nil means that it
+	// SnapshotFits reports whether the disk has room for a snapshot that begins to
+	// arrive from a node. Dragonboat panics if the disk fills up. Nil means that it
 	// always has room.
+	SnapshotFits func(shardID uint64, node string) bool
+
+	// RoomForSnapshot is SnapshotFits with the sender's replica ID.
+	//
+	// Deprecated: A new node cannot resolve replica IDs yet. Use SnapshotFits.
 	RoomForSnapshot func(shardID, from uint64) bool
 
 	// OnDisconnected is called when the last Raft connection from a node has closed, unless this

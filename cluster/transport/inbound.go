@@ -53,7 +53,7 @@ func (t *Transport) receive(conn net.Conn, peer Hello) error {
 		if kind == batchFrame {
 			err = t.receiveBatch(payload, peer, &traffic.RoundTrips)
 		} else {
-			err = t.receiveChunk(payload, &order)
+			err = t.receiveChunk(payload, peer, &order)
 		}
 		if err != nil {
 			return err
@@ -85,7 +85,7 @@ func (m *Mux) AwaitChunks() {
 	}
 }
 
-func (t *Transport) receiveChunk(payload []byte, order *chunkOrder) error {
+func (t *Transport) receiveChunk(payload []byte, peer Hello, order *chunkOrder) error {
 	chunk, err := decodeChunk(payload)
 	if err != nil {
 		return err
@@ -98,6 +98,9 @@ func (t *Transport) receiveChunk(payload []byte, order *chunkOrder) error {
 	if accept := t.cfg.AcceptSnapshot; accept != nil && !accept(chunk.ShardID, chunk.ReplicaID) {
 		return fmt.Errorf("%w: replica %d of shard %d is not running on this node",
 			errBadFrame, chunk.ReplicaID, chunk.ShardID)
+	}
+	if fits := t.cfg.SnapshotFits; fits != nil && chunk.ChunkId == 0 && !fits(chunk.ShardID, peer.Name) {
+		return errChunkRejected
 	}
 	if room := t.cfg.RoomForSnapshot; room != nil && chunk.ChunkId == 0 && !room(chunk.ShardID, chunk.From) {
 		return errChunkRejected

@@ -7,11 +7,11 @@ import (
 )
 
 // AdmitSnapshot reports whether this node's disk has free space to replace its replica's state
-// by a snapshot from another replica, and logs if it does not. Until that is done, the disk
+// by a snapshot from another node, and logs if it does not. Until that is done, the disk
 // holds the old state, the snapshot and the new state. A disk that fills up meanwhile would
 // stop the writes of the whole cluster, and then this node (promise S3); without the
 // snapshot, it only stays behind.
-func (m *Monitor) AdmitSnapshot(ctx context.Context, shard, from uint64) bool {
+func (m *Monitor) AdmitSnapshot(ctx context.Context, shard uint64, from string) bool {
 	free, need := m.opts.RoomFor(2 * m.snapshotBytes(ctx, from, shard))
 	if free >= need {
 		return true
@@ -21,10 +21,10 @@ func (m *Monitor) AdmitSnapshot(ctx context.Context, shard, from uint64) bool {
 	return false
 }
 
-// snapshotBytes returns the approximate size of a snapshot from another replica, 0 if its
+// snapshotBytes returns the approximate size of a snapshot from another node, 0 if that
 // node does not tell.
-func (m *Monitor) snapshotBytes(ctx context.Context, from, shard uint64) int64 {
-	p := m.peers.ByReplica(from)
+func (m *Monitor) snapshotBytes(ctx context.Context, from string, shard uint64) int64 {
+	p := m.peers.Get(from)
 	if p == nil {
 		return 0
 	}

@@ -111,9 +111,6 @@ func (p *Pool) Get(name string) *Peer {
 	return p.peers[name]
 }
 
-// ByReplica returns the peer with a replica ID, nil if there is none.
-func (p *Pool) ByReplica(id uint64) *Peer { return p.Get(p.catalog.NameOf(id)) }
-
 // Names returns the names of all peers.
 func (p *Pool) Names() []string {
 	p.mu.Lock()
