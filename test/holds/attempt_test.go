@@ -3,6 +3,9 @@ package holds
 import (
 	"context"
 	"errors"
+	"io"
+	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,6 +37,17 @@ func TestCloseReturnsAClaimInTransit(t *testing.T) {
 	}
 }
 
+// cancelingBody cancels a context when it is closed.
+type cancelingBody struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+func (b cancelingBody) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
+}
+
 // Nodes before format 7 kick delayed jobs if none is dead, and do not know the bulk operations.
 func TestBulkOperationsHarmNoJobOnOldNodes(t *testing.T) {
 	r := newRig(t, true)
@@ -43,9 +57,19 @@ func TestBulkOperationsHarmNoJobOnOldNodes(t *testing.T) {
 	if kicked, err := q.Kick(r.ctx, 10); err != nil || kicked != 0 {
 		t.Errorf("kicked %d: %v", kicked, err)
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, 3*time.Second)
+	// The client retries until its context is done. A deadline could interrupt an attempt, whose outcome
+	// would be unknown, so the context ends after the fourth response.
+	ctx, cancel := context.WithCancel(r.ctx)
 	defer cancel()
-	if _, err := q.CancelByState(ctx, conclave.JobDead, ""); !errors.Is(err, conclave.ErrNotUpgraded) {
+	var responses atomic.Int32
+	admin := r.streamless(profile.AdminQueues, func(method string, pass send) (*http.Response, error) {
+		res, err := pass()
+		if err == nil && method == "PurgeQueue" && responses.Add(1) > 3 {
+			res.Body = cancelingBody{res.Body, cancel}
+		}
+		return res, err
+	})
+	if _, err := admin.Queue(r.name).CancelByState(ctx, conclave.JobDead, ""); !errors.Is(err, conclave.ErrNotUpgraded) {
 		t.Errorf("CancelByState returned %v", err)
 	}
 	stats, err := q.Stats(r.ctx)
