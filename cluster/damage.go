@@ -38,8 +38,8 @@ func (c *Cluster) damage() (all []Damage) {
 
 // admitSnapshot reports whether a snapshot fits on the disk. If not, the damaged files yield to the leader's next attempt.
 func (c *Cluster) admitSnapshot(shard uint64, from string) bool {
-	fits := c.disk.AdmitSnapshot(c.life.running, shard, from)
-	if !fits {
+	fits, err := c.disk.AdmitSnapshot(c.life.running, shard, from)
+	if err == nil && !fits {
 		c.repairer.FreeSpace()
 	}
 	return fits

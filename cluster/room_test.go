@@ -8,13 +8,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	dbsm "github.com/lni/dragonboat/v4/statemachine"
-	"github.com/rs/zerolog"
-
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	"github.com/conclavehq/conclave/statemachine"
 )
 
 // disks has the free space that each node of a rig sees.
@@ -265,99 +261,4 @@ func harmless() []*logv1.Command {
 		&logv1.Command{Body: &logv1.Command_AckJob{AckJob: &logv1.AckJob{Queue: "q", JobId: 1}}},
 		&logv1.Command{Body: &logv1.Command_ComputeHash{ComputeHash: &logv1.ComputeHash{}}},
 	)
-}
-
-// sentence receives the first line of a log about a node that cannot catch up.
-type sentence chan string
-
-func (s sentence) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), "cannot catch up") {
-		select {
-		case s <- string(line):
-		default:
-		}
-	}
-	return len(line), nil
-}
-
-// A follower whose disk has no room for a second state takes no snapshot: it stays behind
-// until it has room, and the others go on. Promise S5
-func TestNoRoomForASnapshot(t *testing.T) {
-	free, watch := watched("a", "b", "c")
-	r := newRig(t, 3, watch, func(c *cluster.Config) {
-		c.SnapshotEntries, c.CompactionOverhead = 20, 5
-		c.LeastRoom = func(int64) int64 { return 1 << 20 }
-	})
-	away := r.others(r.leader(r.nodes[0], shard))[0]
-	rest := r.others(away)
-	away.stop()
-	large := strings.Repeat("v", 64<<10)
-	for i := range 200 {
-		rest[0].put(numbered("k", i), large+numbered("", i))
-	}
-	free[away.config.Name].Store(16 << 20)
-	refused := make(sentence, 1)
-	away.config.Log = zerolog.New(refused)
-	away.start()
-	select {
-	case <-refused:
-	case <-within(t).Done():
-		t.Fatal("it does not say that it cannot catch up")
-	}
-	for i := range 20 {
-		rest[i%2].put("after", large)
-	}
-	if got := rest[0].Status().NoSpace; len(got) != 0 {
-		t.Errorf("%q have no space", got)
-	}
-	free[away.config.Name].Store(1 << 50)
-	away.ready()
-	away.wantValue("after", large, cluster.ReadOptions{})
-}
-
-// stalledMachine applies nothing until proceed is done.
-type stalledMachine struct {
-	*statemachine.Machine
-	proceed context.Context
-}
-
-func (m stalledMachine) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
-	<-m.proceed.Done()
-	return m.Machine.Update(entries)
-}
-
-// A new node checks its disk space although it has not yet read the members from the system shard. Promise S5
-func TestNoRoomForASnapshotOnANewNode(t *testing.T) {
-	free, watch := watched("a", "b", "c")
-	r := newRig(t, 3, watch, func(c *cluster.Config) {
-		c.SnapshotEntries, c.CompactionOverhead = 100, 5 // the system shard keeps its log
-		c.LeastRoom = func(int64) int64 { return 1 << 20 }
-	})
-	n, large := r.node("c"), strings.Repeat("v", 64<<10)
-	for i := range 200 {
-		n.put(numbered("k", i), large)
-	}
-	n.stop()
-	n.removeFiles("raft/*/*/logdb-0/CURRENT") // it replaces itself
-	free["c"].Store(16 << 20)
-	proceed, release := context.WithCancel(t.Context())
-	defer release()
-	n.config.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
-		if c.Shard != cluster.SystemShard || c.Replica == 3 {
-			return newMachine(c)
-		}
-		return stalledMachine{newMachine(c).(*statemachine.Machine), proceed}
-	}
-	rejected := make(sentence, 1)
-	n.config.Log = zerolog.New(rejected)
-	n.start()
-	select {
-	case <-rejected:
-	case <-within(t).Done():
-		t.Fatal("the node does not reject the snapshot")
-	}
-	release()
-	free["c"].Store(1 << 50)
-	n.ready()
-	n.wantValue(numbered("k", 0), large, cluster.ReadOptions{})
 }

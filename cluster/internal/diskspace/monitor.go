@@ -60,7 +60,8 @@ type Monitor struct {
 	catalog  *catalog.Catalog
 	peers    *peers.Pool
 	// behind is log, limited to one message in 30 seconds that this node cannot catch up.
-	log, behind zerolog.Logger
+	// unsized is the same for snapshots of unknown size.
+	log, behind, unsized zerolog.Logger
 
 	// last is replaced while checking is held. state is the value for its next field State.
 	last  atomic.Pointer[Measurement]
@@ -80,6 +81,7 @@ func New(opts Options, replicas *replica.Host, known *catalog.Catalog, pool *pee
 	m := &Monitor{
 		opts: opts, replicas: replicas, catalog: known, peers: pool,
 		log: opts.Log, behind: opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second}),
+		unsized:  opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second}),
 		lowSpace: make(chan struct{}, 1),
 	}
 	m.last.Store(new(Measurement))

@@ -3,6 +3,7 @@ package diskspace
 import (
 	"context"
 
+	"github.com/conclavehq/conclave/cluster/internal/api"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
@@ -11,28 +12,31 @@ import (
 // holds the old state, the snapshot and the new state. A disk that fills up meanwhile would
 // stop the writes of the whole cluster, and then this node (promise S3); without the
 // snapshot, it only stays behind.
-func (m *Monitor) AdmitSnapshot(ctx context.Context, shard uint64, from string) bool {
-	free, need := m.opts.RoomFor(2 * m.snapshotBytes(ctx, from, shard))
+// An error means that the size is unknown, so the snapshot must be rejected too.
+func (m *Monitor) AdmitSnapshot(ctx context.Context, shard uint64, from string) (bool, error) {
+	bytes, err := m.snapshotBytes(ctx, from, shard)
+	if err != nil {
+		m.unsized.Warn().Err(err).Uint64("shard", shard).Str("peer", from).
+			Msg("rejected a snapshot, because its sender did not report the size; the leader will retry")
+		return false, err
+	}
+	free, need := m.opts.RoomFor(2 * bytes)
 	if free >= need {
-		return true
+		return true, nil
 	}
 	m.behind.Warn().Uint64("shard", shard).Int64("free_bytes", free).Int64("needed_bytes", need).
 		Msg("this node is behind and cannot catch up, because there is not enough disk space to receive a snapshot; free some space")
-	return false
+	return false, nil
 }
 
-// snapshotBytes returns the approximate size of a snapshot from another node, 0 if that
-// node does not tell.
-func (m *Monitor) snapshotBytes(ctx context.Context, from string, shard uint64) int64 {
+// snapshotBytes returns the approximate size of a snapshot from another node, 0 if its version does not report it.
+func (m *Monitor) snapshotBytes(ctx context.Context, from string, shard uint64) (int64, error) {
 	p := m.peers.Get(from)
 	if p == nil {
-		return 0
+		return 0, api.ErrUnavailable
 	}
-	answer, err := p.Status(ctx, &peerv1.StatusRequest{SnapshotShardId: shard})
-	if err != nil {
-		return 0
-	}
-	return answer.GetSnapshotBytes()
+	response, err := p.Status(ctx, &peerv1.StatusRequest{SnapshotShardId: shard})
+	return response.GetSnapshotBytes(), err
 }
 
 // RoomFor returns the free disk space, and how much is needed to add some bytes. Both are 0 if the disk cannot be measured.
