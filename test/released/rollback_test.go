@@ -53,12 +53,8 @@ func TestRollback(t *testing.T) {
 	})
 	equalHashes := func(stage string) {
 		t.Helper()
-		shards, err := c.Root.CompareHashes(ctx)
-		check(err)
-		for _, shard := range shards {
-			if !shard.Equal {
-				t.Fatalf("%s: %+v", stage, shard)
-			}
+		if err := c.EqualHashes(ctx); err != nil {
+			t.Fatalf("%s: %v", stage, err)
 		}
 	}
 	// Format 14 changes what these commands store.

@@ -135,13 +135,7 @@ func (s *soak) interrupt(n *profile.Node) int {
 func (s *soak) compareHashes() {
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
-	shards, err := s.Root.CompareHashes(ctx)
-	if err != nil {
+	if err := s.EqualHashes(ctx); err != nil {
 		s.t.Fatal(err)
-	}
-	for _, shard := range shards {
-		if !shard.Equal {
-			s.t.Errorf("the replicas differ: %+v", shard)
-		}
 	}
 }
