@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -121,6 +122,9 @@ func (w *sdkWorker) checkFailedWait(wait context.Context, err error) {
 	_, reason := judge(err)
 	if reason == "WAIT_CANCELED" && w.revocable && len(w.revocations) > 0 { // by the revocation
 		return
+	}
+	if errors.Is(err, conclave.ErrPermissionDenied) && reason == "OUTCOME_UNKNOWN" { // a retried confirmation
+		reason = "PERMISSION_DENIED"
 	}
 	if wait.Err() == nil && w.session.Context().Err() == nil && !slices.Contains(endsWait, reason) {
 		w.record(history.Complaint).Reason = fmt.Sprintf("the wait of a live session ended with %s: %v", reason, err)
