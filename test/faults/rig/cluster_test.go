@@ -128,9 +128,16 @@ func TestPause(t *testing.T) {
 	ctx := within(t, time.Minute)
 	old, err := c.Leader(ctx)
 	must(t, err)
-	old.Pause()
+	if old.Resume(); old.PausedWithin(time.Hour) {
+		t.Error("a node that was never paused reports a pause")
+	}
+	if old.Pause(); !old.PausedWithin(0) {
+		t.Error("a paused node reports no pause")
+	}
 	must(t, until(ctx, func(ctx context.Context) error { return ledByAnother(ctx, c, old) }))
-	old.Resume()
+	if old.Resume(); old.PausedWithin(0) || !old.PausedWithin(time.Hour) {
+		t.Error("a resumed node does not report when its pause ended")
+	}
 	must(t, c.Healthy(ctx))
 	old.Pause()
 	old.Kill()

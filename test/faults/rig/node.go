@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
@@ -43,9 +44,10 @@ type life struct {
 	logged  int64              // how long the log was when it began
 
 	// Guarded by the node's mutex:
-	paused bool
-	asked  syscall.Signal // SIGKILL or SIGTERM, once the harness has sent it
-	doomed bool           // it may end by itself
+	paused  bool
+	resumed time.Time      // the end of the last pause
+	asked   syscall.Signal // SIGKILL or SIGTERM, once the harness has sent it
+	doomed  bool           // it may end by itself
 }
 
 func (l *life) over() bool {

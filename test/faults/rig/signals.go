@@ -38,7 +38,20 @@ func (n *Node) Terminate() {
 func (n *Node) Pause() { n.signal(syscall.SIGSTOP, func(l *life) { l.paused = true }) }
 
 // Resume lets a paused process go on.
-func (n *Node) Resume() { n.signal(syscall.SIGCONT, func(l *life) { l.paused = false }) }
+func (n *Node) Resume() {
+	n.signal(syscall.SIGCONT, func(l *life) {
+		if l.paused {
+			l.paused, l.resumed = false, time.Now()
+		}
+	})
+}
+
+// PausedWithin reports whether the process is paused, or was resumed less than d ago.
+func (n *Node) PausedWithin(d time.Duration) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.life != nil && (n.life.paused || time.Since(n.life.resumed) < d)
+}
 
 // signal notes that a signal is sent to the process, and sends it, if there is a
 // process. It returns its life.

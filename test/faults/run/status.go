@@ -72,6 +72,7 @@ func (r *run) checkStatus(ctx context.Context, n *rig.Node) {
 		case r.history.Now()-time.Duration(progress.Load()) < 2*probePause:
 		case hasFinding(ctx, c):
 			explained = r.history.Now()
+		case n.PausedWithin(unexplainedStall): // its status was unavailable, even if no call timed out
 		case since() > unexplainedStall:
 			complain(fmt.Sprintf("no write has succeeded for %v, and nothing needs attention", since()))
 			return
