@@ -28,8 +28,8 @@ func (s sentence) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// A follower whose disk has no room for a second state takes no snapshot: it stays behind
-// until it has room, and the others go on. Promise S5
+// A follower rejects a snapshot until it has disk space for a second state, and the other nodes
+// keep serving. Promise S5
 func TestNoRoomForASnapshot(t *testing.T) {
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch, func(c *cluster.Config) {
