@@ -4,8 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"runtime"
-	"strings"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/vfs"
@@ -82,19 +80,7 @@ func (f openFile) Sync() error {
 // midTable reports whether Pebble syncs a table while writing it, as it does every 512
 // KiB, so the cost of looking at the stack does not matter. If Pebble renamed the
 // function, tables would only be synced more often than necessary.
-func midTable() bool {
-	pcs := make([]uintptr, 4) // Sync of the file, of its wrapper, and the caller
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs)])
-	for {
-		frame, more := frames.Next()
-		if strings.HasSuffix(frame.Function, ".(*syncingFile).maybeSync") {
-			return true
-		}
-		if !more {
-			return false
-		}
-	}
-}
+func midTable() bool { return calledFrom(".(*syncingFile).maybeSync") }
 
 // watched wraps a file of the log's directory.
 func watched(name string, file vfs.File) vfs.File {

@@ -33,8 +33,8 @@ const logDir = "logdb-"
 // it.
 func init() { vfs.Default = fileSystem{vfs.Default} }
 
-// fileSystem wraps a file system: it creates log files with their full size, and
-// reports failed and slow writes to the log's directory.
+// fileSystem wraps a file system: it creates log files with their full size,
+// reports failed and slow writes to the log's directory, and delays failed reads.
 type fileSystem struct{ vfs.FS }
 
 // Create implements vfs.FS.
