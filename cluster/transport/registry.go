@@ -123,14 +123,33 @@ func (r *Registry) labelLocked(addr string, number int) string {
 	return addr
 }
 
-// lookAtClockLocked begins a new era if the wall clock was set back by more than Dragonboat's longest
-// pause.
+// clockStep is Dragonboat's longest pause. A smaller step of the wall clock does no harm.
+const clockStep = int64(time.Second)
+
+// lookAtClockLocked begins a new era if the wall clock was set back. All nodes get new labels, also the
+// connected ones: Dragonboat may still compare the clock with a failure from which a connection has recovered.
 func (r *Registry) lookAtClockLocked() {
 	now := r.wallClock()
-	if now < r.latest-int64(time.Second) {
+	if now < r.latest-clockStep {
 		r.era, r.latest = r.era+1, now
+		for id, n := range r.nodes {
+			n.label = r.labelLocked(n.addr, n.number)
+			r.nodes[id] = n
+		}
 	}
 	r.latest = max(r.latest, now)
+}
+
+// lookAtClock is lookAtClockLocked for every message. It takes the write lock about once a second.
+func (r *Registry) lookAtClock() {
+	r.mu.RLock()
+	moved := r.wallClock() - r.latest
+	r.mu.RUnlock()
+	if max(moved, -moved) > clockStep {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.lookAtClockLocked()
+	}
 }
 
 // DropNode removes a NodeHost, e.g. after its node was replaced.
@@ -199,6 +218,7 @@ func (r *Registry) RemoveShard(shardID uint64) {
 // to dial, and as the key under which Dragonboat shares a connection, so that all
 // shards of a node share one and an address change opens a new one.
 func (r *Registry) Resolve(shardID, replicaID uint64) (addr, connKey string, err error) {
+	r.lookAtClock()
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	id, ok := r.replicas[raftio.GetNodeInfo(shardID, replicaID)]

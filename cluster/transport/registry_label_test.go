@@ -119,8 +119,7 @@ func TestLabelsAfterClockIsSetBack(t *testing.T) {
 	}
 	wall = 10
 	before := len(failed)
-	fail() // with the label that it had when the clock was set back
-	for range labels {
+	for range 2 * labels {
 		fail()
 	}
 	r.SetNode("host-b", "n1", "a:1") // as after the node was replaced
@@ -128,5 +127,24 @@ func TestLabelsAfterClockIsSetBack(t *testing.T) {
 	label, _, _ := r.Resolve(2, 2)
 	if len(failed) != before+labels || label == "a:1" {
 		t.Errorf("labels of before are used again: %v, %s", failed, label)
+	}
+}
+
+// Dragonboat may not forget a failure when it connects again. It then drops all messages while the clock
+// is before that failure, without another attempt that could fail.
+func TestConnectedNodeGetsALabelWhenClockIsSetBack(t *testing.T) {
+	r := NewRegistry()
+	wall := int64(time.Hour)
+	r.wallClock = func() int64 { return wall }
+	r.SetNode("host-a", "n1", "a:1")
+	r.Add(2, 1, "host-a")
+	last := "a:1"
+	for _, step := range []time.Duration{time.Hour, -time.Minute, -time.Second / 2, time.Hour, -time.Minute, 0} {
+		wall += int64(step)
+		label, _, err := r.Resolve(2, 1)
+		if err != nil || addrOf(label) != "a:1" || (label != last) != (step < -time.Second) {
+			t.Errorf("after a step of %v, the label %s became %s: %v", step, last, label, err)
+		}
+		last = label
 	}
 }
