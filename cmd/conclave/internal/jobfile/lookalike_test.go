@@ -26,6 +26,11 @@ func TestValidLookalikes(t *testing.T) {
 		"short at the end":   {"a.csv", "a,b,c\nx,y,z\nu,v\nw,x\n", `{"a":"x","b":"y","c":"z"} {"a":"u","b":"v"} {"a":"w","b":"x"}`},
 		"all short":          {"a.csv", "a,b,c\n1,2\n3,4\n", `{"a":"1","b":"2"} {"a":"3","b":"4"}`},
 		"settings":           {"a.csv", "key,value\nhost,db\nport,80\nttl,3\n", `{"key":"host","value":"db"} {"key":"port","value":"80"} {"key":"ttl","value":"3"}`},
+		"years after a name": {"a.csv", "Region,2025\nEU,2010\n", `{"Region":"EU","2025":"2010"}`},
+		"sizes":              {"a.csv", "Model,36,38\nShirt,5,6\n", `{"Model":"Shirt","36":"5","38":"6"}`},
+		"percentile":         {"a.csv", "Host,0.99\ndb,1.5\n", `{"Host":"db","0.99":"1.5"}`},
+		"date above a count": {"a.csv", "Page,2026-03-04\nhome,7\n", `{"Page":"home","2026-03-04":"7"}`},
+		"names with digits":  {"a.csv", "line1,Q1\nFlat 2,H1\n", `{"line1":"Flat 2","Q1":"H1"}`},
 		"optional column":    {"a.tsv", "a\tb\n1\n2\ty", `{"a":"1"} {"a":"2","b":"y"}`},
 	})
 }
@@ -33,6 +38,12 @@ func TestValidLookalikes(t *testing.T) {
 func TestInvalidLookalikes(t *testing.T) {
 	checkFiles(t, map[string]example{
 		"dates, no header":      {"a.csv", "2024-01-01,2024-01-05\n2024-02-01,2024-02-03\n", `error: line 1: "2024-01-01" looks like a value`},
+		"codes, no header":      {"a.csv", "A-999,red\nA-1000,blue\n", `error: line 1: "A-999" looks like a value`},
+		"addresses, no header":  {"a.csv", "Ada,ada@example.com\nBo,bo@example.com\n", `error: line 1: "ada@example.com" looks like a value`},
+		"UUIDs, no header":      {"a.csv", "6f1c2a9e-0b1d-4c55-9a77-2d0e8f3b4c11\nAA1C2A9E-0B1D-4C55-9A77-2D0E8F3B4C12\n", `error: line 1: "6f1c2a9e-0b1d-4c55-9a77-2d0e8f3b4c11" looks like a value`},
+		"URLs, no header":       {"a.tsv", "Home\thttp://a/\nHelp\thttps://b/\n", `error: line 1: "http://a/" looks like a value`},
+		"times, no header":      {"a.csv", "Ada,2026-03-04T10:00:00Z\nBo,2026-03-05\n", `error: line 1: "2026-03-04T10:00:00Z" looks like a value`},
+		"amounts, no header":    {"a.csv", "Tea;2,50\nCake;4\n", `error: line 1: "2,50" looks like a value`},
 		"ID like a year":        {"a.csv", "2024,Ada\n17,Bo\n", `error: line 1: "2024" looks like a value`},
 		"one row, no header":    {"a.csv", "1,Ada\n", `error: line 1: "1" looks like a value`},
 		"date as a title":       {"a.csv", "2024-05-01\nname\nAda\n", `error: line 1: "2024-05-01" looks like a value`},

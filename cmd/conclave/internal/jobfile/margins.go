@@ -14,34 +14,11 @@ const titleRows = 10
 var (
 	commentStart = regexp.MustCompile("^(#|//|```)")
 	totalLabel   = regexp.MustCompile(`(?i)^\s*((grand )?totals?|sum):?\s*$`)
-	// period matches a year, a month or a date.
-	period = regexp.MustCompile(`^((19|20)\d\d([-/]\d\d?){0,2}|(\d\d?[./]){2}(19|20)\d\d)$`)
 	// identifier matches the names that programs write. Titles are capitalized, or have several words.
 	identifier = regexp.MustCompile(`^[a-z_][\w.-]*$|^$`)
 	// commonName matches the most common names of columns.
 	commonName = regexp.MustCompile(`(?i)^#?\s*(([a-z]+[ _-]?)?name|([a-z]+[ _-])?id|key|value|e-?mail|user|host|url|sku|code)\s*$`)
 )
-
-// headerIsRow reports whether a header starts with a value like the one in the row below it, if any.
-func headerIsRow(names, below []string) bool {
-	first := names[0]
-	if first == "0" || !datum.MatchString(first) { // pandas numbers unnamed columns from 0
-		return false
-	}
-	if len(names) == 1 || len(below) == 0 {
-		return true
-	}
-	cell := strings.TrimSpace(below[0])
-	if !period.MatchString(first) {
-		return notAName(cell) || strings.ContainsAny(cell, "0123456789@")
-	}
-	if year, err := strconv.Atoi(first); err == nil && !period.MatchString(names[1]) {
-		return notAName(cell) // it may be an ID
-	} else if err == nil && names[1] == strconv.Itoa(year+1) {
-		return false
-	}
-	return period.MatchString(cell)
-}
 
 // placeholders stand for a missing value.
 var placeholders = []string{"", "-", "?", `\n`, "n/a", "na", "nan", "none", "null", "tbd", "unknown"}

@@ -81,8 +81,10 @@ func (t *table) nextRow() (record, error) {
 	for err == nil && row.blank() {
 		row, err = t.next()
 	}
-	if t.rows == 0 && t.guessed.header && (err == nil || errors.Is(err, io.EOF)) && headerIsRow(t.names, row.cells) {
-		err = atLine(t.layout.HeaderLine, "%q looks like a value, not like a column name: add a line with the names, or set --header-line to the line that has them", t.names[0])
+	if t.rows == 0 && t.guessed.header && (err == nil || errors.Is(err, io.EOF)) {
+		if name, found := valueInHeader(t.names, row.cells); found {
+			err = atLine(t.layout.HeaderLine, "%q looks like a value, not like a column name: add a line with the names, or set --header-line to the line that has them", name)
+		}
 	}
 	if err == nil {
 		err = checkText(row)
