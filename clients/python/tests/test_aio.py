@@ -124,6 +124,36 @@ def test_canceled_read_does_not_end_a_watch(run):
         assert [event async for event in events] == []
 
 
+def generator(job):
+    yield
+
+
+@pytest.mark.parametrize(
+    ("result", "dead"),
+    [(lambda job: None, 0), (lambda job: asyncio.sleep(0), 0), (generator, 1)],
+)
+def test_plain_function_as_handler(settings, client, result, dead):
+    def handle(job):
+        attempts.append(job.attempt)
+        return result(job)
+
+    def finished():
+        stats = queue.stats()
+        return stats.ready + stats.claimed == 0
+
+    async def main():
+        async with aio.Client(**settings) as worker:
+            task = asyncio.create_task(worker.queue("q").work(handle))
+            await asyncio.to_thread(until, finished)
+            task.cancel()
+            await asyncio.wait([task])
+
+    attempts, queue = [], client.queue("q")
+    queue.enqueue("job", max_attempts=1)
+    asyncio.run(main())
+    assert (attempts, queue.stats().dead) == ([1], dead)
+
+
 def test_exit_of_the_loop_costs_a_job_no_attempt(settings, client):
     async def main():
         started = asyncio.Event()

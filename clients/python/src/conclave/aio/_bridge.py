@@ -5,7 +5,7 @@ import contextvars
 import functools
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextlib import suppress
-from inspect import currentframe
+from inspect import currentframe, isasyncgen, isawaitable, isgenerator
 from types import TracebackType
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
 
@@ -133,7 +133,13 @@ def as_blocking(function: Callable[[T], Awaitable[object]], closed: Signal) -> C
     loop, context = asyncio.get_running_loop(), contextvars.copy_context()
 
     async def main(argument: T) -> None:
-        await function(argument)
+        # A plain function cannot be rejected beforehand, because it may return an awaitable. If it does
+        # not, its work is done, and an error would have it repeated.
+        result: object = function(argument)
+        if isawaitable(result):
+            await result
+        elif isgenerator(result) or isasyncgen(result):
+            raise TypeError("the function is a generator, so it never ran; remove its `yield`")
 
     def blocking(argument: T, lost: Signal) -> None:
         done, tasks = Signal(), list[asyncio.Task[None]]()
