@@ -1,18 +1,17 @@
-import { hasReason, messageOf } from "./errors.js";
+import { type Codec, codecs, type QueueFormat } from "./codecs.js";
+import { hasReason } from "./errors.js";
 import { QueueService } from "./gen/conclave/v1/queue_pb.js";
-import type { Value } from "./gen/conclave/v1/types_pb.js";
 import type { JobHandler, NewJob } from "./job.js";
 import { fencesOf, type WriteOptions } from "./keys.js";
 import type { Leases } from "./lease/leases.js";
 import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import { txn } from "./txn.js";
-import { checkName, describe, invalid, optionalDuration } from "./util/arguments.js";
-import { bytesOf, type Data, textOf, toValue } from "./values.js";
+import { checkName, invalid, optionalDuration } from "./util/arguments.js";
+import { toValue } from "./values.js";
 import { Worker, type WorkOptions } from "./worker.js";
 
-/** How a queue encodes the data of its jobs. */
-export type QueueFormat = "json" | "text" | "bytes";
+export type { QueueFormat };
 
 export interface JobOptions {
   /** The highest is claimed first; from -1000 to 1000. Default: 0. */
@@ -42,28 +41,11 @@ export interface Enqueued {
 /** The number of jobs in each state. */
 export type QueueStats = Record<"ready" | "delayed" | "blocked" | "claimed" | "dead", number>;
 
-const codecs: Record<QueueFormat, { encode(data: unknown): Data; decode(body: Value | undefined): unknown }> = {
-  json: { encode: toJson, decode: (body) => JSON.parse(textOf(body)) },
-  text: { encode: (data) => data as Data, decode: textOf },
-  bytes: { encode: (data) => data as Data, decode: bytesOf },
-};
-
-function toJson(data: unknown): string {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(data);
-  } catch (error) {
-    throw invalid(`cannot encode the job as JSON: ${messageOf(error)}`, error);
-  }
-  if (text === undefined) throw invalid(`cannot encode ${describe(data)} as JSON`);
-  return text;
-}
-
 /** A job queue with at-least-once delivery. `T` is the type of the jobs' data, and is not validated. */
 export class Queue<T> {
   readonly name: string;
   readonly #leases: Leases;
-  readonly #codec: (typeof codecs)[QueueFormat];
+  readonly #codec: Codec;
 
   constructor(leases: Leases, name: string, format: QueueFormat) {
     if (!Object.hasOwn(codecs, format)) throw invalid('format must be "json", "text" or "bytes"');
@@ -119,8 +101,7 @@ export class Queue<T> {
    */
   async work(handler: JobHandler<T>, options: WorkOptions = {}): Promise<void> {
     this.#leases.rpc.options.check("work", options, knownOptions.work);
-    const decode = this.#codec.decode as (body: Value | undefined) => T;
-    await this.#leases.delayClose(new Worker(this.#leases, this.name, decode, handler, options).run());
+    await this.#leases.delayClose(new Worker(this.#leases, this.name, this.#codec, handler, options).run());
   }
 
   async stats(options: CallOptions = {}): Promise<QueueStats> {

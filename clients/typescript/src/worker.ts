@@ -1,8 +1,9 @@
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Claim, type Outcome } from "./claim.js";
+import type { Codec } from "./codecs.js";
 import { hasReason, isTransient, messageOf } from "./errors.js";
 import { QueueService } from "./gen/conclave/v1/queue_pb.js";
-import { Lost_Kind, type Value } from "./gen/conclave/v1/types_pb.js";
+import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { Bury, Job, type JobHandler, Later } from "./job.js";
 import { acquire } from "./lease/acquire.js";
 import type { Stamp } from "./lease/deadline.js";
@@ -10,6 +11,7 @@ import type { Grant } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { checkTtl, type Leases } from "./lease/leases.js";
 import type { SessionOptions } from "./session.js";
+import { Turns } from "./turns.js";
 import { causedBy, onAbort, pause, Scope, settles } from "./util/abort.js";
 import { checkCount, checkFunction, checkMs, checkSignal } from "./util/arguments.js";
 import { Backoff } from "./util/backoff.js";
@@ -34,27 +36,23 @@ export interface WorkOptions extends SessionOptions {
 export class Worker<T> {
   readonly #leases: Leases;
   readonly #queue: string;
-  readonly #decode: (body: Value | undefined) => T;
+  readonly #codec: Codec;
   readonly #handler: JobHandler<T>;
   readonly #options: Required<Omit<WorkOptions, "signal">>;
   readonly #stop: Scope;
   /** A job occupies its slot until its handler has returned, even if its claim was lost. */
   readonly #running = new Map<Claim, Promise<void>>();
+  readonly #turns = new Turns();
   #slotFreed: (() => void) | undefined;
   #lease: Lease | undefined;
+  #warnedOfRounding = false;
 
-  constructor(
-    leases: Leases,
-    queue: string,
-    decode: (body: Value | undefined) => T,
-    handler: JobHandler<T>,
-    options: WorkOptions,
-  ) {
+  constructor(leases: Leases, queue: string, codec: Codec, handler: JobHandler<T>, options: WorkOptions) {
     checkFunction("the handler", handler);
     leases.rpc.closing.throwIfAborted();
     this.#leases = leases;
     this.#queue = queue;
-    this.#decode = decode;
+    this.#codec = codec;
     this.#handler = handler;
     this.#options = {
       concurrency: checkCount("concurrency", options.concurrency ?? 1),
@@ -131,7 +129,7 @@ export class Worker<T> {
     });
     for (const [index, job] of response.jobs.entries()) {
       const claim = new Claim(lease, grants[index] as Grant, job, claimMs);
-      const done = this.#process(claim, sent).then(() => {
+      const done = this.#process(lease, claim, sent).then(() => {
         this.#running.delete(claim);
         this.#slotFreed?.();
       });
@@ -140,7 +138,7 @@ export class Worker<T> {
   }
 
   /** Runs a job, and reports its outcome. It never rejects. */
-  async #process(claim: Claim, requested: Stamp): Promise<void> {
+  async #process(lease: Lease, claim: Claim, requested: Stamp): Promise<void> {
     try {
       await claim.begin(requested);
     } catch (error) {
@@ -149,6 +147,7 @@ export class Worker<T> {
       await claim.finish({ type: "returned", reason: "the claim was not confirmed" });
       return pause(1000, { signal: this.#stop.signal }); // the next claim may fail in the same way
     }
+    await this.#turns.take(lease);
     if (!claim.held) return;
     await claim.finish(this.#stop.aborted ? stopped : await this.#handle(claim));
   }
@@ -157,7 +156,7 @@ export class Worker<T> {
     const { log } = this.#leases.rpc;
     let data: T;
     try {
-      data = this.#decode(claim.job.body);
+      data = this.#codec.decode(claim.job.body, () => this.#warnOfRounding(claim)) as T;
     } catch {
       log.warn(`burying ${claim.description}, which is not JSON; for other data, set the queue's format`);
       return { type: "buried", reason: "the job's body is not valid JSON" };
@@ -173,6 +172,14 @@ export class Worker<T> {
       if (claim.held) log.warn(`${claim.description} failed in attempt ${claim.job.attempt}: ${reason.slice(0, 1024)}`);
       return { type: "failed", reason };
     }
+  }
+
+  #warnOfRounding(claim: Claim): void {
+    if (this.#warnedOfRounding) return;
+    this.#warnedOfRounding = true;
+    this.#leases.rpc.log.warn(
+      `${claim.description} has an integer that is too large for a number, and may be rounded; send it as a string, or set the queue's format to "text"; later jobs are not reported`,
+    );
   }
 
   async #shutDown(): Promise<void> {

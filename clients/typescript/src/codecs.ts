@@ -1,0 +1,46 @@
+import { messageOf } from "./errors.js";
+import type { Value } from "./gen/conclave/v1/types_pb.js";
+import { describe, invalid } from "./util/arguments.js";
+import { bytesOf, type Data, textOf } from "./values.js";
+
+/** How a queue encodes the data of its jobs. */
+export type QueueFormat = "json" | "text" | "bytes";
+
+export interface Codec {
+  encode(data: unknown): Data;
+  /** Calls `onRounding` if the result may differ from the body. */
+  decode(body: Value | undefined, onRounding: () => void): unknown;
+}
+
+export const codecs: Record<QueueFormat, Codec> = {
+  json: { encode: toJson, decode: fromJson },
+  text: { encode: (data) => data as Data, decode: textOf },
+  bytes: { encode: (data) => data as Data, decode: bytesOf },
+};
+
+function toJson(data: unknown): string {
+  let text: string | undefined;
+  try {
+    text = JSON.stringify(data);
+  } catch (error) {
+    throw invalid(`cannot encode the job as JSON: ${messageOf(error)}`, error);
+  }
+  if (text === undefined) throw invalid(`cannot encode ${describe(data)} as JSON`);
+  return text;
+}
+
+function fromJson(body: Value | undefined, onRounding: () => void): unknown {
+  const text = textOf(body);
+  if (text === "") return undefined; // as from a schedule without a body
+  const data: unknown = JSON.parse(text);
+  if (hasUnsafeInteger(text)) onRounding();
+  return data;
+}
+
+/** Reports whether valid JSON has an integer beyond the precision of a number. */
+function hasUnsafeInteger(json: string): boolean {
+  if (!/\d{16}/.test(json)) return false;
+  const withoutStrings = json.replace(/\\./g, "").replace(/"[^"]*"/g, "");
+  const numbers = withoutStrings.match(/\d[\d.e+-]*/gi) ?? [];
+  return numbers.some((number) => /^\d+$/.test(number) && !Number.isSafeInteger(Number(number)));
+}
