@@ -2,10 +2,11 @@ package node
 
 import (
 	"io"
-	"runtime"
 	"strings"
 
 	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/internal/callstack"
 )
 
 // StandardLog is an output for Go's standard logger, which the store of the Raft log
@@ -26,16 +27,4 @@ func (s standardLog) Write(line []byte) (int, error) {
 }
 
 // panicFollows reports whether the store of the Raft log is about to panic.
-func panicFollows() bool {
-	pcs := make([]uintptr, 64)
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs)])
-	for {
-		frame, more := frames.Next()
-		if strings.HasSuffix(frame.Function, "/kv/pebble.pebbleLogger.Fatalf") {
-			return true
-		}
-		if !more {
-			return false
-		}
-	}
-}
+func panicFollows() bool { return callstack.Has("/kv/pebble.pebbleLogger.Fatalf") }

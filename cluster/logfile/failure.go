@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/vfs"
+
+	"github.com/conclavehq/conclave/internal/callstack"
 )
 
 // onFailure is called with the error of a failed write to the log.
@@ -80,7 +82,7 @@ func (f openFile) Sync() error {
 // midTable reports whether Pebble syncs a table while writing it, as it does every 512
 // KiB, so the cost of looking at the stack does not matter. If Pebble renamed the
 // function, tables would only be synced more often than necessary.
-func midTable() bool { return calledFrom(".(*syncingFile).maybeSync") }
+func midTable() bool { return callstack.Has(".(*syncingFile).maybeSync") }
 
 // watched wraps a file of the log's directory.
 func watched(name string, file vfs.File) vfs.File {

@@ -1,5 +1,5 @@
-// Package logfile gives the files of the Raft log their full size when they are
-// created.
+// Package logfile is the file system of the Raft log. It reports failed and slow writes, delays the retries
+// of failed reads, and gives the files of log entries their full size when they are created.
 //
 // Writing into a file of full size does not change its metadata, so a sync is mostly
 // one write to the disk. If a file grows, each sync also writes its size to the file

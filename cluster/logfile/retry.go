@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/vfs"
+
+	"github.com/conclavehq/conclave/internal/callstack"
 )
 
 // Pebble repeats a failed compaction or collection of statistics at once, and logs each failure. So each read of a
@@ -41,7 +43,7 @@ type tableFile struct{ vfs.File }
 // ReadAt implements vfs.File. Pebble reads the footer, which has no checksum, or one whole block.
 func (f tableFile) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(p, offset)
-	if (err != nil || !endsWithChecksum(p)) && !calledFrom(newReader) {
+	if (err != nil || !endsWithChecksum(p)) && !callstack.Has(newReader) {
 		time.Sleep(retryPause)
 	}
 	return n, err
@@ -49,7 +51,7 @@ func (f tableFile) ReadAt(p []byte, offset int64) (int, error) {
 
 // Close implements vfs.File.
 func (f tableFile) Close() error {
-	if calledFrom(newReader) {
+	if callstack.Has(newReader) {
 		time.Sleep(retryPause)
 	}
 	return f.File.Close()

@@ -10,6 +10,8 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
+
+	"github.com/conclavehq/conclave/internal/callstack"
 )
 
 // hosted wraps a Machine for Dragonboat. It passes errors and events to the Replica that
@@ -116,7 +118,7 @@ func (h *hosted) Sync() error {
 	switch {
 	case h.replica.Quarantined() == nil:
 		return err
-	case calledFrom("/rsm.(*StateMachine).Handle"), calledFrom(".(*node).recover"):
+	case callstack.Has("/rsm.(*StateMachine).Handle"), callstack.Has(".(*node).recover"):
 		return nil
 	}
 	return skipSnapshot{}

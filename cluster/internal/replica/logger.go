@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	_ "github.com/conclavehq/conclave/cluster/internal/enginesettings" // before Dragonboat
 	"github.com/conclavehq/conclave/cluster/logfile"
+	"github.com/conclavehq/conclave/internal/callstack"
 	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
@@ -123,19 +123,4 @@ func (l engineLogger) Panicf(format string, args ...any) {
 }
 
 // opensRaft reports whether this goroutine is in catchPanic, which recovers panics.
-func opensRaft() bool { return calledFrom("/replica.catchPanic") }
-
-// calledFrom reports whether this goroutine is in a function whose name has a suffix.
-func calledFrom(suffix string) bool {
-	pcs := make([]uintptr, 128)
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs)])
-	for {
-		frame, more := frames.Next()
-		if strings.HasSuffix(frame.Function, suffix) {
-			return true
-		}
-		if !more {
-			return false
-		}
-	}
-}
+func opensRaft() bool { return callstack.Has("/replica.catchPanic") }
