@@ -120,7 +120,7 @@ func workOf(flags runFlags, dir string) string {
 
 // tell says in a few lines what came of a run.
 func tell(r *report.Result, dir string) {
-	times := ""
+	times := fmt.Sprintf("; %v of CPU time", r.CPU.Round(time.Second))
 	if r.Spec.Sim == nil { // a drawn run may have no steady writer
 		times = fmt.Sprintf("; recovery p99 %v, outage p50 %v p99 %v (%d)", r.Recovery.P99, r.Outage.P50, r.Outage.P99, r.Outage.Count)
 	}

@@ -55,6 +55,7 @@ var edits = []edit{
 	{"runtime/mgcscavenge.go", "func (s *scavengerState) wake() {\n", "@if true { return }\n"},
 	{"runtime/mgcpacer.go", "func readGOGC() int32 {\n", "@if true { return -1 }\n"},
 	{"runtime/mgcmark.go", "gp := work.stackRoots[i-work.baseStacks]\n", "@if gp.sim.isDead() { gp.gcscandone = true; return 0 }\n"},
+	{"runtime/mem_linux.go", "\t// Disable huge pages if the GODEBUG for it is set.\n", "simMapped(v, n)\n@"},
 	{"runtime/mcleanup.go", "arg S) Cleanup {\n", "@if true { return Cleanup{} }\n"},
 	{"runtime/mfinal.go", "func SetFinalizer(obj any, finalizer any) {\n", "@if true { return }\n"},
 

@@ -190,6 +190,19 @@ func TestSpinningFailsTheRun(t *testing.T) {
 	}
 }
 
+func allocateForever(*world.World) {
+	for {
+		pointer = unsafe.Pointer(new([1 << 30]byte)) // its pages are never touched
+	}
+}
+
+func TestMemoryIsBounded(t *testing.T) {
+	out, ok := simtest.Output(t, 1, allocateForever)
+	if ok || !strings.Contains(out, "simulator: the run needs more than 8 GiB") || !strings.Contains(out, "allocateForever") {
+		t.Error(out)
+	}
+}
+
 // The run allocates enough for several garbage collections.
 func TestSeedDecidesEverything(t *testing.T) {
 	run := func(seed uint64) []string {
