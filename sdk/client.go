@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/sdk/internal/asynclog"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
 // Client is a client of one cluster. It is safe for concurrent use and its calls
@@ -24,6 +25,7 @@ type Client struct {
 	// callerLog may block. It is for a warning about the result of an application's call.
 	callerLog      *slog.Logger
 	requestTimeout time.Duration
+	jobHeaders     jobs.Hook
 
 	user        *credentials // nil without WithUser
 	connections *connection.Pool
@@ -85,6 +87,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		space:          newIncarnation(cfg.namespace),
 		callerLog:      cfg.logger,
 		requestTimeout: cfg.requestTimeout,
+		jobHeaders:     cfg.jobHeaders,
 		scheme:         cfg.scheme(),
 		user:           cfg.user,
 		hints:          hints{off: cfg.fixed},

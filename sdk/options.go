@@ -2,6 +2,7 @@ package conclave
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
@@ -17,7 +18,7 @@ const (
 )
 
 // Option configures a Client. Options: WithDialTimeout, WithFixedEndpoints, WithHTTPClient,
-// WaitForAnswer, WithLogger, WithNamespace, WithRequestTimeout, WithTLS, WithTLSFiles,
+// WaitForAnswer, WithJobHeaders, WithLogger, WithNamespace, WithRequestTimeout, WithTLS, WithTLSFiles,
 // WithUser and WithoutPipeline.
 type Option interface {
 	apply(*config)
@@ -38,6 +39,7 @@ type config struct {
 	httpClient     *http.Client
 	unary          bool
 	fixed          bool
+	jobHeaders     func(context.Context, map[string]string)
 }
 
 func newConfig(opts []Option) config {

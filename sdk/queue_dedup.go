@@ -16,6 +16,7 @@ func (q *Queue) EnqueueUnique(ctx context.Context, dedupID string, body []byte, 
 	}
 	for {
 		req := enqueueRequest(q.name, body, opts)
+		q.client.jobHeaders.AddHeaders(ctx, req)
 		req.Namespace, req.DedupId = q.client.namespaceAddress(), dedupID
 		res, err := mutate(ctx, q.client, procedures.Enqueue, req, &req.RequestId)
 		if err != nil {

@@ -1,0 +1,32 @@
+// Package jobs shares the construction of a job's request between the SDK and its subpackages.
+package jobs
+
+import (
+	"context"
+	"maps"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+)
+
+// The SDK sets these during initialization, because only it can implement or apply an EnqueueOption.
+var (
+	// Request returns the request for a job. opts is a []conclave.EnqueueOption.
+	Request func(queue string, body []byte, opts any) *conclavev1.EnqueueRequest
+	// Option returns a conclave.EnqueueOption that sets the fields of a request.
+	Option func(*conclavev1.EnqueueRequest) any
+)
+
+// Hook is the function of a WithJobHeaders option. It may be nil.
+type Hook func(ctx context.Context, headers map[string]string)
+
+// AddHeaders adds the hook's headers to a request, except those that it already has. It does not change
+// the request's current map.
+func (h Hook) AddHeaders(ctx context.Context, req *conclavev1.EnqueueRequest) {
+	if h == nil {
+		return
+	}
+	headers := make(map[string]string)
+	h(ctx, headers)
+	maps.Copy(headers, req.GetHeaders())
+	req.Headers = headers
+}
