@@ -127,9 +127,9 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"benchmarks/...", "test/database/..."},
+		except: []string{"benchmarks/...", "examples/outbox", "test/database/..."},
 		not:    []string{"github.com/jackc/...", "github.com/lib/pq/...", "github.com/go-sql-driver/..."},
-		why:    "applications choose their database driver; the SQL fence uses only database/sql",
+		why:    "applications choose their database driver; the SQL fence and the outbox use only database/sql",
 	},
 	{
 		in:  []string{"cmd/...", "embed/...", "conclavetest/...", "examples/..."},

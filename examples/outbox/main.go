@@ -1,0 +1,75 @@
+// Command outbox relays the jobs in a database's outbox to Conclave. Applications in any language insert
+// them; docs/outbox.md has the tables.
+//
+//	DATABASE_URL=postgres://app@localhost/billing go run . -name billing
+//
+// It connects to Conclave with the CLI's environment variables. Run it twice for availability.
+package main
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	_ "github.com/go-sql-driver/mysql"
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/sdk/outbox"
+	"github.com/conclavehq/conclave/sdk/sqlfence"
+)
+
+// drivers has the driver of each dialect.
+var drivers = map[sqlfence.Dialect]string{sqlfence.Postgres: "pgx", sqlfence.MySQL: "mysql"}
+
+func main() {
+	name := flag.String("name", "default", "name that all relays of the database share")
+	dialect := flag.String("dialect", "postgres", "postgres, or mysql for MariaDB")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, *name, sqlfence.Dialect(*dialect), os.Getenv("DATABASE_URL")); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, name string, dialect sqlfence.Dialect, source string) (err error) {
+	switch {
+	case flag.NArg() > 0:
+		return fmt.Errorf("unexpected argument %q; see -help", flag.Arg(0))
+	case drivers[dialect] == "":
+		return fmt.Errorf("-dialect must be postgres or mysql, not %q", dialect)
+	case source == "":
+		return errors.New("set DATABASE_URL, for example to postgres://app@localhost/billing or app@tcp(localhost)/billing")
+	}
+	db, err := sql.Open(drivers[dialect], source)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	client, err := dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, client.Close()) }()
+	return outbox.New(db, dialect).Relay(ctx, client, name)
+}
+
+func dial(ctx context.Context) (*conclave.Client, error) {
+	opts := []conclave.Option{conclave.WithNamespace(cmp.Or(os.Getenv("CONCLAVE_NAMESPACE"), "default"))}
+	if ca, cert := os.Getenv("CONCLAVE_CACERT"), os.Getenv("CONCLAVE_CERT"); ca != "" || cert != "" {
+		opts = append(opts, conclave.WithTLSFiles(ca, cert, os.Getenv("CONCLAVE_KEY")))
+	}
+	if user, password, _ := strings.Cut(os.Getenv("CONCLAVE_USER"), ":"); user != "" {
+		opts = append(opts, conclave.WithUser(user, cmp.Or(password, os.Getenv("CONCLAVE_PASSWORD"))))
+	}
+	return conclave.Dial(ctx, strings.Split(cmp.Or(os.Getenv("CONCLAVE_ENDPOINTS"), "127.0.0.1:7400"), ","), opts...)
+}

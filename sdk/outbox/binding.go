@@ -1,0 +1,46 @@
+package outbox
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// ErrOrigin means that the outbox belongs to relays of another namespace or name. Retrying does not help;
+// the message has the statement that resets it.
+var ErrOrigin = errors.New("outbox: the table belongs to other relays")
+
+// bind returns the key that all relays of the database share. Relays with different keys would each
+// enqueue the same rows, so the first one records its key in the database. The random part keeps two
+// databases from sharing a key.
+func (t table) bind(ctx context.Context, client *conclave.Client, name string) (key string, err error) {
+	prefix := "outbox/" + name + "/"
+	proposed := prefix + rand.Text()
+	// This resolves the namespace, and keeps a relay without permission from taking the table.
+	if _, err := client.Get(ctx, proposed); !errors.Is(err, conclave.ErrKeyNotFound) {
+		return "", fmt.Errorf("outbox: reading the relay's key: %w", err)
+	}
+	origin, err := "", t.checkSettings(ctx)
+	if err == nil {
+		_, err = t.list(ctx, 1, nil)
+	}
+	if err == nil {
+		_, err = t.db.ExecContext(ctx, "INSERT INTO conclave_outbox_relay (id, origin, relay_key) VALUES "+
+			t.pick("(1, $1, $2) ON CONFLICT (id) DO NOTHING", "(1, ?, ?) ON DUPLICATE KEY UPDATE id = id"), client.NamespaceAddress(), proposed)
+	}
+	if err == nil {
+		err = t.db.QueryRowContext(ctx, "SELECT origin, relay_key FROM conclave_outbox_relay WHERE id = 1").Scan(&origin, &key)
+	}
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("outbox: starting the relay (this needs the tables conclave_outbox and conclave_outbox_relay, and a database of the dialect %q): %w", t.dialect, err)
+	case origin != client.NamespaceAddress() || !strings.HasPrefix(key, prefix):
+		return "", fmt.Errorf("%w: they use the key %q in %q, and this one has the name %q in %q; "+
+			"once all of them have stopped, run: DELETE FROM conclave_outbox_relay", ErrOrigin, key, origin, name, client.NamespaceAddress())
+	}
+	return key, nil
+}

@@ -1,0 +1,52 @@
+package outbox
+
+import (
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/sdk/internal/jobs"
+)
+
+const (
+	// maxBody is the server's limit. Add checks it, so that the application can still roll back.
+	maxBody = 1 << 20
+	// maxRow exceeds the size of every valid row. Larger ones are rejected without being read.
+	maxRow = maxBody + 64<<10
+)
+
+// row is a job in the table.
+type row struct {
+	rowID
+	queue, options string
+	body           []byte
+}
+
+// encodeOptions returns the column options for a request, and removes the other columns from it.
+func encodeOptions(req *conclavev1.EnqueueRequest) (string, error) {
+	switch size := len(req.GetBody().GetBytes()); {
+	case req.GetQueue() == "":
+		return "", errors.New("the name of the queue is empty")
+	case size > maxBody:
+		return "", fmt.Errorf("the body has %d bytes, and the limit is %d; store it elsewhere, and enqueue a reference", size, maxBody)
+	}
+	req.Queue, req.Body = "", nil
+	text, err := protojson.Marshal(req)
+	return string(text), err
+}
+
+// op returns the operation that enqueues the row. An unknown option is an error, because the job would
+// otherwise run without it.
+func (r row) op() (conclave.Op, error) {
+	var options conclavev1.EnqueueRequest
+	if err := protojson.Unmarshal([]byte(r.options), &options); err != nil {
+		return conclave.Op{}, fmt.Errorf("invalid options: %w", err)
+	}
+	if options.GetNamespace() != "" || options.GetRequestId() != nil || options.GetQueue() != "" || options.GetBody() != nil {
+		return conclave.Op{}, errors.New("invalid options: they cannot set the namespace, request ID, queue or body")
+	}
+	return conclave.OpEnqueue(r.queue, r.body, jobs.Option(&options).(conclave.EnqueueOption)), nil
+}
