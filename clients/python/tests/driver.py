@@ -11,9 +11,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, block_log, emit, locks, skip, stall
+from wire import Request, block_log, emit, inject, locks, skip, stall
 
-client = conclave.Client()
+client = conclave.Client(job_headers=inject)
 operations = {}
 
 
@@ -51,7 +51,7 @@ class Operation(Request):
         client.with_timeout(self.seconds(timeout="timeout_ms").get("timeout", 10)).counter(self.name).add()
 
     def do_enqueue(self):
-        return {"job": client.queue(self.name).enqueue(self.value)}
+        return self.job_of(self.enqueue(client))
 
     def do_session(self):
         self.session = client.session(**self.seconds(ttl="ttl_ms"))

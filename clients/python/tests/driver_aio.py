@@ -12,9 +12,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, block_log, emit, locks, skip, stall
+from wire import Request, block_log, emit, inject, locks, skip, stall
 
-client = conclave.aio.Client()
+client = conclave.aio.Client(job_headers=inject)
 operations = {}
 
 
@@ -69,7 +69,7 @@ class Operation(Request):
         await client.with_timeout(timeout).counter(self.name).add()
 
     async def do_enqueue(self):
-        return {"job": await client.queue(self.name).enqueue(self.value)}
+        return self.job_of(await self.enqueue(client))
 
     async def do_session(self):
         self.session = await self.hold_open(client.session(**self.seconds(ttl="ttl_ms")))

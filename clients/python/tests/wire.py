@@ -1,5 +1,6 @@
 """The JSON lines that both conformance drivers read and write."""
 
+import contextvars
 import json
 import logging
 import signal
@@ -44,6 +45,14 @@ def block_log():
     logger.addFilter(lambda _: threading.Event().wait())
 
 
+trace = contextvars.ContextVar("trace", default=None)
+
+
+def inject(headers):
+    if trace.get():
+        headers["traceparent"] = trace.get()
+
+
 locks = {}
 """The lock objects that blocks share, by name."""
 
@@ -56,6 +65,17 @@ class Request:
 
     def seconds(self, **fields):
         return {name: self.fields[field] / 1000 for name, field in fields.items() if field in self.fields}
+
+    def enqueue(self, client):
+        """Returns the result of either client's call."""
+        trace.set(self.fields.get("trace"))
+        if self.fields.get("txn"):
+            return client.txn(then=[conclave.txn.Enqueue(self.name, self.value)])
+        headers = {"traceparent": self.key} if self.key else None
+        return client.queue(self.name).enqueue(self.value, headers=headers)
+
+    def job_of(self, result):
+        return {"job": result.results[0] if self.fields.get("txn") else result}
 
     def lock_options(self):
         modes = {"shared": self.fields.get("shared", False), "slots": self.fields.get("slots")}

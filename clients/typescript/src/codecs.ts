@@ -18,6 +18,11 @@ export const codecs: Record<QueueFormat, Codec> = {
   bytes: { encode: (data) => data as Data, decode: bytesOf },
 };
 
+export function codecFor(format: QueueFormat = "json"): Codec {
+  if (!Object.hasOwn(codecs, format)) throw invalid('format must be "json", "text" or "bytes"');
+  return codecs[format];
+}
+
 function toJson(data: unknown): string {
   let text: string | undefined;
   try {

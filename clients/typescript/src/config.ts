@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { messageOf } from "./errors.js";
+import { checkHook, type JobHeaders } from "./new-job.js";
 import { checkFunction, checkMs, checkName, checkString, invalid } from "./util/arguments.js";
 
 /** Receives the client's log lines. `console` and most logging libraries fit. */
@@ -41,6 +42,11 @@ export interface ClientOptions {
   attemptTimeoutMs?: number;
   /** Default: warnings go to `console.warn`. */
   logger?: Logger;
+  /**
+   * Adds headers to each job that the client enqueues, also in a transaction. A job's own headers take
+   * precedence. It does not apply to schedules.
+   */
+  jobHeaders?: JobHeaders;
 }
 
 export interface Config {
@@ -52,6 +58,7 @@ export interface Config {
   timeoutMs: number;
   attemptTimeoutMs: number;
   log: Logger;
+  jobHeaders: JobHeaders | undefined;
 }
 
 /** Validates the options, and fills in defaults from the environment variables of the CLI. */
@@ -71,6 +78,7 @@ export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): C
     timeoutMs: checkMs("timeoutMs", options.timeoutMs ?? 15_000, 1),
     attemptTimeoutMs: checkMs("attemptTimeoutMs", options.attemptTimeoutMs ?? 5000, 1, 3_600_000),
     log: resolveLogger(options.logger),
+    jobHeaders: checkHook(options.jobHeaders),
   };
 }
 

@@ -17,7 +17,7 @@ export {
   type Reason,
   UnavailableError,
 } from "./errors.js";
-export { Bury, type Job, type JobHandler, Later, type NewJob } from "./job.js";
+export { Bury, type Job, type JobHandler, Later } from "./job.js";
 export type {
   DeleteOptions,
   Entry,
@@ -29,6 +29,7 @@ export type {
   WriteOptions,
 } from "./keys.js";
 export type { Hold, LockCallback, LockOptions } from "./lock.js";
+export type { JobHeaders, NewJob } from "./new-job.js";
 export type { Enqueued, EnqueueOptions, JobOptions, Queue, QueueFormat, QueueStats } from "./queue.js";
 export type { Rate, RateLimit, TakeOptions } from "./rate.js";
 export type { InstanceUpdate, RegisterOptions, Registration } from "./registration.js";
@@ -37,6 +38,7 @@ export type { Schedule, ScheduleDefinition, ScheduleInfo } from "./schedule.js";
 export type { Session, SessionOptions } from "./session.js";
 export type { SqlConnection, SqlDatabase } from "./sql/connection.js";
 export { FenceOriginError, SqlFence, type SqlFenceOptions, StaleFenceError } from "./sql/fence.js";
+export { type OutboxJobOptions, SqlOutbox, type SqlOutboxOptions } from "./sql/outbox.js";
 export type { Fence } from "./tenure.js";
 export type { Compare, Operation, OperationResult, Transaction, TransactionResult } from "./txn.js";
 export type { Data } from "./values.js";

@@ -1,14 +1,9 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Claim } from "./claim.js";
-import type { EnqueueRequestSchema } from "./gen/conclave/v1/queue_pb.js";
 import type { Fence } from "./tenure.js";
 import { checkMs } from "./util/arguments.js";
 
 /** The longest delay that the server accepts. */
 const maxDelayMs = 366 * 86_400_000;
-
-/** A job that has not been enqueued yet, for a transaction or a schedule. */
-export type NewJob = MessageInitShape<typeof EnqueueRequestSchema>;
 
 /**
  * Processes a job. Returning acknowledges it. Throwing fails the attempt, unless the error is a {@link Later}

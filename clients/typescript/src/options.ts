@@ -35,6 +35,7 @@ export const knownOptions = {
     timeoutMs: true,
     attemptTimeoutMs: true,
     logger: true,
+    jobHeaders: true,
   }),
   tls: names({ ca: true, cert: true, key: true }),
   call: names(call),
@@ -57,6 +58,8 @@ export const knownOptions = {
   job: names(job),
   backoff: names({ initialMs: true, maxMs: true }),
   enqueue: names({ ...job, ...write }),
+  outbox: names({ jobHeaders: true }),
+  outboxJob: names({ ...job, format: true }),
   work: names({ signal, ttlMs, concurrency: true, graceMs: true, claimMs: true }),
   schedule: names({
     ...call,
@@ -112,3 +115,6 @@ export class OptionChecker {
     this.#warn(`${problem}; its options are ${known.join(", ")}`);
   }
 }
+
+/** The checker for classes that have no client, and so no logger. */
+export const processOptions = new OptionChecker((message) => process.emitWarning(message));

@@ -1,34 +1,17 @@
-import { type Codec, codecs, type QueueFormat } from "./codecs.js";
+import { type Codec, codecFor, type QueueFormat } from "./codecs.js";
 import { hasReason } from "./errors.js";
 import { QueueService } from "./gen/conclave/v1/queue_pb.js";
-import type { JobHandler, NewJob } from "./job.js";
+import type { JobHandler } from "./job.js";
 import { fencesOf, type WriteOptions } from "./keys.js";
 import type { Leases } from "./lease/leases.js";
+import { type JobOptions, type NewJob, newJob, withHeaders } from "./new-job.js";
 import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import { txn } from "./txn.js";
-import { checkName, invalid, optionalDuration } from "./util/arguments.js";
-import { toValue } from "./values.js";
+import { checkName } from "./util/arguments.js";
 import { Worker, type WorkOptions } from "./worker.js";
 
-export type { QueueFormat };
-
-export interface JobOptions {
-  /** The highest is claimed first; from -1000 to 1000. Default: 0. */
-  priority?: number;
-  delayMs?: number;
-  /** The jobs of a group run one at a time, in order. */
-  group?: string;
-  /** No second job is added while one with this ID is unfinished. */
-  dedupId?: string;
-  /** After this many failures, the job is dead-lettered. Default: 10. */
-  maxAttempts?: number;
-  /** The delay after a failure, which doubles each time. Default: from 1 s up to 1 min. */
-  backoff?: { initialMs?: number; maxMs?: number };
-  /** How long the finished job can still be read. */
-  retainMs?: number;
-  headers?: Record<string, string>;
-}
+export type { JobOptions, QueueFormat };
 
 export interface EnqueueOptions extends JobOptions, WriteOptions {}
 
@@ -48,20 +31,20 @@ export class Queue<T> {
   readonly #codec: Codec;
 
   constructor(leases: Leases, name: string, format: QueueFormat) {
-    if (!Object.hasOwn(codecs, format)) throw invalid('format must be "json", "text" or "bytes"');
+    this.#codec = codecFor(format);
     this.name = checkName("the name of a queue", name);
     this.#leases = leases;
-    this.#codec = codecs[format];
   }
 
   /** Adds a job, and creates the queue if necessary. */
   async enqueue(data: T, options: EnqueueOptions = {}): Promise<Enqueued> {
     this.#leases.rpc.options.check("enqueue", options, knownOptions.enqueue);
     const { rpc } = this.#leases;
-    const job = this.#job(data, options);
+    const job = newJob(rpc.options, this.name, this.#codec, data, options);
     const guards = fencesOf(options);
     if (guards.length === 0) {
-      const { jobId, duplicate } = await rpc.call(QueueService.method.enqueue, job, callOptions(options));
+      const request = withHeaders(job, rpc.jobHeaders);
+      const { jobId, duplicate } = await rpc.call(QueueService.method.enqueue, request, callOptions(options));
       return { id: jobId, duplicate };
     }
     const { results } = await txn(rpc, { ...callOptions(options), guards, success: [{ enqueue: job }] });
@@ -72,27 +55,7 @@ export class Queue<T> {
   /** Describes a job for a transaction or a schedule. It sends nothing. */
   job(data: T, options: JobOptions = {}): NewJob {
     this.#leases.rpc.options.check("queue.job", options, knownOptions.job);
-    return this.#job(data, options);
-  }
-
-  #job(data: T, options: JobOptions): NewJob {
-    this.#leases.rpc.options.check("backoff", options.backoff, knownOptions.backoff);
-    const { priority, group, dedupId, maxAttempts, backoff, headers } = options;
-    return {
-      queue: this.name,
-      body: toValue(this.#codec.encode(data)),
-      priority,
-      group,
-      dedupId,
-      maxAttempts,
-      headers,
-      delay: optionalDuration("delayMs", options.delayMs),
-      retain: optionalDuration("retainMs", options.retainMs),
-      backoff: backoff && {
-        initial: optionalDuration("backoff.initialMs", backoff.initialMs),
-        max: optionalDuration("backoff.maxMs", backoff.maxMs),
-      },
-    };
+    return newJob(this.#leases.rpc.options, this.name, this.#codec, data, options);
   }
 
   /**

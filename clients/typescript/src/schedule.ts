@@ -1,7 +1,7 @@
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { hasReason } from "./errors.js";
 import { Missed, ScheduleService } from "./gen/conclave/v1/schedule_pb.js";
-import type { NewJob } from "./job.js";
+import type { NewJob } from "./new-job.js";
 import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
 import { checkName, invalid } from "./util/arguments.js";

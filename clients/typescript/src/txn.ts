@@ -8,8 +8,8 @@ import {
   type TxnOpResponse,
   type TxnOpSchema,
 } from "./gen/conclave/v1/kv_pb.js";
-import type { NewJob } from "./job.js";
 import { Entry, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
+import { type JobHeaders, type NewJob, withHeaders } from "./new-job.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
 import { checkName, invalid, toInt64 } from "./util/arguments.js";
@@ -96,8 +96,8 @@ export async function txn(rpc: Rpc, transaction: Transaction): Promise<Transacti
   const request = {
     guards: toGuards(transaction),
     compares: transaction.compare?.map(toCompare),
-    success: transaction.success?.map(toOperation),
-    failure: transaction.failure?.map(toOperation),
+    success: transaction.success?.map((operation) => toOperation(operation, rpc.jobHeaders)),
+    failure: transaction.failure?.map((operation) => toOperation(operation, rpc.jobHeaders)),
   };
   const { succeeded, revision, responses } = await rpc.call(KVService.method.txn, request, callOptions(transaction));
   return { succeeded, revision, results: responses.map(toResult) };
@@ -114,10 +114,10 @@ function toCompare(compare: Compare): MessageInitShape<typeof CompareSchema> {
   return { span: toSpan(compare.key, compare), target: targets[name], operator, ...operand };
 }
 
-function toOperation(operation: Operation): MessageInitShape<typeof TxnOpSchema> {
+function toOperation(operation: Operation, hook: JobHeaders | undefined): MessageInitShape<typeof TxnOpSchema> {
   if ("get" in operation) return { op: { case: "range", value: { span: toSpan(operation.get, operation) } } };
   if ("delete" in operation) return { op: { case: "delete", value: { span: toSpan(operation.delete, operation) } } };
-  if ("enqueue" in operation) return { op: { case: "enqueue", value: operation.enqueue } };
+  if ("enqueue" in operation) return { op: { case: "enqueue", value: withHeaders(operation.enqueue, hook) } };
   if (!("put" in operation)) throw invalid("an operation needs one of get, put, delete and enqueue");
   const key = checkName("the key", operation.put);
   return { op: { case: "put", value: { key, value: toValue(operation.value), leaseId: leaseOf(operation.session) } } };

@@ -1,6 +1,6 @@
 // The driver of the conformance suite; see test/conformance/README.md in the repository's root.
 
-import { AsyncResource } from "node:async_hooks";
+import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Conclave, ConclaveError, type Hold, hasReason, type Session } from "../src/index.js";
@@ -18,6 +18,8 @@ interface Request {
   job?: number;
   revision?: number;
   shared?: boolean;
+  trace?: string;
+  txn?: boolean;
   slots?: number;
   concurrency?: number;
   ttl_ms?: number;
@@ -50,7 +52,14 @@ function log(message: string): void {
   if (logBlocks) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
 }
 
-const client = new Conclave({ logger: { debug: log, warn: log } });
+const traces = new AsyncLocalStorage<string | undefined>();
+
+function jobHeaders(headers: Record<string, string>): void {
+  const trace = traces.getStore();
+  if (trace) headers.traceparent = trace;
+}
+
+const client = new Conclave({ logger: { debug: log, warn: log }, jobHeaders });
 const realTime = Date.now;
 const states = new Map<number | undefined, State>();
 
@@ -108,8 +117,15 @@ const operations: Record<string, Operation> = {
     await client.counter(name).add(1, { timeoutMs: timeout_ms });
     return {};
   },
-  async enqueue({ name, value = "" }) {
-    return { job: (await client.queue(name, { format: "text" }).enqueue(value)).id };
+  async enqueue({ name, value = "", key, trace, txn }) {
+    const queue = client.queue(name, { format: "text" });
+    const headers = key ? { traceparent: key } : undefined;
+    const added = await traces.run(trace, async () =>
+      txn
+        ? (await client.txn({ success: [{ enqueue: queue.job(value) }] })).results[0]
+        : queue.enqueue(value, { headers }),
+    );
+    return { job: (added as { id: bigint }).id };
   },
   async session({ ttl_ms }, state, emit) {
     const session = await client.session({ ttlMs: ttl_ms, signal: state.controller.signal });

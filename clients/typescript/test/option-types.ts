@@ -14,6 +14,7 @@ import type {
   InstanceUpdate,
   JobOptions,
   LockOptions,
+  OutboxJobOptions,
   PutOptions,
   QueueFormat,
   RangeOptions,
@@ -23,6 +24,7 @@ import type {
   ScheduleDefinition,
   SessionOptions,
   SetOptions,
+  SqlOutboxOptions,
   TakeOptions,
   TlsOptions,
   WatchOptions,
@@ -50,6 +52,8 @@ interface Types {
   job: JobOptions;
   backoff: NonNullable<JobOptions["backoff"]>;
   enqueue: EnqueueOptions;
+  outbox: SqlOutboxOptions;
+  outboxJob: OutboxJobOptions;
   work: WorkOptions;
   schedule: ScheduleDefinition;
   add: AddOptions;

@@ -12,6 +12,7 @@ import {
   type Hold,
   type SqlDatabase,
   SqlFence,
+  SqlOutbox,
   StaleFenceError,
   type Term,
 } from "../src/index.js";
@@ -170,6 +171,16 @@ async function handle(request: Request, connection: SqlDatabase | undefined): Pr
       return overlap();
     case "compete":
       return compete();
+    case "enqueue": {
+      const outbox = new SqlOutbox(settings.dialect, {
+        jobHeaders: (headers) => Object.assign(headers, { hook: "hook", own: "hook" }),
+      });
+      const options = { priority: 5, group: "group", maxAttempts: 3, delayMs: 3_600_000, headers: { own: name } };
+      return outbox.add(connection ?? database, name, Buffer.from(request.text, "hex"), {
+        ...options,
+        format: "bytes",
+      });
+    }
     case "late":
       return firstValue(last, request.text);
     case "sql":

@@ -15,6 +15,7 @@ from ._core import Core
 from ._counter import Counter
 from ._discovery import Instance, Status, to_status
 from ._election import Election
+from ._enqueue import JobHeaders, check_hook
 from ._kv import Event, Guards, KeyValue, Snapshot, key_value, to_guards
 from ._lease import DEFAULT_TTL, MIN_TTL
 from ._lock import Lock
@@ -38,6 +39,9 @@ class Client:
     Settings that are not given come from CONCLAVE_ENDPOINTS, CONCLAVE_NAMESPACE, CONCLAVE_USER,
     CONCLAVE_PASSWORD, CONCLAVE_CACERT, CONCLAVE_CERT and CONCLAVE_KEY. All durations are in seconds.
     `timeout` limits each request with its retries, but not waits, watches or loops.
+
+    `job_headers(headers)` adds headers, such as a trace context, to each job that the client enqueues, also
+    in a transaction. A job's own headers take precedence. It does not apply to schedules.
     """
 
     def __init__(
@@ -52,7 +56,9 @@ class Client:
         key: FilePath | None = None,
         ssl_context: ssl.SSLContext | None = None,
         timeout: float = 10,
+        job_headers: JobHeaders | None = None,
     ) -> None:
+        self._job_headers = check_hook(job_headers)
         self._core = Core(configure(endpoints, namespace, user, password, (cacert, cert, key), ssl_context))
         self._caller = Caller(self._core, check_seconds("timeout", timeout, 0.001))
         self._pool = Pool(self._core)
@@ -120,7 +126,7 @@ class Client:
         guard: Guards = None,
     ) -> Result:
         """Atomically runs `then` if all conditions in `when` hold, or else `otherwise`. See conclave.txn."""
-        request = txn._request(when, then, otherwise) | {"guards": to_guards(guard)}
+        request = txn._request(when, then, otherwise, self._job_headers) | {"guards": to_guards(guard)}
         return txn._result(self._caller(api.TXN, request))
 
     def watch(
@@ -160,7 +166,7 @@ class Client:
 
     def queue(self, name: str) -> Queue:
         """Returns a job queue."""
-        return Queue(self._caller, name)
+        return Queue(self._caller, name, self._job_headers)
 
     def schedule(self, name: str) -> Schedule:
         """Returns a schedule, which need not exist yet."""

@@ -6,10 +6,11 @@ from dataclasses import dataclass, fields
 
 from . import api
 from ._call import Caller
+from ._enqueue import JobHeaders, job_request, with_headers
 from ._job import Job
 from ._lease import DEFAULT_TTL, MIN_TTL
 from ._signal import Stop, signal_of
-from ._values import Data, check_count, check_name, check_seconds, number, to_duration, to_value
+from ._values import Data, check_count, check_name, check_seconds, number
 from ._worker import Worker
 from .errors import NotFound
 
@@ -29,9 +30,10 @@ class QueueStats:
 class Queue:
     """Distributes jobs among workers, with at-least-once delivery. The first job creates it."""
 
-    def __init__(self, caller: Caller, name: str) -> None:
+    def __init__(self, caller: Caller, name: str, job_headers: JobHeaders | None = None) -> None:
         self.name = check_name("queue", name)
         self._caller = caller
+        self._job_headers = job_headers
 
     def enqueue(
         self,
@@ -51,21 +53,19 @@ class Queue:
         Jobs of one `group` run one at a time. While a job with the same `dedup_id` is unfinished, its ID
         is returned instead. `backoff` is the delay after the first failure, and doubles after each.
         """
-        request: api.EnqueueRequest = {
-            "queue": self.name,
-            "body": to_value(body),
-            "delay": to_duration(delay, "delay"),
-            "priority": priority,
-            "group": group,
-            "dedupId": dedup_id,
-            "maxAttempts": check_count("max_attempts", max_attempts),
-            "backoff": {
-                "initial": to_duration(backoff, "backoff"),
-                "max": to_duration(max(backoff, max_backoff)),
-            },
-            "headers": dict(headers or {}),
-        }
-        return number(self._caller(api.ENQUEUE, request), "jobId")
+        request = job_request(
+            self.name,
+            body,
+            delay=delay,
+            priority=priority,
+            group=group,
+            dedup_id=dedup_id,
+            max_attempts=max_attempts,
+            backoff=backoff,
+            max_backoff=max_backoff,
+            headers=headers,
+        )
+        return number(self._caller(api.ENQUEUE, with_headers(request, self._job_headers)), "jobId")
 
     def stats(self) -> QueueStats:
         """Counts the jobs. A queue that does not exist has none."""

@@ -3,7 +3,8 @@
     with client.lock("invoice/42") as hold, conclave.sql.Fence(conn, "postgres").transaction(hold) as cursor:
         cursor.execute("UPDATE invoices SET state = 'sent' WHERE id = 42")
 
-The database needs the table conclave_fence, which docs/database.md defines.
+The database needs the table conclave_fence, which docs/database.md defines. `Outbox` adds jobs in a
+database's transaction.
 """
 
 import hashlib
@@ -12,6 +13,7 @@ from collections.abc import Coroutine
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
+from ._outbox import Outbox
 from ._signal import Signal
 from ._sql_dialects import Connection, Row, wrap
 from ._tenure import Tenure
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
     from ._election import Term
     from ._lock import Hold
 
-__all__ = ["Fence", "OriginMismatch", "Stale"]
+__all__ = ["Fence", "OriginMismatch", "Outbox", "Stale"]
 
 _T = TypeVar("_T")
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
 from . import api
+from ._enqueue import JobHeaders, with_headers
 from ._kv import KeyValue, key_value
 from ._values import Data, number, to_span, to_value
 
@@ -116,11 +117,18 @@ def _messages(items: Iterable[Any], kind: type, argument: str) -> list[Any]:
     return [item._message for item in items]
 
 
-def _request(when: Iterable[Compare], then: Iterable[Op], otherwise: Iterable[Op]) -> api.TxnRequest:
+def _ops(items: Iterable[Op], argument: str, hook: JobHeaders | None) -> list[api.TxnOp]:
+    ops: list[api.TxnOp] = _messages(items, Op, argument)
+    return [{"enqueue": with_headers(op["enqueue"], hook)} if "enqueue" in op else op for op in ops]
+
+
+def _request(
+    when: Iterable[Compare], then: Iterable[Op], otherwise: Iterable[Op], hook: JobHeaders | None
+) -> api.TxnRequest:
     return {
         "compares": _messages(when, Compare, "when"),
-        "success": _messages(then, Op, "then"),
-        "failure": _messages(otherwise, Op, "otherwise"),
+        "success": _ops(then, "then", hook),
+        "failure": _ops(otherwise, "otherwise", hook),
     }
 
 

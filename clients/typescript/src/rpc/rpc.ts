@@ -65,6 +65,7 @@ export class Rpc {
   readonly credentials: Credentials;
   readonly log: Log;
   readonly options: OptionChecker;
+  readonly jobHeaders: Config["jobHeaders"];
   readonly timeoutMs: number;
   readonly attemptTimeoutMs: number;
   readonly #closing = new Scope();
@@ -83,6 +84,7 @@ export class Rpc {
     this.log = new Log(config.log);
     this.options = new OptionChecker(config.log.warn); // at once, because it runs within the application's call
     this.credentials = new Credentials(config.login, this.log, this.#stopped);
+    this.jobHeaders = config.jobHeaders;
     this.timeoutMs = config.timeoutMs;
     this.attemptTimeoutMs = config.attemptTimeoutMs;
     this.#namespaceName = config.namespace;

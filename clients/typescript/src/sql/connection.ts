@@ -42,6 +42,10 @@ export function checkDatabase(database: Driver): void {
   if (typeof database.promise === "function") throw invalid("the database must return promises; use mysql2/promise");
 }
 
+export function isPool(database: Driver): boolean {
+  return typeof database.totalCount === "number" || typeof database.getConnection === "function";
+}
+
 const wrongDialect = 'the dialect does not fit the database; use "postgres" for PostgreSQL, and "mysql" for MariaDB';
 
 /** The objects of unknown drivers that have turned out to be single connections. */

@@ -4,7 +4,7 @@ import { ConclaveError, LostError } from "../errors.js";
 import { Lost_Kind } from "../gen/conclave/v1/types_pb.js";
 import { describeGrant } from "../lease/grants.js";
 import type { Hold } from "../lock.js";
-import { OptionChecker } from "../options.js";
+import { processOptions } from "../options.js";
 import { Tenure } from "../tenure.js";
 import { checkFunction, checkMs, invalid } from "../util/arguments.js";
 import { type Borrowed, borrow, checkDatabase, lend, type SqlConnection, type SqlDatabase } from "./connection.js";
@@ -27,9 +27,6 @@ export interface SqlFenceOptions {
 /** Below the largest idle timeout of both databases. */
 const maxIdleMs = 24 * 24 * 3600 * 1000;
 
-/** A fence has no client, and so no logger. */
-const optionChecker = new OptionChecker((message) => process.emitWarning(message));
-
 /** The holders that have recorded their token in some database. */
 const advanced = new WeakSet<Tenure>();
 /** The end of each holder's latest attempt to record its token. It never rejects. */
@@ -50,7 +47,7 @@ export class SqlFence<Database extends SqlDatabase> {
     checkDatabase(database);
     this.#database = database;
     this.#dialect = dialects[dialect];
-    optionChecker.check("SqlFence", options, ["idleTimeoutMs"]);
+    processOptions.check("SqlFence", options, ["idleTimeoutMs"]);
     const { idleTimeoutMs } = options;
     if (idleTimeoutMs !== undefined) this.#idleMs = Math.min(checkMs("idleTimeoutMs", idleTimeoutMs, 1), maxIdleMs);
   }

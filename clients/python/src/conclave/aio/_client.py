@@ -10,6 +10,7 @@ from typing import Self
 from .. import _client, _registration, _session
 from .._config import FilePath
 from .._discovery import Instance, Status
+from .._enqueue import JobHeaders
 from .._kv import Event, KeyValue
 from .._lease import DEFAULT_TTL
 from .._method import ClientStream, Req, Res, ServerStream, Unary
@@ -37,6 +38,7 @@ class Client(Bridge[_client.Client]):
         key: FilePath | None = None,
         ssl_context: ssl.SSLContext | None = None,
         timeout: float = 10,
+        job_headers: JobHeaders | None = None,
     ) -> None:
         sync = _client.Client(
             endpoints,
@@ -48,6 +50,7 @@ class Client(Bridge[_client.Client]):
             key=key,
             ssl_context=ssl_context,
             timeout=timeout,
+            job_headers=job_headers,
         )
         super().__init__(sync._core, sync)
 

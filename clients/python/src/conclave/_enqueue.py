@@ -1,0 +1,67 @@
+"""The request that adds a job."""
+
+from collections.abc import Callable, Mapping
+from typing import TypedDict
+
+from . import api
+from ._values import Data, check_count, to_duration, to_value
+
+JobHeaders = Callable[[dict[str, str]], object]
+"""Adds headers, such as a trace context, to an empty dictionary. It sees the caller's context variables."""
+
+
+class JobOptions(TypedDict, total=False):
+    """The keyword arguments of `Queue.enqueue`."""
+
+    delay: float
+    priority: int
+    group: str
+    dedup_id: str
+    max_attempts: int
+    backoff: float
+    max_backoff: float
+    headers: Mapping[str, str] | None
+
+
+def job_request(
+    queue: str,
+    body: Data,
+    *,
+    delay: float = 0,
+    priority: int = 0,
+    group: str = "",
+    dedup_id: str = "",
+    max_attempts: int = 10,
+    backoff: float = 1,
+    max_backoff: float = 60,
+    headers: Mapping[str, str] | None = None,
+) -> api.EnqueueRequest:
+    return {
+        "queue": queue,
+        "body": to_value(body),
+        "delay": to_duration(delay, "delay"),
+        "priority": priority,
+        "group": group,
+        "dedupId": dedup_id,
+        "maxAttempts": check_count("max_attempts", max_attempts),
+        "backoff": {
+            "initial": to_duration(backoff, "backoff"),
+            "max": to_duration(max(backoff, max_backoff)),
+        },
+        "headers": dict(headers or {}),
+    }
+
+
+def check_hook(hook: JobHeaders | None) -> JobHeaders | None:
+    if hook is not None and not callable(hook):
+        raise TypeError(f"job_headers must be a function that fills a dict, not {type(hook).__name__}")
+    return hook
+
+
+def with_headers(request: api.EnqueueRequest, hook: JobHeaders | None) -> api.EnqueueRequest:
+    """Returns a request with the hook's headers. The request's own take precedence."""
+    if hook is None:
+        return request
+    headers: dict[str, str] = {}
+    hook(headers)
+    return request | {"headers": headers | request.get("headers", {})}

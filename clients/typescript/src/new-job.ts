@@ -1,0 +1,68 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { Codec } from "./codecs.js";
+import type { EnqueueRequestSchema } from "./gen/conclave/v1/queue_pb.js";
+import { knownOptions, type OptionChecker } from "./options.js";
+import { checkFunction, optionalDuration } from "./util/arguments.js";
+import { toValue } from "./values.js";
+
+/** A job that has not been enqueued yet, for a transaction or a schedule. */
+export type NewJob = MessageInitShape<typeof EnqueueRequestSchema>;
+
+export interface JobOptions {
+  /** The highest is claimed first; from -1000 to 1000. Default: 0. */
+  priority?: number;
+  delayMs?: number;
+  /** The jobs of a group run one at a time, in order. */
+  group?: string;
+  /** No second job is added while one with this ID is unfinished. */
+  dedupId?: string;
+  /** After this many failures, the job is dead-lettered. Default: 10. */
+  maxAttempts?: number;
+  /** The delay after a failure, which doubles each time. Default: from 1 s up to 1 min. */
+  backoff?: { initialMs?: number; maxMs?: number };
+  /** How long the finished job can still be read. */
+  retainMs?: number;
+  headers?: Record<string, string>;
+}
+
+/** Adds headers, such as a trace context, to an empty object. It runs in the context of the call that adds a job. */
+export type JobHeaders = (headers: Record<string, string>) => void;
+
+export function newJob(
+  checker: OptionChecker,
+  queue: string,
+  codec: Codec,
+  data: unknown,
+  options: JobOptions,
+): NewJob {
+  checker.check("backoff", options.backoff, knownOptions.backoff);
+  const { priority, group, dedupId, maxAttempts, backoff, headers } = options;
+  return {
+    queue,
+    body: toValue(codec.encode(data)),
+    priority,
+    group,
+    dedupId,
+    maxAttempts,
+    headers,
+    delay: optionalDuration("delayMs", options.delayMs),
+    retain: optionalDuration("retainMs", options.retainMs),
+    backoff: backoff && {
+      initial: optionalDuration("backoff.initialMs", backoff.initialMs),
+      max: optionalDuration("backoff.maxMs", backoff.maxMs),
+    },
+  };
+}
+
+export function checkHook(hook: JobHeaders | undefined): JobHeaders | undefined {
+  if (hook !== undefined) checkFunction("jobHeaders", hook);
+  return hook;
+}
+
+/** Returns a job with the hook's headers. The job's own take precedence. */
+export function withHeaders(job: NewJob, hook: JobHeaders | undefined): NewJob {
+  if (!hook) return job;
+  const headers: Record<string, string> = {};
+  hook(headers);
+  return { ...job, headers: { ...headers, ...job.headers } };
+}
