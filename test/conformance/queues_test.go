@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -40,6 +41,20 @@ var queueCases = map[string]func(*rig){
 		token := r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": ttl}).event("job").Token
 		_, err = r.root.Txn().If(conclave.ClaimGuard("q", id, conclave.Token(token))).Commit(r.brief())
 		r.require(err == nil, "the job's token %d is not its receipt: %v", token, err)
+	},
+
+	"JobHeadersComeFromTheCaller": func(r *rig) {
+		const caller, own = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01", "own"
+		r.do("enqueue", fields{"name": "q", "value": "job", "trace": caller})
+		r.do("enqueue", fields{"name": "q", "value": "job", "trace": caller, "txn": true})
+		r.do("enqueue", fields{"name": "q", "value": "job", "trace": caller, "key": own})
+		r.do("enqueue", fields{"name": "q", "value": "job"})
+		var got []string
+		for job, err := range r.root.Queue("q").Peek(r.brief(), conclave.JobReady) {
+			r.must(err)
+			got = append(got, job.Headers["traceparent"])
+		}
+		r.require(slices.Equal(got, []string{caller, caller, own, ""}), "the jobs have the headers %q", got)
 	},
 
 	"BlockedLoggerAndClaim": func(r *rig) {

@@ -18,8 +18,8 @@ import (
 
 type request struct {
 	ID, Of, Session, Inside, Guard int
-	Op, Name, Key, Value           string
-	Shared, Stubborn               bool
+	Op, Name, Key, Value, Trace    string
+	Shared, Stubborn, Txn          bool
 	Slots, Concurrency             int
 	Revision, Job                  int64
 	TTL                            int64 `json:"ttl_ms"`

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -37,7 +38,7 @@ func (o *operation) run() (fields, error) {
 	case "add":
 		return o.call("counter", "add", o.Name, "1")
 	case "enqueue":
-		return o.call("queue", "put", o.Name, o.Value)
+		return o.enqueue()
 	case "session": // each wrapper opens its own, with this TTL
 		return nil, nil
 	case "lock":
@@ -97,8 +98,24 @@ type result struct {
 func (o *operation) call(args ...string) (fields, error) {
 	var r result
 	args = append(args, "-w", "json", "--timeout", cmp.Or(millis(o.Timeout), timeout).String())
-	err := start(o.ctx, nil, func(line []byte) { check(json.Unmarshal(line, &r)) }, args...).wait()
+	err := start(o.ctx, []string{"TRACEPARENT=" + o.Trace}, func(line []byte) { check(json.Unmarshal(line, &r)) }, args...).wait()
 	return fields{"revision": r.Revision, "job": r.Job}, err
+}
+
+func (o *operation) enqueue() (fields, error) {
+	args := []string{"queue", "put", o.Name}
+	if o.Key != "" {
+		args = append(args, "--header", "traceparent="+o.Key)
+	}
+	if !o.Txn {
+		return o.call(append(args, o.Value)...)
+	}
+	file, err := os.CreateTemp("", "jobs")
+	check(err)
+	defer func() { check(os.Remove(file.Name())) }()
+	_, err = file.WriteString(o.Value)
+	check(err, file.Close())
+	return o.call(append(args, "--file", file.Name())...)
 }
 
 func (o *operation) stream(event string, args ...string) error {

@@ -17,8 +17,8 @@ import (
 
 type request struct {
 	ID, Of, Session, Inside, Guard int
-	Op, Name, Key, Value           string
-	Shared                         bool
+	Op, Name, Key, Value, Trace    string
+	Shared, Txn                    bool
 	Slots, Concurrency             int
 	Revision                       conclave.Revision
 	Job                            conclave.JobID
@@ -89,7 +89,7 @@ func (o *operation) emit(out fields, err error) {
 
 func main() {
 	// The proxy needs to see each call.
-	opts := []conclave.Option{conclave.WithNamespace(os.Getenv("CONCLAVE_NAMESPACE")), conclave.WithoutPipeline(),
+	opts := []conclave.Option{conclave.WithNamespace(os.Getenv("CONCLAVE_NAMESPACE")), conclave.WithoutPipeline(), conclave.WithJobHeaders(inject),
 		conclave.WithLogger(slog.New(blockable{slog.NewTextHandler(os.Stderr, nil)}))}
 	if user := os.Getenv("CONCLAVE_USER"); user != "" {
 		opts = append(opts, conclave.WithUser(user, os.Getenv("CONCLAVE_PASSWORD")),

@@ -36,8 +36,7 @@ func (o *operation) run() (fields, error) {
 		_, err := client.Counter(o.Name).Add(ctx, 1)
 		return nil, err
 	case "enqueue":
-		id, err := client.Queue(o.Name).Enqueue(o.ctx, []byte(o.Value))
-		return fields{"job": id}, err
+		return o.enqueue()
 	case "session":
 		return nil, o.openSession()
 	case "lock", "enter":
@@ -250,4 +249,26 @@ func (o *operation) discover() error {
 		o.emit(fields{"event": "instances", "ids": ids}, nil)
 	}
 	return nil
+}
+
+type traceKey struct{}
+
+func inject(ctx context.Context, headers map[string]string) {
+	if trace, _ := ctx.Value(traceKey{}).(string); trace != "" {
+		headers["traceparent"] = trace
+	}
+}
+
+func (o *operation) enqueue() (fields, error) {
+	ctx := context.WithValue(o.ctx, traceKey{}, o.Trace)
+	if o.Txn {
+		_, err := client.Txn().Then(conclave.OpEnqueue(o.Name, []byte(o.Value))).Commit(ctx)
+		return nil, err
+	}
+	var opts []conclave.EnqueueOption
+	if o.Key != "" {
+		opts = append(opts, conclave.WithHeaders(map[string]string{"traceparent": o.Key}))
+	}
+	id, err := client.Queue(o.Name).Enqueue(ctx, []byte(o.Value), opts...)
+	return fields{"job": id}, err
 }

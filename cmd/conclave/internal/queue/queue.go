@@ -51,12 +51,13 @@ type enqueueFlags struct {
 	delay, backoff, maxBackoff, retain time.Duration
 	group, dedup                       string
 	anyOrder                           bool
+	traced                             bool // the job gets the trace context of this process
 	headers                            []string
 }
 
 func newQueuePutCommand(a *cli.App) *cobra.Command {
 	var (
-		flags enqueueFlags
+		flags = enqueueFlags{traced: true}
 		file  fileFlags
 	)
 	cmd := &cobra.Command{
@@ -72,7 +73,9 @@ jobs of a group have --any-order, the others keep their relative order.
 
 --file enqueues one job per line, or per value of a .json file. Each row of a table (.csv,
 .tsv) becomes a JSON object whose keys are the column names. A regular file is validated
-completely before any job is enqueued. Jobs from a pipe are enqueued as they arrive.`,
+completely before any job is enqueued. Jobs from a pipe are enqueued as they arrive.
+
+A W3C trace context in TRACEPARENT and TRACESTATE is added to the headers.`,
 		Args:              cli.Args("QUEUE", "[BODY]"),
 		ValidArgsFunction: a.Complete(queues.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -172,6 +175,9 @@ func (f *enqueueFlags) options(cmd *cobra.Command) ([]conclave.EnqueueOption, er
 		options = append(options, conclave.WithBackoff(f.backoff, max(f.backoff, f.maxBackoff)))
 	}
 	headers, err := cli.ParsePairs("--header", f.headers)
+	if err == nil && f.traced {
+		addTraceHeaders(headers)
+	}
 	if len(headers) > 0 {
 		options = append(options, conclave.WithHeaders(headers))
 	}

@@ -31,6 +31,7 @@ receives the body on standard input, and
   CONCLAVE_HEADERS   all headers, as a JSON object
   CONCLAVE_HEADER_*  each header, in upper case and with _ for characters other than
                      letters and digits: due-ms becomes CONCLAVE_HEADER_DUE_MS
+  TRACEPARENT        the job's W3C trace context, if it has one, with TRACESTATE
 
 Exit code 0 acks the job. Any other code nacks it, and it is retried after its backoff.
 The claim is extended while the command runs. If the claim is lost, the command is

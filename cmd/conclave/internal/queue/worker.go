@@ -185,7 +185,7 @@ func (w *worker) execute(ctx context.Context, job *conclave.Job) (code int, inte
 		"CONCLAVE_JOB_ID="+job.ID.String(),
 		"CONCLAVE_RECEIPT="+job.Receipt.String(),
 		fmt.Sprintf("CONCLAVE_ATTEMPT=%d", job.Attempt))}
-	command.Env = append(command.Env, headers...)
+	command.Env = slices.Concat(command.Env, headers, traceEnvironment(job.Headers))
 	code, err = command.Run(job.Context(), a)
 	if err == nil && code != cli.ExitOK {
 		err = cmp.Or(runner.MissingInterpreter(w.command[0], code), brokenOutput(a))
