@@ -31,7 +31,7 @@ SOAKTIME ?= 45m
 FAULTS_OUT ?= runs
 
 MODULE  := github.com/conclavehq/conclave
-MODULES := . benchmarks deploy test/compat test/compat/gozero/program test/database
+MODULES := . benchmarks deploy examples/outbox test/compat test/compat/gozero/program test/database
 
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
@@ -110,8 +110,8 @@ DEBIAN := TestSameAsEtcd|TestEtcdctl
 # The tests of the clients that run for every commit.
 CLIENTS := TestProduction|TestWire|TestPackages
 
-# The tests of the SQL fence that do not run for every commit.
-DATABASE := TestCasesWithOtherDrivers|TestWeakerMethodsLoseUpdates
+# The tests with databases that do not run for every commit.
+DATABASE := TestCasesWithOtherDrivers|TestWeakerMethodsLoseUpdates|TestOutboxUnderFaults
 
 # The tests of the Helm chart and of the manifest that is rendered from it.
 CHART := TestChart.*|TestNewClusterAndManifest
@@ -170,11 +170,11 @@ test-clients-full: build $(TSC) ## Test the clients on an open cluster, together
 	$(PYTHON) $(TEST) -timeout=30m -skip='^($(CLIENTS))$$' ./test/conformance
 
 # These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
-test-database: build $(TSC) ## Test the SQL fence of all clients; needs Node.js, and Debian's PostgreSQL, MariaDB and Python drivers
+test-database: build $(TSC) ## Test the SQL fence, the outbox and tracing; needs Node.js, micromamba, and Debian's PostgreSQL, MariaDB and Python drivers
 	cd clients/typescript && npm run --silent generate
-	cd test/database && $(TEST) -parallel=8 -skip='^($(DATABASE))$$' ./...
+	cd test/database && $(PYTHON) $(TEST) -parallel=8 -skip='^($(DATABASE))$$' ./...
 
-test-database-full: build $(TSC) ## Test the SQL fence with all other drivers, and that weaker methods lose updates
+test-database-full: build $(TSC) ## Test all other drivers, that weaker methods than the fence lose updates, and the outbox under faults
 	cd clients/typescript && npm run --silent generate
 	cd test/database && $(TEST) -parallel=3 -run='^($(DATABASE))$$' ./...
 
@@ -235,7 +235,7 @@ lint: $(BUF) $(VITE) $(TSC) ## Check format, protos, go vet, staticcheck, TypeSc
 	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null $(SCRIPTS)
 	for module in $(MODULES); do go -C "$$module" vet ./...; done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
-	staticcheck=$$($(TOOL) -n staticcheck) && cd test/database && GOGC=400 "$$staticcheck" ./...
+	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/database examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
 	go test -count=1 ./internal/lint
 
 lint-windows: ## Vet the SDK and the CLI for Windows

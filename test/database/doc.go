@@ -1,4 +1,4 @@
-// Package database tests the SQL fence of all clients against PostgreSQL and MariaDB, which it
+// Package database tests the SQL fence and the outbox of all clients against PostgreSQL and MariaDB, which it
 // starts itself. It is a module of its own, so that the product does not depend on their drivers.
 //
 // The tests control worker processes: godriver, driver.py, and test/sql-driver.ts of the TypeScript
@@ -9,6 +9,7 @@
 //	unlock    releases it
 //	begin     responds from inside a transaction, and serves requests there
 //	sql       returns a statement's first value; with escape, an error leaves the transaction's block
+//	enqueue   adds a job to the outbox, with a hexadecimal body, fixed options and a hook for headers
 //	late      runs a statement with what the last block was given, after its end
 //	commit    returns from the block, and responds once the transaction has ended
 //	rollback  the same, but the block fails

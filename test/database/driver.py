@@ -128,6 +128,8 @@ class Worker:
                     self.last = inner
                     respond()
                     await self.serve(inner)
+            case "enqueue":
+                await self.enqueue(request, self.connection if cursor is None else cursor)
             case "late":
                 return await first_value(self.last, request["text"])
             case "overlap":
@@ -167,6 +169,13 @@ class Worker:
             lock = self.client.lock(name, ttl=ttl, shared=kind == "shared", slots=slots)
             self.hold = await result(lock.acquire())
         return str(self.hold.token)
+
+    async def enqueue(self, request: Request, cursor: Any) -> None:
+        outbox = conclave.sql.Outbox(job_headers=lambda headers: headers.update(hook="hook", own="hook"))
+        add: Any = outbox.add_async if self.asynchronous and request["kind"] != "wrong with" else outbox.add
+        name, body = request["name"], bytes.fromhex(request["text"])
+        options = {"priority": 5, "group": "group", "max_attempts": 3, "delay": 3600}
+        await result(add(cursor, name, body, headers={"own": name}, **options))
 
     def transaction(self, connection: Any) -> Any:
         idle = self.settings["idle"] / 1000 or None

@@ -44,6 +44,7 @@ var cases = []struct {
 	{"round trips", roundTrips},
 	{"deleted row", deletedRow},
 	{"second database", secondDatabase},
+	{"outbox", addToOutbox},
 
 	{"check does not overtake advance", checkDoesNotOvertake},
 	{"advance is not overtaken", advanceIsNotOvertaken},

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/sdk/outbox"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 )
 
@@ -38,6 +40,7 @@ type worker struct {
 	client  *conclave.Client
 	db      *sql.DB
 	fence   *sqlfence.Fence
+	outbox  *outbox.Outbox
 	session *conclave.Session
 	holder  sqlfence.Holder
 	last    *sql.Tx
@@ -98,6 +101,8 @@ func (w *worker) handle(ctx context.Context, r request, tx *sql.Tx) (string, err
 		return "", w.begin(ctx, r)
 	case "overlap":
 		return "", w.overlap(ctx)
+	case "enqueue":
+		return "", w.enqueue(ctx, r, tx)
 	case "late":
 		_, err := w.last.ExecContext(ctx, r.Text)
 		return "", err
@@ -137,6 +142,9 @@ func (w *worker) open(ctx context.Context, r request) (err error) {
 		return err
 	}
 	w.db.SetMaxOpenConns(1) // so that a test sees the settings that the fence leaves behind
+	w.outbox = outbox.New(nil, sqlfence.Dialect(r.Dialect), outbox.WithJobHeaders(func(_ context.Context, headers map[string]string) {
+		headers["hook"], headers["own"] = "hook", "hook"
+	}))
 	w.fence = sqlfence.New(w.db, sqlfence.Dialect(r.Dialect), sqlfence.WithIdleTimeout(time.Duration(r.Idle)*time.Millisecond))
 	return nil
 }
@@ -186,6 +194,19 @@ func (w *worker) begin(ctx context.Context, r request) error {
 		return errors.Join(err, tx.Rollback())
 	}
 	return tx.Commit()
+}
+
+func (w *worker) enqueue(ctx context.Context, r request, tx *sql.Tx) error {
+	body, err := hex.DecodeString(r.Text)
+	if err != nil {
+		return err
+	}
+	var target outbox.Execer = w.db
+	if tx != nil {
+		target = tx
+	}
+	return w.outbox.Add(ctx, target, r.Name, body, conclave.WithPriority(5), conclave.WithGroup("group"), conclave.WithMaxAttempts(3),
+		conclave.WithDelay(time.Hour), conclave.WithHeaders(map[string]string{"own": r.Name}))
 }
 
 func (w *worker) overlap(ctx context.Context) error {
