@@ -56,12 +56,15 @@ func (r *run) checkStatus(ctx context.Context, n *rig.Node) {
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	writer.Go(func() {
+		// Attempts overlap. A pause after a failed one could miss the recovery between two short faults.
 		for pause.For(ctx, probePause) {
-			attempt, cancel := context.WithTimeout(ctx, statusTimeout) // ends the SDK's backoff
-			if _, err := c.Counter("status-probe").Add(attempt, 1); err == nil {
-				progress.Store(int64(r.history.Now()))
-			}
-			cancel()
+			writer.Go(func() {
+				attempt, cancel := context.WithTimeout(ctx, statusTimeout) // ends the SDK's backoff
+				defer cancel()
+				if _, err := c.Counter("status-probe").Add(attempt, 1); err == nil {
+					progress.Store(int64(r.history.Now()))
+				}
+			})
 		}
 	})
 	for explained := r.history.Now(); pause.For(ctx, probePause); {
