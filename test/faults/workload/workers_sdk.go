@@ -123,6 +123,10 @@ func (w *sdkWorker) checkFailedWait(wait context.Context, err error) {
 	if reason == "WAIT_CANCELED" && w.revocable && len(w.revocations) > 0 { // by the revocation
 		return
 	}
+	// The node releases a grant that races with a revocation. A resent request then finds it lost.
+	if reason == "LOST" && w.revocable && slices.ContainsFunc(w.revocations, func(p *period) bool { return w.began <= p.to }) {
+		return
+	}
 	if errors.Is(err, conclave.ErrPermissionDenied) && reason == "OUTCOME_UNKNOWN" { // a retried confirmation
 		reason = "PERMISSION_DENIED"
 	}
