@@ -229,7 +229,7 @@ lint: $(BUF) $(VITE) $(TSC) ## Check format, protos, go vet, staticcheck, TypeSc
 	$(BUF) format --diff --exit-code
 	cd console && npm run --silent generate && npm run --silent lint
 	cd clients/typescript && npm run --silent lint
-	cd benchmarks/contenders && ../../$(dir $(TSC))biome lint --error-on-warnings contender.js
+	cd benchmarks/contenders && ../../$(dir $(TSC))biome lint --error-on-warnings contender.js worker.js
 	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml $(SCRIPTS)
 	$(PYTHON) ruff format --no-cache --config clients/python/pyproject.toml --check test/database
 	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null $(SCRIPTS)

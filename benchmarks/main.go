@@ -12,6 +12,7 @@
 //	go -C benchmarks run . -network                 # three nodes with a network between them
 //	go -C benchmarks run . -peers                   # beside Redis and Curator
 //	go -C benchmarks run . -dns                     # DNS queries, beside CoreDNS on etcd
+//	go -C benchmarks run . -queues                  # the job queue, beside JetStream, BullMQ and River
 //	go -C benchmarks run . -tls                     # what TLS costs each of them
 //	go -C benchmarks run . -users                   # what users cost each of them
 //	go -C benchmarks run . -render                  # RESULTS.md and plots from results.json

@@ -23,6 +23,7 @@ type options struct {
 	network, dns     bool
 	list, render     bool
 	tls, users       bool
+	queues           bool
 
 	count    int
 	clients  int
@@ -51,6 +52,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.network, "network", false, "only three nodes with a network between them, failover and Kubernetes: three pairs")
 	f.BoolVar(&o.peers, "peers", false, "only the comparison with the installed Redis and PostgreSQL, and with Curator on ZooKeeper")
 	f.BoolVar(&o.dns, "dns", false, "only DNS queries, beside the installed CoreDNS on etcd: three pairs")
+	f.BoolVar(&o.queues, "queues", false, "only the job queue, beside JetStream, BullMQ and River")
 	f.BoolVar(&o.tls, "tls", false, "compare each system with itself over TLS, in put-256 unless -workloads says otherwise; nothing is kept")
 	f.BoolVar(&o.users, "users", false, "the same with users and 1,000 roles instead of TLS")
 	f.BoolVar(&o.list, "list", false, "name the workloads")
@@ -120,7 +122,7 @@ func (o *options) check(rest []string) error {
 	case len(rest) > 0:
 		return fmt.Errorf("unexpected argument %q", rest[0])
 	case o.modes() > 1:
-		return errors.New("give one of -sessions, -growth, -backup, -bounds, -scaling, -network, -peers and -dns: each takes long")
+		return errors.New("give one of -sessions, -growth, -backup, -bounds, -scaling, -network, -peers, -dns and -queues: each takes long")
 	case o.tls && o.users:
 		return errors.New("give -tls or -users")
 	case o.pairs < 1 || o.clients < 1:
@@ -135,7 +137,7 @@ func (o *options) check(rest []string) error {
 
 // modes counts the flags that choose a mode.
 func (o *options) modes() (n int) {
-	for _, given := range []bool{o.sessions, o.growth, o.backup, o.bounds, o.scaling, o.network, o.peers, o.dns} {
+	for _, given := range []bool{o.sessions, o.growth, o.backup, o.bounds, o.scaling, o.network, o.peers, o.dns, o.queues} {
 		if given {
 			n++
 		}
@@ -163,6 +165,8 @@ func (o *options) chosen() ([]workload.Workload, error) {
 		mode = "peers"
 	case o.dns:
 		mode = "dns"
+	case o.queues:
+		mode = "queues"
 	}
 	var chosen []workload.Workload
 	for _, w := range workload.All() {

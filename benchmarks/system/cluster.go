@@ -33,27 +33,37 @@ type Layout struct {
 	Profiled bool
 	// RoundTrip is added to the traffic between nodes, by a proxy in front of each peer port.
 	RoundTrip time.Duration
+	// RemoteClients adds the same to the traffic of clients.
+	RemoteClients bool
 	// Flags follow the system's arguments.
 	Flags []string
 }
+
+// unreplicated is a system that always runs as one node.
+type unreplicated interface{ singleNode() }
+
+func (Redis) singleNode()    {}
+func (Postgres) singleNode() {}
 
 // Start makes a new cluster with its data in an empty directory, and returns
 // when every node serves.
 func Start(ctx context.Context, s System, program, dir string, layout Layout) (*Cluster, error) {
 	c := &Cluster{system: s, program: program, layout: layout}
-	urls := launch.URLs(4 * layout.Nodes)
-	for i := range layout.Nodes {
-		name := fmt.Sprintf("n%d", i+1)
-		c.nodes = append(c.nodes, Node{
-			Name:      name,
-			Dir:       filepath.Join(dir, name),
-			ClientURL: urls[4*i],
-			PeerURL:   urls[4*i+1],
-			DebugURL:  urls[4*i+2],
-		})
-		if c.nodes[i].PeerListenURL = c.nodes[i].PeerURL; layout.RoundTrip > 0 {
-			c.nodes[i].PeerListenURL = urls[4*i+3]
+	if _, ok := s.(unreplicated); ok {
+		layout.Nodes = 1
+	}
+	for urls := range slices.Chunk(launch.URLs(5*layout.Nodes), 5) {
+		name := fmt.Sprintf("n%d", len(c.nodes)+1)
+		n := Node{
+			Name: name, Dir: filepath.Join(dir, name), DebugURL: urls[2],
+			ClientURL: urls[0], ClientListenURL: urls[0], PeerURL: urls[1], PeerListenURL: urls[1],
 		}
+		if layout.RoundTrip > 0 {
+			if n.PeerListenURL = urls[3]; layout.RemoteClients {
+				n.ClientListenURL = urls[4]
+			}
+		}
+		c.nodes = append(c.nodes, n)
 	}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(err, c.Stop())
@@ -132,8 +142,11 @@ func (c *Cluster) start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
 	for _, n := range c.nodes {
-		if n.PeerListenURL != n.PeerURL {
-			proxy, err := startDelayProxy(hostOf(n.PeerURL), hostOf(n.PeerListenURL), c.layout.RoundTrip/2)
+		for public, listen := range map[string]string{n.PeerURL: n.PeerListenURL, n.ClientURL: n.ClientListenURL} {
+			if public == listen {
+				continue
+			}
+			proxy, err := startDelayProxy(hostOf(public), hostOf(listen), c.layout.RoundTrip/2)
 			if err != nil {
 				return err
 			}

@@ -174,7 +174,7 @@ func sharedArguments(self Node, all []Node) []string {
 	return []string{
 		"--name=" + self.Name,
 		"--data-dir=" + self.Dir,
-		"--listen-client-urls=" + self.ClientURL,
+		"--listen-client-urls=" + self.ClientListenURL,
 		"--advertise-client-urls=" + self.ClientURL,
 		"--listen-peer-urls=" + self.PeerListenURL,
 		"--initial-advertise-peer-urls=" + self.PeerURL,

@@ -29,7 +29,7 @@ type System interface {
 }
 
 // All are the systems that are compared.
-func All() []System { return []System{Etcd{}, Redis{}, Postgres{}, Curator{}, Conclave{}} }
+func All() []System { return []System{Etcd{}, Redis{}, Postgres{}, Curator{}, JetStream{}, Conclave{}} }
 
 // Installed is a system whose server is an installed program.
 type Installed interface {
@@ -95,6 +95,6 @@ type Node struct {
 	Name, Dir string
 	// ClientURL and PeerURL are where it is reached, and DebugURL where it may be.
 	ClientURL, PeerURL, DebugURL string
-	// PeerListenURL differs from PeerURL if a proxy is in between.
-	PeerListenURL string
+	// These differ from ClientURL and PeerURL if a proxy is in between.
+	ClientListenURL, PeerListenURL string
 }

@@ -31,6 +31,8 @@ type Workload struct {
 	// RoundTrip is the delay between nodes, and Production enables TLS and authentication.
 	RoundTrip  time.Duration
 	Production bool
+	// RemoteClients also puts RoundTrip between the clients and the nodes.
+	RemoteClients bool
 	// Profiled says that the nodes serve profiles, which Cluster.LiveHeap needs.
 	Profiled bool
 	// Peer is the system that Conclave stands beside; empty: etcd. If its client is not a Go

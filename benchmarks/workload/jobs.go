@@ -1,0 +1,197 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/conclavehq/conclave/benchmarks/measure"
+	"github.com/conclavehq/conclave/benchmarks/system"
+	"github.com/conclavehq/conclave/internal/pause"
+)
+
+var (
+	timePerJob     = extra("job_us", "time per job", "µs")
+	timePerEnqueue = Figure{"time per job", "µs", func(r measure.Result) float64 { return 1e6 / r.Rate }}
+)
+
+// opener opens the queue of a cluster.
+type opener func(*system.Cluster, context.Context) (system.JobQueue, error)
+
+// jobQueues compares the queue on three nodes with other job queues. Handlers do nothing.
+func jobQueues() []Workload {
+	all := append(besideJetStream(0, 2000, 10_000, 30_000), besideJetStream(10*time.Millisecond, 100, 1500, 15_000)...)
+	const unreplicated = " runs on one node and is not replicated; Conclave runs on three. "
+	queue, outbox := (*system.Cluster).OpenQueue, (*system.Cluster).OpenOutbox
+	all = append(all, Workload{
+		Name: "bullmq-backlog-16", Title: "TypeScript: a backlog, 16 handlers, against BullMQ", Peer: "redis",
+		Goals: []Goal{shown(timePerJob)}, Run: workInNode(10_000, 16),
+		Note: "Redis" + unreplicated + "Redis syncs each write. The client's CPU time excludes Node.js.",
+	}, Workload{
+		Name: "river-backlog-256", Title: "a backlog, 256 handlers, against River", Peer: "postgres",
+		Goals: []Goal{shown(timePerJob)}, Run: withQueue(queue, drainBacklog(30_000, 256)),
+		Note: "PostgreSQL" + unreplicated + "River fetches with its shortest pause, 1 ms, and records finished jobs in batches.",
+	}, Workload{
+		Name: "river-outbox-flow", Title: "outbox: 64 producers and 256 handlers, against River's InsertTx", Peer: "postgres",
+		Goals: []Goal{ratioUpTo(timePerJob, 1)}, Run: withQueue(outbox, flow(20_000, 256)),
+		Note: "Each job is inserted in a transaction of its own. Conclave's side also runs PostgreSQL and a relay.",
+	}, Workload{
+		Name: "river-outbox-wake", Title: "outbox: from a transaction to an idle worker's handler, against River", Peer: "postgres",
+		Goals: []Goal{atMost(P50, 100)}, Run: withQueue(outbox, wake(100*time.Millisecond)),
+		Note: "The relay polls every 100 ms, whereas PostgreSQL notifies River.",
+	})
+	for i := range all {
+		all[i].Mode, all[i].Nodes, all[i].Counted = "queues", 3, "job"
+	}
+	return all
+}
+
+// besideJetStream takes the sizes of the backlogs for 1, 16 and 256 handlers.
+func besideJetStream(rtt time.Duration, few, some, many int) []Workload {
+	row := func(name, title string, goal Goal, run queueRun) Workload {
+		return Workload{
+			Name: fmt.Sprintf("jetstream-%dms-%s", rtt.Milliseconds(), name), Title: fmt.Sprintf("%d ms: %s, against JetStream", rtt.Milliseconds(), title),
+			Peer: "jetstream", RoundTrip: rtt, RemoteClients: true, Goals: []Goal{goal}, Run: withQueue((*system.Cluster).OpenQueue, run),
+		}
+	}
+	return []Workload{
+		row("enqueue", "enqueue, 128 producers", ratioUpTo(timePerEnqueue, 0.8), enqueue(128)),
+		row("backlog-1", "a backlog, 1 handler", ratioUpTo(timePerJob, 1.05), drainBacklog(few, 1)),
+		row("backlog-16", "a backlog, 16 handlers", ratioUpTo(timePerJob, 1.05), drainBacklog(some, 16)),
+		row("backlog-256", "a backlog, 256 handlers", ratioUpTo(timePerJob, 0.8), drainBacklog(many, 256)),
+		row("wake", "from an enqueue to an idle worker's handler", ratioUpTo(P50, 0.8), wake(10*time.Millisecond+8*rtt)),
+	}
+}
+
+// queueRun is a workload on an empty queue.
+type queueRun func(ctx context.Context, b *Bench, q system.JobQueue) error
+
+func withQueue(open opener, run queueRun) func(context.Context, *Bench) error {
+	return func(ctx context.Context, b *Bench) error {
+		q, err := open(b.Cluster, ctx)
+		if err != nil {
+			return err
+		}
+		return errors.Join(run(ctx, b, q), q.Close())
+	}
+}
+
+func enqueue(producers int) queueRun {
+	return func(ctx context.Context, b *Bench, q system.JobQueue) error {
+		return b.loop(ctx, producers, func(caller int) (operation, error) {
+			in := newInput(caller)
+			return func() error { return q.Enqueue(ctx, in.value()) }, nil
+		})
+	}
+}
+
+func fillQueue(ctx context.Context, q system.JobQueue, jobs int) error {
+	return parallel(ctx, jobs, func(ctx context.Context, _ int) error { return q.Enqueue(ctx, valueOf(valueSize)) })
+}
+
+// working runs a worker for as long as a function.
+func working(ctx context.Context, q system.JobQueue, handlers int, handle func(string), during func(context.Context) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	work, stop := context.WithCancel(ctx)
+	group.Go(func() error { return q.Work(work, handlers, handle) })
+	group.Go(func() error { defer stop(); return during(ctx) })
+	return group.Wait()
+}
+
+// drainBacklog measures jobs that are all enqueued before the worker starts.
+func drainBacklog(jobs, handlers int) queueRun {
+	return func(ctx context.Context, b *Bench, q system.JobQueue) error {
+		if err := fillQueue(ctx, q, jobs); err != nil {
+			return err
+		}
+		return drain(ctx, b, q, jobs, handlers, func(context.Context) error { return nil })
+	}
+}
+
+// flow measures jobs that are enqueued while the worker runs.
+func flow(jobs, handlers int) queueRun {
+	return func(ctx context.Context, b *Bench, q system.JobQueue) error {
+		return drain(ctx, b, q, jobs, handlers, func(ctx context.Context) error { return fillQueue(ctx, q, jobs) })
+	}
+}
+
+// drain measures the time from the first handler's start until all jobs are acknowledged.
+func drain(ctx context.Context, b *Bench, q system.JobQueue, jobs, handlers int, produce func(context.Context) error) error {
+	var handled atomic.Int64
+	var began atomic.Pointer[time.Time]
+	all := make(chan struct{})
+	err := working(ctx, q, handlers, func(string) {
+		if began.Load() == nil {
+			began.CompareAndSwap(nil, new(time.Now()))
+		}
+		if handled.Add(1) == int64(jobs) {
+			close(all)
+		}
+	}, func(ctx context.Context) error {
+		if err := produce(ctx); err != nil {
+			return err
+		}
+		select {
+		case <-all:
+		case <-ctx.Done():
+		}
+		for pause.For(ctx, time.Millisecond) {
+			if left, err := q.Unfinished(ctx); err != nil || left == 0 {
+				b.Extra["job_us"] = float64(time.Since(*began.Load()).Microseconds()) / float64(jobs)
+				return err
+			}
+		}
+		return ctx.Err()
+	})
+	if err == nil && handled.Load() != int64(jobs) {
+		err = fmt.Errorf("%d jobs were delivered %d times", jobs, handled.Load())
+	}
+	return err
+}
+
+// wake measures one job at a time. Between two, the worker gets from rest to twice that to become idle.
+func wake(rest time.Duration) queueRun {
+	return func(ctx context.Context, b *Bench, q system.JobQueue) error {
+		started, lane := make(chan time.Time, 1), b.Lane()
+		return working(ctx, q, 1, func(string) { started <- time.Now() }, func(ctx context.Context) error {
+			b.Start(ctx)
+			for !b.Over() && pause.For(ctx, rest+rand.N(rest)) {
+				began := time.Now()
+				if err := q.Enqueue(ctx, valueOf(valueSize)); err != nil {
+					return err
+				}
+				select {
+				case at := <-started:
+					lane.Done(at.Sub(began))
+				case <-ctx.Done():
+				}
+			}
+			<-b.Done()
+			return ctx.Err()
+		})
+	}
+}
+
+// workInNode is drainBacklog for the workers in TypeScript.
+func workInNode(jobs, handlers int) func(context.Context, *Bench) error {
+	return func(ctx context.Context, b *Bench) error {
+		cmd := exec.CommandContext(ctx, "node", "contenders/worker.js", b.Cluster.System(), strings.Join(b.Cluster.Endpoints(), ","),
+			strconv.Itoa(jobs), strconv.Itoa(handlers))
+		cmd.Stderr = os.Stderr
+		out, err := cmd.Output()
+		if err != nil {
+			return fmt.Errorf("the worker has failed (see README.md for what it needs): %w", err)
+		}
+		b.Extra["job_us"], err = strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
+		return err
+	}
+}
