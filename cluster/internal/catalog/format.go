@@ -21,12 +21,15 @@ func (c *Catalog) Format() uint32 {
 }
 
 // CheckFormat rejects a command format that some node does not support, because applying such a
-// command would stop that node (promise S4).
+// command would stop that node (promise S4). If this node cannot tell yet, the error is ErrUnavailable.
 func (c *Catalog) CheckFormat(needs uint32) error {
 	if needs <= 1 {
 		return nil
 	}
 	if name, format := c.oldest(); format < needs {
+		if !c.KnowsFormat() || c.onlyHeardOf(name) {
+			return fmt.Errorf("%w: this node has not received the current list of members", api.ErrUnavailable)
+		}
 		if c.Node(name).GetFormat() == 0 {
 			return api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND,
 				"node %q has not started yet, and its version may not support this request; start it", name)

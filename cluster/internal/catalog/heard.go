@@ -37,6 +37,13 @@ func (c *Catalog) Hear(nodes []*peerv1.IdentifiedNode) {
 	}
 }
 
+// onlyHeardOf reports whether a node's record is a peer's report, which has no format.
+func (c *Catalog) onlyHeardOf(name string) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.mu.heard[name] != nil
+}
+
 // lacksLocked reports whether a node is of a later generation than any that this node knows.
 func (c *Catalog) lacksLocked(node *logv1.Node) bool {
 	name := node.GetName()

@@ -1,6 +1,9 @@
 package router
 
 import (
+	"errors"
+
+	"github.com/conclavehq/conclave/cluster/internal/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -20,6 +23,9 @@ func (r *Router) downgrade(command *logv1.Command, encoded []byte) ([]byte, erro
 	err := r.catalog.CheckFormat(entry.MarksOf(encoded).Format)
 	if err == nil {
 		return encoded, nil
+	}
+	if errors.Is(err, api.ErrUnavailable) { // the nodes may well support it
+		return nil, err
 	}
 	if command.GetUserName() != "" {
 		command.UserName = "" // until all nodes are upgraded, only the audit log has the user

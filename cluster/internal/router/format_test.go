@@ -1,10 +1,14 @@
 package router
 
 import (
+	"errors"
 	"testing"
 
+	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
 // routerAt returns the router of a cluster whose nodes support a command format.
@@ -60,6 +64,33 @@ func TestUserOfABreakIsLoggedAfterAnUpgrade(t *testing.T) {
 		var logged logv1.Command
 		if (err != nil) != (format < 5) || logged.UnmarshalVT(encoded) != nil || logged.GetUserName() != want { // barriers need format 5
 			t.Errorf("format %d: %v, %v", format, &logged, err)
+		}
+	}
+}
+
+// Peers report members without their formats. That must not be taken for a cluster of old versions.
+func TestNoDowngradeWithoutTheCurrentMembers(t *testing.T) {
+	joining := &Router{catalog: catalog.New(catalog.Options{Identity: datadir.Identity{Name: "n3", Generation: 1, Join: true}})}
+	joining.catalog.Expect(map[string]*logv1.Node{"n1": {Name: "n1"}, "n2": {Name: "n2"}, "n3": {Name: "n3", Generation: 1}})
+	behind := routerAt(7)
+	behind.catalog.Hear([]*peerv1.IdentifiedNode{{Name: "n2", Generation: 1}, {Name: "n3", Generation: 1}})
+	for name, r := range map[string]*Router{"joining": joining, "behind": behind} {
+		for _, cmd := range []*logv1.Command{
+			{Body: &logv1.Command_NackJob{NackJob: &logv1.NackJob{Queue: "q", NotFailed: true}}},
+			{Body: &logv1.Command_BreakBarrier{BreakBarrier: &logv1.BreakBarrier{Name: "b"}}},
+			{Body: &logv1.Command_AckJob{AckJob: &logv1.AckJob{Queue: "q"}}},
+		} {
+			encoded, err := cmd.MarshalVT()
+			if err != nil {
+				t.Fatal(err)
+			}
+			var want error
+			if cmd.GetAckJob() == nil { // which every version supports
+				want = api.ErrUnavailable
+			}
+			if _, err := r.downgrade(cmd, encoded); !errors.Is(err, want) {
+				t.Errorf("%s: %v: got %v, want %v", name, cmd, err, want)
+			}
 		}
 	}
 }
