@@ -28,7 +28,7 @@ func (c *Client) AddEtcdUser(ctx context.Context, name, password, namespace stri
 	if err := c.DeleteUser(ctx, name); err != nil {
 		return fmt.Errorf("an old node added user %q without the etcd namespace; delete the user: %w", name, err)
 	}
-	return withOp(&Error{Reason: "NOT_UPGRADED", Message: "the node's version does not support a namespace per etcd user"}, "add user %q", name)
+	return withOp(&Error{Reason: reasonNotUpgraded, Message: "the node's version does not support a namespace per etcd user"}, "add user %q", name)
 }
 
 // SetEtcdNamespace sets the namespace that a user gets through etcd's API, and ends the user's

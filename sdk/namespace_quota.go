@@ -33,7 +33,7 @@ func (o NamespaceOptions) appliedTo(created NamespaceInfo) error {
 	if o == (NamespaceOptions{MaxBytes: created.MaxBytes, MaxWrites: created.MaxWrites, OwnShard: created.OwnShard}) {
 		return nil
 	}
-	return &Error{Reason: "NOT_UPGRADED", Message: "the node's version ignored the settings, and created the namespace " +
+	return &Error{Reason: reasonNotUpgraded, Message: "the node's version ignored the settings, and created the namespace " +
 		"without limits in a shared shard; delete it, upgrade all nodes and create it again"}
 }
 

@@ -35,6 +35,7 @@ const (
 	reasonNotOwner         Reason = "NOT_OWNER"
 	reasonUnauthenticated  Reason = "UNAUTHENTICATED"
 	reasonAuthDisabled     Reason = "AUTH_DISABLED"
+	reasonNotUpgraded      Reason = "NOT_UPGRADED"
 
 	// The SDK's own.
 	reasonUnavailable    Reason = "UNAVAILABLE"
@@ -202,7 +203,7 @@ var (
 	ErrUnavailable = newSentinel("no endpoint responded", reasonUnavailable, reasonShuttingDown)
 	// ErrNotUpgraded means that a node is too old for the request. A client goes on
 	// looking for one that is not, until its context is done.
-	ErrNotUpgraded = newSentinel("a node does not support the request", "NOT_UPGRADED", reasonUnimplemented)
+	ErrNotUpgraded = newSentinel("a node does not support the request", reasonNotUpgraded, reasonUnimplemented)
 	// ErrNoQuorum means that a majority of the nodes is unavailable.
 	ErrNoQuorum = newSentinel("no quorum", reasonNoQuorum)
 	// ErrOverloaded means that too many requests are waiting, or that the namespace is over its

@@ -131,13 +131,18 @@ func (a *attempts) replaceID() bool {
 	return true
 }
 
+// precedesLookup reports whether a node has rejected an attempt for a reason that can pass, before it looked
+// up the outcome of earlier attempts.
+func precedesLookup(e *Error) bool {
+	return isReason(e, reasonNoSpace, reasonQuotaExceeded, reasonNotUpgraded)
+}
+
 // failed handles the failure of an attempt at a node. It returns nil, after a
 // pause, if the call should be tried again, and otherwise the error for the
 // caller.
 func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	e := fromWire(err).from(at)
-	full := isReason(e, reasonNoSpace, reasonQuotaExceeded)
-	if !e.retryable() && !(full && a.inDoubt()) { // an earlier attempt may have taken effect
+	if !e.retryable() && !(precedesLookup(e) && a.inDoubt()) { // an earlier attempt may have taken effect
 		a.client.answered()
 		if e.Reason == reasonNotOwner && a.replaceID() {
 			a.client.log.Debug("retrying with a new client ID", "endpoint", at.url, "error", e)

@@ -37,6 +37,22 @@ var callCases = map[string]func(*rig){
 		r.require(stats.Ready == 1, "%d jobs were enqueued", stats.Ready)
 	},
 
+	// A node that is behind rejects the retry of a request that another one has accepted.
+	"NotUpgradedAfterAnUnknownOutcome": func(r *rig) {
+		notUpgraded := func(c *proxy.Call) {
+			c.Reject(connect.CodeFailedPrecondition, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_NOT_UPGRADED})
+		}
+		r.Once("AddCounter", func(c *proxy.Call) {
+			c.Fetch()
+			r.Once("AddCounter", notUpgraded)
+			c.Abort()
+		})
+		r.do("add", fields{"name": "c"})
+		r.counted(1)
+		r.Once("AddCounter", notUpgraded)
+		r.start("add", fields{"name": "c"}).fails("NOT_UPGRADED")
+	},
+
 	// Without done_below, a client's 10,001st request is rejected. A wait must not hold it back.
 	"DoneBelow": func(r *rig) {
 		r.take("m")

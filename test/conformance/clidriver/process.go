@@ -53,6 +53,7 @@ var reasons = [][2]string{
 	{"compacted", "COMPACTED"},
 	{"recreated or restored", "CLUSTER_REPLACED"},
 	{"ERROR_REASON_TOO_MANY", "TOO_MANY"},
+	{"ERROR_REASON_NOT_UPGRADED", "NOT_UPGRADED"},
 }
 
 func reason(err error) string {

@@ -13,7 +13,7 @@ from ._ids import RequestIDs
 from ._log import log
 from ._method import Method, Req, Res, Unary
 from ._nodes import Node
-from ._retry import ATTEMPT_TIMEOUT, NO_SPACE, Retry, had_no_effect, is_transient
+from ._retry import ATTEMPT_TIMEOUT, BEFORE_LOOKUP, Retry, had_no_effect, is_transient
 from ._signal import Signal, raise_if_fired
 from ._transport import NoResponse
 from ._values import encode
@@ -88,7 +88,7 @@ class Call(Generic[Req, Res]):
             if failure.reason == "NOT_OWNER" and self._replace_id():
                 log.debug("retrying %s with a new client ID: %s", self._method.name, failure)
                 continue
-            if not is_transient(failure) and not (self.in_doubt and failure.reason in NO_SPACE):
+            if not is_transient(failure) and not (self.in_doubt and failure.reason in BEFORE_LOOKUP):
                 raise self._rejected(failure)
             raise_if_fired(signals)
             retry.unknown = self.in_doubt
@@ -129,7 +129,7 @@ class Call(Generic[Req, Res]):
         except Error as error:
             # A wait may have joined the queue before the node failed or the token was revoked.
             queued = now() - began > 1 if isinstance(error, _DENIED) else not isinstance(error, NoResponse)
-            queued = queued and error.reason not in NO_SPACE  # those are rejected before they join
+            queued = queued and error.reason not in BEFORE_LOOKUP  # those are rejected before they join
             if had_no_effect(error) and not (self._wait and queued):
                 self.in_doubt = doubted
             raise

@@ -11,7 +11,8 @@ from ._transport import ConnectionLimit, NoResponse
 from .errors import Error, OutcomeUnknown, Unavailable
 
 ATTEMPT_TIMEOUT = 5.0
-NO_SPACE = ("NO_SPACE", "QUOTA_EXCEEDED")
+BEFORE_LOOKUP = ("NO_SPACE", "QUOTA_EXCEEDED", "NOT_UPGRADED")
+"""Rejections that can pass, and that a node returns before it looks up the outcome of earlier attempts."""
 _MIN_ATTEMPT = 0.05
 _WARN_AFTER = 1.0
 _WARN_EVERY = 10.0
@@ -66,7 +67,7 @@ class Retry:
                 self.give_up()
 
         delay = self._backoff.next()
-        same_node = error.reason in ("OVERLOADED", *NO_SPACE) and not isinstance(error, ConnectionLimit)
+        same_node = error.reason in ("OVERLOADED", *BEFORE_LOOKUP) and not isinstance(error, ConnectionLimit)
         if same_node or self.tried_all_nodes:
             delay = max(delay, error.retry_after, 0.01)
         if fail_over and not same_node:

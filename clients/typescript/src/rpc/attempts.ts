@@ -9,6 +9,9 @@ import type { Failure } from "./failure.js";
  */
 export type Effect = "none" | "once" | "repeated";
 
+/** Rejections that can pass, and that a node returns before it looks up the outcome of earlier attempts. */
+const beforeLookup = ["NO_SPACE", "QUOTA_EXCEEDED", "NOT_UPGRADED"];
+
 /** The retry rules, and the state of one call across its attempts. */
 export class Attempts {
   readonly effect: Effect;
@@ -29,8 +32,7 @@ export class Attempts {
   /** Records a failed attempt, and returns the pause before the next one. It throws if there is none. */
   failed(failure: Failure, nodes: number): number {
     const { error } = failure;
-    const full = error.reason === "NO_SPACE" || error.reason === "QUOTA_EXCEEDED";
-    if (!failure.retryable && !(this.unknown && full)) {
+    if (!failure.retryable && !(this.unknown && beforeLookup.includes(error.reason))) {
       // These are returned without looking up the outcome of an earlier attempt.
       throw this.unknown && error instanceof AuthError ? outcomeUnknown(error) : error;
     }
