@@ -36,6 +36,18 @@ def test_outcomes_of_a_handler(client, background):
     assert [(kv.key, kv.text) for kv in client.range("")] == [("fail", "v"), ("later", "v")]
 
 
+def test_generator_is_not_a_handler(client):
+    def generator(job):
+        yield
+
+    async def asynchronous(job):
+        yield
+
+    for handler in (generator, asynchronous):
+        with pytest.raises(TypeError, match="never run"):
+            client.queue("q").work(handler)
+
+
 def test_enqueue_options(client):
     queue = client.queue("q")
     assert queue.stats().ready == 0

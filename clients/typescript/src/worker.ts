@@ -1,3 +1,4 @@
+import { isGeneratorFunction } from "node:util/types";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Claim, type Outcome } from "./claim.js";
 import type { Codec } from "./codecs.js";
@@ -13,7 +14,7 @@ import { checkTtl, type Leases } from "./lease/leases.js";
 import type { SessionOptions } from "./session.js";
 import { Turns } from "./turns.js";
 import { causedBy, onAbort, pause, Scope, settles } from "./util/abort.js";
-import { checkCount, checkFunction, checkMs, checkSignal } from "./util/arguments.js";
+import { checkCount, checkFunction, checkMs, checkSignal, invalid } from "./util/arguments.js";
 import { Backoff } from "./util/backoff.js";
 
 const { method } = QueueService;
@@ -49,6 +50,7 @@ export class Worker<T> {
 
   constructor(leases: Leases, queue: string, codec: Codec, handler: JobHandler<T>, options: WorkOptions) {
     checkFunction("the handler", handler);
+    if (isGeneratorFunction(handler)) throw invalid("the handler is a generator function, so it would never run");
     leases.rpc.closing.throwIfAborted();
     this.#leases = leases;
     this.#queue = queue;

@@ -39,6 +39,13 @@ test("a job without a body reaches its handler", async () => {
   assert.deepEqual((await workOff("empty", [""])).data, [undefined]);
 });
 
+test("a generator function is not a handler", async () => {
+  await using c = node.connect();
+  for (const handler of [function* () {}, async function* () {}]) {
+    await assert.rejects(c.queue("generator").work(handler), /never run/);
+  }
+});
+
 test("a worker warns once about large integers", async () => {
   const { data, warnings } = await workOff("large", ["1", '{"id":9007199254740993}', "[-9007199254740993]"]);
   assert.equal(data.length, 3);

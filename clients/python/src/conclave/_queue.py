@@ -96,6 +96,8 @@ class Queue:
         """
         if not callable(handler) or inspect.iscoroutinefunction(handler):
             raise TypeError("handler must be a function; for a coroutine function, use conclave.aio.Client")
+        if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+            raise TypeError("handler is a generator function, so it would never run; remove its `yield`")
         Worker(
             self._caller,
             self.name,
