@@ -107,8 +107,8 @@ func (w *sdkWorker) turn(ctx, wait context.Context) error {
 	if w.last && g.finish != nil {
 		return cmp.Or(lost, g.finish(ctx))
 	}
-	if err = g.release(ctx); err != nil && lost == nil && ctx.Err() == nil {
-		// Only an interrupted release continues in the background.
+	// Only an interrupted release continues in the background. That of a block, such as Lead's, ignores ctx.
+	if err = g.release(ctx); err != nil && lost == nil && (ctx.Err() == nil || errors.Is(err, conclave.ErrPermissionDenied)) {
 		_ = w.session.Close(ctx) // the session expires otherwise
 	}
 	return cmp.Or(lost, err)
