@@ -33,6 +33,8 @@ import (
 	"testing"
 	"time"
 
+	"go.opentelemetry.io/otel/propagation"
+
 	"github.com/conclavehq/conclave/conclavetest"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
@@ -64,7 +66,8 @@ func source(page string, b block) (file string, whole bool) {
 // compiled returns an importer that reads the export data of the SDK, conclavetest and their
 // dependencies from the build cache.
 func compiled(t *testing.T, fset *token.FileSet) types.Importer {
-	list := launch.Go(manual.Root(t), "list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}", "./sdk", "./sdk/sqlfence", "./conclavetest")
+	list := launch.Go(manual.Root(t), "list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}", "./sdk", "./sdk/sqlfence", "./conclavetest",
+		"go.opentelemetry.io/otel/propagation")
 	out, err := list.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
