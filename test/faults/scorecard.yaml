@@ -77,3 +77,30 @@ rows:
       commits: [b0a06c8c29]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
       operations: {breaks: 396, compactions: 690, counters: 1052, elections: 2933, guarded: 1677, leases: 3488, lists: 1342, locks: 1716, meetings: 298, mutexes: 1240, namespaces: 1901, numbers: 800, partitions: 833, permissions: 59, queues: 1832, rates: 472, registers: 4298, registry: 2423, schedules: 483, shutdowns: 43, watches: 33503}
+hunts:
+    - commit: 42068ba686
+      first_seed: 1000101
+      duration: 2m0s
+      runs: 25
+      failed: [1000118]
+      repeated: 4
+      simulated: 56m27.83s
+      cpu: 24m32.732s
+      wall: 21m1s
+      by_fault: {F01: 9, F02: 29, F03: 36, F04: 20, F05: 26, F06: 13, F07: 25, F08: 56, F09: 48, F10: 28, F11: 33, F12: 54, F13: 48, F14: 60, F15: 29, F16: 6, F17: 7, F18: 19, F19: 4, F20: 30, F21: 7, F22: 32, F31: 29, F32: 18, F33: 3, F34: 30, F35: 34, F36: 48, F37: 105}
+      moves: 1796
+      operations: 260345
+      waits: {drain: 7.55s, health: 421ms, moves: 1.481s, restart: 6.226s}
+    - commit: 02df198dab
+      first_seed: 1000201
+      duration: 2m0s
+      runs: 95
+      failed: [1000291]
+      repeated: 15
+      simulated: 3h38m23.912s
+      cpu: 1h13m30.017s
+      wall: 50m23s
+      by_fault: {F01: 111, F02: 106, F03: 178, F04: 102, F05: 160, F06: 148, F07: 143, F08: 127, F09: 116, F10: 167, F11: 56, F12: 62, F13: 105, F14: 60, F15: 145, F16: 120, F17: 33, F18: 108, F19: 82, F20: 83, F21: 91, F22: 72, F28: 236, F29: 55, F31: 82, F32: 69, F33: 88, F34: 41, F35: 139, F36: 83, F37: 117}
+      moves: 3028
+      operations: 2670676
+      waits: {drain: 13.813s, health: 1.121s, moves: 761ms, restart: 7.651s}
