@@ -2,6 +2,7 @@ package rights
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -82,7 +83,8 @@ func (g *Guard) follow(ctx context.Context, shard uint64, namespace uint32, need
 			defer cancel()
 			var err error
 			if now, err = g.latest(waiting); err != nil {
-				return err
+				// The client may continue at another node. The timeout is not the caller's, so it is not wrapped.
+				return fmt.Errorf("%w: cannot read the latest permissions: %v", cluster.ErrUnavailable, err)
 			}
 		}
 		if refusal := decision(now); refusal != nil {

@@ -2,6 +2,7 @@ package feed
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -68,7 +69,7 @@ func (w *Watcher) NextWithin(ctx context.Context, while time.Duration) (batch Wa
 	bounded, cancel := context.WithTimeout(ctx, while)
 	defer cancel()
 	batch, err = w.Next(bounded)
-	if err != nil && bounded.Err() != nil && ctx.Err() == nil {
+	if err != nil && errors.Is(err, bounded.Err()) && ctx.Err() == nil {
 		return batch, true, nil
 	}
 	return batch, false, err

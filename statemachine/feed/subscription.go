@@ -87,8 +87,8 @@ func (s *Subscription) Next(ctx context.Context) (Batch, error) {
 	}
 }
 
-// Admit has check asked whenever there are events. Its error is returned instead of them. It
-// must be called before Next and Poll.
+// Admit has check asked whenever there are events. Its error ends the subscription, because
+// they are dropped. It must be called before Next and Poll.
 func (s *Subscription) Admit(check func() error) { s.admit = check }
 
 // Poll is Next without waiting: ok is false if no event is pending. Even then, the
@@ -97,6 +97,7 @@ func (s *Subscription) Poll() (batch Batch, ok bool, err error) {
 	batch, ok, err = s.take()
 	if ok && s.admit != nil {
 		if err := s.admit(); err != nil {
+			s.end(err)
 			return Batch{}, false, err
 		}
 	}
