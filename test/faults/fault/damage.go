@@ -38,7 +38,7 @@ func damageFiles(ctx context.Context, s *Scene) error {
 	if err != nil {
 		return err
 	}
-	defer n.ExpectQuarantines()()
+	defer n.ExpectQuarantines("")()
 	s.begin(n.Name(), false)
 	if err := s.damageOne(ctx, n, value); err != nil {
 		return fmt.Errorf("%s: %w", s.target, err)

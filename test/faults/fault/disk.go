@@ -82,6 +82,9 @@ func diskErrors(ctx context.Context, s *Scene) error {
 	if err != nil {
 		return err
 	}
+	if errno == unix.EIO { // a scrub may get the error first
+		defer n.ExpectQuarantines(errno.Error())()
+	}
 	s.begin(fmt.Sprintf("%s, %s gives %v", n.Name(), call, errno), false)
 	return s.untilItEnds(ctx, n, injector, leads, 5*time.Second)
 }

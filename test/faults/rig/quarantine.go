@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -25,11 +26,12 @@ func (n *Node) lines(text string) (found []string) {
 
 const quarantineLine = "has been quarantined"
 
-// ExpectQuarantines excuses the quarantines of the node until end is called.
-func (n *Node) ExpectQuarantines() (end func()) {
+// ExpectQuarantines excuses the quarantines of the node whose reason contains a text, until end is called.
+func (n *Node) ExpectQuarantines(reason string) (end func()) {
 	before := len(n.lines(quarantineLine))
 	return func() {
 		during := n.lines(quarantineLine)[before:]
+		during = slices.DeleteFunc(during, func(line string) bool { return !strings.Contains(line, reason) })
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.excused = append(n.excused, during...)

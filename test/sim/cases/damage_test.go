@@ -44,7 +44,7 @@ func withPrice(t *testing.T, cfg rig.Config, test func(*cluster)) {
 	simulate(t, cfg, func(c *cluster) {
 		c.put("price", price)
 		for _, n := range c.Nodes() {
-			defer n.ExpectQuarantines()()
+			defer n.ExpectQuarantines("")()
 			c.must(c.Healthy(c.ctx))
 			c.stop(n)
 			c.start(n)
