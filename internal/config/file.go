@@ -1,13 +1,14 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/conclavehq/conclave/internal/fileutil"
 )
@@ -18,15 +19,16 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 	if err != nil {
 		return fmt.Errorf("cannot read --config-file: %w", err)
 	}
-	var content map[string]any
-	if err := yaml.Unmarshal(raw, &content); err != nil {
+	settings, err := parseYAML(raw)
+	if errors.Is(err, errSecondDocument) {
+		return fmt.Errorf("--config-file %s %w", file, err)
+	} else if err != nil {
 		if before, _, found := strings.Cut(string(raw), "\u00a0"); found {
 			return fmt.Errorf("--config-file %s is not valid YAML: line %d has a non-breaking space, which is common in text copied from a web page; replace it with a space",
 				file, strings.Count(before, "\n")+1)
 		}
 		return fmt.Errorf("--config-file %s is not valid YAML: %w", file, err)
 	}
-	settings := flatten("", content)
 	if len(settings) == 0 {
 		g.notes = append(g.notes, fmt.Sprintf("--config-file %s has no settings, so the node uses the defaults; check that it is the right file", file))
 	}
@@ -34,7 +36,11 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 		f := flags.Lookup(flagOfKey(key))
 		switch {
 		case f != nil && f.Name != "config-file":
-			g.values[f.Name] = value
+			g.values[f.Name] = value.valueFor(f, asEtcd)
+			if f.Value.Type() != "duration" && fmt.Sprint(g.values[f.Name]) != fmt.Sprint(value.typed) {
+				g.retyped[f.Name] = value.typed
+				g.warn("--config-file %s: %s is taken as written, but versions up to 0.3.0 read %q as %v; quote it to confirm", file, key, value.text, value.typed)
+			}
 		case asEtcd && !strings.Contains(key, "-transport-security"): // as etcd does
 			g.notes = append(g.notes, fmt.Sprintf("--config-file %s: unknown setting %q has no effect", file, key))
 		default:
@@ -78,31 +84,23 @@ func (g *given) checkBesideFile(flags *pflag.FlagSet, environ []string, file str
 	return nil
 }
 
-// flatten returns the values below a key with their whole path. One without a value has
-// its default, and a list becomes its parts with commas.
-func flatten(path string, value any) map[string]any {
-	out := map[string]any{}
-	switch value := value.(type) {
-	case nil:
-	case map[string]any:
-		for key, below := range value {
-			if path != "" {
-				key = path + "." + key
-			}
-			for k, v := range flatten(key, below) {
-				out[k] = v
-			}
-		}
-	case []any:
-		var parts []string
-		for _, part := range value {
-			parts = append(parts, fmt.Sprint(part))
-		}
-		out[path] = strings.Join(parts, ",")
-	default:
-		out[path] = value
+// checkRetyped fails if a value that versions up to 0.3.0 read differently would leave their directory
+// behind.
+func (g *given) checkRetyped(flags *pflag.FlagSet, s Server) error {
+	former := s
+	if err := decode(flags, g.retyped, &former); err != nil {
+		return nil // those versions rejected the file
 	}
-	return out
+	if g.retyped["name"] != nil && !g.has("data-dir") {
+		former.DataDir = ""
+		former.fill()
+	}
+	for _, dirs := range [][2]string{{former.DataDir, s.DataDir}, {former.WALDir, s.WALDir}} {
+		if _, err := os.Stat(dirs[0]); err == nil && dirs[0] != dirs[1] {
+			return fmt.Errorf("--config-file: versions up to 0.3.0 used the directory %s for this file, not %s: to keep it, write the name or path as they read it; otherwise put the value in quotes", dirs[0], dirs[1])
+		}
+	}
+	return nil
 }
 
 // etcdKeys are the keys of etcd's file that are not called like their flags.

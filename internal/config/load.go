@@ -77,6 +77,8 @@ func current(name string) string {
 // given are the settings that somebody chose, by the names of their flags.
 type given struct {
 	values map[string]any
+	// retyped has YAML's reading of the values of a file that are taken differently.
+	retyped map[string]any
 	// notes are lines for the log about what has no effect, or another than expected.
 	notes []string
 	// warnings are lines that the operator should act on.
@@ -86,7 +88,7 @@ type given struct {
 // Load reads the settings and validates them. flags must have been defined by
 // Flags with the same defaults, and parsed; environ is os.Environ or a test's.
 func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, error) {
-	g := given{values: map[string]any{}}
+	g := given{values: map[string]any{}, retyped: map[string]any{}}
 	file := cmp.Or(flags.Lookup("config-file").Value.String(), lookup(environ, EnvPrefix+"CONFIG_FILE"), lookup(environ, etcdPrefix+"CONFIG_FILE"))
 	if file != "" {
 		if err := g.readFile(flags, file, defaults.AsEtcd); err != nil {
@@ -105,7 +107,7 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 		return Server{}, err
 	}
 	settings := defaults
-	if err := decode(g.values, &settings); err != nil {
+	if err := decode(flags, g.values, &settings); err != nil {
 		return Server{}, err
 	}
 	g.fit(&settings)
@@ -119,6 +121,9 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 		g.tolerate(&settings)
 	}
 	if err := settings.Validate(); err != nil {
+		return settings, err
+	}
+	if err := g.checkRetyped(flags, settings); err != nil {
 		return settings, err
 	}
 	g.checkAdvertised(&settings)
@@ -146,8 +151,8 @@ func (g *given) leaveUnused() error {
 	return g.readGates()
 }
 
-// decode fails for values of the wrong type, with an error that names the flag.
-func decode(values map[string]any, settings *Server) error {
+// decode fails for values of the wrong type, with an error that names the flag and has an example.
+func decode(flags *pflag.FlagSet, values map[string]any, settings *Server) error {
 	decoder, err := mapstructure.NewDecoder(&mapstructure.DecoderConfig{
 		Result:           settings,
 		TagName:          "flag",
@@ -160,7 +165,24 @@ func decode(values map[string]any, settings *Server) error {
 	err = decoder.Decode(values)
 	var failed *mapstructure.DecodeError
 	if errors.As(err, &failed) {
-		return fmt.Errorf("--%s: %w", failed.Name(), failed.Unwrap())
+		return fmt.Errorf("--%s %q: must be %s", failed.Name(), fmt.Sprint(values[failed.Name()]), expected(flags.Lookup(failed.Name())))
 	}
 	return err
+}
+
+// expected describes the values of a flag that is not text.
+func expected(f *pflag.Flag) string {
+	example := "1000"
+	switch {
+	case f.Value.Type() == "bool":
+		return "true or false"
+	case f.Value.Type() == "duration":
+		return "a duration with a unit, such as 5s"
+	case strings.HasSuffix(f.Name, "-bytes"):
+		example = "8589934592"
+	}
+	if f.DefValue != "0" {
+		example = f.DefValue
+	}
+	return "a whole number without a unit, such as " + example
 }

@@ -1,0 +1,113 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"maps"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+)
+
+// scalar is a value of a file.
+type scalar struct {
+	// text is the value as written.
+	text string
+	// typed is YAML's reading of it, in which 010 is the number 8.
+	typed any
+}
+
+var errSecondDocument = errors.New("has a second YAML document: remove the line ---, or the settings after it")
+
+// parseYAML returns the values of a file by their whole path.
+func parseYAML(raw []byte) (map[string]scalar, error) {
+	var settings map[string]scalar
+	for documents := yaml.NewDecoder(bytes.NewReader(raw)); ; {
+		var document yaml.Node
+		if err := documents.Decode(&document); errors.Is(err, io.EOF) {
+			return settings, nil
+		} else if err != nil {
+			return nil, err
+		}
+		var content map[string]any // rejects other types, duplicate keys and runaway aliases
+		err := document.Decode(&content)
+		switch {
+		case err == nil && len(content) == 0:
+			continue
+		case settings != nil:
+			return nil, errSecondDocument
+		case err != nil:
+			return nil, err
+		}
+		if settings, err = flatten("", document.Content[0]); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// flatten returns the values below a key with their whole path. One without a value has
+// its default, and a list becomes its parts with commas.
+func flatten(path string, node *yaml.Node) (map[string]scalar, error) {
+	out := map[string]scalar{}
+	switch node = resolved(node); node.Kind {
+	case yaml.MappingNode:
+		var entries map[string]yaml.Node
+		if err := node.Decode(&entries); err != nil {
+			return nil, err
+		}
+		for key, entry := range entries {
+			below, err := flatten(strings.TrimPrefix(path+"."+key, "."), &entry)
+			if err != nil {
+				return nil, err
+			}
+			maps.Copy(out, below)
+		}
+	case yaml.SequenceNode:
+		var parts []string
+		for _, part := range node.Content {
+			parts = append(parts, resolved(part).Value)
+		}
+		list := strings.Join(parts, ",")
+		out[path] = scalar{list, list}
+	default:
+		value := scalar{text: node.Value}
+		if err := node.Decode(&value.typed); err != nil {
+			return nil, err
+		}
+		if value.typed != nil {
+			out[path] = value
+		}
+	}
+	return out, nil
+}
+
+func resolved(node *yaml.Node) *yaml.Node {
+	if node.Kind == yaml.AliasNode {
+		return node.Alias
+	}
+	return node
+}
+
+var leadingZeros = regexp.MustCompile(`^0+([0-9]+)$`)
+
+// valueFor returns what a scalar means for a flag.
+func (s scalar) valueFor(f *pflag.Flag, asEtcd bool) any {
+	switch f.Value.Type() {
+	case "string":
+		return s.text
+	case "duration":
+		// etcd's files have nanoseconds. A small number lacks its unit, and fails as text.
+		if n, ok := s.typed.(int); ok && !asEtcd && time.Duration(n) < time.Millisecond {
+			return s.text
+		}
+	default:
+		if leadingZeros.MatchString(s.text) {
+			return leadingZeros.ReplaceAllString(s.text, "$1")
+		}
+	}
+	return s.typed
+}
