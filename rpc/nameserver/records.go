@@ -27,6 +27,8 @@ func newEndpoint(a dnsname.Address, domain string, weight uint32, rank usable.Ra
 type records struct {
 	a, aaaa []net.IP
 	srv     []weighted
+	// alias is set if all addresses are host names. A CNAME record cannot stand beside an A or AAAA record.
+	alias bool
 }
 
 // weighted is an SRV record.
@@ -64,6 +66,7 @@ func recordsOf(endpoints []*endpoint) *records {
 		weights[e.address] += uint64(e.weight)
 		largest = max(largest, weights[e.address])
 	}
+	r.alias = len(seen) == 0
 	// The largest weight becomes 65,535, because HAProxy divides weights by 256.
 	for i := range r.srv {
 		r.srv[i].scaled = uint16(max(1, weights[r.srv[i].address]*math.MaxUint16/largest))

@@ -50,6 +50,12 @@ func (z zone) answerApex(response *dns.Msg) {
 // first that fit and sets TC. HAProxy does not retry over TCP, and needs the same subset each time.
 func (z zone) answer(response *dns.Msg, r *records, size int) {
 	q, room := response.Question[0], size-response.Len()
+	if r.alias && (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA || q.Qtype == dns.TypeCNAME) {
+		// A name has at most one alias, so each response draws one.
+		response.Answer = []dns.RR{&dns.CNAME{Hdr: z.header(q.Name, dns.TypeCNAME), Target: r.srv[rand.IntN(len(r.srv))].target}}
+		response.Truncate(size)
+		return
+	}
 	switch q.Qtype {
 	case dns.TypeA:
 		z.answerIPs(response, r.a, room/(recordBytes+net.IPv4len))

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -102,6 +103,21 @@ func TestTrafficFollowsInstances(t *testing.T) {
 		}
 	}
 	awaitTraffic(t, late, remaining)
+}
+
+func TestHAProxyUsesAllInstancesOfAHost(t *testing.T) {
+	installed(t, "haproxy")
+	t.Parallel()
+	s := setup{cluster: startCluster(t)}
+	s.addDNSUser()
+	session, names := s.session("default"), []string{"0.0.0.1", "0.0.0.2", "0.0.0.3", "0.0.0.4", "0.0.0.5", "0.0.0.6"}
+	for _, name := range names { // the consumer expects an IP address in each response
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, name) }))
+		defer server.Close()
+		_, err := session.Register(t.Context(), conclave.Instance{Service: "web", ID: name, Address: server.Listener.Addr().String()})
+		must(t, err)
+	}
+	awaitTraffic(t, map[string]consumer{"haproxy": s.haproxy()}, strings.Join(names, " "))
 }
 
 // With 1,000 instances, dig, Unbound and nginx retry over TCP, and HAProxy uses the truncated response.
