@@ -1,7 +1,9 @@
 package conclave
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -16,15 +18,19 @@ import (
 // Check is a health check of an instance. It returns nil if the instance can serve.
 type Check func(ctx context.Context) error
 
-// CheckHTTP gets a URL, and fails on a status of 400 and above.
-func CheckHTTP(url string) Check {
+// CheckHTTP gets a URL, and fails on a status of 400 and above. It uses no proxy.
+func CheckHTTP(url string) Check { return CheckHTTPS(url, nil) }
+
+// CheckHTTPS is CheckHTTP with a TLS configuration, for example for a private CA. With nil, it uses
+// that of http.DefaultClient.
+func CheckHTTPS(url string, config *tls.Config) Check {
 	return func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 		if err != nil {
 			return err
 		}
 		req.Close = true // a pooled connection would hide that the server accepts no new ones
-		res, err := http.DefaultClient.Do(req)
+		res, err := directClient(config).Do(req)
 		if err != nil {
 			return err
 		}
@@ -34,6 +40,20 @@ func CheckHTTP(url string) Check {
 		}
 		return nil
 	}
+}
+
+// directClient returns a copy of http.DefaultClient without a proxy.
+func directClient(config *tls.Config) *http.Client {
+	client, transport := *http.DefaultClient, &http.Transport{}
+	if base, ok := cmp.Or(client.Transport, http.DefaultTransport).(*http.Transport); ok {
+		transport = base.Clone()
+	} else if config == nil {
+		return &client // the program has replaced the transport, and decides
+	}
+	transport.Proxy, transport.DisableKeepAlives = nil, true
+	transport.TLSClientConfig = cmp.Or(config.Clone(), transport.TLSClientConfig)
+	client.Transport = transport
+	return &client
 }
 
 // CheckTCP connects to an address.
@@ -54,12 +74,14 @@ const (
 	defaultCheckInterval = 5 * time.Second
 )
 
+var errCheckTimeout = errors.New("the check has not returned within its timeout")
+
 // KeepChecked runs a check at an interval while the instance is registered, and sets its
-// status: InstanceServing after a success, InstanceDown after two failures in a row. That
+// status: InstanceServing after a success, InstanceDown after two failures in a row or one timeout. That
 // also corrects a status that somebody else set, except InstanceDraining. Register the
 // instance as InstanceStarting, so that it gets no traffic before the first success.
 //
-// A check fails if it panics or takes longer than the interval; it is not called again until
+// A check fails if it panics. The interval is also its timeout; it is not called again until
 // it has returned. An interval of 0 or less means 5 s.
 //
 // After several calls, the instance serves while all checks pass. If the session registers the
@@ -140,6 +162,8 @@ func (h *health) record(p *probe, result error) {
 	p.passed, p.failure = result == nil, result
 	if p.failures++; p.passed {
 		p.failures = 0
+	} else if errors.Is(result, errCheckTimeout) { // a hung instance makes its callers wait
+		p.failures = failuresUntilDown
 	}
 }
 
@@ -197,9 +221,11 @@ func (p *probe) run(ctx context.Context, timeout time.Duration) error {
 	}()
 	select {
 	case err := <-result:
-		return err
+		if err == nil || ctx.Err() == nil {
+			return err
+		}
 	case <-ctx.Done():
 		p.overdue = result
-		return fmt.Errorf("the check has not returned within %s", timeout)
 	}
+	return fmt.Errorf("%w of %s", errCheckTimeout, timeout)
 }

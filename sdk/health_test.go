@@ -3,6 +3,9 @@ package conclave_test
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"runtime"
 	"sync/atomic"
 	"testing"
@@ -83,6 +86,24 @@ func TestCheckThatDoesNotReturn(t *testing.T) {
 			close(unblock)
 		}
 		awaitStatus(t, c, id, conclave.InstanceServing)
+	}
+}
+
+func TestCheckConnectsDirectly(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	if conclave.CheckHTTP(server.URL)(t.Context()) == nil {
+		t.Error("an unknown CA passed")
+	}
+	trusting := server.Client().Transport.(*http.Transport).Clone()
+	if err := conclave.CheckHTTPS(server.URL, trusting.TLSClientConfig)(t.Context()); err != nil {
+		t.Error(err)
+	}
+	trusting.Proxy = func(*http.Request) (*url.URL, error) { return nil, errors.New("the check asked for a proxy") }
+	defer func(before http.RoundTripper) { http.DefaultClient.Transport = before }(http.DefaultClient.Transport)
+	http.DefaultClient.Transport = trusting
+	if err := conclave.CheckHTTP(server.URL)(t.Context()); err != nil {
+		t.Error(err)
 	}
 }
 
