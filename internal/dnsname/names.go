@@ -91,6 +91,20 @@ func Tags(zone string, metadata map[string]string) []string {
 	return tags
 }
 
+// TagRule says which tags are published.
+const TagRule = "a zone or tag must be 1 to 63 characters of a-z, 0-9, - and _, and an instance has at most 32 tags"
+
+// SkippedTags returns the zone and the tags that Tags omits.
+func SkippedTags(zone string, metadata map[string]string) (skipped []string) {
+	published := Tags(zone, metadata)
+	for _, tag := range append([]string{zone}, strings.Split(metadata["tags"], ",")...) {
+		if tag = strings.TrimSpace(tag); tag != "" && !slices.Contains(published, tag) {
+			skipped = append(skipped, tag)
+		}
+	}
+	return skipped
+}
+
 // isHost reports whether a name without a final dot is a host name, in any case.
 func isHost(name string) bool {
 	lower := strings.Map(func(r rune) rune {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -49,10 +50,37 @@ type dnsJSON struct {
 	Name    string   `json:"dns_name,omitempty"`
 	Records []string `json:"records,omitempty"`
 	Tags    []string `json:"tags,omitempty"`
+	// SkippedTags are the zone and the tags that have no DNS name.
+	SkippedTags []string `json:"skipped_tags,omitempty"`
 	// Reason says why the instance is not in the records of Name.
 	Reason string `json:"reason,omitempty"`
 
 	rank usable.Rank
+}
+
+// warnOfDNS reports what DNS will not publish of an instance, whatever its status.
+func warnOfDNS(a *cli.App, i conclave.Instance) {
+	namespace, _, _ := strings.Cut(a.Namespace(), "@")
+	i.Status = conclave.InstanceServing
+	view := dnsView(i, namespace, dnsname.DefaultDomain)
+	if tag, other, _ := strings.Cut(strings.ToLower(i.Service), "."); dnsname.IsLabel(tag) && dnsname.IsLabel(other) {
+		view.Reason += fmt.Sprintf("; a query for it gets the instances of service %q that have the tag %q", other, tag)
+	}
+	if problem := view.problem(); problem != "" {
+		what := "this instance"
+		if view.Reason == "" {
+			what = "all tags"
+		}
+		a.Warnf("DNS does not publish %s: %s", what, problem)
+	}
+}
+
+// problem says why the instance, or else some of its tags, are not published.
+func (v *dnsJSON) problem() string {
+	if v.Reason == "" && len(v.SkippedTags) > 0 {
+		return fmt.Sprintf("skipped %q: %s", v.SkippedTags, dnsname.TagRule)
+	}
+	return v.Reason
 }
 
 func listDNSNames(ctx context.Context, a *cli.App, c *conclave.Client, service, domain string) error {
@@ -65,13 +93,22 @@ func listDNSNames(ctx context.Context, a *cli.App, c *conclave.Client, service, 
 		view := dnsView(i, namespace, domain)
 		views, best[i.Service] = append(views, view), max(best[i.Service], view.rank)
 	}
+	hasIP := make(map[string]bool)
+	for _, v := range views {
+		if v.rank == best[v.Service] && !slices.Contains(v.Records, "CNAME") {
+			hasIP[v.Service] = true
+		}
+	}
 	rows := [][]string{}
 	for n := range views {
 		v := &views[n]
 		if v.Reason == "" && v.rank < best[v.Service] {
 			v.Records, v.Reason = nil, "the status is warning, and another instance is serving"
 		}
-		rows = append(rows, []string{v.Service, v.ID, v.Address, v.Name, strings.Join(v.Records, ","), strings.Join(v.Tags, ","), v.Reason})
+		if hasIP[v.Service] {
+			v.Records = slices.DeleteFunc(v.Records, func(kind string) bool { return kind == "CNAME" })
+		}
+		rows = append(rows, []string{v.Service, v.ID, v.Address, v.Name, strings.Join(v.Records, ","), strings.Join(v.Tags, ","), v.problem()})
 	}
 	return a.Print(output.Result{Data: views, Header: []string{"SERVICE", "INSTANCE", "ADDRESS", "DNS NAME", "RECORDS", "TAGS", "NOT PUBLISHED"}, Rows: rows})
 }
@@ -83,7 +120,7 @@ func dnsView(i conclave.Instance, namespace, domain string) dnsJSON {
 		view.Reason = err.Error()
 		return view
 	}
-	view.Tags = dnsname.Tags(i.Zone, i.Metadata)
+	view.Tags, view.SkippedTags = dnsname.Tags(i.Zone, i.Metadata), dnsname.SkippedTags(i.Zone, i.Metadata)
 	address, err := dnsname.ParseAddress(i.Address)
 	if err != nil {
 		view.Reason = err.Error()
@@ -97,6 +134,8 @@ func dnsView(i conclave.Instance, namespace, domain string) dnsJSON {
 		view.Records = append(view.Records, "A")
 	} else if address.IP.Is6() {
 		view.Records = append(view.Records, "AAAA")
+	} else {
+		view.Records = append(view.Records, "CNAME")
 	}
 	if address.Port != 0 {
 		view.Records = append(view.Records, "SRV")

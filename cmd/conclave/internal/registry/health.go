@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/url"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/secure"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -24,13 +26,14 @@ const drainTimeout = 3 * time.Second
 
 // trafficFlags decide when a registered instance gets traffic.
 type trafficFlags struct {
-	check, command string
-	every, drain   time.Duration
+	check, cacert, command string
+	every, drain           time.Duration
 }
 
 func (f *trafficFlags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.check, "check", "", `health check: "tcp" to connect to ADDRESS, or an http or https URL`)
+	set.StringVar(&f.cacert, "check-cacert", "", "CA file that verifies an https --check (default: the system's CAs)")
 	set.StringVar(&f.command, "check-command", "", "health check: a shell command that exits with 0 while the instance is healthy")
 	set.DurationVar(&f.every, "check-every", time.Second, "interval and timeout of the health check")
 	set.DurationVar(&f.drain, "drain", time.Second, "time to drain the instance before forwarding a stop signal")
@@ -48,6 +51,8 @@ func (f *trafficFlags) read(a *cli.App, cmd *cobra.Command, instance conclave.In
 		return nil, nil, cli.UsageErrorf("--check-command is empty: set it to a shell command")
 	case f.check == "" && (given("check") || given("check-every") && f.command == ""):
 		return nil, nil, cli.UsageErrorf(`--check is missing or empty: set it to "tcp" or a URL, or use --check-command`)
+	case given("check-cacert") && !strings.HasPrefix(strings.ToLower(f.check), "https://"):
+		return nil, nil, cli.UsageErrorf("--check-cacert requires an https URL in --check")
 	case f.every <= 0:
 		return nil, nil, cli.UsageErrorf("--check-every %s: must be more than 0", f.every)
 	}
@@ -76,21 +81,26 @@ func (f *trafficFlags) networkCheck(address string) (conclave.Check, error) {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 		return nil, cli.UsageErrorf(`--check %q: must be "tcp" or a URL such as http://%s/healthz; for a command, use --check-command`, f.check, address)
 	}
-	return conclave.CheckHTTP(f.check), nil
+	config, err := secure.ForClient(secure.Files{CA: f.cacert}, secure.Files{CA: "--check-cacert"})
+	if err != nil {
+		return nil, cli.AsUsage(err)
+	}
+	return conclave.CheckHTTPS(f.check, config), nil
 }
 
 // logFailures returns a check that reports on standard error when it starts to fail or recovers. The
-// first failure is not reported, because a command that has just started is not ready.
+// first failure is reported only if it is a timeout, because a command that has just started is not ready.
 func logFailures(a *cli.App, check conclave.Check) conclave.Check {
-	failures := 0
+	failures, reported := 0, false
 	return func(ctx context.Context) error {
 		err := check(ctx)
 		if err == nil {
-			if failures > 1 {
+			if reported {
 				a.Notef("the health check is passing")
 			}
-			failures = 0
-		} else if failures++; failures == 2 {
+			failures, reported = 0, false
+		} else if failures++; !reported && (failures > 1 || errors.Is(ctx.Err(), context.DeadlineExceeded)) {
+			reported = true
 			a.Notef("the health check is failing: %s", output.OneLine(err.Error()))
 		}
 		return err

@@ -73,7 +73,7 @@ soon as possible.
 
 With --check or --check-command, the instance has the status starting until its health
 checks pass, and down after two consecutive failures of one. Without a check, it is
-serving from the start. A check fails if it takes longer than --check-every.
+serving from the start. A check that takes longer than --check-every makes it down at once.
 
 On SIGTERM, SIGINT or SIGQUIT, the instance drains for --drain before the signal is
 forwarded. A second signal skips that delay. Ctrl-C in a terminal reaches the command
@@ -101,6 +101,7 @@ this waits up to --wait for that session to expire.`,
 				return err
 			}
 			defer stop()
+			warnOfDNS(a, instance)
 			if len(checks) > 0 && instance.Status == conclave.InstanceServing {
 				instance.Status = conclave.InstanceStarting
 			}
@@ -218,6 +219,9 @@ func listInstances(ctx context.Context, a *cli.App, c *conclave.Client, service 
 		}
 		views = append(views, instanceView(i))
 		rows = append(rows, instanceRow(i))
+	}
+	if len(rows) == 0 {
+		a.Notef(`service %q has no instances; "conclave service list" shows the services`, service)
 	}
 	return a.Print(output.Result{Data: views, Header: instanceHead, Rows: rows})
 }

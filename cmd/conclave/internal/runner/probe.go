@@ -44,7 +44,7 @@ func NewProbe(line string, env func() []string) *Probe {
 }
 
 // Run runs the command once, and returns an error unless it exits with 0. If ctx is done first, Run kills
-// the command. Except on Windows, it also kills what remains of the command's process group.
+// the command. Except on Windows, it also kills what remains of the command's session.
 func (p *Probe) Run(ctx context.Context) error {
 	p.running.Lock()
 	defer p.running.Unlock()
@@ -62,7 +62,7 @@ func (p *Probe) Run(ctx context.Context) error {
 	wait, err := startProbe(cmd)
 	if err == nil {
 		err = wait()
-		endGroup(cmd)
+		endLeftovers(cmd)
 	}
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
 		return nil

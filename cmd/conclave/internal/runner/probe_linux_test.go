@@ -59,17 +59,47 @@ func awaitExit(t *testing.T, id int) {
 
 // Background processes would otherwise accumulate with each check.
 func TestProbeLeavesNoProcesses(t *testing.T) {
-	p := NewProbe("sleep 40 & echo $!; exit 1", func() []string { return nil })
-	defer p.Close()
-	err := p.Run(t.Context())
-	if err == nil {
-		t.Fatal("the probe passed")
+	for _, line := range []string{
+		"sleep 50 & echo $!; exit 1",
+		`timeout 50 sh -c 'echo $$; exec sleep 50' & sleep 0.5; exit 1`,
+		`timeout 50 sh -c 'echo $$ >&2; exec sleep 50' | cat`,
+		`setsid -w sh -c 'echo $$; exec sleep 50'; exit 1`,
+	} {
+		p := NewProbe(line, func() []string { return nil })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		err := p.Run(ctx)
+		cancel()
+		p.Close()
+		if err == nil {
+			t.Fatalf("%s: the probe passed", line)
+		}
+		child, err := strconv.Atoi(err.Error()[strings.LastIndex(err.Error(), " ")+1:])
+		if err != nil {
+			t.Fatal(line, err)
+		}
+		awaitExit(t, child)
 	}
-	child, err := strconv.Atoi(strings.TrimPrefix(err.Error(), "--check-command: exit status 1: "))
-	if err != nil {
-		t.Fatal(err)
+}
+
+// A sidecar is process 1, and has no command.
+func TestProbeOfProcess1LeavesNoZombies(t *testing.T) {
+	if os.Getpid() != 1 {
+		if err := exec.Command("unshare", "--pid", "--fork", "--mount-proc", "true").Run(); err != nil {
+			t.Skip("needs a PID namespace:", err)
+		}
+		if out, err := exec.Command("unshare", "--pid", "--fork", "--mount-proc", os.Args[0], "-test.run=^"+t.Name()+"$").CombinedOutput(); err != nil {
+			t.Errorf("%v: %s", err, out)
+		}
+		return
 	}
-	awaitExit(t, child)
+	for _, line := range []string{"sleep 50 & exit 0", "(setsid true &); sleep 0.5"} {
+		p := NewProbe(line, func() []string { return nil })
+		err := p.Run(t.Context())
+		p.Close()
+		if left := processes(); err != nil || len(left) != 1 {
+			t.Errorf("%s: processes %+v, %v", line, left, err)
+		}
+	}
 }
 
 // A Command that has ended must not wait for a slow probe.

@@ -4,21 +4,70 @@ package runner
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/conclavehq/conclave/internal/pause"
 )
 
-// shellCommand returns a command in its own process group, which is killed when ctx is done.
+// endTimeout limits the wait for a probe's processes, which may belong to another user.
+const endTimeout = time.Second
+
+// shellCommand returns a command that is killed when ctx is done. It has its own session, which also
+// identifies the processes that change their group, as timeout(1) does.
 func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.Cancel = func() error {
+		for _, p := range sessionOf(cmd) {
+			signalTo(p.id, syscall.SIGKILL)
+		}
+		return cmd.Process.Kill()
+	}
 	return cmd
 }
 
-// endGroup kills the background processes of a shellCommand that has exited.
-func endGroup(cmd *exec.Cmd) {
-	_ = cmd.Cancel() // it fails if there are none
+// sessionOf returns the processes of a shellCommand's session, and their descendants.
+func sessionOf(cmd *exec.Cmd) (members []process) {
+	outside := map[int][]process{} // by parent
+	for _, p := range processes() {
+		if session, err := unix.Getsid(p.id); err == nil && session == cmd.Process.Pid {
+			members = append(members, p)
+		} else {
+			outside[p.parent] = append(outside[p.parent], p)
+		}
+	}
+	for i := 0; i < len(members); i++ {
+		members = append(members, outside[members[i].id]...)
+	}
+	return members
+}
+
+// endLeftovers kills the processes of a shellCommand that has exited, and reaps those that this program
+// has adopted.
+func endLeftovers(cmd *exec.Cmd) {
+	ctx, cancel := context.WithTimeout(context.Background(), endTimeout)
+	defer cancel()
+	for running := true; running; running = running && pause.For(ctx, time.Millisecond) {
+		running = false
+		for _, p := range sessionOf(cmd) {
+			if !p.ended {
+				running = true
+				signalTo(p.id, syscall.SIGKILL)
+			} else if p.parent == os.Getpid() {
+				_, _ = syscall.Wait4(p.id, nil, syscall.WNOHANG, nil) // a Command may have reaped it
+			}
+		}
+	}
+	// Process 1 adopts all orphans. Without a Command, nothing else reaps them.
+	if os.Getpid() == 1 && commands.TryLock() {
+		defer commands.Unlock()
+		(&processTree{cmd: new(exec.Cmd)}).reap()
+	}
 }
 
 // isProbe reports whether a child process is a probe, whose exit code Probe.Run waits for.

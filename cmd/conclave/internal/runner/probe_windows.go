@@ -13,5 +13,5 @@ func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	return cmd
 }
 
-// endGroup does nothing, because the command has no process group.
-func endGroup(*exec.Cmd) {}
+// endLeftovers does nothing, because Windows has no sessions of processes.
+func endLeftovers(*exec.Cmd) {}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
@@ -35,9 +36,13 @@ type processTree struct {
 	terminated, reachedAll bool
 }
 
+// commands is locked for reading while a command runs.
+var commands sync.RWMutex
+
 // newProcessTree prepares a command that is about to start. The caller must call done when
 // the command has ended.
 func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
+	commands.RLock()
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	released := tie(cmd)
 	t = &processTree{cmd: cmd, orphans: make(chan os.Signal, 1), suspends: make(chan os.Signal, 1), others: map[int]bool{}}
@@ -60,6 +65,7 @@ func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
 		signal.Stop(t.orphans)
 		t.reap()
 		released()
+		commands.RUnlock()
 		if t.terminal != nil {
 			_ = t.terminal.Close()
 		}
