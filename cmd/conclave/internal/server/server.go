@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -29,10 +30,13 @@ Without flags, this starts a single-node cluster that stores its data in
 
 Every flag can also be set with an environment variable (CONCLAVE_DATA_DIR for
 --data-dir) or in a YAML file (--config-file). If a file is used, flags and environment
-variables are ignored with a warning.`
+variables are ignored with a warning. --dev is only a flag, and ignores the environment.`
 
 const serverExample = `  # A single node
   conclave server
+
+  # A temporary node on free ports
+  conclave server --dev
 
   # One node of three
   conclave server --name n1 --data-dir n1 \
@@ -41,7 +45,7 @@ const serverExample = `  # A single node
 
 // Commands returns the server and etcd commands.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{addRun(newServerCommand(), config.Default()), addRun(newEtcdCommand(), config.EtcdDefault())}
+	return []*cobra.Command{addDev(addRun(newServerCommand(), config.Default())), addRun(newEtcdCommand(), config.EtcdDefault())}
 }
 
 func newServerCommand() *cobra.Command {
@@ -67,39 +71,48 @@ func addRun(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 			printEtcdVersion(cmd)
 			return nil
 		}
-		settings, err := config.Load(cmd.Flags(), os.Environ(), defaults)
+		settings, logger, err := prepare(cmd, os.Environ(), defaults)
 		if err != nil {
-			return cli.AsUsage(err)
+			return err
 		}
-		logger, err := node.NewLogger(settings, cmd.ErrOrStderr())
-		if err != nil {
-			return cli.AsUsage(err)
-		}
-		for _, note := range settings.Notes {
-			logger.Info().Msg(note)
-		}
-		for _, warning := range settings.Warnings {
-			logger.Warn().Msg(warning)
-		}
-		// Dependencies write to the standard logger.
-		log.SetFlags(0)
-		log.SetOutput(node.StandardLog(logger))
-		settings.Memory().TuneGC()
-		if settings.ListenDebugURL == "" {
-			// A program that links the profiles samples its allocations, even if it
-			// does not serve them.
-			runtime.MemProfileRate = 0
-		}
-		crashBySignal(logger)
 		return withExitCode(&settings, restart.AfterDamage(cmd.Context(), logger, func() error {
-			return run(cmd.Context(), node.Options{Settings: settings, Debug: profiles.Handler(), Convert: conversion.Directory, Log: logger})
+			return run(cmd.Context(), node.Options{Settings: settings, Debug: profiles.Handler(), Convert: conversion.Directory, Log: logger}, nil)
 		}))
 	}
 	return cmd
 }
 
-// run starts a node, and waits until it has stopped.
-func run(ctx context.Context, opts node.Options) error {
+// prepare loads the settings, and sets up the process for them.
+func prepare(cmd *cobra.Command, environ []string, defaults config.Server) (config.Server, zerolog.Logger, error) {
+	settings, err := config.Load(cmd.Flags(), environ, defaults)
+	if err != nil {
+		return settings, zerolog.Nop(), cli.AsUsage(err)
+	}
+	logger, err := node.NewLogger(settings, cmd.ErrOrStderr())
+	if err != nil {
+		return settings, logger, cli.AsUsage(err)
+	}
+	for _, note := range settings.Notes {
+		logger.Info().Msg(note)
+	}
+	for _, warning := range settings.Warnings {
+		logger.Warn().Msg(warning)
+	}
+	// Dependencies write to the standard logger.
+	log.SetFlags(0)
+	log.SetOutput(node.StandardLog(logger))
+	settings.Memory().TuneGC()
+	if settings.ListenDebugURL == "" {
+		// A program that links the profiles samples its allocations, even if it
+		// does not serve them.
+		runtime.MemProfileRate = 0
+	}
+	crashBySignal(logger)
+	return settings, logger, nil
+}
+
+// run starts a node, passes it to started unless that is nil, and waits until it has stopped.
+func run(ctx context.Context, opts node.Options, started func(*node.Node)) error {
 	running, err := node.Start(ctx, opts)
 	if ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))) {
 		opts.Log.Info().Msg("stopped during startup; the next start resumes it")
@@ -111,6 +124,9 @@ func run(ctx context.Context, opts node.Options) error {
 	notifying, stop := context.WithCancelCause(ctx)
 	defer stop(errNodeEnded)
 	go notifySystemd(notifying, running, opts.Log)
+	if started != nil {
+		started(running)
+	}
 	return running.Wait(ctx)
 }
 
