@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,7 @@ as well as the connection settings, so it can fence its writes with
 "conclave put --guard mutex:$CONCLAVE_LOCK:$CONCLAVE_TOKEN".
 
 Without a command, this prints the token and holds the mutex until interrupted (Ctrl-C
-or SIGTERM).
+or SIGTERM). To list, show or break locks, use "conclave mutex".
 
 Sharing: --shared takes a read lock, which excludes only holders without that flag.
 --slots N makes the mutex a semaphore with N slots. Several names before -- are acquired
@@ -61,6 +62,9 @@ const lockExample = `  conclave lock invoice/42 -- ./send-invoice 42
   conclave lock maintenance                     # hold it until interrupted
   DAY=$(date +%F) conclave lock nightly -- sh -c 'last=$(conclave get --print-value-only ran/nightly) || exit; [ "$last" = $DAY ] || { ./report && conclave put ran/nightly $DAY; }'`
 
+// mutexCommands are the subcommands of "conclave mutex". They are also valid names of locks.
+var mutexCommands = []string{"list", "show", "break", "limit"}
+
 // lockFlags are the flags of the lock command.
 type lockFlags struct {
 	session runner.SessionFlags
@@ -85,6 +89,9 @@ func newLockCommand(a *cli.App) *cobra.Command {
 			}
 			if flags.delay > cli.MaxLockDelay {
 				return cli.UsageErrorf("--lock-delay %s: must be at most %s", flags.delay, output.FormatDuration(cli.MaxLockDelay))
+			}
+			if command == nil && slices.Contains(mutexCommands, names[0]) {
+				a.Warnf(`this acquires a lock named %q, and holds it until interrupted; you may want "conclave mutex %s"`, names[0], names[0])
 			}
 			return lock(cmd.Context(), a, names, command, flags)
 		},

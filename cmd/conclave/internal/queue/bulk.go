@@ -24,9 +24,10 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 		lastError string
 	)
 	cmd := &cobra.Command{
-		Use:   "kick QUEUE [JOB...]",
-		Short: "Make dead-lettered or delayed jobs ready",
-		Long:  queueKickHelp,
+		Use:     "kick QUEUE [JOB...]",
+		Aliases: []string{"retry"},
+		Short:   "Make dead-lettered or delayed jobs ready",
+		Long:    queueKickHelp,
 		Example: `  conclave queue kick emails
   conclave queue kick emails 17 18 23
   conclave queue kick emails --state delayed --limit 100

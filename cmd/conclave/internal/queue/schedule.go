@@ -36,7 +36,7 @@ func newScheduleCommand(a *cli.App) *cobra.Command {
 	return group
 }
 
-var missedPolicies = map[string]conclave.Missed{"once": conclave.MissedOnce, "all": conclave.MissedAll, "none": conclave.MissedNone}
+var missedPolicies = map[string]conclave.Missed{"once": conclave.MissedOnce, "one": conclave.MissedOnce, "all": conclave.MissedAll, "none": conclave.MissedNone}
 
 func newScheduleCreateCommand(a *cli.App) *cobra.Command {
 	var (
@@ -59,8 +59,11 @@ job body is read from standard input.`,
 			if schedule.Missed, known = missedPolicies[missed]; !known {
 				return cli.UsageErrorf("--missed %q: must be once, all or none", missed)
 			}
-			if schedule.Cron == "" || schedule.Queue == "" {
-				return cli.UsageErrorf("--cron and --queue are required")
+			if schedule.Cron == "" {
+				return cli.UsageErrorf("--cron is required: set it to the times, such as '0 3 * * *' or '@every 30s'")
+			}
+			if schedule.Queue == "" {
+				return cli.UsageErrorf("--queue is required: name the queue that gets the jobs")
 			}
 			options, err := job.options(cmd)
 			if err != nil {
