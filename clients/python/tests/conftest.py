@@ -17,6 +17,8 @@ import pytest
 import conclave
 from conclave import api
 
+pytest_plugins = ["conclave.pytest_plugin"]
+
 PATIENCE = 30
 
 

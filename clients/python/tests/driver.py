@@ -6,6 +6,7 @@ import sys
 import threading
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
+from functools import cache
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
@@ -15,6 +16,17 @@ from wire import Request, block_log, emit, inject, locks, skip, stall
 
 client = conclave.Client(job_headers=inject)
 operations = {}
+
+
+@cache
+def http_client(service, direct):
+    import httpx
+
+    from conclave.httpx import Transport
+
+    return httpx.Client(
+        transport=httpx.HTTPTransport() if direct else Transport(client.balancer(service)), timeout=15
+    )
 
 
 def spawn(target):
@@ -160,7 +172,13 @@ class Operation(Request):
             outcome.set_result(self.value)
 
     def do_register(self):
-        self.release = client.register(self.name, self.value, id=self.key, **self.seconds(ttl="ttl_ms")).close
+        self.release = client.register(self.name, self.value, **self.register_options()).close
+
+    def do_request(self):
+        web, host = http_client(self.name, self.fields.get("direct")), self.name
+        if self.fields.get("direct"):
+            host = client.balancer(self.name).pick().address
+        return {"value": web.request(self.value, f"http://{host}{self.key}").raise_for_status().text}
 
     def do_watch(self):
         start = self.fields.get("revision", 0)

@@ -7,6 +7,7 @@ import asyncio
 import contextvars
 import sys
 from contextlib import asynccontextmanager
+from functools import cache
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
@@ -16,6 +17,16 @@ from wire import Request, block_log, emit, inject, locks, skip, stall
 
 client = conclave.aio.Client(job_headers=inject)
 operations = {}
+
+
+@cache
+def http_client(service, direct):
+    import httpx
+
+    from conclave.httpx import AsyncTransport
+
+    transport = httpx.AsyncHTTPTransport() if direct else AsyncTransport(client.balancer(service))
+    return httpx.AsyncClient(transport=transport, timeout=15)
 
 
 class Operation(Request):
@@ -144,9 +155,13 @@ class Operation(Request):
             outcome.set_result(self.value)
 
     async def do_register(self):
-        await self.hold_open(
-            client.register(self.name, self.value, id=self.key, **self.seconds(ttl="ttl_ms"))
-        )
+        await self.hold_open(client.register(self.name, self.value, **self.register_options()))
+
+    async def do_request(self):
+        web, host = http_client(self.name, self.fields.get("direct")), self.name
+        if self.fields.get("direct"):
+            host = (await client.balancer(self.name).pick()).address
+        return {"value": (await web.request(self.value, f"http://{host}{self.key}")).raise_for_status().text}
 
     async def do_watch(self):
         async for event in client.watch(self.key, prefix=True, start_revision=self.fields.get("revision", 0)):

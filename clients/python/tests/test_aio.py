@@ -1,6 +1,7 @@
 import asyncio
 import inspect
 import time
+from contextlib import asynccontextmanager
 
 import pytest
 
@@ -171,3 +172,27 @@ def test_exit_of_the_loop_costs_a_job_no_attempt(settings, client):
     asyncio.run(worker.close())
     info = client.call(api.GET_JOB, {"queue": "q", "jobId": job})["job"]
     assert (info["state"], info.get("attempt", 0)) == ("JOB_STATE_READY", 0)
+
+
+def test_hook_around_each_job(settings):
+    seen = asyncio.Queue()
+
+    @asynccontextmanager
+    async def around(job):
+        seen.put_nowait("before")
+        yield
+        seen.put_nowait("after")
+
+    async def handle(job):
+        await job.progress("half")
+        seen.put_nowait(job.text)
+
+    async def main():
+        async with aio.Client(**settings) as client:
+            await client.queue("q").enqueue("a")
+            working = asyncio.create_task(client.queue("q").work(handle, around=around))
+            assert [await seen.get() for _ in range(3)] == ["before", "a", "after"]
+            working.cancel()
+            await asyncio.wait([working])
+
+    asyncio.run(main())

@@ -1,7 +1,9 @@
+import asyncio
 import multiprocessing
 import os
 import signal
 import threading
+from datetime import timedelta
 
 import pytest
 
@@ -180,3 +182,38 @@ def test_run_campaigns_again_if_only_the_resignation_reveals_the_loss(client, mo
 
     client.election("e", ttl=300).run(lead)
     assert len(tokens) == 2
+
+
+def test_lock_as_a_decorator(client, settings):
+    @client.lock("m", ttl=timedelta(seconds=30), timeout=timedelta(seconds=5))
+    def held(by):
+        return by, bool(mutex(client).get("hold"))
+
+    assert held("a") == ("a", True) and held.__name__ == "held" and not mutex(client).get("hold")
+
+    async def coroutine():
+        return bool(mutex(client).get("hold"))
+
+    with pytest.raises(TypeError, match="after the release"):
+        client.lock("m")(coroutine)
+
+    async def main():
+        async with conclave.aio.Client(**settings) as aio:
+            return await aio.lock("m")(coroutine)()
+
+    assert asyncio.run(main()) and not mutex(client).get("hold")
+
+
+def test_priority_in_an_election(client, background):
+    election = client.election("e")
+
+    def candidates():
+        return client.call(api.GET_ELECTION, {"name": "e"})["election"].get("candidates", [])
+
+    with election.campaign("first"):
+        low = background(election.campaign, "low")
+        until(candidates)
+        high = background(election.campaign, "high", priority=1)
+        until(lambda: len(candidates()) == 2)
+    high.result(30).resign()
+    low.result(30).resign()

@@ -1,9 +1,11 @@
 import threading
-from datetime import UTC, datetime
+from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
 import conclave
+import conclave.testing
 from conclave import api
 from conftest import until
 
@@ -110,3 +112,39 @@ def test_schedule(client):
     schedule.delete()
     with pytest.raises(conclave.NotFound):
         schedule.info()
+
+
+def test_progress_result_and_hook(client, background):
+    queue, stop, seen, threads = client.queue("q"), conclave.Stop(), [], set()
+
+    @contextmanager
+    def around(job):
+        threads.add(threading.current_thread())
+        yield
+        seen.append(job.text)
+
+    def handle(job):
+        assert threading.current_thread() in threads
+        job.progress("half")
+        with pytest.raises(conclave.InvalidArgument):
+            job.set_result("x" * 65537)
+        job.set_result(f"{job.group} {queue.get(job.id).note}")
+
+    jobs = [conclave.txn.Enqueue("q", str(n), group="g", retain=timedelta(minutes=1)) for n in range(20)]
+    last = client.txn(then=jobs).results[-1]
+    working = background(queue.work, handle, around=around, stop=stop)
+    until(lambda: queue.get(last).state == "done")
+    stop.set()
+    working.result()
+    assert (queue.get(last).result, queue.get(last).text, queue.get(last + 9)) == (b"g half", "19", None)
+    assert seen == [str(n) for n in range(20)] and len(threads) == 1
+
+
+def test_guarded_enqueue(client):
+    queue = client.queue("q")
+    with client.lock("m") as hold:
+        assert queue.enqueue("a", dedup_id="d", guard=hold) == queue.enqueue("b", dedup_id="d", guard=hold)
+    stale = conclave.testing.Job(queue="q")  # the client believes that it is held
+    with pytest.raises(conclave.Lost):
+        queue.enqueue("c", guard=stale)
+    assert queue.stats().ready == 1

@@ -1,3 +1,4 @@
+import asyncio
 import threading
 
 import pytest
@@ -67,3 +68,66 @@ def test_close_removes_a_registration_that_is_in_flight(client, monkeypatch):
         web._lease.ended.fire(conclave.SessionLost("expired"))
         registered.wait()
     assert client.instances("web") == []
+
+
+def status(client):
+    return [each.status for each in client.instances("web")]
+
+
+def test_function_as_the_check(client):
+    results, release = [False], threading.Event()
+
+    def check():
+        if results[0] == "hang":
+            release.wait()
+        return 1 / results[0] if results[0] is not False else False
+
+    with client.register("web", "a:1", check=check, check_every=0.05):
+        for result, expected in (
+            (False, "down"),
+            (1, "serving"),
+            (0, "down"),
+            (1, "serving"),
+            ("hang", "down"),
+        ):
+            results[0] = result
+            until(lambda expected=expected: status(client) == [expected])
+        results[0] = 1
+        release.set()
+        until(lambda: status(client) == ["serving"])
+
+
+def test_check_on_a_blocked_event_loop_fails(settings, client):
+    async def main():
+        async with conclave.aio.Client(**settings) as aio:
+            await aio.register("web", "a:1", check=lambda: asyncio.sleep(0), check_every=0.05)
+            await asyncio.to_thread(until, lambda: status(client) == ["serving"])
+            until(lambda: status(client) == ["down"])  # blocks the loop
+            await asyncio.to_thread(until, lambda: status(client) == ["serving"])
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"check": "/healthz"},
+        {"check": "tcp"},
+        {"check_cacert": "ca.pem"},
+        {"check": "https://a", "check_cacert": "none"},
+    ],
+)
+def test_invalid_check(client, options):
+    with pytest.raises(conclave.InvalidArgument):
+        client.register("web", "host", **options)
+
+
+def test_balancer_follows_weights(client):
+    balancer = client.balancer("web")
+    with pytest.raises(conclave.Unavailable, match="no instance"):
+        balancer.pick()
+    client.register("web", "a:1", id="light")
+    client.register("web", "a:2", id="heavy", weight=9)
+    until(lambda: len(balancer._usable) == 2)
+    assert 800 < sum(balancer.pick().id == "heavy" for _ in range(1000)) < 970
+    assert client.balancer("web") is balancer and balancer.pick(exclude=["heavy"]).id == "light"

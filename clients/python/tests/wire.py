@@ -85,6 +85,12 @@ class Request:
         times = self.seconds(claim_for="claim_ms", grace="grace_ms", ttl="ttl_ms")
         return times | {"concurrency": self.fields.get("concurrency", 1)}
 
+    def register_options(self):
+        extras = {name: self.fields[name] for name in ("check", "background") if name in self.fields}
+        return {"id": self.key, "check_cacert": self.fields.get("ca"), **extras} | self.seconds(
+            ttl="ttl_ms", check_every="every_ms"
+        )
+
     def emit_loss(self, error):
         if isinstance(error, conclave.Lost):
             emit(self.id, {"event": "lost"}, error)

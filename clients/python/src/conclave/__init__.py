@@ -10,6 +10,7 @@ import importlib
 from typing import TYPE_CHECKING
 
 from . import api, sql, txn
+from ._balancer import Balancer
 from ._client import Client
 from ._counter import Counter
 from ._discovery import Instance, Status
@@ -18,7 +19,7 @@ from ._job import Bury, Job, Later
 from ._kv import Event, KeyValue, Snapshot
 from ._lock import Hold, Lock
 from ._owned import Loss
-from ._queue import Queue, QueueStats
+from ._queue import JobInfo, Queue, QueueStats
 from ._rate import RateLimit
 from ._registration import Registration
 from ._schedule import Schedule, ScheduleInfo
@@ -52,6 +53,8 @@ from .errors import (
     WaitTimeout,
 )
 
+__version__ = "0.4.0.dev0"
+
 if TYPE_CHECKING:
     from . import aio as aio
 else:
@@ -65,6 +68,7 @@ else:
 __all__ = [
     "AlreadyExists",
     "AlreadyHeld",
+    "Balancer",
     "Bury",
     "Canceled",
     "ClaimLost",
@@ -83,6 +87,7 @@ __all__ = [
     "Instance",
     "InvalidArgument",
     "Job",
+    "JobInfo",
     "KeyValue",
     "Later",
     "Leader",

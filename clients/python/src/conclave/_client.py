@@ -9,6 +9,7 @@ from itertools import chain
 from typing import Any, Self, cast
 
 from . import _discovery, _kv, _stream, api, txn
+from ._balancer import Balancer
 from ._call import Caller, call
 from ._config import FilePath, configure
 from ._core import Core
@@ -16,6 +17,7 @@ from ._counter import Counter
 from ._discovery import Instance, Status, to_status
 from ._election import Election
 from ._enqueue import JobHeaders, check_hook
+from ._health import Check, to_function
 from ._kv import Event, Guards, KeyValue, Snapshot, key_value, to_guards
 from ._lease import DEFAULT_TTL, MIN_TTL
 from ._lock import Lock
@@ -29,7 +31,18 @@ from ._session import Session
 from ._signal import Stop, signal_of
 from ._stream import Feed, Stream
 from ._tenure import Source
-from ._values import Data, check_count, check_name, check_seconds, from_duration, number, to_span, to_value
+from ._values import (
+    Data,
+    Seconds,
+    check_count,
+    check_name,
+    check_seconds,
+    from_duration,
+    number,
+    to_span,
+    to_value,
+)
+from .errors import InvalidArgument
 from .txn import Compare, Op, Result
 
 
@@ -37,8 +50,9 @@ class Client:
     """A client of a Conclave cluster. It connects on first use, and is safe across threads and forks.
 
     Settings that are not given come from CONCLAVE_ENDPOINTS, CONCLAVE_NAMESPACE, CONCLAVE_USER,
-    CONCLAVE_PASSWORD, CONCLAVE_CACERT, CONCLAVE_CERT and CONCLAVE_KEY. All durations are in seconds.
-    `timeout` limits each request with its retries, but not waits, watches or loops.
+    CONCLAVE_PASSWORD, CONCLAVE_CACERT, CONCLAVE_CERT and CONCLAVE_KEY. Durations are seconds or timedeltas.
+    `timeout` limits each request with its retries, but not waits, watches or loops. `identity` is the name
+    that others see on the client's locks and jobs; by default, the program's.
 
     `job_headers(headers)` adds headers, such as a trace context, to each job that the client enqueues, also
     in a transaction. A job's own headers take precedence. It does not apply to schedules.
@@ -55,15 +69,19 @@ class Client:
         cert: FilePath | None = None,
         key: FilePath | None = None,
         ssl_context: ssl.SSLContext | None = None,
-        timeout: float = 10,
+        timeout: Seconds = 10,
         job_headers: JobHeaders | None = None,
+        identity: str | None = None,
     ) -> None:
         self._job_headers = check_hook(job_headers)
-        self._core = Core(configure(endpoints, namespace, user, password, (cacert, cert, key), ssl_context))
+        self._core = Core(
+            configure(endpoints, namespace, user, password, (cacert, cert, key), ssl_context, identity)
+        )
         self._caller = Caller(self._core, check_seconds("timeout", timeout, 0.001))
         self._pool = Pool(self._core)
+        self._balancers: dict[str, Balancer] = {}
 
-    def with_timeout(self, timeout: float) -> Self:
+    def with_timeout(self, timeout: Seconds) -> Self:
         """Returns a view of this client with another request timeout. Closing either closes both."""
         view = copy.copy(self)
         view._caller = Caller(self._core, check_seconds("timeout", timeout, 0.001))
@@ -135,7 +153,7 @@ class Client:
         """Yields each change after this call, or from `start_revision`: once, in order, across failures."""
         return _kv.watch(self._caller, to_span(key, prefix), start_revision, signal_of(stop))
 
-    def session(self, ttl: float = DEFAULT_TTL) -> Session:
+    def session(self, ttl: Seconds = DEFAULT_TTL) -> Session:
         """Opens a session, which expires `ttl` seconds after this process has stopped renewing it."""
         return Session(self._caller, ttl)
 
@@ -145,9 +163,9 @@ class Client:
         *,
         shared: bool = False,
         slots: int | None = None,
-        timeout: float | None = None,
-        ttl: float = DEFAULT_TTL,
-        lock_delay: float = 0,
+        timeout: Seconds | None = None,
+        ttl: Seconds = DEFAULT_TTL,
+        lock_delay: Seconds = 0,
         purpose: str = "",
         stop: Stop | None = None,
     ) -> Lock:
@@ -157,12 +175,15 @@ class Client:
         with WaitTimeout after `timeout`, or with Canceled after `stop`. If the holder dies, the next one
         gets the lock after `ttl` plus `lock_delay`. `purpose` is shown to administrators.
         """
-        source = Source(self._caller, self._pool, ttl)
+        source = self._source(ttl)
         return Lock(source, name, shared, slots, timeout, lock_delay, purpose, stop)
 
-    def election(self, name: str, *, ttl: float = DEFAULT_TTL) -> Election:
+    def election(self, name: str, *, ttl: Seconds = DEFAULT_TTL) -> Election:
         """Returns an election. If its leader dies, the next one takes over after `ttl`."""
-        return Election(Source(self._caller, self._pool, ttl), name)
+        return Election(self._source(ttl), name)
+
+    def _source(self, ttl: Seconds) -> Source:
+        return Source(self._caller, self._pool, check_seconds("ttl", ttl, MIN_TTL))
 
     def queue(self, name: str) -> Queue:
         """Returns a job queue."""
@@ -176,7 +197,7 @@ class Client:
         """Returns a counter."""
         return Counter(self._caller, name)
 
-    def rate_limit(self, name: str, rate: int, *, per: float = 1, burst: int | None = None) -> RateLimit:
+    def rate_limit(self, name: str, rate: int, *, per: Seconds = 1, burst: int | None = None) -> RateLimit:
         """Returns a bucket that gains `rate` tokens every `per` seconds, up to `burst` (default: `rate`)."""
         return RateLimit(self._caller, name, rate, per, burst)
 
@@ -190,19 +211,41 @@ class Client:
         weight: int = 1,
         zone: str = "",
         metadata: Mapping[str, str] | None = None,
-        ttl: float = DEFAULT_TTL,
+        ttl: Seconds = DEFAULT_TTL,
+        check: Check | None = None,
+        check_every: Seconds = 5,
+        check_cacert: FilePath | None = None,
+        background: bool = False,
     ) -> Registration:
-        """Registers an instance. Raises AlreadyExists if another process has the `id`, by default unique."""
+        """Registers an instance. Raises AlreadyExists if another process has the `id`, by default unique.
+
+        With a `check`, the instance is "starting" until that passes, and "down" after two consecutive
+        failures, or once a call takes longer than `check_every`. A check is a URL, "tcp", or a function that
+        raises or returns False. `check_cacert` is the CA file for an https URL.
+
+        With `background`, this returns at once, and the instance is registered as soon as the cluster is
+        reachable and the `id` is free. So processes that share an address can share one `id`.
+        """
+        every, card = check_seconds("check_every", check_every, 0.001), self._core.card
+        if check is None and check_cacert is not None:
+            raise InvalidArgument("check_cacert requires an https URL as the check")
+        probe = None if check is None else to_function(check, address, every, check_cacert)
         instance: api.Instance = {
             "service": check_name("service", service),
-            "id": f"{self._core.card['identity']}-{os.urandom(3).hex()}" if id is None else id,
+            "id": f"{card['host']}-{card['pid']}-{os.urandom(3).hex()}" if id is None else id,
             "address": address,
-            "status": to_status(status),
+            "status": to_status("starting" if probe and status == "serving" else status),
             "weight": check_count("weight", weight),
             "zone": zone,
             "metadata": dict(metadata or {}),
         }
-        return Registration(self._caller, instance, check_seconds("ttl", ttl, MIN_TTL))
+        return Registration(
+            self._caller, instance, check_seconds("ttl", ttl, MIN_TTL), background, probe, every
+        )
+
+    def balancer(self, service: str) -> Balancer:
+        """Returns the client's balancer for a service."""
+        return self._balancers.setdefault(check_name("service", service), Balancer(self._caller, service))
 
     def instances(self, service: str) -> list[Instance]:
         """Returns the instances of a service, in any status."""

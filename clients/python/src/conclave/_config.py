@@ -2,6 +2,7 @@
 
 import os
 import ssl
+import sys
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
@@ -50,6 +51,7 @@ class Config:
     user: str
     password: str = field(repr=False)
     tls: ssl.SSLContext | None
+    identity: str
 
 
 def _setting(value: FilePath | None, name: str) -> str:
@@ -63,12 +65,13 @@ def configure(
     password: str | None,
     files: tuple[FilePath | None, FilePath | None, FilePath | None],
     tls: ssl.SSLContext | None,
+    identity: str | None,
 ) -> Config:
     if tls is not None and any(files):
         raise InvalidArgument("set either ssl_context, or cacert, cert and key")
     cacert, cert, key = map(_setting, files, ("CACERT", "CERT", "KEY"))
     if tls is None and (cacert or cert or key):
-        tls = _load_tls(cacert, cert, key)
+        tls = load_tls(cacert, cert, key)
     if tls is None and _setting(None, "INSECURE_TRANSPORT").lower() in ("false", "f", "0"):
         tls = ssl.create_default_context()
 
@@ -91,10 +94,21 @@ def configure(
         raise InvalidArgument(f"user {name!r} has no password; set password or CONCLAVE_PASSWORD")
     if password and not name:
         raise InvalidArgument("a password requires a user; set user or CONCLAVE_USER")
-    return Config(parsed, _setting(namespace, "NAMESPACE") or "default", name, secret, tls)
+    if not isinstance(identity, str | None):
+        raise TypeError(f"identity must be a str, not {type(identity).__name__}")
+    namespace = _setting(namespace, "NAMESPACE") or "default"
+    return Config(parsed, namespace, name, secret, tls, identity or _program_name())
 
 
-def _load_tls(cacert: str, cert: str, key: str) -> ssl.SSLContext:
+def _program_name() -> str:
+    if spec := getattr(sys.modules.get("__main__"), "__spec__", None):  # python -m
+        name = str(spec.name).removesuffix(".__main__")
+    else:
+        name = os.path.basename(sys.argv[0]) if sys.argv else ""
+    return name[:60] if name.isprintable() and name not in ("", "-", "-c") else "python"
+
+
+def load_tls(cacert: str, cert: str, key: str) -> ssl.SSLContext:
     if key and not cert:
         raise InvalidArgument("a key requires a client certificate; set cert or CONCLAVE_CERT")
     try:

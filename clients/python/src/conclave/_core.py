@@ -47,9 +47,14 @@ class Core:
         _cores.add(self)
 
     def _start(self) -> None:
-        host, pid = socket.gethostname(), os.getpid()
-        self.card: api.Card = {"identity": f"{host}-{pid}", "host": host, "pid": pid}
+        self.card: api.Card = {
+            "identity": self.config.identity,
+            "host": socket.gethostname(),
+            "pid": os.getpid(),
+        }
         self.threads = Threads()
+        self.handlers = Threads()
+        """Runs only job handlers, so that as few threads as possible open a connection to a database."""
         self.nodes = Nodes(self.config)
         self.login = Login(self.config, self.threads, self.closed)
         self.ids = RequestIDs()
@@ -86,7 +91,9 @@ class Core:
             self.closed.fire(error)
             for node in self.nodes.all:
                 node.transport.close()
-        self.threads.close(_CLOSE_TIMEOUT)
+        deadline = now() + _CLOSE_TIMEOUT
+        for pool in (self.handlers, self.threads):
+            pool.close(max(deadline - now(), 0.1))
         log.flush()
 
     def _reset_in_child(self) -> None:

@@ -14,7 +14,7 @@ from ._method import Unary
 from ._signal import Signal, Stop, pause, signal_of
 from ._stream import REOPEN_IDLE, Feed, Stream
 from ._tenure import Ask, Source, Tenure
-from ._values import Data, Payload, check_name, check_seconds, from_value, number, to_value
+from ._values import Data, Payload, Seconds, check_name, check_seconds, from_value, number, to_value
 from .errors import Canceled, Error, LimitExceeded, Lost, OutcomeUnknown, Unavailable
 
 
@@ -55,14 +55,15 @@ class Term(Tenure):
 class _Campaign(Ask[api.CampaignRequest, api.CampaignResponse]):
     method = api.CAMPAIGN
 
-    def __init__(self, lease: Lease, name: str, value: api.Value) -> None:
+    def __init__(self, lease: Lease, name: str, value: api.Value, priority: int) -> None:
         super().__init__(lease, f"the leadership of {name!r}", ("election", name))
         self.name = name
         self.value = value
+        self.priority = priority
 
     def request(self, wait: dict[str, Any]) -> api.CampaignRequest:
         request = {"name": self.name, "leaseId": self.lease.id, "value": self.value, **wait}
-        return cast(api.CampaignRequest, request)
+        return cast(api.CampaignRequest, request | {"priority": self.priority})
 
     def keys(self, response: api.CampaignResponse) -> list[Key]:
         return [Key("KIND_ELECTION", self.name, number(response, "term"))]
@@ -81,16 +82,24 @@ class Election:
         self.name = check_name("leader election", name)
         self._source = source
 
-    def campaign(self, value: Data = "", *, timeout: float | None = None, stop: Stop | None = None) -> Term:
-        """Waits to become the leader. Use the term in a `with` block, or call `resign`."""
-        if timeout is not None:
-            check_seconds("timeout", timeout)
-        return self._campaign(to_value(value), timeout, signal_of(stop))
+    def campaign(
+        self, value: Data = "", *, timeout: Seconds | None = None, priority: int = 0, stop: Stop | None = None
+    ) -> Term:
+        """Waits to become the leader. Use the term in a `with` block, or call `resign`.
 
-    def _campaign(self, value: api.Value, timeout: float | None, stop: Signal) -> Term:
-        return self._source.acquire(Term, lambda lease: _Campaign(lease, self.name, value), timeout, stop)
+        A candidate with a higher `priority` is elected first, but does not displace the leader.
+        """
+        seconds = None if timeout is None else check_seconds("timeout", timeout)
+        return self._campaign(to_value(value), priority, seconds, signal_of(stop))
 
-    def run(self, lead: Callable[[Term], object], value: Data = "", *, stop: Stop | None = None) -> None:
+    def _campaign(self, value: api.Value, priority: int, timeout: float | None, stop: Signal) -> Term:
+        return self._source.acquire(
+            Term, lambda lease: _Campaign(lease, self.name, value, priority), timeout, stop
+        )
+
+    def run(
+        self, lead: Callable[[Term], object], value: Data = "", *, priority: int = 0, stop: Stop | None = None
+    ) -> None:
         """Calls `lead(term)` whenever this process is elected, and campaigns again after a loss or outage.
 
         `lead` must return when `term.lost` is set, which `stop` also does. If it returns or raises while
@@ -102,7 +111,7 @@ class Election:
         while not stopped.fired:
             began = now()
             try:
-                term = self._campaign(encoded, None, stopped)
+                term = self._campaign(encoded, priority, None, stopped)
             except (Lost, Unavailable, LimitExceeded, Canceled) as error:
                 setback: Error | None = error
             else:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import TypedDict
 
 from . import api
-from ._values import Data, check_count, to_duration, to_value
+from ._values import Data, Seconds, check_count, check_seconds, to_duration, to_value
 
 JobHeaders = Callable[[dict[str, str]], object]
 """Adds headers, such as a trace context, to an empty dictionary. It sees the caller's context variables."""
@@ -13,13 +13,14 @@ JobHeaders = Callable[[dict[str, str]], object]
 class JobOptions(TypedDict, total=False):
     """The keyword arguments of `Queue.enqueue`."""
 
-    delay: float
+    delay: Seconds
     priority: int
     group: str
     dedup_id: str
     max_attempts: int
-    backoff: float
-    max_backoff: float
+    backoff: Seconds
+    max_backoff: Seconds
+    retain: Seconds
     headers: Mapping[str, str] | None
 
 
@@ -27,13 +28,14 @@ def job_request(
     queue: str,
     body: Data,
     *,
-    delay: float = 0,
+    delay: Seconds = 0,
     priority: int = 0,
     group: str = "",
     dedup_id: str = "",
     max_attempts: int = 10,
-    backoff: float = 1,
-    max_backoff: float = 60,
+    backoff: Seconds = 1,
+    max_backoff: Seconds = 60,
+    retain: Seconds = 0,
     headers: Mapping[str, str] | None = None,
 ) -> api.EnqueueRequest:
     return {
@@ -46,8 +48,11 @@ def job_request(
         "maxAttempts": check_count("max_attempts", max_attempts),
         "backoff": {
             "initial": to_duration(backoff, "backoff"),
-            "max": to_duration(max(backoff, max_backoff)),
+            "max": to_duration(
+                max(check_seconds("backoff", backoff), check_seconds("max_backoff", max_backoff))
+            ),
         },
+        "retain": to_duration(retain, "retain"),
         "headers": dict(headers or {}),
     }
 

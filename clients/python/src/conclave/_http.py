@@ -7,6 +7,8 @@ from contextlib import suppress
 
 from ._clock import now
 from ._config import Endpoint
+from ._os_signals import raised_by_handler
+from ._patching import wrap_socket
 
 _CONNECT_TIMEOUT = 2.0
 _MAX_HEAD = 64 << 10
@@ -40,7 +42,9 @@ class Connection:
         self.sent = True
         try:
             sock.sendall(f"{head}{headers}\r\n".encode() + body)
-        except (ConnectionError, ssl.SSLEOFError):
+        except (ConnectionError, ssl.SSLEOFError) as error:
+            if raised_by_handler(error):
+                raise
             # A server that rejects a request early stops reading, but its response explains why.
             self.clear_tls_errors()
         return self._read_head(deadline)
@@ -79,6 +83,8 @@ class Connection:
             self._socket.setblocking(False)
             socket.socket.recv(self._socket, 1, socket.MSG_PEEK)
         except OSError as error:
+            if raised_by_handler(error):
+                raise
             return isinstance(error, BlockingIOError)
         return False
 
@@ -128,16 +134,14 @@ class Connection:
                 self._replace_socket(sock := socket.socket(family, kind, protocol))
                 self._until(min(deadline, now() + _CONNECT_TIMEOUT)).connect(address)
                 break
-            except OSError:
-                if index == len(addresses):
+            except OSError as error:
+                if index == len(addresses) or raised_by_handler(error):
                     raise
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         if self._tls is not None:
             with self._lock:
-                self._socket = secure = self._tls.wrap_socket(
-                    sock, server_hostname=endpoint.host, do_handshake_on_connect=False
-                )
+                self._socket = secure = wrap_socket(self._tls, sock, endpoint.host)
             self._until(deadline)
             secure.do_handshake()
 

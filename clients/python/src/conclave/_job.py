@@ -14,13 +14,14 @@ from ._log import log
 from ._method import Unary
 from ._owned import Fenced
 from ._signal import Signal, interrupted_by, wait_any
-from ._values import Payload, check_seconds, from_value, number, to_duration
-from .errors import Canceled, Closed, Error
+from ._values import Data, Payload, Seconds, check_seconds, from_value, number, to_duration, to_value
+from .errors import Canceled, Closed, Error, InvalidArgument
 
 STOP_PATIENCE = 2.0
 """How long a handler may take to return after its grace period, before its job is returned anyway."""
 
 _MAX_REASON = 1024
+_MAX_RESULT = 64 << 10
 _MAX_DELAY = 366 * 86400.0
 _CLAIM_ENDED = ("STALE_RECEIPT", "JOB_NOT_FOUND", "WRONG_STATE", "QUEUE_NOT_FOUND")
 
@@ -28,7 +29,7 @@ _CLAIM_ENDED = ("STALE_RECEIPT", "JOB_NOT_FOUND", "WRONG_STATE", "QUEUE_NOT_FOUN
 class Later(Exception):
     """Raised by a handler to run its job again after `delay` seconds. The attempt does not count."""
 
-    def __init__(self, delay: float, reason: str = "postponed") -> None:
+    def __init__(self, delay: Seconds, reason: str = "postponed") -> None:
         super().__init__(delay, reason)
         self.delay = min(check_seconds("delay", delay), _MAX_DELAY)
         self.reason = reason
@@ -41,7 +42,7 @@ class Bury(Exception):
 class Job(Fenced, Payload):
     """A job that this worker has claimed. `lost` is set when the handler must stop."""
 
-    def __init__(self, grant: Grant, claimed: api.ClaimedJob) -> None:
+    def __init__(self, grant: Grant, claimed: api.ClaimedJob, report: Callable[[str], None]) -> None:
         super().__init__(grant)
         self.id = grant.key.job
         self.queue = grant.key.name
@@ -50,6 +51,21 @@ class Job(Fenced, Payload):
         self.attempt = number(claimed, "attempt")
         """The number of this attempt, from 1."""
         self.max_attempts = number(claimed, "maxAttempts")
+        self.group = claimed.get("group", "")
+        self.result: Data | None = None
+        """What the handler has passed to `set_result`."""
+        self._report = report
+
+    def progress(self, note: str) -> None:
+        """Stores a note of up to 1,024 bytes, which the console and `Queue.get` show."""
+        self.check()
+        self._report(note)
+
+    def set_result(self, result: Data) -> None:
+        """Sets up to 64 KiB that are stored with the ack, if the job is retained."""
+        if len(from_value(to_value(result))) > _MAX_RESULT:
+            raise InvalidArgument(f"a job's result has at most {_MAX_RESULT} bytes", "TOO_LARGE")
+        self.result = result
 
     def _payload(self) -> bytes:
         return self.body
@@ -77,7 +93,7 @@ class Run:
         self._lease = lease
         self._grant = grant
         self._claim_for = claim_for
-        self._job = Job(grant, claimed)
+        self._job = Job(grant, claimed, self._send_extension)
         self._doubtful = claimed.get("unconfirmed", False) or now() - sent > claim_for / 3
         self._failure: BaseException | None = None
         self._settled = Signal()  # the outcome is reported or discarded
@@ -89,7 +105,7 @@ class Run:
         if stopped or (self._doubtful and not self._extend(grace_over)) or not grant.alive():
             self._return("the worker could not start the job")
             return
-        finished = self._lease.core.threads.spawn(lambda: self._handle(handler))
+        finished = self._lease.core.handlers.spawn(lambda: self._handle(handler))
         self._keep_claim(finished, grace_over, closing)
         if not grant.alive():
             self._settled.fire()
@@ -125,27 +141,37 @@ class Run:
             wait_any((grant.ended, *until), min(due - now(), grant.until - now(), MAX_SLEEP))
 
     def _extend(self, *signals: Signal) -> bool:
+        try:
+            with interrupted_by(*signals):
+                self._send_extension()
+        except Error as error:
+            if not self._grant.ended.fired:
+                log.warning("cannot extend the claim of %s: %s", self._grant.key, error)
+            return False
+        return True
+
+    def _send_extension(self, note: str = "") -> None:
         grant, sent = self._grant, now()
         request: api.ExtendClaimRequest = {
             "queue": grant.key.name,
             "jobId": grant.key.job,
             "receipt": grant.key.token,
             "claimFor": to_duration(self._claim_for),
+            "note": note,
         }
         try:
-            with interrupted_by(grant.ended, *signals):
+            with interrupted_by(grant.ended):
                 call(self._lease.core, api.EXTEND_CLAIM, request, grant.until)
         except Error as error:
             if error.reason in _CLAIM_ENDED:
                 end_lost(grant, grant.key.loss(error, error.reason))
-            elif not grant.ended.fired:
-                log.warning("cannot extend the claim of %s: %s", grant.key, error)
-            return False
+            raise
         grant.extend(sent, self._claim_for)
-        return True
 
     def _report(self, stopping: Signal) -> None:
         match self._failure:
+            case None if self._job.result is not None:
+                self._finish(api.ACK_JOB, result=to_value(self._job.result))
             case None:
                 self._finish(api.ACK_JOB)
             case Later() as later:

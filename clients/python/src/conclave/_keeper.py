@@ -13,6 +13,7 @@ from ._core import Core, OpenLease
 from ._grants import Grant, Grants
 from ._log import log
 from ._nodes import Node
+from ._patching import simple_queue
 from ._retry import is_transient
 from ._signal import Signal, interrupted_by
 from ._values import encode, number
@@ -53,7 +54,7 @@ class Keeper:
 
     def __init__(self, lease: Renewable, granted: float) -> None:
         self._lease = lease
-        self._results: SimpleQueue[_Attempt | None] = SimpleQueue()
+        self._results: SimpleQueue[_Attempt | None] = simple_queue()
         self._renewing = False
         self._revision = 0.0  # of the last acknowledged renewal
         self.fresh = Signal()

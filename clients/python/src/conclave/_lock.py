@@ -1,9 +1,11 @@
 """Mutexes, read-write locks and semaphores."""
 
+from collections.abc import Callable
 from contextvars import ContextVar
-from inspect import currentframe
+from functools import wraps
+from inspect import currentframe, isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from types import TracebackType
-from typing import Any, Self, cast
+from typing import Any, ParamSpec, Self, TypeVar, cast
 
 from . import api
 from ._blocks import Blocks, caller_of
@@ -13,8 +15,11 @@ from ._method import Req, Res, Unary
 from ._owned import Candidates
 from ._signal import Stop, signal_of
 from ._tenure import Ask, Source, Tenure
-from ._values import check_count, check_name, check_seconds, number, to_duration
+from ._values import Seconds, check_count, check_name, check_seconds, number, to_duration
 from .errors import InvalidArgument
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 _MAX_KEPT = 64
 
@@ -114,8 +119,8 @@ class Lock:
         name: str,
         shared: bool,
         slots: int | None,
-        timeout: float | None,
-        lock_delay: float,
+        timeout: Seconds | None,
+        lock_delay: Seconds,
         purpose: str,
         stop: Stop | None,
     ) -> None:
@@ -137,6 +142,18 @@ class Lock:
     def acquire(self) -> Hold:
         """Waits for the lock in FIFO order. The caller must release the hold."""
         return self._source.acquire(Hold, lambda lease: self._ask(lease, self), self._timeout, self._stop)
+
+    def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
+        """As a decorator, it holds the lock during each call. Use `with` if the function needs the hold."""
+        if iscoroutinefunction(function) or isgeneratorfunction(function) or isasyncgenfunction(function):
+            raise TypeError("the function would run after the release; use `with`, or conclave.aio.Client")
+
+        @wraps(function)
+        def locked(*args: P.args, **kwargs: P.kwargs) -> T:
+            with self.acquire():
+                return function(*args, **kwargs)
+
+        return locked
 
     def __enter__(self) -> Hold:
         hold = self.acquire()

@@ -17,6 +17,8 @@ from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 
+from ._patching import Mutex
+
 _MAX_PENDING = 1024
 """How many records may wait for a blocked handler. Further ones are dropped and counted."""
 _FLUSH_TIMEOUT = 1.0
@@ -33,7 +35,7 @@ class _Log:
     def reset(self) -> None:
         self._pending: deque[Callable[[], None]] = deque()
         self._dropped = 0
-        self._writing = threading.Lock()  # held for the thread
+        self._writing = Mutex()  # held for the thread
 
     def debug(self, message: str, *args: object) -> None:
         self._add(logging.DEBUG, message, args)
@@ -49,8 +51,8 @@ class _Log:
 
     def flush(self) -> None:
         """Waits briefly until the pending records are written."""
-        if self._writing.acquire(timeout=_FLUSH_TIMEOUT):
-            self._writing.release()
+        if (writing := self._writing.get()).acquire(timeout=_FLUSH_TIMEOUT):
+            writing.release()
             self._start()
 
     def _add(
@@ -77,13 +79,15 @@ class _Log:
         self._start()
 
     def _start(self) -> None:
-        if self._pending and self._writing.acquire(blocking=False):
+        if self._pending and (writing := self._writing.get()).acquire(blocking=False):
             try:
-                threading.Thread(target=self._write, name="conclave-log", daemon=True).start()
+                threading.Thread(
+                    target=self._write, args=(writing,), name="conclave-log", daemon=True
+                ).start()
             except RuntimeError:  # no thread can start now; the next record tries again
-                self._writing.release()
+                writing.release()
 
-    def _write(self) -> None:
+    def _write(self, writing: threading.Lock) -> None:
         while self._pending:
             try:
                 self._pending.popleft()()
@@ -93,7 +97,7 @@ class _Log:
             except Exception:
                 with suppress(OSError, ValueError):  # as in logging.Handler.handleError
                     traceback.print_exc()
-        self._writing.release()
+        writing.release()
         self._start()  # for a record that was added just before the release
 
 

@@ -1,6 +1,5 @@
 """Logins, shared by all requests that need a token."""
 
-import threading
 from collections.abc import Callable
 from typing import TypeVar
 
@@ -9,6 +8,7 @@ from ._clock import Backoff, now
 from ._config import Config
 from ._log import log
 from ._nodes import Node
+from ._patching import Mutex
 from ._signal import Signal, wait_any
 from ._threads import Threads
 from ._transport import no_response
@@ -26,7 +26,7 @@ class Login:
         self._config = config
         self._threads = threads
         self._closed = closed
-        self._lock = threading.Lock()  # protects the fields below
+        self._lock = Mutex()  # protects the fields below
         self._state = (0, "")  # the number of logins, and the token
         # One for each node, so that a silent node does not delay the requests that have failed over.
         self._pending: dict[Node, Signal] = {}
@@ -57,7 +57,7 @@ class Login:
             self._refresh(node, logins, deadline, signals)
 
     def _refresh(self, node: Node, logins: int, deadline: float, signals: tuple[Signal, ...]) -> None:
-        with self._lock:
+        with self._lock.get():
             if self._state[0] != logins:
                 return
             if (done := self._pending.get(node)) is None:
@@ -83,7 +83,7 @@ class Login:
             failure.reason = error.reason if isinstance(error, Unavailable) else failure.reason
         except Error as error:
             failure = None if error.reason == "AUTH_DISABLED" else error
-        with self._lock:
+        with self._lock.get():
             del self._pending[node]
             if failure is None:
                 self._state = (self._state[0] + 1, token)

@@ -1,6 +1,5 @@
 """What sessions, holds, terms and jobs have in common."""
 
-import math
 from collections.abc import Sequence
 from types import TracebackType
 from typing import Self
@@ -9,6 +8,7 @@ from . import api
 from ._clock import MAX_SLEEP, now
 from ._grants import Expiring, Grant
 from ._signal import Signal, raise_if_fired
+from ._values import Seconds, to_timeout
 from .errors import Error, Lost
 
 
@@ -28,9 +28,9 @@ class Loss:
             self._follow_source()
         return self._signal.fired
 
-    def wait(self, timeout: float | None = None) -> bool:
+    def wait(self, timeout: Seconds | None = None) -> bool:
         """Waits until the event is set. Returns False after the timeout."""
-        deadline = math.inf if timeout is None else now() + timeout
+        deadline = now() + to_timeout(timeout)
         while not self.is_set() and (left := deadline - now()) > 0:
             self._signal.wait(min(left, MAX_SLEEP))
         return self.is_set()

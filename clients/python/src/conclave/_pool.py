@@ -1,12 +1,12 @@
 """Idle sessions, so that a lock does not need a new lease, stream and thread."""
 
 import os
-import threading
 
 from ._call import Caller
 from ._clock import now
 from ._core import Core
 from ._lease import Lease
+from ._patching import Mutex
 
 _IDLE_SECONDS = 5.0
 
@@ -17,7 +17,7 @@ class Pool:
         self._reset()
 
     def _reset(self) -> None:
-        self._lock = threading.Lock()  # protects the fields below
+        self._lock = Mutex()  # protects the fields below
         self._idle: dict[float, list[tuple[Lease, float]]] = {}  # by TTL, oldest first
         self._reaping = False
         self._pid = os.getpid()
@@ -27,7 +27,7 @@ class Pool:
         if self._pid != os.getpid():
             self._reset()
         while True:
-            with self._lock:
+            with self._lock.get():
                 if not (idle := self._idle.get(round(ttl, 3))):
                     break
                 lease, _ = idle.pop()
@@ -41,7 +41,7 @@ class Pool:
         if not (clean and lease.alive()) or lease.lines:
             lease.discard()
             return
-        with self._lock:
+        with self._lock.get():
             self._idle.setdefault(round(lease.ttl, 3), []).append((lease, now()))
             if not self._reaping:
                 self._core.threads.spawn(self._reap)
@@ -50,7 +50,7 @@ class Pool:
     def _reap(self) -> None:
         while not self._core.closing.wait(_IDLE_SECONDS / 5):
             expired, oldest = list[Lease](), now() - _IDLE_SECONDS
-            with self._lock:
+            with self._lock.get():
                 for idle in self._idle.values():
                     while idle and idle[0][1] < oldest:
                         expired.append(idle.pop(0)[0])

@@ -2,15 +2,17 @@
 
 import inspect
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, fields
 
 from . import api
 from ._call import Caller
 from ._enqueue import JobHeaders, job_request, with_headers
 from ._job import Job
+from ._kv import Guards, to_guards
 from ._lease import DEFAULT_TTL, MIN_TTL
 from ._signal import Stop, signal_of
-from ._values import Data, check_count, check_name, check_seconds, number
+from ._values import Data, Payload, Seconds, check_count, check_name, check_seconds, from_value, number
 from ._worker import Worker
 from .errors import NotFound
 
@@ -27,6 +29,23 @@ class QueueStats:
     done: int
 
 
+@dataclass(frozen=True, slots=True)
+class JobInfo(Payload):
+    """The state of a job."""
+
+    id: int
+    state: str
+    """One of the fields of QueueStats."""
+    body: bytes
+    attempt: int
+    note: str
+    """What its handler has last passed to `progress`."""
+    result: bytes
+
+    def _payload(self) -> bytes:
+        return self.body
+
+
 class Queue:
     """Distributes jobs among workers, with at-least-once delivery. The first job creates it."""
 
@@ -39,19 +58,22 @@ class Queue:
         self,
         body: Data,
         *,
-        delay: float = 0,
+        delay: Seconds = 0,
         priority: int = 0,
         group: str = "",
         dedup_id: str = "",
         max_attempts: int = 10,
-        backoff: float = 1,
-        max_backoff: float = 60,
+        backoff: Seconds = 1,
+        max_backoff: Seconds = 60,
+        retain: Seconds = 0,
         headers: Mapping[str, str] | None = None,
+        guard: Guards = None,
     ) -> int:
         """Adds a job, and returns its ID.
 
         Jobs of one `group` run one at a time. While a job with the same `dedup_id` is unfinished, its ID
         is returned instead. `backoff` is the delay after the first failure, and doubles after each.
+        For `retain`, `get` still finds the finished job. With a `guard`, a former holder adds no job.
         """
         request = job_request(
             self.name,
@@ -63,9 +85,31 @@ class Queue:
             max_attempts=max_attempts,
             backoff=backoff,
             max_backoff=max_backoff,
+            retain=retain,
             headers=headers,
         )
-        return number(self._caller(api.ENQUEUE, with_headers(request, self._job_headers)), "jobId")
+        request = with_headers(request, self._job_headers)
+        if guards := to_guards(guard):
+            done = self._caller(api.TXN, api.TxnRequest(guards=guards, success=[{"enqueue": request}]))
+            return number(done["responses"][0]["enqueue"], "jobId")
+        return number(self._caller(api.ENQUEUE, request), "jobId")
+
+    def get(self, id: int) -> JobInfo | None:
+        """Returns a job, or None if it does not exist. A finished job exists only while it is retained."""
+        try:
+            job = self._caller(api.GET_JOB, api.GetJobRequest(queue=self.name, jobId=id))["job"]
+        except NotFound as error:
+            if error.reason not in ("JOB_NOT_FOUND", "QUEUE_NOT_FOUND"):
+                raise
+            return None
+        return JobInfo(
+            id=number(job, "jobId"),
+            state=job.get("state", "").removeprefix("JOB_STATE_").lower(),
+            body=from_value(job.get("body")),
+            attempt=number(job, "attempt"),
+            note=job.get("note", ""),
+            result=from_value(job.get("result")),
+        )
 
     def stats(self) -> QueueStats:
         """Counts the jobs. A queue that does not exist has none."""
@@ -82,10 +126,11 @@ class Queue:
         handler: Callable[[Job], object],
         *,
         concurrency: int = 1,
-        claim_for: float = 30,
-        grace: float = 20,
-        ttl: float = DEFAULT_TTL,
+        claim_for: Seconds = 30,
+        grace: Seconds = 20,
+        ttl: Seconds = DEFAULT_TTL,
         stop: Stop | None = None,
+        around: Callable[[Job], AbstractContextManager[object]] | None = None,
     ) -> None:
         """Runs `handler(job)` in up to `concurrency` threads, across outages, until it is stopped.
 
@@ -93,15 +138,24 @@ class Queue:
         claim, which lasts `claim_for` seconds, is extended meanwhile. After `stop` or KeyboardInterrupt,
         handlers have `grace` seconds to finish. Then `job.lost` is set, and the unfinished jobs return to
         the queue without losing an attempt.
+
+        With `around`, each handler runs within `with around(job):`, in the handler's thread.
         """
         if not callable(handler) or inspect.iscoroutinefunction(handler):
             raise TypeError("handler must be a function; for a coroutine function, use conclave.aio.Client")
         if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
             raise TypeError("handler is a generator function, so it would never run; remove its `yield`")
+        if around is not None and not callable(around):
+            raise TypeError("around must be a function that takes a job, and returns a context manager")
+
+        def handle(job: Job) -> object:
+            with around(job) if around else nullcontext():
+                return handler(job)
+
         Worker(
             self._caller,
             self.name,
-            handler,
+            handle,
             concurrency=check_count("concurrency", concurrency),
             claim_for=check_seconds("claim_for", claim_for, MIN_TTL),
             grace=check_seconds("grace", grace),

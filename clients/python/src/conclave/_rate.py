@@ -4,7 +4,7 @@ from . import api
 from ._call import Caller
 from ._log import log
 from ._signal import Stop, pause, raise_if_fired, signal_of, uninterrupted
-from ._values import check_count, check_name, check_seconds, from_duration, to_duration
+from ._values import Seconds, check_count, check_name, check_seconds, from_duration, to_duration
 from .errors import Error, RateLimited
 
 _MAX_WAIT = 86400.0
@@ -13,7 +13,7 @@ _MAX_WAIT = 86400.0
 class RateLimit:
     """A token bucket that all clients share."""
 
-    def __init__(self, caller: Caller, name: str, rate: int, per: float, burst: int | None) -> None:
+    def __init__(self, caller: Caller, name: str, rate: int, per: Seconds, burst: int | None) -> None:
         self.name = check_name("rate limit", name)
         self._caller = caller
         self._rate: api.Rate = {
@@ -22,7 +22,7 @@ class RateLimit:
             "burst": 0 if burst is None else check_count("burst", burst),
         }
 
-    def acquire(self, tokens: int = 1, *, timeout: float | None = None, stop: Stop | None = None) -> None:
+    def acquire(self, tokens: int = 1, *, timeout: Seconds | None = None, stop: Stop | None = None) -> None:
         """Takes tokens, and sleeps until they are due.
 
         Raises RateLimited immediately if that would take longer than `timeout`, or a day.

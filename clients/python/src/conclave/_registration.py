@@ -1,21 +1,29 @@
 """The registration of an instance, kept alive across outages."""
 
 import os
-import threading
+import signal
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from types import FrameType
+from typing import cast
 
 from . import api
 from ._call import Caller
 from ._clock import Backoff
 from ._discovery import Instance, Status, instance_from, to_status
 from ._grants import Expiring
+from ._health import Checker
 from ._lease import Lease
 from ._log import log
+from ._os_signals import Handlers
 from ._owned import Block, Loss
-from ._signal import interrupted_by, raise_if_fired, uninterrupted, wait_any
+from ._patching import Mutex
+from ._signal import Signal, interrupted_by, raise_if_fired, uninterrupted, wait_any
+from ._values import Seconds, check_seconds
 from .errors import AlreadyExists, Closed, Error, Lost, NotFound
+
+_DRAIN_TIMEOUT = 3.0
 
 
 class Registration(Block):
@@ -24,18 +32,38 @@ class Registration(Block):
     `lost` is set when it has ended permanently: it was closed, or another client has deregistered it.
     """
 
-    def __init__(self, caller: Caller, instance: api.Instance, ttl: float) -> None:
+    def __init__(
+        self,
+        caller: Caller,
+        instance: api.Instance,
+        ttl: float,
+        background: bool,
+        check: Callable[[], object] | None,
+        every: float,
+    ) -> None:
         self._caller = caller
         self._ttl = ttl
         self._life = Expiring()
         self.lost = Loss(self._life)
         self._pid = os.getpid()
-        self._lock = threading.Lock()  # serializes requests, and protects the fields below
+        self._lock = Mutex()  # serializes requests, and protects the fields below
         self._instance = instance
         self._name = f"instance {instance['id']!r} of service {instance['service']!r}"
         self._former: deque[int] = deque(maxlen=8)  # sessions that may still own the instance
-        self._lease = self._register()
+        self._lease: Lease | None = None  # until the first registration
+        self._standby: Lease | None = None  # a session that waits for the ID
+        self._background = background
+        if not background:
+            self._lease = self._register()
         self._stopped = caller.core.threads.spawn(self._keep)
+        if check is not None:
+            checker = Checker(caller.core, check, every, self._life.ended)
+            caller.core.threads.spawn(lambda: checker.run(self._report_health))
+
+    @property
+    def registered(self) -> bool:
+        """Whether this process has the instance in the registry now."""
+        return not self._life.ended.fired and self._lease is not None and self._lease.alive()
 
     @property
     def instance(self) -> Instance:
@@ -58,15 +86,54 @@ class Registration(Block):
         if self._pid != os.getpid():
             raise Lost(f"{self._name} belongs to the parent process")
         raise_if_fired([self._life.ended])
-        with self._lock:
+        with self._lock.get():
+            if self._lease is None:
+                merged = self._instance["metadata"] | change["metadata"]
+                self._instance = self._instance | cast(api.Instance, change)
+                self._instance["metadata"] = {name: value for name, value in merged.items() if value}
+                return
             if status == "draining":  # also applies to the next registration, if this request fails
                 self._instance = self._instance | {"status": change["status"]}
             self._lease.check()
-            self._update(change)
+            self._update(self._lease, change)
 
     def drain(self) -> None:
         """Tells clients to send no new requests. The instance stays listed."""
         self.update(status="draining")
+
+    def drain_on_signals(self, *signals: signal.Signals, delay: Seconds = 1) -> None:
+        """Holds back the first of these signals until the instance has drained for `delay`.
+
+        The default signals are SIGINT and SIGTERM, and a second one skips the wait. Call it in the main
+        thread, after the web server has installed its own handlers.
+        """
+        seconds, threads, ended = check_seconds("delay", delay), self._caller.core.threads, self._life.ended
+        numbers, received, passed = list[int](), Signal(), Signal()
+
+        def handle(number: int, frame: FrameType | None) -> None:
+            numbers.append(number)
+            if ended.fired or not received.fire():
+                passed.fire()
+                handlers.call_previous(number, frame)
+
+        def drain() -> None:
+            try:
+                self.drain()
+            except Error as error:
+                log.warning("cannot drain %s before the process stops: %s", self._name, error)
+
+        def relay() -> None:
+            wait_any((received, ended))
+            if received.fired:
+                try:
+                    threads.spawn(drain).wait(_DRAIN_TIMEOUT)
+                    passed.wait(seconds)
+                finally:
+                    if not passed.fired:
+                        os.kill(os.getpid(), numbers[0])
+
+        handlers = Handlers(signals, handle)
+        threads.spawn(relay)
 
     def close(self) -> None:
         """Deregisters the instance."""
@@ -82,15 +149,35 @@ class Registration(Block):
     def _address(self, lease_id: int) -> api.DeregisterInstanceRequest:
         return {"service": self._instance["service"], "id": self._instance["id"], "leaseId": lease_id}
 
-    def _update(self, change: api.UpdateInstanceRequest) -> None:
-        request: api.UpdateInstanceRequest = {**change, **self._address(self._lease.id)}
+    def _report_health(self, status: Status, problem: str) -> None:
+        try:
+            with interrupted_by(self._life.ended), self._lock.get():
+                if self.instance.status in (status, "draining"):
+                    return
+                if problem:
+                    log.warning("%s is down, because its health check fails: %s", self._name, problem)
+                else:
+                    log.info("%s is serving, because its health check passes", self._name)
+                if self._lease is not None and self._lease.alive():
+                    with interrupted_by(self._lease.ended):
+                        self._update(self._lease, {"status": to_status(status)})
+                else:
+                    self._instance = self._instance | {"status": to_status(status)}
+        except Error as error:
+            if not self._life.ended.fired:
+                log.warning("the status of %s is stale until the next check: %s", self._name, error)
+
+    def _update(self, lease: Lease, change: api.UpdateInstanceRequest) -> None:
+        request: api.UpdateInstanceRequest = {**change, **self._address(lease.id)}
         self._instance = self._caller(api.UPDATE_INSTANCE, request)["instance"]
 
     def _register(self) -> Lease:
-        lease = Lease.open(self._caller, self._ttl)
+        lease, self._standby = self._standby, None
+        if lease is None or not lease.alive():
+            lease = Lease.open(self._caller, self._ttl)
         instance: api.Instance = self._instance | {"leaseId": lease.id, "card": self._caller.core.card}
         instance |= {"createRevision": 0, "modRevision": 0}
-        if "createRevision" in self._instance and not instance.get("weight"):
+        if not instance.get("weight"):
             instance["status"] = "INSTANCE_STATUS_STARTING"  # a registration would turn the weight 0 into 1
         try:
             try:
@@ -111,6 +198,10 @@ class Registration(Block):
         except BaseException as error:
             if not isinstance(error, AlreadyExists):
                 self._former.append(lease.id)
+            elif self._background:
+                self._former.clear()
+                self._standby = lease
+                raise
             with uninterrupted():  # the request may have taken effect, and close must outlast it
                 lease.close()
             raise
@@ -128,29 +219,34 @@ class Registration(Block):
         ended, closing, backoff = self._life.ended, self._caller.core.closing, Backoff()
         try:
             while not (ended.fired or closing.fired):
-                if self._lease.alive() and wait_any((ended, self._lease.ended), self._ttl / 3):
+                lease = self._standby or self._lease
+                if lease is not None and lease.alive() and wait_any((ended, lease.ended), self._ttl / 3):
                     continue
                 try:
-                    with interrupted_by(ended, closing), self._lock:
+                    with interrupted_by(ended, closing), self._lock.get():
                         self._refresh()
                     backoff.failures = 0
                 except Error as error:
-                    if not (ended.fired or closing.fired):
+                    if self._standby is not None:
+                        if self._standby is not lease:
+                            log.info("waiting for another process to give up %s", self._name)
+                    elif not (ended.fired or closing.fired):
                         log.warning("cannot keep %s registered; retrying: %s", self._name, error)
                         wait_any((ended, closing), backoff.next())
         finally:
             ended.fire(closing.error or Lost(f"{self._name} can no longer be kept registered"))
-            self._lease.close()
+            for lease in filter(None, (self._lease, self._standby)):
+                lease.close()
 
     def _refresh(self) -> None:
-        if not self._lease.alive():
+        if self._lease is None or not self._lease.alive():
             self._lease = self._register()
-            log.info("%s is registered again", self._name)
+            log.info("%s is registered", self._name)
             return
         try:
             # An empty update reads the instance, and needs no read permission.
             with interrupted_by(self._lease.ended):
-                self._update({})
+                self._update(self._lease, {})
         except (NotFound, AlreadyExists, Lost):
             self._lease.check()
             try:

@@ -9,7 +9,12 @@ from ._call import Caller
 from ._values import Data, check_name, number, to_value
 from .errors import InvalidArgument
 
-_MISSED: dict[str, api.Missed] = {"one": "MISSED_UNSPECIFIED", "all": "MISSED_ALL", "none": "MISSED_NONE"}
+_MISSED: dict[str, api.Missed] = {
+    "one": "MISSED_UNSPECIFIED",
+    "once": "MISSED_UNSPECIFIED",
+    "all": "MISSED_ALL",
+    "none": "MISSED_NONE",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +43,7 @@ class Schedule:
         queue: str,
         body: Data = "",
         time_zone: str = "",
-        missed: Literal["one", "all", "none"] = "one",
+        missed: Literal["one", "once", "all", "none"] = "one",
         no_overlap: bool = False,
         replace: bool = False,
     ) -> None:

@@ -6,7 +6,7 @@ from ._lock import Lock
 from ._owned import Block, Owned
 from ._signal import Stop
 from ._tenure import Source
-from ._values import check_seconds
+from ._values import Seconds, check_seconds
 from .errors import Lost
 
 
@@ -16,7 +16,7 @@ class Session(Owned, Block):
     A session is a single holder: threads that compete for a lock need a session each.
     """
 
-    def __init__(self, caller: Caller, ttl: float) -> None:
+    def __init__(self, caller: Caller, ttl: Seconds) -> None:
         self._lease = Lease.open(caller, check_seconds("ttl", ttl, MIN_TTL))
         self._source = Source(caller, self._lease)
         super().__init__(self._lease)
@@ -32,8 +32,8 @@ class Session(Owned, Block):
         *,
         shared: bool = False,
         slots: int | None = None,
-        timeout: float | None = None,
-        lock_delay: float = 0,
+        timeout: Seconds | None = None,
+        lock_delay: Seconds = 0,
         purpose: str = "",
         stop: Stop | None = None,
     ) -> Lock:

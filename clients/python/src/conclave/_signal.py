@@ -10,6 +10,10 @@ from queue import Empty, SimpleQueue
 from threading import TIMEOUT_MAX
 from typing import Self
 
+from ._log import log
+from ._os_signals import Handlers
+from ._patching import simple_queue
+from ._values import Seconds, to_timeout
 from .errors import Canceled, Error
 
 
@@ -62,7 +66,7 @@ class Signal:
 
 def wait_any(signals: Iterable[Signal], timeout: float = math.inf) -> bool:
     """Waits for one of the signals. Returns False after the timeout."""
-    wake: SimpleQueue[None] = SimpleQueue()
+    wake: SimpleQueue[None] = simple_queue()
     subscriptions = [each.subscribe(lambda: wake.put(None)) for each in signals]
     try:
         with suppress(Empty):
@@ -115,25 +119,36 @@ class Stop:
     It has the methods of `threading.Event`, but cannot be cleared.
     """
 
+    _handlers: Handlers | None = None
+
     def __init__(self) -> None:
         self._signal = Signal()
+        self._warned = False
 
     @classmethod
     def on_signals(cls, *signals: signal.Signals) -> Self:
-        """Returns a Stop that these signals set; by default SIGINT and SIGTERM. Main thread only."""
+        """Returns a Stop that these signals set; by default SIGINT and SIGTERM. Main thread only.
+
+        The child of a fork has the previous handlers, until its main thread uses this Stop.
+        """
         stop = cls()
-        for number in signals or (signal.SIGINT, signal.SIGTERM):
-            signal.signal(number, lambda *_: stop.set())
+        stop._handlers = Handlers(signals, lambda *_: stop.set())
         return stop
+
+    def _use(self) -> Signal:
+        if self._handlers and self._handlers.removed and not self._handlers.reinstall() and not self._warned:
+            self._warned = True
+            log.warning("signals do not set this Stop after a fork; call stop.is_set() in the main thread")
+        return self._signal
 
     def set(self) -> None:
         self._signal.fire()
 
     def is_set(self) -> bool:
-        return self._signal.fired
+        return self._use().fired
 
-    def wait(self, timeout: float | None = None) -> bool:
-        return self._signal.wait(math.inf if timeout is None else timeout)
+    def wait(self, timeout: Seconds | None = None) -> bool:
+        return self._use().wait(to_timeout(timeout))
 
 
 def signal_of(stop: Stop | None) -> Signal:
@@ -141,4 +156,4 @@ def signal_of(stop: Stop | None) -> Signal:
         return Signal()
     if not isinstance(stop, Stop):
         raise TypeError(f"stop must be a conclave.Stop, not {type(stop).__name__}")
-    return stop._signal
+    return stop._use()

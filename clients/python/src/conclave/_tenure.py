@@ -8,14 +8,13 @@ from typing import Any, TypeVar
 from ._call import Caller
 from ._clock import now
 from ._grants import Grant, Key
-from ._lease import DEFAULT_TTL, MIN_TTL, Lease
+from ._lease import DEFAULT_TTL, Lease
 from ._log import log
 from ._method import Req, Res, Unary
 from ._owned import Block, Fenced
 from ._pool import Pool
 from ._retry import ATTEMPT_TIMEOUT
 from ._signal import Signal, interrupted_by, raise_if_fired
-from ._values import check_seconds
 from ._waits import Wait, wait_fields
 from .errors import Closed, Deadlock, Error, Lost, SessionLost, WaitTimeout
 
@@ -47,9 +46,6 @@ class Source:
     caller: Caller
     sessions: Lease | Pool
     ttl: float = DEFAULT_TTL
-
-    def __post_init__(self) -> None:
-        check_seconds("ttl", self.ttl, MIN_TTL)
 
     def acquire(
         self, tenure: type[T], ask: Callable[[Lease], Ask[Any, Any]], timeout: float | None, stop: Signal

@@ -7,6 +7,7 @@ from queue import Empty, SimpleQueue
 
 from ._clock import now
 from ._log import log
+from ._patching import Mutex, simple_queue
 from ._signal import Signal
 
 _IDLE_SECONDS = 10.0
@@ -18,7 +19,7 @@ class Threads:
     """An unbounded pool of daemon threads, so that a renewal never queues behind a wait."""
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()  # protects the fields below
+        self._lock = Mutex()  # protects the fields below
         self._idle: list[_Inbox] = []
         self._threads: list[threading.Thread] = []
         self._closed = False
@@ -26,11 +27,11 @@ class Threads:
     def spawn(self, task: Callable[[], object]) -> Signal:
         """Runs a task outside the caller's cancellation scope. Returns a signal for its end."""
         done = Signal()
-        with self._lock:
+        with self._lock.get():
             if self._idle:
                 self._idle.pop().put((task, done))
                 return done
-            inbox: _Inbox = SimpleQueue()
+            inbox: _Inbox = simple_queue()
             inbox.put((task, done))
             thread = threading.Thread(target=self._serve, args=(inbox,), name="conclave", daemon=True)
             thread.start()
@@ -43,19 +44,23 @@ class Threads:
                 Context().run(work[0])
             except Exception as error:
                 log.error("a background task failed", exc_info=error)
-            finally:
+            except BaseException:
                 work[1].fire()
+                raise
+            done = work[1]
             del work
-            with self._lock:
-                if self._closed:
-                    return
-                self._idle.append(inbox)
+            with self._lock.get():
+                if not (closed := self._closed):
+                    self._idle.append(inbox)
+            done.fire()  # last, so that the next task of whoever waits gets this thread
+            if closed:
+                return
 
     def _next(self, inbox: _Inbox) -> tuple[Callable[[], object], Signal] | None:
         try:
             return inbox.get(timeout=_IDLE_SECONDS)
         except Empty:
-            with self._lock:
+            with self._lock.get():
                 if inbox in self._idle:
                     self._idle.remove(inbox)
                     return None
@@ -63,7 +68,7 @@ class Threads:
 
     def close(self, timeout: float) -> None:
         """Waits for the threads to exit. A task that is spawned later gets a thread of its own."""
-        with self._lock:
+        with self._lock.get():
             self._closed = True
             while self._idle:
                 self._idle.pop().put(None)

@@ -11,6 +11,7 @@ from typing import Any
 from ._clock import now
 from ._config import Endpoint
 from ._http import Connection
+from ._os_signals import raised_by_handler
 from ._signal import Signal
 from ._values import encode
 from .errors import Error, InvalidArgument, NotUpgraded, Unavailable, _class_for
@@ -182,6 +183,8 @@ def _interruptible(connection: Connection, signals: Iterable[Signal]) -> Iterato
         yield
     except (OSError, ValueError) as cause:
         connection.clear_tls_errors()
+        if raised_by_handler(cause):
+            raise
         raise _failure(connection, cause) from None
     finally:
         for unsubscribe in subscriptions:
@@ -208,7 +211,9 @@ def _failure(connection: Connection, cause: Exception) -> NoResponse:
 def _parse(data: bytes) -> dict[str, Any] | None:
     try:
         message = json.loads(data)
-    except ValueError:
+    except ValueError as error:
+        if raised_by_handler(error):
+            raise
         return None
     return message if isinstance(message, dict) else None
 

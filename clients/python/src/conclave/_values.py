@@ -4,6 +4,7 @@ import base64
 import json
 import math
 from collections.abc import Mapping
+from datetime import timedelta
 from typing import Any, NoReturn
 
 from . import api
@@ -11,6 +12,9 @@ from .errors import InvalidArgument
 
 Data = str | bytes
 """A value, job body or election value. Strings are stored as UTF-8."""
+
+Seconds = float | timedelta
+"""A duration."""
 
 
 def _reject(argument: object) -> NoReturn:
@@ -41,9 +45,17 @@ def from_value(value: api.Value | None) -> bytes:
     return value.get("text", "").encode() if value else b""
 
 
-def check_seconds(name: str, seconds: float, minimum: float = 0) -> float:
+def to_timeout(timeout: Seconds | None) -> float:
+    if isinstance(timeout, timedelta):
+        return timeout.total_seconds()
+    return math.inf if timeout is None else timeout
+
+
+def check_seconds(name: str, seconds: Seconds, minimum: float = 0) -> float:
+    if isinstance(seconds, timedelta):
+        seconds = seconds.total_seconds()
     if isinstance(seconds, bool) or not isinstance(seconds, int | float):
-        raise TypeError(f"{name} must be a number of seconds, not {type(seconds).__name__}")
+        raise TypeError(f"{name} must be a number of seconds or a timedelta, not {type(seconds).__name__}")
     if not minimum <= seconds < math.inf:
         raise InvalidArgument(f"{name} must be finite and at least {minimum} seconds, not {seconds}")
     return seconds
@@ -65,9 +77,10 @@ def check_name(what: str, name: str) -> str:
     return name
 
 
-def to_duration(seconds: float, name: str = "a duration") -> str:
+def to_duration(seconds: Seconds, name: str = "a duration") -> str:
     """Rounds to milliseconds, but never a positive duration to zero."""
-    return f"{max(seconds, 0.001) if check_seconds(name, seconds) else 0:.3f}s"
+    seconds = check_seconds(name, seconds)
+    return f"{max(seconds, 0.001) if seconds else 0:.3f}s"
 
 
 def from_duration(text: str) -> float:

@@ -17,7 +17,7 @@ from ._outbox import Outbox
 from ._signal import Signal
 from ._sql_dialects import Connection, Row, wrap
 from ._tenure import Tenure
-from ._values import check_seconds
+from ._values import Seconds, check_seconds
 from .errors import Error, InvalidArgument, LockLost, Lost
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ class Fence:
     """
 
     def __init__(
-        self, connection: Any, dialect: Literal["postgres", "mysql"], *, idle_timeout: float | None = None
+        self, connection: Any, dialect: Literal["postgres", "mysql"], *, idle_timeout: Seconds | None = None
     ) -> None:
         wrap(connection, dialect, asynchronous=False)  # validates both
         if idle_timeout is not None:

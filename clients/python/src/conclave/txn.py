@@ -5,10 +5,10 @@ client.txn(when=[Key("color").value == "blue"], then=[Put("color", "green")], ot
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, Unpack
 
 from . import api
-from ._enqueue import JobHeaders, with_headers
+from ._enqueue import JobHeaders, JobOptions, job_request, with_headers
 from ._kv import KeyValue, key_value
 from ._values import Data, number, to_span, to_value
 
@@ -91,10 +91,10 @@ class Delete(Op):
 
 
 class Enqueue(Op):
-    """Adds a job to a queue. Its result is the job's ID."""
+    """Adds a job to a queue. Its result is the job's ID. The options are those of `Queue.enqueue`."""
 
-    def __init__(self, queue: str, body: Data) -> None:
-        self._message = {"enqueue": {"queue": queue, "body": to_value(body)}}
+    def __init__(self, queue: str, body: Data, **options: Unpack[JobOptions]) -> None:
+        self._message = {"enqueue": job_request(queue, body, **options)}
 
 
 @dataclass(frozen=True)

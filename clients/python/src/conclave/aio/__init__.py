@@ -11,9 +11,10 @@ from ._bridge import Opening, Stream
 from ._client import Client
 from ._holds import Election, Hold, Lock, Registration, Session, Term
 from ._owned import Loss
-from ._recipes import Counter, Job, Queue, RateLimit, Schedule
+from ._recipes import Balancer, Counter, Job, Queue, RateLimit, Schedule
 
 __all__ = [
+    "Balancer",
     "Client",
     "Counter",
     "Election",

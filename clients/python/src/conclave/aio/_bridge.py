@@ -128,24 +128,26 @@ async def run_loop(core: Core, function: Callable[[Stop], None]) -> None:
     call.result()
 
 
+async def complete(function: Callable[[T], Awaitable[object]], argument: T) -> None:
+    """Calls an application's function, and awaits its result."""
+    # A plain function cannot be rejected beforehand, because it may return an awaitable. If it does
+    # not, its work is done, and an error would have it repeated.
+    result: object = function(argument)
+    if isawaitable(result):
+        await result
+    elif isgenerator(result) or isasyncgen(result):
+        raise TypeError("the function is a generator, so it never ran; remove its `yield`")
+
+
 def as_blocking(function: Callable[[T], Awaitable[object]], closed: Signal) -> Callable[[T, Signal], None]:
     """Returns a function with which a thread runs `function` as a task, until a signal cancels it."""
     loop, context = asyncio.get_running_loop(), contextvars.copy_context()
-
-    async def main(argument: T) -> None:
-        # A plain function cannot be rejected beforehand, because it may return an awaitable. If it does
-        # not, its work is done, and an error would have it repeated.
-        result: object = function(argument)
-        if isawaitable(result):
-            await result
-        elif isgenerator(result) or isasyncgen(result):
-            raise TypeError("the function is a generator, so it never ran; remove its `yield`")
 
     def blocking(argument: T, lost: Signal) -> None:
         done, tasks = Signal(), list[asyncio.Task[None]]()
 
         def start() -> None:
-            tasks.append(loop.create_task(main(argument), context=context.copy()))
+            tasks.append(loop.create_task(complete(function, argument), context=context.copy()))
             tasks[0].add_done_callback(lambda _: done.fire())
             if lost.fired:
                 tasks[0].cancel()
@@ -159,6 +161,23 @@ def as_blocking(function: Callable[[T], Awaitable[object]], closed: Signal) -> C
         if not done.fired or tasks[0].cancelled():
             raise lost.error or Canceled("the task was canceled")
         tasks[0].result()
+
+    return blocking
+
+
+def on_loop(core: Core, function: Callable[[], object]) -> Callable[[], object]:
+    """Returns a function with which a thread calls `function` on the event loop, and awaits its result."""
+    loop = asyncio.get_running_loop()
+
+    async def main() -> object:
+        return await result if isawaitable(result := function()) else result
+
+    def blocking() -> object:
+        done, future = Signal(), asyncio.run_coroutine_threadsafe(main(), loop)
+        future.add_done_callback(lambda _: done.fire())
+        wait_any((done, *core.signals()))
+        future.cancel()  # unless it is done
+        return future.result()
 
     return blocking
 

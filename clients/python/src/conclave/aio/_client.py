@@ -11,13 +11,15 @@ from .. import _client, _registration, _session
 from .._config import FilePath
 from .._discovery import Instance, Status
 from .._enqueue import JobHeaders
+from .._health import Check
 from .._kv import Event, KeyValue
 from .._lease import DEFAULT_TTL
 from .._method import ClientStream, Req, Res, ServerStream, Unary
 from .._signal import Signal
-from ._bridge import Bridge, Opening, Stream, bridged, fired, run
+from .._values import Seconds
+from ._bridge import Bridge, Opening, Stream, bridged, fired, on_loop, run
 from ._holds import Election, Lock, Registration, Session
-from ._recipes import Counter, Queue, RateLimit, Schedule
+from ._recipes import Balancer, Counter, Queue, RateLimit, Schedule
 
 
 class Client(Bridge[_client.Client]):
@@ -37,8 +39,9 @@ class Client(Bridge[_client.Client]):
         cert: FilePath | None = None,
         key: FilePath | None = None,
         ssl_context: ssl.SSLContext | None = None,
-        timeout: float = 10,
+        timeout: Seconds = 10,
         job_headers: JobHeaders | None = None,
+        identity: str | None = None,
     ) -> None:
         sync = _client.Client(
             endpoints,
@@ -51,10 +54,11 @@ class Client(Bridge[_client.Client]):
             ssl_context=ssl_context,
             timeout=timeout,
             job_headers=job_headers,
+            identity=identity,
         )
         super().__init__(sync._core, sync)
 
-    def with_timeout(self, timeout: float) -> Self:
+    def with_timeout(self, timeout: Seconds) -> Self:
         """Returns a view of this client with another request timeout. Closing either closes both."""
         view = copy.copy(self)
         view._sync = self._sync.with_timeout(timeout)
@@ -102,7 +106,7 @@ class Client(Bridge[_client.Client]):
         """Yields each change from now, or from `start_revision`: once, in order, across failures."""
         return Stream(self._core, lambda: self._sync.watch(key, prefix=prefix, start_revision=start_revision))
 
-    def session(self, ttl: float = DEFAULT_TTL) -> Opening[Session]:
+    def session(self, ttl: Seconds = DEFAULT_TTL) -> Opening[Session]:
         """Opens a session, which expires `ttl` seconds after this process has stopped renewing it."""
 
         async def start() -> Session:
@@ -117,9 +121,9 @@ class Client(Bridge[_client.Client]):
         *,
         shared: bool = False,
         slots: int | None = None,
-        timeout: float | None = None,
-        ttl: float = DEFAULT_TTL,
-        lock_delay: float = 0,
+        timeout: Seconds | None = None,
+        ttl: Seconds = DEFAULT_TTL,
+        lock_delay: Seconds = 0,
         purpose: str = "",
     ) -> Lock:
         """Returns a mutex, a read lock (`shared`), or a semaphore with a number of `slots`."""
@@ -128,7 +132,7 @@ class Client(Bridge[_client.Client]):
         )
         return Lock(self._core, lock)
 
-    def election(self, name: str, *, ttl: float = DEFAULT_TTL) -> Election:
+    def election(self, name: str, *, ttl: Seconds = DEFAULT_TTL) -> Election:
         """Returns an election. If its leader dies, the next one takes over after `ttl`."""
         return Election(self._core, self._sync.election(name, ttl=ttl))
 
@@ -144,7 +148,7 @@ class Client(Bridge[_client.Client]):
         """Returns a counter."""
         return Counter(self._core, self._sync.counter(name))
 
-    def rate_limit(self, name: str, rate: int, *, per: float = 1, burst: int | None = None) -> RateLimit:
+    def rate_limit(self, name: str, rate: int, *, per: Seconds = 1, burst: int | None = None) -> RateLimit:
         """Returns a bucket that gains `rate` tokens every `per` seconds, up to `burst` (default: `rate`)."""
         return RateLimit(self._core, self._sync.rate_limit(name, rate, per=per, burst=burst))
 
@@ -158,20 +162,37 @@ class Client(Bridge[_client.Client]):
         weight: int = 1,
         zone: str = "",
         metadata: Mapping[str, str] | None = None,
-        ttl: float = DEFAULT_TTL,
+        ttl: Seconds = DEFAULT_TTL,
+        check: Check | None = None,
+        check_every: Seconds = 5,
+        check_cacert: FilePath | None = None,
+        background: bool = False,
     ) -> Opening[Registration]:
-        """Registers an instance. Raises AlreadyExists if another process has the `id`, by default unique."""
-        register = partial(
-            self._sync.register, id=id, status=status, weight=weight, zone=zone, metadata=metadata
-        )
+        """Registers an instance. A `check` function runs on the event loop, so it fails if that hangs."""
 
         async def start() -> Registration:
-            close = _registration.Registration.close
-            return Registration(
-                self._core, await run(self._core, lambda: register(service, address, ttl=ttl), close)
+            register = partial(
+                self._sync.register,
+                service,
+                address,
+                id=id,
+                status=status,
+                weight=weight,
+                zone=zone,
+                metadata=metadata,
+                ttl=ttl,
+                check=on_loop(self._core, check) if callable(check) else check,
+                check_every=check_every,
+                check_cacert=check_cacert,
+                background=background,
             )
+            return Registration(self._core, await run(self._core, register, _registration.Registration.close))
 
         return Opening(start)
+
+    def balancer(self, service: str) -> Balancer:
+        """Returns the client's balancer for a service."""
+        return Balancer(self._core, self._sync.balancer(service))
 
     def watch_instances(self, service: str) -> Stream[list[Instance]]:
         """Yields the instances of a service now, and again after each change."""

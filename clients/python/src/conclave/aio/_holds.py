@@ -1,16 +1,19 @@
 """Locks, elections, sessions and registrations."""
 
-from collections.abc import Awaitable, Callable
-from inspect import currentframe
+import signal
+from collections.abc import Awaitable, Callable, Coroutine
+from functools import wraps
+from inspect import currentframe, iscoroutinefunction
 from types import TracebackType
+from typing import Any
 
 from .. import _election, _lock, _registration, _session
 from .._blocks import Blocks, caller_of
 from .._core import Core
 from .._discovery import Instance
 from .._election import Leader
-from .._values import Data
-from ._bridge import Bridge, Opening, Stream, as_blocking, bridged, run, run_loop, run_to_end
+from .._values import Data, Seconds
+from ._bridge import Bridge, Opening, P, Stream, T, as_blocking, bridged, run, run_loop, run_to_end
 from ._owned import Block, Fenced, Loss, Owned
 
 
@@ -54,6 +57,18 @@ class Lock(Bridge[_lock.Lock]):
         """Waits for the lock in FIFO order. The caller must release the hold, and watch `hold.lost`."""
         return Hold(self._core, await run(self._core, self._sync.acquire, _lock.Hold.release))
 
+    def __call__(self, function: Callable[P, Awaitable[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+        """As a decorator, it holds the lock during each call of a coroutine function."""
+        if not iscoroutinefunction(function):
+            raise TypeError("the function must be a coroutine function; otherwise use conclave.Client")
+
+        @wraps(function)
+        async def locked(*args: P.args, **kwargs: P.kwargs) -> T:
+            async with await self.acquire():
+                return await function(*args, **kwargs)
+
+        return locked
+
     async def __aenter__(self) -> Hold:
         hold = await self.acquire()
         self._blocks.enter(hold, caller_of(currentframe()))
@@ -92,18 +107,24 @@ class Election(Bridge[_election.Election]):
 
     leader = bridged(_election.Election.leader)
 
-    def campaign(self, value: Data = "", *, timeout: float | None = None) -> Opening[Term]:
+    def campaign(
+        self, value: Data = "", *, timeout: Seconds | None = None, priority: int = 0
+    ) -> Opening[Term]:
         """Waits to become the leader."""
 
         async def start() -> Term:
             term = await run(
-                self._core, lambda: self._sync.campaign(value, timeout=timeout), _election.Term.resign
+                self._core,
+                lambda: self._sync.campaign(value, timeout=timeout, priority=priority),
+                _election.Term.resign,
             )
             return Term(self._core, term)
 
         return Opening(start)
 
-    async def run(self, lead: Callable[[Term], Awaitable[object]], value: Data = "") -> None:
+    async def run(
+        self, lead: Callable[[Term], Awaitable[object]], value: Data = "", *, priority: int = 0
+    ) -> None:
         """Awaits `lead(term)` whenever this process is elected, and campaigns again after a loss or outage.
 
         A loss cancels `lead`. If it returns or raises while it still leads, or the caller is canceled, `run`
@@ -114,7 +135,7 @@ class Election(Bridge[_election.Election]):
         def serve(term: _election.Term) -> None:
             blocking(Term(self._core, term), term.lost._signal)
 
-        await run_loop(self._core, lambda stop: self._sync.run(serve, value, stop=stop))
+        await run_loop(self._core, lambda stop: self._sync.run(serve, value, priority=priority, stop=stop))
 
     def observe(self) -> Stream[Leader | None]:
         """Yields the current leader or None, and then each change of the leader or its value."""
@@ -140,8 +161,8 @@ class Session(Owned[_session.Session], Block):
         *,
         shared: bool = False,
         slots: int | None = None,
-        timeout: float | None = None,
-        lock_delay: float = 0,
+        timeout: Seconds | None = None,
+        lock_delay: Seconds = 0,
         purpose: str = "",
     ) -> Lock:
         """Like `Client.lock`, but the lock belongs to this session."""
@@ -170,6 +191,15 @@ class Registration(Bridge[_registration.Registration], Block):
     def __init__(self, core: Core, sync: _registration.Registration) -> None:
         super().__init__(core, sync)
         self.lost = Loss(sync.lost)
+
+    @property
+    def registered(self) -> bool:
+        """Whether this process has the instance in the registry now."""
+        return self._sync.registered
+
+    def drain_on_signals(self, *signals: signal.Signals, delay: Seconds = 1) -> None:
+        """See conclave.Registration.drain_on_signals. Call it in the main thread."""
+        self._sync.drain_on_signals(*signals, delay=delay)
 
     @property
     def instance(self) -> Instance:

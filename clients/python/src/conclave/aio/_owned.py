@@ -8,6 +8,7 @@ from typing import Self, TypeVar
 
 from .. import _owned, api
 from .._core import Core
+from .._values import Seconds, to_timeout
 from ..errors import Error
 from ._bridge import Bridge, call_soon, fired, run_to_end
 
@@ -24,11 +25,11 @@ class Loss:
     def is_set(self) -> bool:
         return self._sync.is_set()
 
-    async def wait(self, timeout: float | None = None) -> bool:
+    async def wait(self, timeout: Seconds | None = None) -> bool:
         """Waits until the event is set. Returns False after the timeout."""
         if not self.is_set():
             with suppress(TimeoutError):
-                async with asyncio.timeout(timeout):
+                async with asyncio.timeout(None if timeout is None else to_timeout(timeout)):
                     await fired(self._sync._signal)
         return self.is_set()
 

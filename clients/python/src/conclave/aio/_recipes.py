@@ -1,12 +1,14 @@
-"""Queues, schedules, counters and rate limits."""
+"""Queues, schedules, counters, rate limits and balancers."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import AbstractAsyncContextManager, nullcontext
 
-from .. import _counter, _job, _queue, _rate, _schedule
+from .. import _balancer, _counter, _job, _queue, _rate, _schedule
 from .._core import Core
+from .._discovery import Instance
 from .._lease import DEFAULT_TTL
-from .._values import Payload
-from ._bridge import Bridge, as_blocking, bridged, run_loop
+from .._values import Data, Payload, Seconds
+from ._bridge import Bridge, as_blocking, bridged, complete, run, run_loop
 from ._owned import Fenced
 
 
@@ -22,6 +24,15 @@ class Job(Fenced[_job.Job], Payload):
         self.attempt = sync.attempt
         """The number of this attempt, from 1."""
         self.max_attempts = sync.max_attempts
+        self.group = sync.group
+
+    async def progress(self, note: str) -> None:
+        """Stores a note of up to 1,024 bytes, which the console and `Queue.get` show."""
+        await run(self._core, lambda: self._sync.progress(note))
+
+    def set_result(self, result: Data) -> None:
+        """Sets up to 64 KiB that are stored with the ack, if the job is retained."""
+        self._sync.set_result(result)
 
     def _payload(self) -> bytes:
         return self.body
@@ -31,6 +42,7 @@ class Queue(Bridge[_queue.Queue]):
     """Distributes jobs among workers, with at-least-once delivery. The first job creates it."""
 
     enqueue = bridged(_queue.Queue.enqueue)
+    get = bridged(_queue.Queue.get)
     stats = bridged(_queue.Queue.stats)
 
     async def work(
@@ -38,19 +50,29 @@ class Queue(Bridge[_queue.Queue]):
         handler: Callable[[Job], Awaitable[object]],
         *,
         concurrency: int = 1,
-        claim_for: float = 30,
-        grace: float = 20,
-        ttl: float = DEFAULT_TTL,
+        claim_for: Seconds = 30,
+        grace: Seconds = 20,
+        ttl: Seconds = DEFAULT_TTL,
+        around: Callable[[Job], AbstractAsyncContextManager[object]] | None = None,
     ) -> None:
         """Runs `handler(job)` in up to `concurrency` tasks, across outages, until it is canceled.
 
         A job is acked when its handler returns, and retried when it raises; see also Later and Bury. The
         loss of its claim cancels the handler. After `work` is canceled, handlers have `grace` seconds to
         finish. Then they are canceled, and their jobs return to the queue without losing an attempt.
+
+        With `around`, each handler runs within `async with around(job):`.
         """
         if not callable(handler):
             raise TypeError("handler must be a coroutine function")
-        blocking = as_blocking(handler, self._core.closed)
+        if around is not None and not callable(around):
+            raise TypeError("around must be a function that takes a job, and returns a context manager")
+
+        async def within(job: Job) -> None:
+            async with around(job) if around else nullcontext():
+                await complete(handler, job)
+
+        blocking = as_blocking(within, self._core.closed)
 
         def handle(job: _job.Job) -> None:
             blocking(Job(self._core, job), job.lost._signal)
@@ -88,3 +110,18 @@ class RateLimit(Bridge[_rate.RateLimit]):
 
     acquire = bridged(_rate.RateLimit.acquire)
     try_acquire = bridged(_rate.RateLimit.try_acquire)
+
+
+class Balancer(Bridge[_balancer.Balancer]):
+    """Spreads requests over the instances of a service, by weight. See also conclave.httpx."""
+
+    async def pick(self, exclude: Collection[str] = ()) -> Instance:
+        """Returns a serving instance, or else one with a warning, whose ID is not in `exclude`."""
+        await self._await_list()
+        return self._sync.pick(exclude)
+
+    async def _await_list(self) -> None:
+        if self._sync._ready:
+            self._sync._await_list()
+        else:
+            await run(self._core, self._sync._await_list)

@@ -1,0 +1,23 @@
+"""Registers one instance for all workers of gunicorn, and drains it before they stop.
+
+ADDRESS=10.0.0.7:8000 gunicorn --config gunicorn_conf.py --workers 4 django_app
+"""
+
+import os
+
+import conclave
+
+bind = os.environ["ADDRESS"]
+
+client = conclave.Client(identity="gunicorn")
+
+
+def when_ready(_: object) -> None:
+    web = client.register(
+        "web", bind, id=bind, background=True, check=f"http://{bind}/healthz", check_every=2
+    )
+    web.drain_on_signals()
+
+
+def on_exit(_: object) -> None:
+    client.close()

@@ -1,0 +1,121 @@
+"""Signals, forks and gevent. Each program runs in a process of its own."""
+
+import os
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+import pytest
+
+from conftest import Node
+
+
+def run(program, settings, *arguments):
+    env = os.environ | {f"CONCLAVE_{name.upper()}": value for name, value in settings.items()}
+    env["PYTHONPATH"] = str(Path(__file__).parents[1] / "src")
+    command = [sys.executable, "-c", "import conclave, os, signal, sys, time\n" + textwrap.dedent(program)]
+    done = subprocess.run([*command, *arguments], env=env, capture_output=True, text=True, timeout=60)
+    assert "Traceback" not in done.stderr, done.stderr
+    return done.returncode, done.stdout.split()
+
+
+def test_forked_child_has_the_default_handlers():
+    program = """
+        stop = conclave.Stop.on_signals()
+        for _ in range(20):
+            if (child := os.fork()) == 0:
+                sum(range(10**10))  # runs no signal handler
+                os._exit(0)
+            os.kill(child, signal.SIGTERM)
+            print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+        signal.raise_signal(signal.SIGTERM)
+        print(stop.wait(10))
+    """
+    assert run(program, {}) == (0, ["-15"] * 20 + ["True"])
+
+
+def test_forked_child_that_uses_the_stop_keeps_it():
+    program = """
+        stop = conclave.Stop.on_signals()
+        if (child := os.fork()) == 0:
+            stop.is_set()
+            signal.raise_signal(signal.SIGTERM)
+            os._exit(7 if stop.wait(10) else 1)
+        print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), stop.is_set())
+    """
+    assert run(program, {}) == (0, ["7", "False"])
+
+
+@pytest.mark.parametrize("kind", ["TimeoutError", "ValueError", "ConnectionResetError"])
+def test_exception_of_a_signal_handler_ends_a_wait(settings, kind):
+    program = f"""
+        def with_names(number, frame): raise {kind}("mine")
+        def with_tuple(*_): with_names(0, None)
+        with conclave.Client() as client, conclave.Client() as holder, holder.lock("m"):
+            for handler in with_names, with_tuple:
+                signal.signal(signal.SIGALRM, handler)
+                work = lambda: client.queue("q").work(print)
+                for call in client.lock("m").acquire, client.watch("k").__next__, work:
+                    try:
+                        signal.setitimer(signal.ITIMER_REAL, 0.2)
+                        call()
+                    except {kind} as error:
+                        print(error)
+    """
+    assert run(program, settings) == (0, ["mine"] * 6)
+
+
+def test_signal_waits_for_the_drain(settings):
+    program = """
+        client = conclave.Client()
+        def previous(*_):
+            print(client.instances("web")[0].status, time.monotonic() - sent >= 0.3, flush=True)
+            sys.exit(5)
+        signal.signal(signal.SIGTERM, previous)
+        client.register("web", "a:1").drain_on_signals(delay=0.3)
+        sent = time.monotonic()
+        signal.raise_signal(signal.SIGTERM)
+        time.sleep(30)
+    """
+    assert run(program, settings) == (5, ["draining", "True"])
+
+
+def test_second_signal_skips_the_drain(settings):
+    program = """
+        conclave.Client().register("web", "a:1").drain_on_signals(delay=600)
+        signal.raise_signal(signal.SIGTERM)
+        print("held", flush=True)
+        signal.raise_signal(signal.SIGTERM)
+    """
+    assert run(program, settings) == (-15, ["held"])
+
+
+def test_gevent_patches_after_the_client_was_created(tmp_path):
+    program = """
+        import ssl
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+        client = conclave.Client(ssl_context=tls)
+        import gevent.monkey
+        gevent.monkey.patch_all()
+        def add():
+            with client.lock("m") as hold:
+                found = client.get("n")
+                client.put("n", found.text + "x" if found else "x", guard=hold)
+        gevent.joinall([gevent.spawn(add) for _ in range(8)], raise_error=True)
+        print(client.get("n").text)
+        client.close()
+    """
+    with Node(tmp_path, tls=True) as node:
+        assert run(program, {"endpoints": node.url}) == (0, ["x" * 8])
+
+
+def test_identity_is_the_programs_name(settings):
+    program = """
+        sys.argv[0] = "/srv/billing.py"
+        for identity in None, "mine":
+            with conclave.Client(identity=identity) as client, client.election("e").campaign():
+                print(client.election("e").leader().identity)
+    """
+    assert run(program, settings) == (0, ["billing.py", "mine"])

@@ -1,0 +1,56 @@
+import asyncio
+from datetime import timedelta
+
+import pytest
+
+import conclave
+from conclave import testing
+from conftest import until
+
+
+@pytest.mark.parametrize("_", range(2))
+def test_each_test_has_an_empty_namespace(conclave_sandbox, _):
+    with conclave.Client() as client:
+        assert client.get("k") is None
+        client.put("k", "v")
+    assert conclave_sandbox.client.get("k").text == "v"
+
+
+def test_losses_on_demand(conclave_sandbox):
+    a, b = (conclave_sandbox.client.lock(name).acquire() for name in "ab")
+    conclave_sandbox.break_lock("a")
+    assert a.lost.wait(30) and a.lost.error.reason == "BROKEN" and b.held
+    conclave_sandbox.lose_sessions()
+    assert b.lost.wait(30)
+
+
+def test_skipped_time(conclave_sandbox, background):
+    client, stop, jobs = conclave_sandbox.client, conclave.Stop(), []
+    client.queue("q").enqueue("late", delay=timedelta(hours=1))
+    client.schedule("s").create("@every 25m", queue="ticks")
+    working = background(client.queue("q").work, lambda job: jobs.append(job.attempt), stop=stop)
+    conclave_sandbox.skip(timedelta(minutes=50))
+    assert client.queue("ticks").stats().ready == 2 and not jobs
+    conclave_sandbox.skip(600)
+    assert until(lambda: jobs) == [1]
+    stop.set()
+    working.result()
+    with pytest.raises(RuntimeError, match="at most"):
+        conclave_sandbox.skip(1e9)
+
+
+def test_job_without_a_server():
+    job = testing.Job('{"to": "ada"}', attempt=3)
+    job.progress("a")
+    view = testing.AsyncJob(job)
+    asyncio.run(view.progress("b"))
+    view.set_result("sent")
+    assert (view.json(), view.attempt, job.notes, job.result) == ({"to": "ada"}, 3, ["a", "b"], "sent")
+    job.lose()
+    with pytest.raises(conclave.ClaimLost):
+        view.check()
+
+
+def test_missing_binary():
+    with pytest.raises(RuntimeError, match="CONCLAVE_TEST_BINARY"):
+        testing.Server("./missing")
