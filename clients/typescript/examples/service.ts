@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { setTimeout } from "node:timers/promises";
 import { Conclave } from "@conclavehq/client";
 
 const stopped = new Promise((resolve) => {
@@ -22,5 +23,6 @@ web.signal.throwIfAborted(); // an operator has removed the instance
 
 // Clients stop sending new requests, and the open ones finish before the instance is removed.
 await web.drain({ timeoutMs: 3000 }).catch((error) => console.error(`cannot drain: ${error.message}`));
+await setTimeout(1000);
 await once(server.close(), "close");
 console.log("stopped");

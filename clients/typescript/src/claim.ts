@@ -6,6 +6,7 @@ import { Deadline, Stamp } from "./lease/deadline.js";
 import { describeGrant, type Grant } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { onAbort, pause } from "./util/abort.js";
+import { type Data, toValue } from "./values.js";
 
 const { method } = QueueService;
 const maxReasonBytes = 1024;
@@ -21,6 +22,7 @@ export class Claim {
   readonly job: ClaimedJob;
   readonly grant: Grant;
   readonly description: string;
+  result: Data | undefined;
   readonly #lease: Lease;
   readonly #claimMs: number;
   readonly #receipt: { queue: string; jobId: bigint; receipt: bigint };
@@ -54,6 +56,10 @@ export class Claim {
     void this.#keep(deadline);
   }
 
+  async progress(note: string): Promise<void> {
+    await this.#extend(this.#lease.rpc.timeoutMs, note);
+  }
+
   /** Ends the claim for the handler, and then reports the first outcome. It never rejects. */
   finish(outcome: Outcome): Promise<void> {
     this.#finished ??= this.#report(outcome).catch((error) => {
@@ -73,7 +79,8 @@ export class Claim {
     const lease = this.#lease;
     const options = { timeoutMs: Math.max(this.#claimMs, lease.rpc.timeoutMs) };
     if (outcome.type === "done") {
-      await lease.call(method.ackJob, this.#receipt, options);
+      const result = this.result === undefined ? undefined : toValue(this.result);
+      await lease.call(method.ackJob, { ...this.#receipt, result }, options);
       return;
     }
     const request = { ...this.#receipt, reason: toReason(outcome.reason) };
@@ -104,9 +111,9 @@ export class Claim {
   }
 
   /** Extends the claim, and returns when the request was sent. */
-  async #extend(timeoutMs: number): Promise<Stamp> {
+  async #extend(timeoutMs: number, note?: string): Promise<Stamp> {
     const sent = new Stamp();
-    const request = { ...this.#receipt, claimFor: durationFromMs(this.#claimMs) };
+    const request = { ...this.#receipt, claimFor: durationFromMs(this.#claimMs), note };
     try {
       await this.#lease.call(method.extendClaim, request, { signal: this.grant.lifetime, timeoutMs });
     } catch (error) {

@@ -1,6 +1,7 @@
 import type { DescMethod, DescService } from "@bufbuild/protobuf";
 import { createClient } from "@connectrpc/connect";
 import type { ApiClient, ApiOptions } from "./api.js";
+import { Balancer } from "./balancer.js";
 import { type ClientOptions, resolveConfig } from "./config.js";
 import { Counter } from "./counter.js";
 import { type Instance, listInstances, watchInstances } from "./discovery.js";
@@ -18,6 +19,7 @@ import { createApiTransport } from "./rpc/transport.js";
 import { Schedule } from "./schedule.js";
 import { Session, type SessionOptions } from "./session.js";
 import { type Transaction, type TransactionResult, txn } from "./txn.js";
+import { checkName } from "./util/arguments.js";
 import type { Data } from "./values.js";
 import { type WatchEvent, type WatchOptions, watch } from "./watch.js";
 
@@ -27,6 +29,7 @@ export interface ClientLockOptions extends LockOptions, SessionOptions {}
 export class Conclave implements AsyncDisposable {
   readonly #rpc: Rpc;
   readonly #leases: Leases;
+  readonly #balancers = new Map<string, Balancer>();
   #closed: Promise<void> | undefined;
 
   constructor(options: ClientOptions = {}) {
@@ -154,6 +157,14 @@ export class Conclave implements AsyncDisposable {
   register(service: string, address: string, options: RegisterOptions = {}): Promise<Registration> {
     this.#rpc.options.check("register", options, knownOptions.register);
     return Registration.open(this.#leases, service, address, options);
+  }
+
+  /** Returns the client's balancer for a service. */
+  balancer(service: string): Balancer {
+    const balancer =
+      this.#balancers.get(service) ?? new Balancer(this.#rpc, checkName("the name of a service", service));
+    this.#balancers.set(service, balancer);
+    return balancer;
   }
 
   /** Returns the instances of a service, in any status. */

@@ -120,3 +120,16 @@ export function messageOf(error: unknown): string {
     return "an error that cannot be converted to a string";
   }
 }
+
+/** Returns up to 20 lines of a thrown value's stack trace, each after a line break. It never throws. */
+export function framesOf(error: unknown): string {
+  try {
+    const { stack, message } = Object(error);
+    const frames = String(stack)
+      .replace(message, "")
+      .match(/\n +at .{1,300}/g);
+    return frames?.slice(0, 20).join("") ?? "";
+  } catch {
+    return "";
+  }
+}

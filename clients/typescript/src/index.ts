@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export type { ApiClient, ApiOptions } from "./api.js";
+export type { Balancer, PickOptions } from "./balancer.js";
 export { type ClientLockOptions, Conclave } from "./client.js";
 export type { ClientOptions, Logger, TlsOptions } from "./config.js";
 export type { AddOptions, Counter, SetOptions } from "./counter.js";
@@ -17,6 +18,7 @@ export {
   type Reason,
   UnavailableError,
 } from "./errors.js";
+export type { Check, CheckFunction } from "./health.js";
 export { Bury, type Job, type JobHandler, Later } from "./job.js";
 export type {
   DeleteOptions,
@@ -30,7 +32,7 @@ export type {
 } from "./keys.js";
 export type { Hold, LockCallback, LockOptions } from "./lock.js";
 export type { JobHeaders, NewJob } from "./new-job.js";
-export type { Enqueued, EnqueueOptions, JobOptions, Queue, QueueFormat, QueueStats } from "./queue.js";
+export type { Enqueued, EnqueueOptions, JobInfo, JobOptions, Queue, QueueFormat, QueueStats } from "./queue.js";
 export type { Rate, RateLimit, TakeOptions } from "./rate.js";
 export type { InstanceUpdate, RegisterOptions, Registration } from "./registration.js";
 export type { CallOptions } from "./rpc/rpc.js";

@@ -1,9 +1,22 @@
-import type { Claim } from "./claim.js";
+import { createError } from "./errors.js";
+import type { ClaimedJob } from "./gen/conclave/v1/queue_pb.js";
 import type { Fence } from "./tenure.js";
-import { checkMs } from "./util/arguments.js";
+import type { Scope } from "./util/abort.js";
+import { checkMs, checkString } from "./util/arguments.js";
+import { type Data, toValue } from "./values.js";
 
 /** The longest delay that the server accepts. */
 const maxDelayMs = 366 * 86_400_000;
+const maxResultBytes = 64 << 10;
+
+/** What a job needs of its claim. */
+interface JobClaim {
+  readonly job: Pick<ClaimedJob, "jobId" | "receipt" | "attempt" | "maxAttempts" | "group" | "headers">;
+  readonly grant: { readonly key: { readonly name: string }; readonly lifetime: Scope };
+  readonly held: boolean;
+  result: Data | undefined;
+  progress(note: string): Promise<void>;
+}
 
 /**
  * Processes a job. Returning acknowledges it. Throwing fails the attempt, unless the error is a {@link Later}
@@ -39,9 +52,9 @@ export class Job<T> implements Fence {
   readonly maxAttempts: number;
   readonly group: string;
   readonly headers: Record<string, string>;
-  readonly #claim: Claim;
+  readonly #claim: JobClaim;
 
-  constructor(claim: Claim, data: T) {
+  constructor(claim: JobClaim, data: T) {
     this.id = claim.job.jobId;
     this.token = claim.job.receipt;
     this.queue = claim.grant.key.name;
@@ -65,6 +78,21 @@ export class Job<T> implements Fence {
 
   get guard(): Fence["guard"] {
     return { hold: { case: "claim", value: { queue: this.queue, jobId: this.id, receipt: this.token } } };
+  }
+
+  /** Stores a note of up to 1,024 bytes, which the console and `queue.get` show. */
+  async progress(note: string): Promise<void> {
+    this.check();
+    await this.#claim.progress(checkString("the note", note));
+  }
+
+  /** Sets up to 64 KiB that are stored with the acknowledgment, if the job is retained. */
+  setResult(result: Data): void {
+    toValue(result); // rejects other types
+    if (Buffer.byteLength(result) > maxResultBytes) {
+      throw createError("TOO_LARGE", `a job's result has at most ${maxResultBytes} bytes`);
+    }
+    this.#claim.result = result;
   }
 
   /** Throws unless the job is still claimed. */

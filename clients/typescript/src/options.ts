@@ -74,7 +74,18 @@ export const knownOptions = {
   rate: names({ tokens: true, periodMs: true, burst: true }),
   take: names({ ...call, tokens: true }),
   tryTake: names({ signal, tokens: true }),
-  register: names({ ...instance, ...call, ttlMs, id: true, zone: true }),
+  register: names({
+    ...instance,
+    ...call,
+    ttlMs,
+    id: true,
+    zone: true,
+    check: true,
+    checkEveryMs: true,
+    checkCa: true,
+    background: true,
+  }),
+  pick: names({ signal, exclude: true }),
   update: names(instance),
 } satisfies Record<string, readonly string[]>;
 

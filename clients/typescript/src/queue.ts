@@ -1,6 +1,6 @@
 import { type Codec, codecFor, type QueueFormat } from "./codecs.js";
 import { hasReason } from "./errors.js";
-import { QueueService } from "./gen/conclave/v1/queue_pb.js";
+import { JobState, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import type { JobHandler } from "./job.js";
 import { fencesOf, type WriteOptions } from "./keys.js";
 import type { Leases } from "./lease/leases.js";
@@ -8,7 +8,8 @@ import { type JobOptions, type NewJob, newJob, withHeaders } from "./new-job.js"
 import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import { txn } from "./txn.js";
-import { checkName } from "./util/arguments.js";
+import { checkName, toInt64 } from "./util/arguments.js";
+import { bytesOf, textOf } from "./values.js";
 import { Worker, type WorkOptions } from "./worker.js";
 
 export type { JobOptions, QueueFormat };
@@ -23,6 +24,19 @@ export interface Enqueued {
 
 /** The number of jobs in each state. */
 export type QueueStats = Record<"ready" | "delayed" | "blocked" | "claimed" | "dead", number>;
+
+/** The state of a job. */
+export interface JobInfo<T> {
+  id: bigint;
+  state: keyof QueueStats | "done";
+  data: T;
+  attempt: number;
+  /** What its handler has last passed to `progress`. */
+  note: string;
+  /** What its handler has passed to `setResult`, as text and as bytes. */
+  result: string;
+  resultBytes: Uint8Array;
+}
 
 /** A job queue with at-least-once delivery. `T` is the type of the jobs' data, and is not validated. */
 export class Queue<T> {
@@ -65,6 +79,29 @@ export class Queue<T> {
   async work(handler: JobHandler<T>, options: WorkOptions = {}): Promise<void> {
     this.#leases.rpc.options.check("work", options, knownOptions.work);
     await this.#leases.delayClose(new Worker(this.#leases, this.name, this.#codec, handler, options).run());
+  }
+
+  /** Returns a job, if it exists. A finished job exists only while it is retained. */
+  async get(id: bigint | number, options: CallOptions = {}): Promise<JobInfo<T> | undefined> {
+    const { rpc } = this.#leases;
+    rpc.options.check("queue.get", options, knownOptions.call);
+    const { job } = await rpc
+      .call(QueueService.method.getJob, { queue: this.name, jobId: toInt64("id", id) }, callOptions(options))
+      .catch((error) => {
+        if (hasReason(error, "JOB_NOT_FOUND", "QUEUE_NOT_FOUND")) return { job: undefined };
+        throw error;
+      });
+    if (!job) return undefined;
+    const rounded = (): void => rpc.log.warn(`job ${id} has an integer that is too large for a number`);
+    return {
+      id: job.jobId,
+      state: JobState[job.state].toLowerCase() as JobInfo<T>["state"],
+      data: this.#codec.decode(job.body, rounded) as T,
+      attempt: job.attempt,
+      note: job.note,
+      result: textOf(job.result),
+      resultBytes: bytesOf(job.result),
+    };
   }
 
   async stats(options: CallOptions = {}): Promise<QueueStats> {

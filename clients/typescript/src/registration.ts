@@ -4,13 +4,14 @@ import { type Instance, type Status, toInstance, toStatus } from "./discovery.js
 import { createError, hasReason, isTransient, messageOf } from "./errors.js";
 import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
 import { RegistryService } from "./gen/conclave/v1/registry_pb.js";
+import { type Check, keepChecked, toCheck } from "./health.js";
 import type { Lease } from "./lease/lease.js";
 import { checkTtl, type Leases } from "./lease/leases.js";
 import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import type { SessionOptions } from "./session.js";
 import { pause, Scope, settles } from "./util/abort.js";
-import { checkName, checkString } from "./util/arguments.js";
+import { checkMs, checkName, checkString } from "./util/arguments.js";
 import { Backoff } from "./util/backoff.js";
 
 const { method } = RegistryService;
@@ -29,6 +30,21 @@ export interface RegisterOptions extends InstanceUpdate, SessionOptions, CallOpt
   /** Unique within the service. Default: the host name with a random suffix. */
   id?: string;
   zone?: string;
+  /**
+   * A health check. The instance is `starting` until it passes, and `down` after two consecutive failures or one
+   * timeout. A blocked event loop cannot report that, so `ttlMs` is then by default twice `checkEveryMs`, from 2 to
+   * 10 s.
+   */
+  check?: Check;
+  /** The interval and the timeout of the check. Default: 5 s. */
+  checkEveryMs?: number;
+  /** The CA of an https check, as PEM data. */
+  checkCa?: string | Buffer;
+  /**
+   * Resolves at once. The instance is registered as soon as the cluster is reachable and the `id` is free, so
+   * processes that share an address can share one `id`.
+   */
+  background?: boolean;
 }
 
 /** An instance that stays registered, also across outages, until it is closed. It keeps the process alive. */
@@ -43,7 +59,13 @@ export class Registration implements AsyncDisposable {
   /** The last known state, which is registered again after an outage. */
   #instance: Instance;
   #revision = 0n;
-  #lease!: Lease;
+  /** The session of the last registration. */
+  #lease: Lease | undefined;
+  /** A session that waits for another process to give up the ID. */
+  #standby: Lease | undefined;
+  /** The application's open updates, and the open report of a check. They never overlap, so a drain lasts. */
+  #updates = 0;
+  #reporting: Promise<void> | undefined;
   /** The sessions that may own the instance. */
   readonly #former = new Set<bigint>();
   #kept: Promise<void> | undefined;
@@ -62,24 +84,37 @@ export class Registration implements AsyncDisposable {
 
   /** Use the client's `register`. */
   static async open(leases: Leases, service: string, address: string, options: RegisterOptions): Promise<Registration> {
+    const check = toCheck(options.check, address, options.checkCa);
+    const everyMs = checkMs("checkEveryMs", options.checkEveryMs ?? 5000, 1, 86_400_000);
+    const ttlMs = checkTtl(options.ttlMs ?? (check && Math.min(Math.max(2 * everyMs, 2000), 10_000)));
+    const { status = "serving" } = options;
+    toStatus(status); // rejects other values
+    leases.rpc.closing.throwIfAborted();
     const instance = {
       service: checkName("the name of a service", service),
       id: checkName("id", options.id ?? `${hostname()}-${randomBytes(4).toString("hex")}`),
       address: checkString("the address", address),
-      status: options.status ?? "serving",
+      status: check && status === "serving" ? "starting" : status,
       weight: options.weight ?? 1,
       zone: options.zone ?? "",
       metadata: options.metadata ?? {},
     };
-    const registration = new Registration(leases, instance, checkTtl(options.ttlMs));
+    const registration = new Registration(leases, instance, ttlMs);
     try {
-      await registration.#register(callOptions(options));
+      if (!options.background) await registration.#register(callOptions(options));
     } catch (error) {
+      if (registration.#standby) await leases.discard(registration.#standby);
       registration.#scope[Symbol.dispose]();
       throw error;
     }
     registration.#kept = registration.#keep();
+    if (check) void keepChecked(check, everyMs, registration.#scope, (...args) => registration.#reportHealth(...args));
     return registration;
+  }
+
+  /** Whether this process has the instance in the registry now. */
+  get registered(): boolean {
+    return !this.#scope.aborted && this.#lease?.alive === true;
   }
 
   /** Changes the instance. During an outage, it waits for the new registration. */
@@ -87,12 +122,19 @@ export class Registration implements AsyncDisposable {
     this.#leases.rpc.options.check("an instance update", changes, knownOptions.update);
     this.#leases.rpc.options.check("update", options, knownOptions.call);
     const { signal, timeoutMs = this.#leases.rpc.timeoutMs } = options;
-    if (this.#restored) await settles(this.#restored, timeoutMs, { signal });
-    this.signal.throwIfAborted();
-    signal?.throwIfAborted();
-    if (!this.#lease.alive) throw createError("UNAVAILABLE", `${this.#description} has not been registered again yet`);
-    await this.#update(changes, { signal, timeoutMs });
-    return structuredClone(this.#instance);
+    this.#updates++;
+    try {
+      const earlier = Promise.all([this.#restored, this.#reporting]);
+      if (this.#lease) await settles(earlier, timeoutMs, { signal });
+      this.signal.throwIfAborted();
+      signal?.throwIfAborted();
+      if (!this.#lease) this.#change(changes);
+      else if (this.#lease.alive) await this.#update(this.#lease, changes, { signal, timeoutMs });
+      else throw createError("UNAVAILABLE", `${this.#description} has not been registered again yet`);
+      return structuredClone(this.#instance);
+    } finally {
+      this.#updates--;
+    }
   }
 
   /** Tells clients to send no new requests. Close the registration once the open ones are done. */
@@ -116,29 +158,57 @@ export class Registration implements AsyncDisposable {
     return `instance "${this.id}" of service "${this.service}"`;
   }
 
+  /** Changes what will be registered next. */
+  #change({ status = this.#instance.status, weight = this.#instance.weight, metadata }: InstanceUpdate): void {
+    toStatus(status); // rejects other values
+    const entries = Object.entries({ ...this.#instance.metadata, ...metadata }).filter(([, value]) => value !== "");
+    this.#instance = { ...this.#instance, status, weight, metadata: Object.fromEntries(entries) };
+  }
+
+  /** Sets the status that follows from a check, unless the instance drains. It never rejects. */
+  async #reportHealth(status: Status, problem: string): Promise<void> {
+    if (this.#updates > 0 || this.#instance.status === status || this.#instance.status === "draining") return;
+    const { log } = this.#leases.rpc;
+    if (problem) log.warn(`${this.#description} is down, because its health check fails: ${problem}`);
+    else log.debug(`${this.#description} is serving, because its health check passes`);
+    if (!this.#lease?.alive) return this.#change({ status });
+    const { signal } = this;
+    this.#reporting = this.#update(this.#lease, { status }, { signal }).catch((error) => {
+      if (!signal.aborted) log.warn(`the status of ${this.#description} is stale: ${messageOf(error)}`);
+    });
+    await this.#reporting;
+  }
+
   async #register(options: CallOptions): Promise<void> {
-    const status = toStatus(this.#instance.status);
-    const lease = await this.#leases.open(this.#ttlMs, options);
+    const lease = this.#standby?.alive ? this.#standby : await this.#leases.open(this.#ttlMs, options);
+    this.#standby = undefined;
     this.#former.add(lease.id);
     try {
       const { timeoutMs = lease.rpc.timeoutMs, signal } = options;
-      const instance = { ...this.#instance, status, leaseId: lease.id, card: lease.card };
-      const { revision } = await lease.call(method.registerInstance, { instance }, { signal, timeoutMs });
-      // In a registration, the weight 0 means 1.
-      if (instance.weight === 0) {
-        const request = { service: this.service, id: this.id, leaseId: lease.id, weight: 0 };
-        await lease.call(method.updateInstance, request, { signal, timeoutMs });
+      // The instance may change while a request is open.
+      for (let sent: Instance | undefined; sent !== this.#instance; ) {
+        sent = this.#instance;
+        const instance = { ...sent, status: toStatus(sent.status), leaseId: lease.id, card: lease.card };
+        this.#revision = (await lease.call(method.registerInstance, { instance }, { signal, timeoutMs })).revision;
+        // In a registration, the weight 0 means 1.
+        if (instance.weight === 0) {
+          const request = { service: this.service, id: this.id, leaseId: lease.id, weight: 0 };
+          await lease.call(method.updateInstance, request, { signal, timeoutMs });
+        }
       }
-      this.#revision = revision;
       this.#lease = lease;
     } catch (error) {
-      await this.#leases.discard(lease);
+      if (hasReason(error, "INSTANCE_EXISTS")) {
+        this.#former.delete(lease.id);
+        this.#standby = lease;
+      } else {
+        await this.#leases.discard(lease);
+      }
       throw options.signal?.aborted ? options.signal.reason : error;
     }
   }
 
-  async #update({ status, weight, metadata }: InstanceUpdate, options: CallOptions): Promise<void> {
-    const lease = this.#lease;
+  async #update(lease: Lease, { status, weight, metadata }: InstanceUpdate, options: CallOptions): Promise<void> {
     const request = { service: this.service, id: this.id, leaseId: lease.id, weight, metadata };
     const { instance } = await lease.call(method.updateInstance, { ...request, status: toStatus(status) }, options);
     if (!instance || instance.modRevision <= this.#revision) return;
@@ -151,7 +221,7 @@ export class Registration implements AsyncDisposable {
     using scope = this.#scope;
     try {
       while (!scope.aborted) {
-        await this.#monitor();
+        if (this.#lease) await this.#monitor(this.#lease);
         this.#restored = this.#restore();
         await this.#restored;
       }
@@ -160,18 +230,17 @@ export class Registration implements AsyncDisposable {
         this.#leases.rpc.log.warn(`${this.#description} is no longer registered: ${messageOf(error)}`);
       scope.abort(error);
     }
-    await this.#leases.discard(this.#lease);
+    for (const lease of [this.#lease, this.#standby]) if (lease) await this.#leases.discard(lease);
   }
 
   /** Resolves when the session or the registration ends. It rejects if another client removes the instance. */
-  async #monitor(): Promise<void> {
-    const lease = this.#lease;
+  async #monitor(lease: Lease): Promise<void> {
     using scope = new Scope(this.signal, lease.lifetime);
     const { signal } = scope;
     // An empty update changes nothing, and unlike a watch it needs no read permission.
     const removed = async (): Promise<boolean> => {
       try {
-        await this.#update({}, { signal });
+        await this.#update(lease, {}, { signal });
         return false;
       } catch (error) {
         if (!hasReason(error, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS")) throw error;
@@ -202,14 +271,18 @@ export class Registration implements AsyncDisposable {
 
   async #restore(): Promise<void> {
     const { signal } = this;
-    for (const backoff = new Backoff(); !signal.aborted; await pause(backoff.next(), { signal })) {
+    const { log } = this.#leases.rpc;
+    const backoff = new Backoff();
+    for (; !signal.aborted; await pause(this.#standby ? this.#ttlMs / 3 : backoff.next(), { signal })) {
       try {
         await this.#removeFormer({ signal });
         return await this.#register({ signal });
       } catch (error) {
         if (signal.aborted) return;
         if (!isTransient(error) && !hasReason(error, "INSTANCE_EXISTS")) throw error;
-        this.#leases.rpc.log.warn(`registering ${this.#description} again failed, retrying: ${messageOf(error)}`);
+        const message = `registering ${this.#description} failed, retrying: ${messageOf(error)}`;
+        if (this.#standby && !this.#lease) log.debug(message);
+        else log.warn(message);
       }
     }
   }

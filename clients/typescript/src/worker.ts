@@ -2,7 +2,7 @@ import { isGeneratorFunction } from "node:util/types";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Claim, type Outcome } from "./claim.js";
 import type { Codec } from "./codecs.js";
-import { hasReason, isTransient, messageOf } from "./errors.js";
+import { framesOf, hasReason, isTransient, messageOf } from "./errors.js";
 import { QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { Bury, Job, type JobHandler, Later } from "./job.js";
@@ -171,7 +171,8 @@ export class Worker<T> {
       if (error instanceof Later) return { type: "returned", reason, delayMs: error.delayMs };
       if (error instanceof Bury) return { type: "buried", reason };
       if (causedBy(error, this.#stop.signal)) return stopped;
-      if (claim.held) log.warn(`${claim.description} failed in attempt ${claim.job.attempt}: ${reason.slice(0, 1024)}`);
+      const text = reason.slice(0, 1024) + framesOf(error);
+      if (claim.held) log.warn(`${claim.description} failed in attempt ${claim.job.attempt}: ${text}`);
       return { type: "failed", reason };
     }
   }

@@ -1,7 +1,7 @@
 // The driver of the conformance suite; see test/conformance/README.md in the repository's root.
 
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
-import { writeSync } from "node:fs";
+import { readFileSync, writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Conclave, ConclaveError, type Hold, hasReason, type Session } from "../src/index.js";
 
@@ -27,6 +27,11 @@ interface Request {
   claim_ms?: number;
   grace_ms?: number;
   skip_ms?: number;
+  every_ms?: number;
+  check?: string;
+  ca?: string;
+  background?: boolean;
+  direct?: boolean;
 }
 
 /** What later requests can refer to. */
@@ -192,10 +197,19 @@ const operations: Record<string, Operation> = {
     states.get(of)?.jobs.get(job)?.(value);
     return {};
   },
-  async register({ name, key, value = "", ttl_ms }, state) {
-    const registration = await client.register(name, value, { id: key, ttlMs: ttl_ms });
+  async register({ name, key, value = "", ttl_ms, check, every_ms, ca, background }, state) {
+    const checking = { check, checkEveryMs: every_ms, checkCa: ca && readFileSync(ca) };
+    const registration = await client.register(name, value, { id: key, ttlMs: ttl_ms, background, ...checking });
     state.release = () => registration.close();
     return {};
+  },
+  async request({ name, key, value: method, direct }) {
+    const balancer = client.balancer(name);
+    const response = await (direct
+      ? fetch(`http://${(await balancer.pick()).address}${key}`, { method })
+      : balancer.fetch(key, { method }));
+    if (!response.ok) throw new Error(`status ${response.status}`);
+    return { value: await response.text() };
   },
   async watch({ key, revision = 0 }, { controller: { signal } }, emit) {
     for await (const event of client.watch(key, { prefix: true, fromRevision: BigInt(revision), signal })) {

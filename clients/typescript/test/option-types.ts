@@ -15,6 +15,7 @@ import type {
   JobOptions,
   LockOptions,
   OutboxJobOptions,
+  PickOptions,
   PutOptions,
   QueueFormat,
   RangeOptions,
@@ -62,6 +63,7 @@ interface Types {
   take: TakeOptions;
   tryTake: Omit<TakeOptions, "timeoutMs">;
   register: RegisterOptions;
+  pick: PickOptions;
   update: InstanceUpdate;
   stream: NonNullable<Parameters<Conclave["watchInstances"]>[1]>;
   queue: { format?: QueueFormat };

@@ -1,0 +1,38 @@
+// An Express service that registers itself, and drains before it closes its port.
+//
+//   ADDRESS=10.0.0.7:8000 node express.mjs
+
+import { once } from "node:events";
+import { setTimeout } from "node:timers/promises";
+import { Conclave } from "@conclavehq/client";
+import express from "express";
+
+const address = process.env.ADDRESS;
+const { hostname, port } = new URL(`http://${address}`);
+const stopped = Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
+const conclave = new Conclave();
+
+const app = express();
+app.get("/healthz", (_request, response) => response.send("ok"));
+app.post("/invoices/:number", async (request, response) => {
+  const name = `invoice/${request.params.number}`;
+  await conclave.withLock(name, { timeoutMs: 10_000 }, (hold) =>
+    conclave.put(`${name}/state`, "sent", { guard: hold }),
+  );
+  response.send(address);
+});
+const server = app.listen(Number(port), hostname);
+await once(server, "listening");
+
+const web = await conclave.register("web", address, {
+  id: address, // with node:cluster, one of the processes registers it
+  background: true,
+  check: `http://${address}/healthz`,
+  checkEveryMs: 2000,
+});
+
+await stopped;
+await web.drain({ timeoutMs: 3000 }).catch((error) => console.error(`cannot drain: ${error.message}`));
+await setTimeout(1000); // callers learn of the drain
+await once(server.close(), "close"); // open requests finish
+await conclave.close();

@@ -1,0 +1,172 @@
+import { type Instance, watchInstances } from "./discovery.js";
+import { createError, messageOf } from "./errors.js";
+import { knownOptions } from "./options.js";
+import type { Rpc } from "./rpc/rpc.js";
+import { pause, type Signal, settles } from "./util/abort.js";
+import { checkSignal } from "./util/arguments.js";
+import { Backoff } from "./util/backoff.js";
+
+const avoidMs = 5000;
+/** Keeps a request that crashes its server from crashing all of them. */
+const maxReplays = 2;
+
+export interface PickOptions {
+  /** The IDs of instances to skip. */
+  exclude?: readonly string[];
+  signal?: AbortSignal;
+}
+
+/**
+ * Spreads requests over the instances of a service, by weight. It follows the service from its first use until the
+ * client is closed, and keeps its last list during an outage.
+ */
+export class Balancer {
+  readonly service: string;
+  readonly #rpc: Rpc;
+  #usable: Instance[] | undefined;
+  /** Until when each unreachable address is avoided. */
+  readonly #avoided = new Map<string, number>();
+  /** Resolves with the first list or error. */
+  #known: Promise<void> | undefined;
+  #error: unknown;
+
+  constructor(rpc: Rpc, service: string) {
+    this.service = service;
+    this.#rpc = rpc;
+  }
+
+  /** Returns a serving instance, or else one with a warning. It rejects with an `UnavailableError` if there is none. */
+  async pick(options: PickOptions = {}): Promise<Instance> {
+    this.#rpc.options.check("pick", options, knownOptions.pick);
+    await this.#awaitList(checkSignal(options.signal));
+    const instance = this.#choose(({ id }) => !options.exclude?.includes(id));
+    if (!instance) throw this.#noInstance();
+    return structuredClone(instance);
+  }
+
+  /**
+   * Is `fetch`, with an instance in place of the URL's host. A path such as `/users` uses http. Redirects are not
+   * followed by default.
+   *
+   * A request moves to the next instance if it cannot connect. One that may have arrived is sent again at most
+   * twice, and only if it is a GET, HEAD or OPTIONS, or has an Idempotency-Key. A stream as the body is sent once.
+   */
+  readonly fetch = async (input: string | URL | Request, options: RequestInit = {}): Promise<Response> => {
+    const given = typeof input === "object" && "url" in input ? input : undefined;
+    const url = new URL(given?.url ?? String(input), "http://service");
+    const init: RequestInit = { redirect: "manual", ...(given && (await initOf(given))), ...options };
+    await this.#awaitList(init.signal ?? undefined);
+    const streamed = Symbol.asyncIterator in Object(init.body);
+    const tried = new Set<string>();
+    let replays = isIdempotent(init) ? maxReplays : 0;
+    let failure: unknown;
+    for (;;) {
+      const address = this.#choose((instance) => !tried.has(instance.address))?.address;
+      if (address === undefined) throw failure ?? this.#noInstance();
+      tried.add(address);
+      const target = `${url.protocol}//${address}${url.pathname}${url.search}`;
+      if (!/^[^/?#@\\]+$/.test(address) || !URL.canParse(target)) {
+        this.#avoid(address, "the address is not HOST:PORT");
+        continue;
+      }
+      if (this.#avoided.has(address)) this.#avoid(address, ""); // only this request finds out whether it is back
+      try {
+        const response = await fetch(target, init);
+        this.#avoided.delete(address);
+        return response;
+      } catch (error) {
+        const { message, cause } = Object(error);
+        if (message !== "fetch failed" || init.signal?.aborted) throw error;
+        this.#avoid(address, cause?.message || cause?.code || message);
+        // After a redirect, the connection that failed may not be the first.
+        const unsent = init.redirect !== "follow" && failedToConnect(cause);
+        if (streamed || (!unsent && replays-- <= 0)) throw error;
+        failure = error;
+      }
+    }
+  };
+
+  #noInstance(): Error {
+    return createError("UNAVAILABLE", `no instance of service "${this.service}" is serving`);
+  }
+
+  async #awaitList(signal: Signal | undefined): Promise<void> {
+    this.#known ??= new Promise((resolve) => void this.#follow(resolve));
+    if (!this.#usable) await settles(this.#known, this.#rpc.timeoutMs, { signal });
+    signal?.throwIfAborted();
+    this.#rpc.closing.throwIfAborted();
+    if (this.#usable) return;
+    throw this.#error ?? createError("UNAVAILABLE", `cannot list service "${this.service}": no node has responded`);
+  }
+
+  /** Keeps the list current. It never rejects. */
+  async #follow(known: () => void): Promise<void> {
+    const { closing: signal, log } = this.#rpc;
+    for (const backoff = new Backoff(); !signal.aborted; await pause(backoff.next(), { signal })) {
+      try {
+        for await (const instances of watchInstances(this.#rpc, this.service, undefined)) {
+          this.#apply(instances);
+          known();
+          backoff.reset();
+        }
+      } catch (error) {
+        this.#error = error;
+        known();
+        if (!signal.aborted) log.warn(`the list of service "${this.service}" is stale, retrying: ${messageOf(error)}`);
+      }
+    }
+    known();
+  }
+
+  #apply(instances: Instance[]): void {
+    const state = ({ id, address, status }: Instance): string => JSON.stringify([id, address, status]);
+    const before = new Set(this.#usable?.map(state));
+    this.#usable = instances.filter(
+      ({ status, weight }) => weight > 0 && (status === "serving" || status === "warning"),
+    );
+    // An instance that has changed may have been restarted.
+    const unchanged = new Set(this.#usable.filter((each) => before.has(state(each))).map(({ address }) => address));
+    for (const address of this.#avoided.keys()) if (!unchanged.has(address)) this.#avoided.delete(address);
+  }
+
+  /** Draws one of the best eligible instances. A reachable one is better than any that is avoided. */
+  #choose(eligible: (instance: Instance) => boolean): Instance | undefined {
+    const now = performance.now();
+    let chosen: Instance | undefined;
+    let best = 0;
+    let total = 0;
+    for (const instance of this.#usable?.filter(eligible) ?? []) {
+      const reachable = (this.#avoided.get(instance.address) ?? now) <= now;
+      const rank = (reachable ? 3 : 1) + (instance.status === "serving" ? 1 : 0);
+      if (rank < best) continue;
+      total = instance.weight + (rank === best ? total : 0);
+      best = rank;
+      if (Math.random() * total < instance.weight) chosen = instance;
+    }
+    return chosen;
+  }
+
+  #avoid(address: string, why: string): void {
+    if (!this.#avoided.has(address))
+      this.#rpc.log.warn(`${address} of service "${this.service}" is unreachable: ${why}`);
+    this.#avoided.set(address, performance.now() + avoidMs);
+  }
+}
+
+/** Buffers the body, so that it can be sent again. */
+async function initOf(request: Request): Promise<RequestInit> {
+  const { method, headers, signal } = request;
+  return { method, headers, signal, body: request.body && (await request.arrayBuffer()) };
+}
+
+function isIdempotent({ method = "GET", headers }: RequestInit): boolean {
+  const all = new Headers(headers);
+  return /^(GET|HEAD|OPTIONS)$/i.test(method) || all.has("idempotency-key") || all.has("x-idempotency-key");
+}
+
+function failedToConnect(cause: unknown): boolean {
+  const { code, message, syscall, errors } = Object(cause);
+  if (Array.isArray(errors)) return errors.every(failedToConnect); // one for each IP address of a host
+  if (message === "bad port") return true; // fetch blocks some ports, such as 6000
+  return code === "UND_ERR_CONNECT_TIMEOUT" || syscall === "connect" || syscall === "getaddrinfo";
+}

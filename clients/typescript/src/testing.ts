@@ -1,0 +1,178 @@
+// Support for the tests of an application: a temporary server, namespaces on it, and jobs.
+
+import { type ChildProcessByStdio, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import type { Readable, Writable } from "node:stream";
+import { Conclave } from "./client.js";
+import type { ClientOptions } from "./config.js";
+import { createError, hasReason, messageOf } from "./errors.js";
+import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
+import { MutexService } from "./gen/conclave/v1/mutex_pb.js";
+import { NamespaceService } from "./gen/conclave/v1/namespace_pb.js";
+import { Job } from "./job.js";
+import { Scope } from "./util/abort.js";
+import { checkMs } from "./util/arguments.js";
+import type { Data } from "./values.js";
+
+/** Runs `conclave server --dev` until it is closed, or this process ends. */
+export class TestServer implements AsyncDisposable {
+  endpoint = "";
+  /** The URL of the web console. */
+  console = "";
+  readonly #process: ChildProcessByStdio<Writable, Readable, null>;
+  readonly #lines: AsyncIterator<string>;
+
+  private constructor(binary: string) {
+    this.#process = spawn(binary, ["server", "--dev", "--dev-control"], { stdio: ["pipe", "pipe", "inherit"] });
+    this.#process.stdin.on("error", () => {}); // the missing response reports the exit
+    this.#lines = createInterface({ input: this.#process.stdout })[Symbol.asyncIterator]();
+  }
+
+  /** `binary` is by default CONCLAVE_TEST_BINARY, or `conclave` in PATH. */
+  static async start(binary = process.env.CONCLAVE_TEST_BINARY || "conclave"): Promise<TestServer> {
+    const server = new TestServer(binary);
+    await once(server.#process, "spawn").catch((cause) => {
+      throw new Error(`cannot run ${binary}; add it to PATH, or set CONCLAVE_TEST_BINARY: ${messageOf(cause)}`);
+    });
+    server.endpoint = (await server.#response()).replace(/^\S+ +/, "");
+    server.console = (await server.#response()).replace(/^\S+ +/, "");
+    return server;
+  }
+
+  async #response(): Promise<string> {
+    const { done, value } = await this.#lines.next();
+    if (done) throw new Error("`conclave server --dev` has exited; see its standard error");
+    return value;
+  }
+
+  /** Creates a namespace. */
+  async sandbox(): Promise<Sandbox> {
+    const namespace = `test-${randomUUID()}`;
+    await using admin = new Conclave({ endpoints: this.endpoint, namespace: "default", user: "" });
+    await admin.api(NamespaceService).createNamespace({ name: namespace });
+    return new Sandbox(this, namespace);
+  }
+
+  /** Moves the server's clock: delayed jobs become ready, schedules run, and shorter sessions expire. */
+  async skip(ms: number): Promise<void> {
+    this.#process.stdin.write(`skip ${checkMs("the time to skip", ms)}ms\n`);
+    const response = await this.#response();
+    if (response !== "ok") throw new Error(response);
+  }
+
+  /** Stops the server, and deletes its data. */
+  async close(): Promise<void> {
+    if (this.#process.kill()) await once(this.#process, "exit");
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+/** A new namespace on a server, with a client. Use the server's `sandbox`. */
+export class Sandbox implements AsyncDisposable {
+  readonly server: TestServer;
+  readonly namespace: string;
+  readonly client: Conclave;
+  /** The variables with which a client or the CLI uses the namespace. */
+  readonly environment: Record<string, string>;
+  readonly #admin: Conclave;
+  readonly #clients: Conclave[] = [];
+
+  constructor(server: TestServer, namespace: string) {
+    this.server = server;
+    this.namespace = namespace;
+    this.environment = { CONCLAVE_ENDPOINTS: server.endpoint, CONCLAVE_NAMESPACE: namespace, CONCLAVE_USER: "" };
+    this.#admin = this.connect();
+    this.client = this.connect();
+  }
+
+  /** Returns another client, which is closed with the sandbox. */
+  connect(options: ClientOptions = {}): Conclave {
+    const client = new Conclave({ endpoints: this.server.endpoint, namespace: this.namespace, user: "", ...options });
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Ends all sessions in the namespace, with their locks, terms, jobs and instances. */
+  async loseSessions(): Promise<void> {
+    const service = this.#admin.api(LeaseService);
+    const ids: bigint[] = [];
+    for (let more = true; more; ) {
+      const page = await service.listLeases({ afterLeaseId: ids.at(-1) });
+      ids.push(...page.leases.map(({ leaseId }) => leaseId));
+      more = page.more;
+    }
+    for (const leaseId of ids) {
+      await service.revokeLease({ leaseId }).catch((error) => {
+        if (!hasReason(error, "LEASE_NOT_FOUND")) throw error;
+      });
+    }
+  }
+
+  /** Takes a lock from its holders, as an administrator would. */
+  async breakLock(name: string): Promise<void> {
+    await this.#admin.api(MutexService).breakMutex({ name, reason: "test" });
+  }
+
+  /** Calls the server's `skip`, which affects all of its namespaces. */
+  skip(ms: number): Promise<void> {
+    return this.server.skip(ms);
+  }
+
+  /** Closes the clients, and deletes the namespace. */
+  async close(): Promise<void> {
+    const [admin, ...others] = this.#clients.splice(0);
+    await using last = admin;
+    await Promise.all(others.map((client) => client.close()));
+    await last?.api(NamespaceService).deleteNamespace({ name: this.namespace });
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+export type TestJobOptions = Partial<
+  Pick<Job<unknown>, "id" | "queue" | "attempt" | "maxAttempts" | "group" | "headers">
+>;
+
+/** A job for calling a handler without a server. A server would reject it as a guard. */
+export class TestJob<T> extends Job<T> {
+  /** What the handler has passed to `progress`. */
+  readonly notes: string[];
+  readonly #lifetime: Scope;
+  readonly #claim: { result?: Data };
+
+  constructor(data: T, options: TestJobOptions = {}) {
+    const { id = 1n, queue = "test", attempt = 1, maxAttempts = 10, group = "", headers = {} } = options;
+    const lifetime = new Scope();
+    const notes: string[] = [];
+    const claim = {
+      job: { jobId: id, receipt: 1n, attempt, maxAttempts, group, headers },
+      grant: { key: { name: queue }, lifetime },
+      get held(): boolean {
+        return !lifetime.aborted;
+      },
+      progress: async (note: string): Promise<void> => void notes.push(note),
+      result: undefined,
+    };
+    super(claim, data);
+    this.notes = notes;
+    this.#lifetime = lifetime;
+    this.#claim = claim;
+  }
+
+  /** What the handler has passed to `setResult`. */
+  get result(): Data | undefined {
+    return this.#claim.result;
+  }
+
+  /** Ends the claim, as if it had expired. */
+  lose(): void {
+    this.#lifetime.abort(createError("LOST", `job ${this.id} was lost (the test has ended its claim)`));
+  }
+}
