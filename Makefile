@@ -31,7 +31,7 @@ SOAKTIME ?= 45m
 FAULTS_OUT ?= runs
 
 MODULE  := github.com/conclavehq/conclave
-MODULES := . benchmarks deploy examples/outbox test/compat test/compat/gozero/program test/database
+MODULES := . benchmarks deploy examples/gocron examples/outbox test/compat test/compat/gozero/program test/database
 
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
@@ -235,7 +235,7 @@ lint: $(BUF) $(VITE) $(TSC) ## Check format, protos, go vet, staticcheck, TypeSc
 	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null $(SCRIPTS)
 	for module in $(MODULES); do go -C "$$module" vet ./...; done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
-	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/database examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
+	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/database examples/gocron examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
 	go test -count=1 ./internal/lint
 
 lint-windows: ## Vet the SDK and the CLI for Windows

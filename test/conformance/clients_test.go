@@ -30,12 +30,15 @@ type client struct {
 	err   error
 }
 
+// inBackground are the cases for the option background. A Go program uses a goroutine instead.
+var inBackground = []string{"RegistrationInTheBackground", "RegistrationWaitsForItsID"}
+
 var clients = []*client{
 	{name: "go", dir: "../../sdk", extra: []string{"UnknownDowngrade"}},
-	{name: "python", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: []string{"Fork"}},
-	{name: "asyncio", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}},
+	{name: "python", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: append([]string{"Fork"}, inBackground...)},
+	{name: "asyncio", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: inBackground},
 	{
-		name: "typescript", dir: "../../clients/typescript",
+		name: "typescript", dir: "../../clients/typescript", extra: inBackground,
 		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},
 	},
 }

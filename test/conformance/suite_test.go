@@ -18,14 +18,14 @@ func TestMain(m *testing.M) {
 // cases has all cases by name.
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
-	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, userCases, wrapperCases} {
+	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, wrapperCases} {
 		maps.Copy(all, group)
 	}
 	return all
 }()
 
 // optionalCases need a feature that only some clients have.
-var optionalCases = []string{"Fork", "UnknownDowngrade"}
+var optionalCases = []string{"Fork", "UnknownDowngrade", "RegistrationInTheBackground", "RegistrationWaitsForItsID"}
 
 func TestOpen(t *testing.T) { runCases(t, openCluster(t)) }
 

@@ -34,31 +34,37 @@ func wrapperDriver(t *testing.T, binary string) command {
 const (
 	oneCall      = "each command is a client of its own, with one call"
 	oneSession   = "a wrapper has one session for one request, and ends it when that fails"
+	noBalancer   = "the CLI sends no requests to instances"
 	noLockObject = "wrappers share no lock object"
 )
 
 // notForWrapper has the cases that cannot apply to the CLI, with the reasons.
 var notForWrapper = map[string]string{
-	"DoneBelow":                        oneCall,
-	"OpenRequestIsNotDone":             oneCall,
-	"OneLogin":                         oneCall,
-	"UserAddedAgain":                   oneCall,
-	"ClosedSession":                    oneSession,
-	"DeniedBackgroundRelease":          oneSession,
-	"DeniedRelease":                    oneSession,
-	"DeniedResend":                     oneSession,
-	"LockAfterBackgroundRelease":       oneSession,
-	"LateCancel":                       oneSession,
-	"RenewalsPassWaits":                oneSession,
-	"SlowGrantOfTheLease":              "a wrapper shows no session without a hold",
-	"BlockReleasesItsOwnSlot":          noLockObject,
-	"LostBlockSparesItsSuccessor":      noLockObject,
-	"UnidentifiedBlocksKeepTheirSlots": noLockObject,
-	"ClockDrift":                       "the clock of a released binary cannot be advanced; the margin is the Go SDK's",
-	"Fork":                             "a child inherits no client",
-	"HugeFailure":                      "the reason of a failure is the child's exit code",
-	"StalledProcess":                   "a child cannot check its hold, and a wrapper cannot catch SIGSTOP",
-	"UnknownDowngrade":                 "the CLI cannot downgrade a hold",
+	"DoneBelow":                             oneCall,
+	"OpenRequestIsNotDone":                  oneCall,
+	"OneLogin":                              oneCall,
+	"UserAddedAgain":                        oneCall,
+	"ClosedSession":                         oneSession,
+	"DeniedBackgroundRelease":               oneSession,
+	"DeniedRelease":                         oneSession,
+	"DeniedResend":                          oneSession,
+	"LockAfterBackgroundRelease":            oneSession,
+	"LateCancel":                            oneSession,
+	"RenewalsPassWaits":                     oneSession,
+	"SlowGrantOfTheLease":                   "a wrapper shows no session without a hold",
+	"BlockReleasesItsOwnSlot":               noLockObject,
+	"LostBlockSparesItsSuccessor":           noLockObject,
+	"UnidentifiedBlocksKeepTheirSlots":      noLockObject,
+	"BalancerUsesTheBestInstances":          noBalancer,
+	"BalancerSkipsAClosedPort":              noBalancer,
+	"BalancerResendsOnlyIdempotentRequests": noBalancer,
+	"RegistrationInTheBackground":           "a wrapper starts its command only once it is registered",
+	"RegistrationWaitsForItsID":             "a wrapper starts its command only once it is registered",
+	"ClockDrift":                            "the clock of a released binary cannot be advanced; the margin is the Go SDK's",
+	"Fork":                                  "a child inherits no client",
+	"HugeFailure":                           "the reason of a failure is the child's exit code",
+	"StalledProcess":                        "a child cannot check its hold, and a wrapper cannot catch SIGSTOP",
+	"UnknownDowngrade":                      "the CLI cannot downgrade a hold",
 }
 
 func TestWrapperExemptionsAreCases(t *testing.T) {

@@ -19,6 +19,8 @@ import (
 type request struct {
 	ID, Of, Session, Inside, Guard int
 	Op, Name, Key, Value, Trace    string
+	Check, CA                      string
+	Every                          int64 `json:"every_ms"`
 	Shared, Stubborn, Txn          bool
 	Slots, Concurrency             int
 	Revision, Job                  int64

@@ -44,7 +44,11 @@ func (o *operation) run() (fields, error) {
 	case "lock":
 		return o.lock()
 	case "register":
-		return nil, o.hold(nil, "service", "register", o.Name, o.Value, "--id", o.Key, "--reregister", "--drain", "0s")
+		args := []string{"service", "register", o.Name, o.Value, "--id", o.Key, "--reregister", "--drain", "0s"}
+		if o.Check != "" {
+			args = append(args, "--check", o.Check, "--check-every", millis(o.Every).String(), "--check-cacert", o.CA)
+		}
+		return nil, o.hold(nil, args...)
 	case "check":
 		return fields{"held": earlier(o.Of).child.runs()}, nil
 	case "release":

@@ -18,7 +18,9 @@ import (
 type request struct {
 	ID, Of, Session, Inside, Guard int
 	Op, Name, Key, Value, Trace    string
-	Shared, Txn                    bool
+	Check, CA                      string
+	Every                          int64 `json:"every_ms"`
+	Shared, Txn, Direct            bool
 	Slots, Concurrency             int
 	Revision                       conclave.Revision
 	Job                            conclave.JobID

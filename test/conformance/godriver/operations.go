@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
 	"syscall"
 	"time"
 
@@ -75,6 +74,8 @@ func (o *operation) run() (fields, error) {
 		return nil, nil
 	case "register":
 		return nil, o.register()
+	case "request":
+		return o.send()
 	case "watch":
 		return nil, o.watch()
 	case "observe":
@@ -195,31 +196,6 @@ func (o *operation) handle(ctx context.Context, job *conclave.Job) error {
 	case <-ctx.Done():
 		o.emit(fields{"event": "lost", "job": job.ID}, context.Cause(ctx))
 		return context.Cause(ctx)
-	}
-}
-
-func (o *operation) register() error {
-	registered, ended := make(chan struct{}), make(chan error, 1)
-	announce := sync.OnceFunc(func() { close(registered) })
-	o.release = func() error {
-		o.cancel()
-		return <-ended
-	}
-	go func() {
-		ended <- client.WithSession(o.ctx, func(ctx context.Context, s *conclave.Session) error {
-			_, err := s.Register(ctx, conclave.Instance{Service: o.Name, ID: o.Key, Address: o.Value})
-			if err == nil {
-				announce()
-				<-ctx.Done()
-			}
-			return err
-		}, o.sessionOptions()...)
-	}()
-	select {
-	case <-registered:
-		return nil
-	case err := <-ended:
-		return err
 	}
 }
 

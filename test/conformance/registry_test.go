@@ -1,0 +1,165 @@
+package conformance
+
+import (
+	"encoding/pem"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/conformance/proxy"
+	"github.com/conclavehq/conclave/test/launch"
+)
+
+// instances returns the instances of the service "web".
+func (r *rig) instances() (all []conclave.Instance) {
+	for instance, err := range r.root.Instances(r.brief(), "web") {
+		r.must(err)
+		all = append(all, instance)
+	}
+	return all
+}
+
+// awaitStatus waits until the instance with an ID has a status.
+func (r *rig) awaitStatus(id string, status conclave.InstanceStatus) {
+	r.until(id+" to be "+status.String(), func() bool {
+		return slices.ContainsFunc(r.instances(), func(i conclave.Instance) bool { return i.ID == id && i.Status == status })
+	})
+}
+
+// registerChecked makes the driver register "w1" with a check of an https server, which has a private CA.
+func (r *rig) registerChecked(every time.Duration, health http.HandlerFunc) {
+	server := httptest.NewTLSServer(health)
+	r.t.Cleanup(server.Close)
+	ca := filepath.Join(r.t.TempDir(), "ca.pem")
+	r.must(os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	r.do("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": longTTL, "check": server.URL, "ca": ca, "every_ms": every})
+}
+
+// serve makes root register an instance whose server responds with its ID, unless there is a handler.
+func (r *rig) serve(id string, status conclave.InstanceStatus, handler http.HandlerFunc) *conclave.Registration {
+	if handler == nil {
+		handler = func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, id) }
+	}
+	server := httptest.NewServer(handler)
+	r.t.Cleanup(server.Close)
+	registration, err := r.rival().Register(r.brief(), conclave.Instance{Service: "web", ID: id, Address: server.Listener.Addr().String(), Status: status})
+	r.must(err)
+	return registration
+}
+
+func (r *rig) request(method string) *operation {
+	return r.start("request", fields{"name": "web", "value": method, "key": "/"})
+}
+
+// requireOnly requires that an instance gets all requests.
+func (r *rig) requireOnly(id string) {
+	for range 10 {
+		got := r.request("POST").ok().Value
+		r.require(got == id, "%s got a request, want %s", got, id)
+	}
+}
+
+var registryCases = map[string]func(*rig){
+	// Promise G7.
+	"CheckSetsTheStatus": func(r *rig) {
+		var code atomic.Int64
+		code.Store(http.StatusServiceUnavailable)
+		r.registerChecked(500*time.Millisecond, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(code.Load())) })
+		first := r.Calls("RegisterInstance")[0].Request.(*conclavev1.RegisterInstanceRequest).GetInstance().GetStatus()
+		r.require(first == conclavev1.InstanceStatus_INSTANCE_STATUS_STARTING, "registered as %v before any check", first)
+		r.awaitStatus("w1", conclave.InstanceDown)
+		code.Store(http.StatusNoContent)
+		r.awaitStatus("w1", conclave.InstanceServing)
+	},
+
+	"OneHungCheckSetsDown": func(r *rig) {
+		var hang atomic.Bool
+		r.registerChecked(time.Second, func(_ http.ResponseWriter, req *http.Request) {
+			if hang.Swap(false) {
+				<-req.Context().Done()
+			}
+		})
+		r.awaitStatus("w1", conclave.InstanceServing)
+		hang.Store(true)
+		r.until("the status down", func() bool {
+			return slices.ContainsFunc(r.Calls("UpdateInstance"), func(c *proxy.Call) bool {
+				return c.Request.(*conclavev1.UpdateInstanceRequest).GetStatus() == conclavev1.InstanceStatus_INSTANCE_STATUS_DOWN
+			})
+		})
+		r.awaitStatus("w1", conclave.InstanceServing)
+	},
+
+	"RegistrationInTheBackground": func(r *rig) {
+		r.Freeze()
+		r.do("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": ttl, "background": true})
+		r.require(r.address() == "", "registered during an outage")
+		r.Reset()
+		r.awaitStatus("w1", conclave.InstanceServing)
+	},
+
+	// The processes of a pre-fork server share an ID.
+	"RegistrationWaitsForItsID": func(r *rig) {
+		owner := r.serve("w1", conclave.InstanceServing, nil)
+		registration := r.start("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": ttl, "background": true})
+		registration.ok()
+		r.until("three attempts", func() bool { return len(r.Calls("RegisterInstance")) >= 3 })
+		attempts := r.Calls("RegisterInstance")
+		r.require(attempts[2].Arrived.Sub(attempts[0].Arrived) > ttl/4, "the client does not pause")
+		r.require(len(r.Calls("DeregisterInstance"))+len(r.Calls("RevokeLease")) == 0, "the client removes the instance, or needs a session for each attempt")
+		r.must(owner.Deregister(r.brief()))
+		r.until("the registration", func() bool { return r.address() == "10.0.0.7:80" })
+		r.do("release", fields{"of": registration})
+		r.require(r.address() == "", "the instance is still registered")
+	},
+
+	// Promise G8.
+	"BalancerUsesTheBestInstances": func(r *rig) {
+		for _, status := range []conclave.InstanceStatus{conclave.InstanceStarting, conclave.InstanceDraining, conclave.InstanceDown, conclave.InstanceWarning} {
+			r.serve(status.String(), status, nil)
+		}
+		r.must(r.serve("weightless", conclave.InstanceServing, nil).Update(r.brief(), conclave.SetWeight(0)))
+		best := r.serve("serving", conclave.InstanceServing, nil)
+		r.until("the first list", func() bool { return r.request("POST").response().Value == "serving" })
+		r.requireOnly("serving")
+		r.must(best.Drain(r.brief()))
+		r.until("the drain", func() bool { return r.request("POST").ok().Value != "serving" })
+		r.requireOnly(conclave.InstanceWarning.String())
+		r.Freeze() // the last list stays in use
+		r.requireOnly(conclave.InstanceWarning.String())
+	},
+
+	"BalancerSkipsAClosedPort": func(r *rig) {
+		_, err := r.rival().Register(r.brief(), conclave.Instance{Service: "web", ID: "closed", Address: launch.Addresses(1)[0]})
+		r.must(err)
+		r.serve("open", conclave.InstanceWarning, nil)
+		r.until("the first list", func() bool { return r.request("GET").response().Error == "" })
+		r.requireOnly("open")
+		// The balancer forgets the failure when the instance changes.
+		_, err = r.root.UpdateInstance(r.brief(), "web", "closed", conclave.SetStatus(conclave.InstanceWarning))
+		r.must(err)
+		r.requireOnly("open")
+	},
+
+	"BalancerResendsOnlyIdempotentRequests": func(r *rig) {
+		var arrived atomic.Int64
+		for _, id := range []string{"a", "b", "c", "d"} {
+			r.serve(id, conclave.InstanceServing, func(http.ResponseWriter, *http.Request) {
+				arrived.Add(1)
+				panic(http.ErrAbortHandler)
+			})
+		}
+		r.until("the first list", func() bool { r.request("GET").fails(); return arrived.Swap(0) == 3 })
+		for method, want := range map[string]int64{"POST": 1, "GET": 3} {
+			r.request(method).fails()
+			got := arrived.Swap(0)
+			r.require(got == want, "a %s arrived %d times, want %d", method, got, want)
+		}
+	},
+}
