@@ -190,7 +190,16 @@ var pythonFrameworks = map[string]func(site){
 		s.write("hanging.py", hangingFastAPI)
 		s.requireEjection(uvicorn+"hanging:app", func(p *launch.Process) { s.must(p.Signal(syscall.SIGUSR1)) })
 	},
-	"Django":              func(s site) { s.restartUnderLoad(2, gunicorn) },
+	"Django": func(s site) { s.restartUnderLoad(2, gunicorn) },
+	"reloaded gunicorn": func(s site) {
+		address := launch.Addresses(1)[0]
+		p := s.launch(address, gunicorn)
+		s.awaitStatus(address, conclave.InstanceServing)
+		s.must(p.Signal(syscall.SIGHUP))
+		s.until("new workers", func() bool { return strings.Count(p.Output(), "Booting worker") == 4 })
+		s.stop(p)
+		s.require(len(s.instances()) == 0, "the instance is still registered")
+	},
 	"Django with threads": func(s site) { s.restartUnderLoad(2, gunicorn+"--threads 4") },
 	"Django with gevent":  func(s site) { s.restartUnderLoad(2, gunicorn+"--worker-class gevent --preload") },
 	"APScheduler":         func(s site) { s.requireOneScheduler("python3 apscheduler_app.py") },

@@ -35,11 +35,15 @@ def test_forked_child_has_the_default_handlers():
     assert run(program, {}) == (0, ["-15"] * 20 + ["True"])
 
 
-def test_forked_child_that_uses_the_stop_keeps_it():
-    program = """
+@pytest.mark.parametrize(
+    "use", ["stop.is_set()", "threading.Thread(target=stop.wait).start(); time.sleep(1)"]
+)
+def test_forked_child_that_uses_the_stop_keeps_it(use):
+    program = f"""
+        import threading
         stop = conclave.Stop.on_signals()
         if (child := os.fork()) == 0:
-            stop.is_set()
+            {use}
             signal.raise_signal(signal.SIGTERM)
             os._exit(7 if stop.wait(10) else 1)
         print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), stop.is_set())
@@ -89,6 +93,21 @@ def test_second_signal_skips_the_drain(settings):
         signal.raise_signal(signal.SIGTERM)
     """
     assert run(program, settings) == (-15, ["held"])
+
+
+def test_signal_of_an_event_loop_cannot_be_held_back(settings):
+    program = """
+        import asyncio
+        async def main():
+            asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, print)
+            async with conclave.aio.Client() as client, client.register("web", "a:1") as web:
+                try:
+                    web.drain_on_signals()
+                except RuntimeError:
+                    print("rejected")
+        asyncio.run(main())
+    """
+    assert run(program, settings) == (0, ["rejected"])
 
 
 def test_gevent_patches_after_the_client_was_created(tmp_path):

@@ -126,6 +126,7 @@ def test_progress_result_and_hook(client, background):
     def handle(job):
         assert threading.current_thread() in threads
         job.progress("half")
+        job.result = object()  # an application's own attribute
         with pytest.raises(conclave.InvalidArgument):
             job.set_result("x" * 65537)
         job.set_result(f"{job.group} {queue.get(job.id).note}")

@@ -1,11 +1,13 @@
 import asyncio
 import threading
 
+import httpx
 import pytest
 
 import conclave
 from conclave import api
 from conclave._call import Caller
+from conclave.httpx import Transport
 from conftest import leases, until
 
 
@@ -131,3 +133,18 @@ def test_balancer_follows_weights(client):
     until(lambda: len(balancer._usable) == 2)
     assert 800 < sum(balancer.pick().id == "heavy" for _ in range(1000)) < 970
     assert client.balancer("web") is balancer and balancer.pick(exclude=["heavy"]).id == "light"
+
+
+def test_transport_keeps_to_the_callers_timeout(client):
+    timeouts = []
+
+    def slow(request):
+        timeouts.append(request.extensions["timeout"]["connect"])
+        threading.Event().wait(timeouts[-1])
+        raise httpx.ConnectTimeout("slow")
+
+    client.register("web", "a:1")
+    transport = Transport(client.balancer("web"), httpx.MockTransport(slow), connect_timeout=0.1)
+    with pytest.raises(httpx.ConnectTimeout):
+        httpx.Client(transport=transport, timeout=0.5).post("http://web")
+    assert timeouts[0] == 0.1 and sum(timeouts) <= 0.5

@@ -109,8 +109,10 @@ Failure = Literal["slow", "unsent", "sent"]
 class Attempts:
     """One request's way through the instances. Those that connect slowly are tried again with more time."""
 
-    def __init__(self, balancer: Balancer, connect_timeout: float, idempotent: bool) -> None:
-        self.connect_timeout = connect_timeout
+    def __init__(self, balancer: Balancer, connect_timeout: float, patience: float, idempotent: bool) -> None:
+        """`patience` is the caller's own timeout for connecting. No round starts after it."""
+        self.connect_timeout = min(connect_timeout, patience)
+        self._deadline = now() + patience
         self._balancer = balancer
         self._replays = _MAX_REPLAYS if idempotent else 0
         self._round = 1
@@ -122,9 +124,10 @@ class Attempts:
         """Raises the last failure, or Unavailable, if no instance is left."""
         balancer = self._balancer
         while not (found := balancer._choose(lambda i: bool(i.address) and i.address not in self._tried)):
-            if "slow" not in self._tried.values() or self._round == _CONNECT_ROUNDS:
+            left = self._deadline - now()
+            if "slow" not in self._tried.values() or self._round == _CONNECT_ROUNDS or left <= 0:
                 raise self._error or balancer._no_instance()
-            self._round, self.connect_timeout = self._round + 1, 2 * self.connect_timeout
+            self._round, self.connect_timeout = self._round + 1, min(2 * self.connect_timeout, left)
             self._tried = {address: kind for address, kind in self._tried.items() if kind != "slow"}
         self._address = found.address
         if found.address in balancer._avoided:  # only this request finds out whether it is back

@@ -49,7 +49,7 @@ def _http_check(url: str, timeout: float, cacert: FilePath | None) -> Callable[[
             opener.open(url, timeout=timeout).close()
         except error.HTTPError as response:
             response.close()
-            if response.code >= 400:
+            if response.code >= 400 or "location" in response.headers:  # the latter is a redirect loop
                 raise
 
     return get

@@ -42,7 +42,9 @@ class Bury(Exception):
 class Job(Fenced, Payload):
     """A job that this worker has claimed. `lost` is set when the handler must stop."""
 
-    def __init__(self, grant: Grant, claimed: api.ClaimedJob, report: Callable[[str], None]) -> None:
+    def __init__(
+        self, grant: Grant, claimed: api.ClaimedJob, report: Callable[[str], None] = lambda _: None
+    ) -> None:
         super().__init__(grant)
         self.id = grant.key.job
         self.queue = grant.key.name
@@ -52,8 +54,7 @@ class Job(Fenced, Payload):
         """The number of this attempt, from 1."""
         self.max_attempts = number(claimed, "maxAttempts")
         self.group = claimed.get("group", "")
-        self.result: Data | None = None
-        """What the handler has passed to `set_result`."""
+        self._result: Data | None = None
         self._report = report
 
     def progress(self, note: str) -> None:
@@ -65,7 +66,7 @@ class Job(Fenced, Payload):
         """Sets up to 64 KiB that are stored with the ack, if the job is retained."""
         if len(from_value(to_value(result))) > _MAX_RESULT:
             raise InvalidArgument(f"a job's result has at most {_MAX_RESULT} bytes", "TOO_LARGE")
-        self.result = result
+        self._result = result
 
     def _payload(self) -> bytes:
         return self.body
@@ -170,8 +171,8 @@ class Run:
 
     def _report(self, stopping: Signal) -> None:
         match self._failure:
-            case None if self._job.result is not None:
-                self._finish(api.ACK_JOB, result=to_value(self._job.result))
+            case None if self._job._result is not None:
+                self._finish(api.ACK_JOB, result=to_value(self._job._result))
             case None:
                 self._finish(api.ACK_JOB)
             case Later() as later:

@@ -9,7 +9,11 @@ from traceback import walk_tb
 from types import FrameType
 from typing import Any
 
+STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+
 _installed: list["Handlers"] = []
+_wanted: list["Handlers"] = []
+"""The handlers that another thread has asked the main thread to install again."""
 _masks: dict[int, Iterable[int]] = {}
 """The signal mask of each thread that is forking."""
 
@@ -24,7 +28,7 @@ class Handlers:
         self._previous: dict[int, Any] = {}
         self.removed: list[int] = []
         """The signals whose handlers a fork has removed."""
-        self._install(set(numbers) or (signal.SIGINT, signal.SIGTERM))
+        self._install(set(numbers) or STOP_SIGNALS)
 
     def _install(self, numbers: Iterable[int]) -> None:
         for number in numbers:
@@ -36,14 +40,15 @@ class Handlers:
         for number in self.removed:
             signal.signal(number, self._previous[number])
 
-    def reinstall(self) -> bool:
-        """Undoes the removal, except where the child has its own handler. It fails in other threads."""
+    def reinstall(self) -> None:
+        """Undoes the removal, except where the child has its own handler."""
         try:
             self._install([each for each in self.removed if signal.getsignal(each) is self._previous[each]])
-        except ValueError:
-            return False
-        self.removed = []
-        return True
+            self.removed = []
+        except ValueError:  # only the main thread may do it, and only a signal interrupts that
+            if self not in _wanted and signal.getsignal(signal.SIGURG) is _reinstall_wanted:
+                _wanted.append(self)
+                signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGURG)
 
     def call_previous(self, number: int, frame: FrameType | None) -> None:
         """Handles a signal as if this handler had not been installed."""
@@ -66,6 +71,16 @@ def raised_by_handler(error: BaseException) -> bool:
     return False
 
 
+def is_event_loops(number: int) -> bool:
+    """Reports whether `loop.add_signal_handler` handles a signal, which no other handler can hold back."""
+    return "sighandler" in getattr(signal.getsignal(number), "__name__", "")
+
+
+def _reinstall_wanted(*_: object) -> None:
+    while _wanted:
+        _wanted.pop().reinstall()
+
+
 def _before_fork() -> None:
     if _installed:  # Python discards a signal that reaches the child before it has finished the fork
         numbers = {number for each in _installed for number in each._previous}
@@ -78,6 +93,8 @@ def _after_fork() -> None:
 
 
 def _after_fork_in_child() -> None:
+    if _installed and signal.getsignal(signal.SIGURG) == signal.SIG_DFL:  # which ignores it
+        signal.signal(signal.SIGURG, _reinstall_wanted)
     while _installed:
         _installed.pop()._remove()
     _after_fork()

@@ -16,7 +16,7 @@ from ._grants import Expiring
 from ._health import Checker
 from ._lease import Lease
 from ._log import log
-from ._os_signals import Handlers
+from ._os_signals import STOP_SIGNALS, Handlers, is_event_loops
 from ._owned import Block, Loss
 from ._patching import Mutex
 from ._signal import Signal, interrupted_by, raise_if_fired, uninterrupted, wait_any
@@ -107,6 +107,8 @@ class Registration(Block):
         The default signals are SIGINT and SIGTERM, and a second one skips the wait. Call it in the main
         thread, after the web server has installed its own handlers.
         """
+        if any(map(is_event_loops, signals or STOP_SIGNALS)):
+            raise RuntimeError("the event loop handles the signal; call `drain` in its handler instead")
         seconds, threads, ended = check_seconds("delay", delay), self._caller.core.threads, self._life.ended
         numbers, received, passed = list[int](), Signal(), Signal()
 

@@ -10,7 +10,6 @@ from queue import Empty, SimpleQueue
 from threading import TIMEOUT_MAX
 from typing import Self
 
-from ._log import log
 from ._os_signals import Handlers
 from ._patching import simple_queue
 from ._values import Seconds, to_timeout
@@ -123,22 +122,20 @@ class Stop:
 
     def __init__(self) -> None:
         self._signal = Signal()
-        self._warned = False
 
     @classmethod
     def on_signals(cls, *signals: signal.Signals) -> Self:
         """Returns a Stop that these signals set; by default SIGINT and SIGTERM. Main thread only.
 
-        The child of a fork has the previous handlers, until its main thread uses this Stop.
+        The child of a fork has the previous handlers, until it uses this Stop.
         """
         stop = cls()
         stop._handlers = Handlers(signals, lambda *_: stop.set())
         return stop
 
     def _use(self) -> Signal:
-        if self._handlers and self._handlers.removed and not self._handlers.reinstall() and not self._warned:
-            self._warned = True
-            log.warning("signals do not set this Stop after a fork; call stop.is_set() in the main thread")
+        if self._handlers and self._handlers.removed:
+            self._handlers.reinstall()
         return self._signal
 
     def set(self) -> None:

@@ -15,7 +15,7 @@ import httpx
 
 from . import aio
 from ._balancer import Attempts, Balancer, Failure
-from ._values import Seconds, check_seconds
+from ._values import Seconds, check_seconds, to_timeout
 from .errors import Unavailable
 
 __all__ = ["AsyncTransport", "Transport"]
@@ -37,7 +37,7 @@ class Transport(httpx.BaseTransport):
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         self._balancer._await_list()
-        attempts = Attempts(self._balancer, self._connect_timeout, _idempotent(request))
+        attempts = _attempts(self._balancer, self._connect_timeout, request)
         while True:
             with _attempt(attempts, request) as sent:
                 return self._base.handle_request(sent)
@@ -64,7 +64,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         await self._balancer._await_list()
-        attempts = Attempts(self._balancer._sync, self._connect_timeout, _idempotent(request))
+        attempts = _attempts(self._balancer._sync, self._connect_timeout, request)
         while True:
             with _attempt(attempts, request) as sent:
                 return await self._base.handle_async_request(sent)
@@ -73,9 +73,11 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         await self._base.aclose()
 
 
-def _idempotent(request: httpx.Request) -> bool:
+def _attempts(balancer: Balancer, connect_timeout: float, request: httpx.Request) -> Attempts:
     keyed = "idempotency-key" in request.headers or "x-idempotency-key" in request.headers
-    return (keyed or request.method in _IDEMPOTENT) and isinstance(request.stream, httpx.ByteStream)
+    idempotent = (keyed or request.method in _IDEMPOTENT) and isinstance(request.stream, httpx.ByteStream)
+    patience = to_timeout(request.extensions.get("timeout", {}).get("connect"))
+    return Attempts(balancer, connect_timeout, patience, idempotent)
 
 
 @contextmanager

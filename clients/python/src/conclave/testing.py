@@ -142,6 +142,11 @@ class Job(_job.Job):
         """What the handler has passed to `progress`."""
         super().__init__(Grant(Key("KIND_CLAIM", queue, 1, id), Expiring()), claimed, self.notes.append)
 
+    @property
+    def result(self) -> Data | None:
+        """What the handler has passed to `set_result`."""
+        return self._result
+
     def lose(self) -> None:
         """Ends the claim, as if it had expired."""
         self._grant.ended.fire(self._grant.key.loss("the test has ended its claim"))
