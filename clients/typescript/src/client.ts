@@ -32,8 +32,9 @@ export class Conclave implements AsyncDisposable {
   readonly #balancers = new Map<string, Balancer>();
   #closed: Promise<void> | undefined;
 
-  constructor(options: ClientOptions = {}) {
-    const config = resolveConfig(options, process.env);
+  /** Settings that are not given come from the variables in `env`. */
+  constructor(options: ClientOptions = {}, env: Record<string, string | undefined> = process.env) {
+    const config = resolveConfig(options, env);
     this.#rpc = new Rpc(config);
     this.#rpc.options.check("Conclave", options, knownOptions.client);
     this.#rpc.options.check("tls", options.tls, knownOptions.tls);

@@ -3,6 +3,7 @@
 export type { ApiClient, ApiOptions } from "./api.js";
 export type { Balancer, PickOptions } from "./balancer.js";
 export { type ClientLockOptions, Conclave } from "./client.js";
+export type { QueueFormat } from "./codecs.js";
 export type { ClientOptions, Logger, TlsOptions } from "./config.js";
 export type { AddOptions, Counter, SetOptions } from "./counter.js";
 export type { Instance, Status } from "./discovery.js";
@@ -31,8 +32,8 @@ export type {
   WriteOptions,
 } from "./keys.js";
 export type { Hold, LockCallback, LockOptions } from "./lock.js";
-export type { JobHeaders, NewJob } from "./new-job.js";
-export type { Enqueued, EnqueueOptions, JobInfo, JobOptions, Queue, QueueFormat, QueueStats } from "./queue.js";
+export type { JobHeaders, JobOptions, NewJob } from "./new-job.js";
+export type { Enqueued, EnqueueOptions, JobInfo, Queue, QueueStats } from "./queue.js";
 export type { Rate, RateLimit, TakeOptions } from "./rate.js";
 export type { InstanceUpdate, RegisterOptions, Registration } from "./registration.js";
 export type { CallOptions } from "./rpc/rpc.js";

@@ -63,9 +63,8 @@ export class Registration implements AsyncDisposable {
   #lease: Lease | undefined;
   /** A session that waits for another process to give up the ID. */
   #standby: Lease | undefined;
-  /** The application's open updates, and the open report of a check. They never overlap, so a drain lasts. */
-  #updates = 0;
-  #reporting: Promise<void> | undefined;
+  /** Settles after the updates and health reports so far. They run in turn, so none overwrites a drain. */
+  #turn: Promise<unknown> = Promise.resolve();
   /** The sessions that may own the instance. */
   readonly #former = new Set<bigint>();
   #kept: Promise<void> | undefined;
@@ -108,7 +107,10 @@ export class Registration implements AsyncDisposable {
       throw error;
     }
     registration.#kept = registration.#keep();
-    if (check) void keepChecked(check, everyMs, registration.#scope, (...args) => registration.#reportHealth(...args));
+    if (check)
+      void keepChecked(check, everyMs, registration.#scope, (...args) =>
+        registration.#inTurn((earlier) => earlier.then(() => registration.#reportHealth(...args))),
+      );
     return registration;
   }
 
@@ -122,19 +124,15 @@ export class Registration implements AsyncDisposable {
     this.#leases.rpc.options.check("an instance update", changes, knownOptions.update);
     this.#leases.rpc.options.check("update", options, knownOptions.call);
     const { signal, timeoutMs = this.#leases.rpc.timeoutMs } = options;
-    this.#updates++;
-    try {
-      const earlier = Promise.all([this.#restored, this.#reporting]);
-      if (this.#lease) await settles(earlier, timeoutMs, { signal });
+    return this.#inTurn(async (earlier) => {
+      if (this.#lease) await settles(Promise.all([this.#restored, earlier]), timeoutMs, { signal });
       this.signal.throwIfAborted();
       signal?.throwIfAborted();
       if (!this.#lease) this.#change(changes);
       else if (this.#lease.alive) await this.#update(this.#lease, changes, { signal, timeoutMs });
       else throw createError("UNAVAILABLE", `${this.#description} has not been registered again yet`);
       return structuredClone(this.#instance);
-    } finally {
-      this.#updates--;
-    }
+    });
   }
 
   /** Tells clients to send no new requests. Close the registration once the open ones are done. */
@@ -158,6 +156,13 @@ export class Registration implements AsyncDisposable {
     return `instance "${this.id}" of service "${this.service}"`;
   }
 
+  #inTurn<T>(run: (earlier: Promise<unknown>) => Promise<T>): Promise<T> {
+    const earlier = this.#turn;
+    const result = run(earlier);
+    this.#turn = Promise.allSettled([earlier, result]).then(() => {});
+    return result;
+  }
+
   /** Changes what will be registered next. */
   #change({ status = this.#instance.status, weight = this.#instance.weight, metadata }: InstanceUpdate): void {
     toStatus(status); // rejects other values
@@ -167,16 +172,15 @@ export class Registration implements AsyncDisposable {
 
   /** Sets the status that follows from a check, unless the instance drains. It never rejects. */
   async #reportHealth(status: Status, problem: string): Promise<void> {
-    if (this.#updates > 0 || this.#instance.status === status || this.#instance.status === "draining") return;
+    if (this.#scope.aborted || this.#instance.status === status || this.#instance.status === "draining") return;
     const { log } = this.#leases.rpc;
     if (problem) log.warn(`${this.#description} is down, because its health check fails: ${problem}`);
     else log.debug(`${this.#description} is serving, because its health check passes`);
     if (!this.#lease?.alive) return this.#change({ status });
     const { signal } = this;
-    this.#reporting = this.#update(this.#lease, { status }, { signal }).catch((error) => {
+    await this.#update(this.#lease, { status }, { signal }).catch((error) => {
       if (!signal.aborted) log.warn(`the status of ${this.#description} is stale: ${messageOf(error)}`);
     });
-    await this.#reporting;
   }
 
   async #register(options: CallOptions): Promise<void> {

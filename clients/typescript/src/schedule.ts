@@ -16,7 +16,7 @@ export interface ScheduleDefinition extends CallOptions {
   /** From `queue.job(data)`. */
   job: NewJob;
   /** How many jobs are enqueued for the times that were missed during an outage. Default: `one`. */
-  missed?: "one" | "once" | "all" | "none";
+  missed?: "one" | "all" | "none";
   /** Enqueue no job while an earlier one is unfinished. */
   noOverlap?: boolean;
 }
@@ -33,7 +33,7 @@ export interface ScheduleInfo {
   problem: string;
 }
 
-const policies = { one: Missed.UNSPECIFIED, once: Missed.UNSPECIFIED, all: Missed.ALL, none: Missed.NONE };
+const policies = { one: Missed.UNSPECIFIED, all: Missed.ALL, none: Missed.NONE };
 
 /** Makes the cluster enqueue a job at the times of a cron expression. */
 export class Schedule {

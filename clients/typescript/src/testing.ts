@@ -50,7 +50,7 @@ export class TestServer implements AsyncDisposable {
   /** Creates a namespace. */
   async sandbox(): Promise<Sandbox> {
     const namespace = `test-${randomUUID()}`;
-    await using admin = new Conclave({ endpoints: this.endpoint, namespace: "default", user: "" });
+    await using admin = new Conclave({ endpoints: this.endpoint }, {});
     await admin.api(NamespaceService).createNamespace({ name: namespace });
     return new Sandbox(this, namespace);
   }
@@ -85,14 +85,16 @@ export class Sandbox implements AsyncDisposable {
   constructor(server: TestServer, namespace: string) {
     this.server = server;
     this.namespace = namespace;
-    this.environment = { CONCLAVE_ENDPOINTS: server.endpoint, CONCLAVE_NAMESPACE: namespace, CONCLAVE_USER: "" };
+    this.environment = { CONCLAVE_ENDPOINTS: server.endpoint, CONCLAVE_NAMESPACE: namespace };
+    for (const name of ["USER", "PASSWORD", "CACERT", "CERT", "KEY"]) this.environment[`CONCLAVE_${name}`] = "";
+    this.environment.CONCLAVE_INSECURE_TRANSPORT = "true";
     this.#admin = this.connect();
     this.client = this.connect();
   }
 
   /** Returns another client, which is closed with the sandbox. */
   connect(options: ClientOptions = {}): Conclave {
-    const client = new Conclave({ endpoints: this.server.endpoint, namespace: this.namespace, user: "", ...options });
+    const client = new Conclave(options, this.environment);
     this.#clients.push(client);
     return client;
   }

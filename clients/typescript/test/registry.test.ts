@@ -17,7 +17,7 @@ test("a function as the check, which cannot undo a drain", async () => {
   const status = async () => (await c.instances("checked"))[0]?.status;
   await until(async () => (await status()) === "down");
   healthy = true;
-  await until(async () => (await status()) === "serving");
+  for (let updating = true; updating; ) updating = (await web.update({})).status !== "serving";
   healthy = false;
   await web.drain();
   for (healthy of [false, true]) {

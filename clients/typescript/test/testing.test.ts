@@ -4,6 +4,8 @@ import { LostError } from "../src/index.js";
 import { TestJob, TestServer } from "../src/testing.js";
 import { aborted, failure, quiet, until } from "./fixture.js";
 
+process.env.CONCLAVE_CACERT = "the developer's own.pem";
+
 let server: TestServer;
 before(async () => {
   server = await TestServer.start();
