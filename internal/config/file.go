@@ -37,9 +37,9 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 		switch {
 		case f != nil && f.Name != "config-file":
 			g.values[f.Name] = value.valueFor(f, asEtcd)
-			if f.Value.Type() != "duration" && fmt.Sprint(g.values[f.Name]) != fmt.Sprint(value.typed) {
-				g.retyped[f.Name] = value.typed
-				g.warn("--config-file %s: %s is taken as written, but versions up to 0.3.0 read %q as %v; quote it to confirm", file, key, value.text, value.typed)
+			if former := value.formerly(f); f.Value.Type() != "duration" && fmt.Sprint(g.values[f.Name]) != fmt.Sprint(former) {
+				g.retyped[f.Name] = former
+				g.warn("--config-file %s: %s is taken as written, but versions up to 0.3.0 read %q as %v; quote it to confirm", file, key, value.text, former)
 			}
 		case asEtcd && !strings.Contains(key, "-transport-security"): // as etcd does
 			g.notes = append(g.notes, fmt.Sprintf("--config-file %s: unknown setting %q has no effect", file, key))

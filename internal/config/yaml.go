@@ -3,9 +3,12 @@ package config
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -69,7 +72,10 @@ func flatten(path string, node *yaml.Node) (map[string]scalar, error) {
 	case yaml.SequenceNode:
 		var parts []string
 		for _, part := range node.Content {
-			parts = append(parts, resolved(part).Value)
+			if part = resolved(part); part.Kind != yaml.ScalarNode {
+				return nil, fmt.Errorf("line %d: an item of %s must be a single value, as in [a, b]", part.Line, path)
+			}
+			parts = append(parts, part.Value)
 		}
 		list := strings.Join(parts, ",")
 		out[path] = scalar{list, list}
@@ -92,22 +98,35 @@ func resolved(node *yaml.Node) *yaml.Node {
 	return node
 }
 
+// quantities are the flags with text that may also be a number, such as 10_000.
+var quantities = []string{"auto-compaction-retention", "min-free-space", "memory-limit"}
+
 var leadingZeros = regexp.MustCompile(`^0+([0-9]+)$`)
 
 // valueFor returns what a scalar means for a flag.
 func (s scalar) valueFor(f *pflag.Flag, asEtcd bool) any {
 	switch f.Value.Type() {
 	case "string":
-		return s.text
+		if !slices.Contains(quantities, f.Name) {
+			return s.text
+		}
 	case "duration":
 		// etcd's files have nanoseconds. A small number lacks its unit, and fails as text.
-		if n, ok := s.typed.(int); ok && !asEtcd && time.Duration(n) < time.Millisecond {
+		if n, err := strconv.ParseFloat(fmt.Sprint(s.typed), 64); err == nil && !asEtcd && n != 0 && n < float64(time.Millisecond) {
 			return s.text
 		}
 	default:
 		if leadingZeros.MatchString(s.text) {
 			return leadingZeros.ReplaceAllString(s.text, "$1")
 		}
+	}
+	return s.typed
+}
+
+// formerly returns how versions up to 0.3.0 read a scalar for a flag.
+func (s scalar) formerly(f *pflag.Flag) any {
+	if on, ok := s.typed.(bool); ok && f.Value.Type() == "string" && !slices.Contains(quantities, f.Name) {
+		return map[bool]string{true: "1", false: "0"}[on]
 	}
 	return s.typed
 }

@@ -28,7 +28,7 @@ func TestScalarsAsWritten(t *testing.T) {
 			t.Errorf("%s: name %q, zone %q, hosts %q, %v", text, s.Name, s.Zone, s.HostWhitelist, err)
 		}
 	}
-	s, err := loadYAML(t, "data-shards: 010\nsnapshot-count: 1e5\ndns-ttl: 5000000000\nfinalize-after: 0\nconsole: false\nzone:\n")
+	s, err := loadYAML(t, "data-shards: 010\nsnapshot-count: 1e5\ndns-ttl: 5000000000\nfinalize-after: 0\nconsole: false\nauto-compaction-retention: 10_000\nzone:\n")
 	if err != nil || s.DataShards != 10 || s.SnapshotCount != 1e5 || s.DNS.TTL != 5*time.Second || s.FinalizeAfter != 0 || s.Console || s.Zone != "" {
 		t.Errorf("%+v, %v", s, err)
 	}
@@ -41,6 +41,9 @@ func TestBadValuesHaveAnExample(t *testing.T) {
 		"name: a\n---\ntext":       "has a second YAML document",
 		"dns-ttl: 5":               `--dns-ttl "5": must be a duration with a unit, such as 5s`,
 		"corrupt-check-time: 300":  `--corrupt-check-time "300": must be a duration with a unit, such as 5s`,
+		"corrupt-check-time: 1.5":  "must be a duration with a unit",
+		"initial-cluster: [[a=b]]": "an item of initial-cluster must be a single value",
+		"initial-cluster:\n- a: b": "an item of initial-cluster must be a single value",
 		"console: off":             `--console "off": must be true or false`,
 		"quota-backend-bytes: 8GB": `--quota-backend-bytes "8GB": must be a whole number without a unit, such as 8589934592`,
 		"election-timeout: 1s":     `--election-timeout "1s": must be a whole number without a unit, such as 600`,
@@ -63,6 +66,9 @@ func TestDirectoryOfARetypedName(t *testing.T) {
 	}
 	if _, err := loadYAML(t, "name: 010"); err == nil || !strings.Contains(err.Error(), "8.conclave") {
 		t.Errorf("got %v", err)
+	}
+	if _, err := loadYAML(t, "data-dir: 0x8\nname: true"); err != nil {
+		t.Error(err)
 	}
 	if _, err := loadYAML(t, `name: "010"`); err != nil {
 		t.Error(err)
