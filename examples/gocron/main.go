@@ -1,4 +1,4 @@
-// Gocron runs a scheduler in several processes, of which only the elected one runs jobs. It takes the
+// Command gocron runs a scheduler in several processes, of which only the elected one runs jobs. It takes the
 // cluster from the CLI's environment variables. It is a module of its own, because it needs gocron.
 package main
 

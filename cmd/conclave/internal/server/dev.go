@@ -8,8 +8,10 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/signal"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -56,6 +58,7 @@ func runDev(cmd *cobra.Command, control bool) (err error) {
 			return cli.UsageErrorf("--%s cannot be combined with --dev, which runs a single node in a temporary directory", name)
 		}
 	}
+	signal.Ignore(syscall.SIGPIPE) // the data must also be deleted after the parent has died
 	defaults := config.Default()
 	defaults.ListenEtcdURLs, defaults.LogLevel = "", "warn"
 	if defaults.DataDir, err = os.MkdirTemp("", "conclave-dev-"); err != nil {
