@@ -104,3 +104,29 @@ hunts:
       moves: 3028
       operations: 2670676
       waits: {drain: 13.813s, health: 1.121s, moves: 761ms, restart: 7.651s}
+    - commit: 29d13cac39
+      first_seed: 1000301
+      duration: 2m0s
+      runs: 41
+      failed: [1000319, 1000329]
+      repeated: 7
+      simulated: 1h34m37.67s
+      cpu: 32m29.416s
+      wall: 23m46s
+      by_fault: {F01: 65, F02: 52, F03: 25, F04: 65, F05: 13, F06: 39, F07: 102, F08: 68, F09: 68, F10: 31, F11: 25, F12: 53, F13: 104, F14: 33, F15: 37, F16: 48, F17: 50, F18: 66, F19: 33, F20: 32, F21: 32, F22: 31, F28: 168, F29: 22, F31: 27, F32: 29, F33: 40, F34: 26, F35: 91, F36: 25, F37: 34}
+      moves: 1342
+      operations: 391810
+      waits: {drain: 6.68s, health: 347ms, moves: 601ms, restart: 6.357s}
+    - commit: 23e2b4b320
+      first_seed: 1000401
+      duration: 2m0s
+      runs: 294
+      failed: [1000688, 1000690]
+      repeated: 49
+      simulated: 11h17m16.769s
+      cpu: 3h52m44.743s
+      wall: 2h30m33s
+      by_fault: {F01: 343, F02: 348, F03: 319, F04: 448, F05: 322, F06: 345, F07: 287, F08: 303, F09: 291, F10: 319, F11: 381, F12: 213, F13: 315, F14: 356, F15: 246, F16: 337, F17: 262, F18: 300, F19: 236, F20: 218, F21: 357, F22: 255, F28: 754, F29: 226, F31: 222, F32: 197, F33: 268, F34: 272, F35: 393, F36: 281, F37: 302}
+      moves: 7866
+      operations: 6887588
+      waits: {drain: 23.264s, health: 1.012s, moves: 665ms, restart: 8.143s}
