@@ -33,6 +33,15 @@ def test_new_registration_keeps_updates_and_a_drain(client):
         until(lambda: client.instances("web") == before)
 
 
+def test_new_registration_keeps_the_weight_0_while_starting(client):
+    with client.register("web", "10.0.0.7:80", status="starting", ttl=3) as web:
+        web.update(weight=0)
+        before = leases(client)
+        client.call(api.REVOKE_LEASE, {"leaseId": before[0]})
+        until(lambda: web.registered and web._lease.id not in before)
+        assert [each.weight for each in client.instances("web")] == [0]
+
+
 def test_deregistration_by_another_client_is_final(client):
     with (
         pytest.raises(conclave.Lost, match="deregistered"),

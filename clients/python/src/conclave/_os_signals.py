@@ -71,7 +71,7 @@ def raised_by_handler(error: BaseException) -> bool:
     return False
 
 
-def is_event_loops(number: int) -> bool:
+def handled_by_event_loop(number: int) -> bool:
     """Reports whether `loop.add_signal_handler` handles a signal, which no other handler can hold back."""
     return "sighandler" in getattr(signal.getsignal(number), "__name__", "")
 

@@ -16,7 +16,7 @@ from ._grants import Expiring
 from ._health import Checker
 from ._lease import Lease
 from ._log import log
-from ._os_signals import STOP_SIGNALS, Handlers, is_event_loops
+from ._os_signals import STOP_SIGNALS, Handlers, handled_by_event_loop
 from ._owned import Block, Loss
 from ._patching import Mutex
 from ._signal import Signal, interrupted_by, raise_if_fired, uninterrupted, wait_any
@@ -107,7 +107,7 @@ class Registration(Block):
         The default signals are SIGINT and SIGTERM, and a second one skips the wait. Call it in the main
         thread, after the web server has installed its own handlers.
         """
-        if any(map(is_event_loops, signals or STOP_SIGNALS)):
+        if any(map(handled_by_event_loop, signals or STOP_SIGNALS)):
             raise RuntimeError("the event loop handles the signal; call `drain` in its handler instead")
         seconds, threads, ended = check_seconds("delay", delay), self._caller.core.threads, self._life.ended
         numbers, received, passed = list[int](), Signal(), Signal()
@@ -193,7 +193,7 @@ class Registration(Block):
                 registered = self._caller(
                     api.REGISTER_INSTANCE, api.RegisterInstanceRequest(instance=instance)
                 )
-            if instance.get("status") != self._instance.get("status"):
+            if not instance.get("weight"):
                 restore = api.UpdateInstanceRequest(service=instance["service"], id=instance["id"])
                 restore |= {"leaseId": lease.id, "weight": 0, "status": self._instance["status"]}
                 registered = self._caller(api.UPDATE_INSTANCE, restore)
