@@ -67,8 +67,11 @@ func TestDirectoryOfARetypedName(t *testing.T) {
 	if _, err := loadYAML(t, "name: 010"); err == nil || !strings.Contains(err.Error(), "8.conclave") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := loadYAML(t, "data-dir: 0x8\nname: true"); err != nil {
-		t.Error(err)
+	if err := os.Mkdir("1.conclave", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := loadYAML(t, "name: true"); err == nil || !strings.Contains(err.Error(), "1.conclave") {
+		t.Errorf("got %v", err)
 	}
 	if _, err := loadYAML(t, `name: "010"`); err != nil {
 		t.Error(err)
