@@ -223,8 +223,11 @@ func (m *Machine) SnapshotBytes() int64 {
 // NamespaceBytes estimates how much of a snapshot a namespace has, 0 if it cannot.
 func (m *Machine) NamespaceBytes(namespace uint32) int64 {
 	all, disk := float64(m.SnapshotBytes()), float64(m.DiskBytes())
+	if disk == 0 {
+		return 0
+	}
 	view, err := m.view()
-	if err != nil || disk == 0 {
+	if err != nil {
 		return 0
 	}
 	defer func() { _ = view.Close() }()

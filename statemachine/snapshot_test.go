@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"time"
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
@@ -263,5 +264,27 @@ func TestRegressionDragonboatReadersDuringClose(t *testing.T) {
 	}
 	if _, err := r.Watch(feed.WatchRequest{Namespace: 1}); !errors.Is(err, feed.ErrClosed) {
 		t.Errorf("a watch after close: %v", err)
+	}
+}
+
+// Close waits for all views, so one that leaks blocks the deletion of a replica and the node's shutdown.
+func TestEstimatesOfEmptyStateCloseTheirViews(t *testing.T) {
+	m := New(Config{Shard: testShard, Replica: 1, Dir: t.TempDir()})
+	if _, err := m.Open(make(chan struct{})); err != nil {
+		t.Fatal(err)
+	}
+	current, history := m.HistoryBytes()
+	if sum := m.DiskBytes() + m.NamespaceBytes(1) + m.KeyBytes(1, []byte("a"), []byte("b")) + current + history; sum != 0 {
+		t.Errorf("the estimates total %d bytes, want 0", sum)
+	}
+	closed := make(chan error, 1)
+	go func() { closed <- m.Close() }()
+	select {
+	case err := <-closed:
+		if err != nil {
+			t.Error(err)
+		}
+	case <-time.After(30 * time.Second):
+		t.Error("Close still waits for a view")
 	}
 }
