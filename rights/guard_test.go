@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -215,20 +216,37 @@ func TestPlacesLeftBehind(t *testing.T) {
 		}
 		return answer.GetGetMutex().GetMutex().GetWaiting()
 	}
-	for _, take := range []bool{false, true} {
-		if take {
-			if err := c.ChangeRights(t.Context(), &logv1.Command{Body: &logv1.Command_RevokeRole{RevokeRole: &logv1.RevokeRole{User: "ada", Role: "r"}}}); err != nil {
-				t.Fatal(err)
-			}
+	revoke := &logv1.Command{Body: &logv1.Command_RevokeRole{RevokeRole: &logv1.RevokeRole{User: "ada", Role: "r"}}}
+	grant := &logv1.Command{Body: &logv1.Command_GrantRole{GrantRole: &logv1.GrantRole{User: "ada", Role: "r"}}}
+	change := func(cmd *logv1.Command) {
+		t.Helper()
+		if cmd == nil {
+			return
 		}
+		if err := c.ChangeRights(t.Context(), proto.CloneOf(cmd)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, step := range []struct {
+		name string
+		// The guard has loaded the first change when it settles, but not the second.
+		loaded, later *logv1.Command
+		waiting       int64
+	}{
+		{name: "no change", waiting: 1},
+		{name: "revoked and granted again", loaded: revoke, later: grant, waiting: 1},
+		{name: "revoked", loaded: revoke},
+	} {
+		change(step.loaded)
 		if _, err := g.latest(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		change(step.later)
 		if err := g.settle(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got := waiting(); got == 0 != take {
-			t.Errorf("%d wait; the right was taken away: %v", got, take)
+		if got := waiting(); got != step.waiting {
+			t.Errorf("%s: %d wait, want %d", step.name, got, step.waiting)
 		}
 	}
 }

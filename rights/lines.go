@@ -148,20 +148,35 @@ func waitsOf(namespace uint32, from []byte) *queryv1.Query {
 // settlePages does so for a page of waits of each of some namespaces, and returns the queries for
 // the next pages.
 func (g *Guard) settlePages(ctx context.Context, t *table, shard uint64, pages []*queryv1.Query) (next []*queryv1.Query, err error) {
-	var lost []*logv1.Command
+	denied := make(map[uint32][]*queryv1.Wait)
 	err = g.cluster.QueryAll(ctx, shard, cluster.ReadOptions{}, pages, func(i int, answer *queryv1.Answer) {
 		namespace, page := pages[i].GetNamespaceId(), answer.GetListWaits()
 		for _, wait := range page.GetWaits() {
-			if cancel := t.cancels(namespace, wait); cancel != nil {
-				lost = append(lost, cancel)
+			if t.cancels(namespace, wait) != nil {
+				denied[namespace] = append(denied[namespace], wait)
 			}
 		}
 		if len(page.GetNext()) > 0 {
 			next = append(next, waitsOf(namespace, page.GetNext()))
 		}
 	})
-	if err != nil || len(lost) == 0 {
+	if err != nil || len(denied) == 0 {
 		return next, err
+	}
+	// A wait may have begun under a permission that was granted after t.
+	if t, err = g.latest(ctx); err != nil {
+		return next, err
+	}
+	var lost []*logv1.Command
+	for namespace, waits := range denied {
+		for _, wait := range waits {
+			if cancel := t.cancels(namespace, wait); cancel != nil {
+				lost = append(lost, cancel)
+			}
+		}
+	}
+	if len(lost) == 0 {
+		return next, nil
 	}
 	g.cluster.ProposeAll(ctx, shard, lost, func(outcomes []cluster.Outcome) {
 		for _, o := range outcomes {
@@ -176,8 +191,8 @@ func (g *Guard) settlePages(ctx context.Context, t *table, shard uint64, pages [
 // cancels returns the command that gives up a place in line, nil if its user may have it. What was
 // granted meanwhile is released: nobody is told of it after the right has gone.
 func (t *table) cancels(namespace uint32, wait *queryv1.Wait) *logv1.Command {
-	if wait.GetOwner() == 0 {
-		return nil // of before there were users
+	if wait.GetOwner() == 0 || !t.GetEnabled() {
+		return nil // the wait began without authentication, or it is disabled now
 	}
 	asked, cancel := t.waitCommands(namespace, wait)
 	may := false
