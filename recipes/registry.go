@@ -22,7 +22,7 @@ const (
 
 // RegisterInstance registers an instance for as long as its session lives. The same
 // session may register it again to replace it, except for an administrator's drain; another
-// session may not use its ID.
+// session may not use its ID, unless it names the owner as a former session.
 //
 //	             update, register again
 //	              ┌────────┐
@@ -40,7 +40,9 @@ func RegisterInstance(tx Tx, cmd *logv1.RegisterInstance) (*logv1.RegisterInstan
 	if releaseEarly(tx, rec.LeaseId, ownedInstance, instanceColumns(in.GetService(), in.GetId())) {
 		rec, found = &storagev1.InstanceRecord{}, false
 	}
-	if found {
+	if found && slices.Contains(cmd.GetFormerLeaseIds(), rec.GetLeaseId()) && checkHolder(tx, rec.GetLeaseId()) == nil {
+		disown(tx, rec.GetLeaseId(), ownedInstance, instanceColumns(in.GetService(), in.GetId()))
+	} else if found {
 		if refusal := checkInstanceOwner(rec, in.GetService(), in.GetId(), in.GetLeaseId()); refusal != nil {
 			return nil, refusal
 		}

@@ -57,3 +57,32 @@ func TestPageStaysInItsService(t *testing.T) {
 		}
 	}
 }
+
+// Promise G10.
+func TestTakeOverInstance(t *testing.T) {
+	state := model.New()
+	register(state, "s", "1")
+	do(state, &logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: 8, TtlMs: 1000}}})
+	drained := do(state, &logv1.Command{Body: &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{
+		Service: "s", Id: "1", Status: logv1.InstanceStatus_INSTANCE_STATUS_DRAINING,
+	}}}).GetUpdateInstance().GetInstance()
+	takeOver := func(former ...int64) *logv1.Result {
+		return do(state, &logv1.Command{Body: &logv1.Command_RegisterInstance{RegisterInstance: &logv1.RegisterInstance{
+			Instance: &logv1.Instance{Service: "s", Id: "1", LeaseId: 8}, FormerLeaseIds: former,
+		}}})
+	}
+	if reason := takeOver(6).GetRefusal().GetReason(); reason != logv1.Reason_REASON_INSTANCE_EXISTS {
+		t.Errorf("a takeover from another session: %v, want INSTANCE_EXISTS", reason)
+	}
+	got := takeOver(6, 7).GetRegisterInstance().GetInstance()
+	if got.GetLeaseId() != 8 || got.GetCreateRevision() != drained.GetCreateRevision() || got.GetStatus() != drained.GetStatus() {
+		t.Errorf("%v became %v", drained, got)
+	}
+	for _, lease := range []int64{7, 8} {
+		do(state, &logv1.Command{Body: &logv1.Command_RevokeLease{RevokeLease: &logv1.RevokeLease{LeaseId: lease}}})
+		read := do(state, &logv1.Command{Body: &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{Service: "s", Id: "1"}}})
+		if exists := read.GetRefusal() == nil; exists != (lease == 7) {
+			t.Errorf("after the end of session %d, the instance exists: %v", lease, exists)
+		}
+	}
+}

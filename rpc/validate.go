@@ -27,6 +27,7 @@ const (
 	maxPage          = 1000
 	defaultPage      = 100
 	maxWeight        = 1 << 20
+	maxFormerLeases  = 64
 	maxAttempts      = 1 << 20
 	maxGuards        = 16
 	maxNamespaceName = 64

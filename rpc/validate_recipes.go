@@ -84,7 +84,15 @@ func (c *check) claim(req interface {
 	c.token("receipt", req.GetReceipt())
 }
 
-func (c *check) registerInstance(i *conclavev1.Instance) {
+func (c *check) registerInstance(req *conclavev1.RegisterInstanceRequest) {
+	if n := len(req.GetFormerLeaseIds()); n > maxFormerLeases {
+		c.invalid("former_lease_ids", "may have at most %d entries, not %d", maxFormerLeases, n)
+		return
+	}
+	for _, id := range req.GetFormerLeaseIds() {
+		c.lease("former_lease_ids", id)
+	}
+	i := req.GetInstance()
 	if i == nil {
 		c.invalid("instance", "is required")
 		return

@@ -11,6 +11,9 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
+// maxFormerSessions is the service's limit on the sessions from which one request takes an instance over.
+const maxFormerSessions = 64
+
 // lapsed has the leases of sessions that ended here although the service may
 // still keep them, for example after an outage. Nothing in this process uses what
 // they own, so it may be replaced.
@@ -80,20 +83,38 @@ func (c *Client) freeLapsed(ctx context.Context, id LeaseID) bool {
 	}
 }
 
-// removeLapsed removes an instance if a lapsed session registered it, and reports whether its ID
-// may be free now. It reads only the client's own leases, which needs no permission.
-func (c *Client) removeLapsed(ctx context.Context, service, id string) (free bool) {
+// keptLapsed returns the lapsed sessions that the service still has, and reports whether any other
+// has ended. It reads only the client's own leases, which needs no permission.
+func (c *Client) keptLapsed(ctx context.Context) (kept []int64, ended bool) {
 	for _, session := range c.lapsed.ids() {
 		switch lease, err := c.GetLease(ctx, session); {
 		case isReason(err, reasonLeaseNotFound):
 			c.lapsed.remove(session)
-			free = true
+			ended = true
 		case err == nil && c.lapsed.has(session, lease.Card):
-			// The service rejects this if the instance belongs to another session.
-			if err := c.deregisterInstance(ctx, service, id, session); err == nil || isReason(err, "INSTANCE_NOT_FOUND") {
-				free = true
-			}
+			kept = append(kept, int64(session))
 		}
 	}
-	return free
+	return kept, ended
+}
+
+// replaceLapsed repeats a registration that was rejected with exists, in case a lapsed session owns the instance.
+func (c *Client) replaceLapsed(ctx context.Context, req *conclavev1.RegisterInstanceRequest, exists error) (*conclavev1.RegisterInstanceResponse, error) {
+	kept, free := c.keptLapsed(ctx)
+	for req.FormerLeaseIds = range slices.Chunk(kept, maxFormerSessions) {
+		res, err := mutate(ctx, c, procedures.RegisterInstance, req, &req.RequestId)
+		if !isReason(err, "INSTANCE_EXISTS", "NOT_UPGRADED", "INVALID_ARGUMENT") {
+			return res, err
+		}
+	}
+	// A cluster before 0.4.0 cannot move an instance. It rejects the removal of another session's.
+	for _, session := range kept {
+		err := c.deregisterInstance(ctx, req.GetInstance().GetService(), req.GetInstance().GetId(), LeaseID(session))
+		free = free || err == nil || isReason(err, "INSTANCE_NOT_FOUND")
+	}
+	if !free {
+		return nil, exists
+	}
+	req.FormerLeaseIds = nil
+	return mutate(ctx, c, procedures.RegisterInstance, req, &req.RequestId)
 }

@@ -197,6 +197,9 @@ func (r *Registration) lossIn(res *conclavev1.WatchInstancesResponse, own Instan
 			if Revision(now.GetCreateRevision()) > own.Created {
 				return &Error{Reason: reasonLost, Message: registeredAgain}
 			}
+			if Revision(now.GetModRevision()) > own.Modified && LeaseID(now.GetLeaseId()) != own.Lease {
+				return &Error{Reason: reasonLost, Message: "another session has taken it over"}
+			}
 			r.observe(instanceFrom(now))
 			return nil
 		case Revision(now.GetCreateRevision()) != own.Created:

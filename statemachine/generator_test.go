@@ -344,7 +344,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 		c.Body = &logv1.Command_RegisterInstance{RegisterInstance: &logv1.RegisterInstance{Instance: &logv1.Instance{
 			Service: g.name("s", 2), Id: g.name("i", 3), Address: "10.0.0.1:80", LeaseId: g.lease(),
 			Metadata: map[string]string{"a": "1", "b": "2", "c": "3"}, Card: g.card(),
-			Status: logv1.InstanceStatus_INSTANCE_STATUS_SERVING}}}
+			Status: logv1.InstanceStatus_INSTANCE_STATUS_SERVING}, FormerLeaseIds: []int64{g.maybe(), g.maybe()}}}
 	},
 	"update_instance": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{

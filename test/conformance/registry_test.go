@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"connectrpc.com/connect"
+
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/conformance/proxy"
@@ -66,7 +68,57 @@ func (r *rig) requireOnly(id string) {
 	}
 }
 
+// registerAgain makes the driver lose the session of an instance while the server keeps it, and returns the
+// instance before and after the new registration.
+func (r *rig) registerAgain() (before, after conclave.Instance) {
+	r.do("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": ttl})
+	before = r.instances()[0]
+	r.Handle("RenewLease", func(c *proxy.Call) {
+		if c.Request.(*conclavev1.RenewLeaseRequest).GetLeaseId() == int64(before.Lease) {
+			unacknowledged(c)
+		}
+		c.Pass()
+	})
+	r.until("the new registration", func() bool {
+		_, _ = r.root.RenewLease(r.brief(), before.Lease) // checked below
+		for _, after = range r.instances() {
+			return after.Lease != before.Lease
+		}
+		return false
+	})
+	_, err := r.root.GetLease(r.brief(), before.Lease)
+	r.require(err == nil, "the lost session was not left to expire: %v", err)
+	return before, after
+}
+
+// registerAgainInOldCluster requires a new registration although a takeover is rejected.
+func registerAgainInOldCluster(code connect.Code, reason conclavev1.ErrorReason) func(*rig) {
+	return func(r *rig) {
+		r.Handle("RegisterInstance", func(c *proxy.Call) {
+			if len(c.Request.(*conclavev1.RegisterInstanceRequest).GetFormerLeaseIds()) > 0 {
+				c.Reject(code, &conclavev1.ErrorInfo{Reason: reason})
+				return
+			}
+			c.Pass()
+		})
+		r.registerAgain()
+	}
+}
+
 var registryCases = map[string]func(*rig){
+	// Promise G10.
+	"RegistrationTakesOverItsInstance": func(r *rig) {
+		before, after := r.registerAgain()
+		r.require(after.Created == before.Created, "the instance was removed in between")
+		_, err := r.root.RevokeLease(r.brief(), before.Lease, "")
+		r.must(err)
+		r.require(r.address() == "10.0.0.7:80", "the instance ended with its former session")
+	},
+
+	"RegistrationWithoutTakeoverNotFinalized": registerAgainInOldCluster(connect.CodeFailedPrecondition, conclavev1.ErrorReason_ERROR_REASON_NOT_UPGRADED),
+	"RegistrationWithoutTakeoverUnknownField": registerAgainInOldCluster(connect.CodeInvalidArgument, conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT),
+	"RegistrationWithoutTakeoverIgnoredField": registerAgainInOldCluster(connect.CodeAlreadyExists, conclavev1.ErrorReason_ERROR_REASON_INSTANCE_EXISTS),
+
 	// Promise G7.
 	"CheckSetsTheStatus": func(r *rig) {
 		var code atomic.Int64

@@ -163,28 +163,6 @@ var streamCases = map[string]func(*rig){
 		r.require(r.address() == "", "the instance is still registered")
 	},
 
-	// The server still has the lost session, which owns the instance.
-	"RegistrationReplacesItself": func(r *rig) {
-		r.do("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": ttl})
-		lost := r.Calls("RegisterInstance")[0].Request.(*conclavev1.RegisterInstanceRequest).GetInstance().GetLeaseId()
-		r.Handle("RenewLease", func(c *proxy.Call) {
-			if c.Request.(*conclavev1.RenewLeaseRequest).GetLeaseId() == lost {
-				unacknowledged(c)
-			}
-			c.Pass()
-		})
-		r.until("the new registration", func() bool {
-			_, _ = r.root.RenewLease(r.brief(), conclave.LeaseID(lost)) // checked below
-			for instance, err := range r.root.Instances(r.brief(), "web") {
-				r.must(err)
-				return instance.Lease != conclave.LeaseID(lost)
-			}
-			return false
-		})
-		_, err := r.root.GetLease(r.brief(), conclave.LeaseID(lost))
-		r.require(err == nil, "the lost session was not left to expire: %v", err)
-	},
-
 	"RegistrationSparesOthers": func(r *rig) {
 		_, err := r.rival().Register(r.brief(), conclave.Instance{Service: "web", ID: "w1", Address: "10.0.0.8:80"})
 		r.must(err)

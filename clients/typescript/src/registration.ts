@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type Instance, type Status, toInstance, toStatus } from "./discovery.js";
 import { createError, hasReason, isTransient, messageOf } from "./errors.js";
 import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
-import { RegistryService } from "./gen/conclave/v1/registry_pb.js";
+import { type InstanceSchema, RegistryService } from "./gen/conclave/v1/registry_pb.js";
 import { type Check, keepChecked, toCheck } from "./health.js";
 import type { Lease } from "./lease/lease.js";
 import { checkTtl, type Leases } from "./lease/leases.js";
@@ -15,6 +16,11 @@ import { checkMs, checkName, checkString } from "./util/arguments.js";
 import { Backoff } from "./util/backoff.js";
 
 const { method } = RegistryService;
+
+type InstanceInit = MessageInitShape<typeof InstanceSchema>;
+
+/** How many lost sessions a registration takes its instance over from. */
+const maxFormer = 8;
 
 export interface InstanceUpdate {
   /** Default: `serving`. */
@@ -65,8 +71,8 @@ export class Registration implements AsyncDisposable {
   #standby: Lease | undefined;
   /** Settles after the updates and health reports so far. They run in turn, so none overwrites a drain. */
   #turn: Promise<unknown> = Promise.resolve();
-  /** The sessions that may own the instance. */
-  readonly #former = new Set<bigint>();
+  /** The sessions that may own the instance, oldest first. */
+  #former: bigint[] = [];
   #kept: Promise<void> | undefined;
   /** Settles when the instance has been registered again. */
   #restored: Promise<void> | undefined;
@@ -186,14 +192,13 @@ export class Registration implements AsyncDisposable {
   async #register(options: CallOptions): Promise<void> {
     const lease = this.#standby?.alive ? this.#standby : await this.#leases.open(this.#ttlMs, options);
     this.#standby = undefined;
-    this.#former.add(lease.id);
     try {
       const { timeoutMs = lease.rpc.timeoutMs, signal } = options;
       // The instance may change while a request is open.
       for (let sent: Instance | undefined; sent !== this.#instance; ) {
         sent = this.#instance;
         const instance = { ...sent, status: toStatus(sent.status), leaseId: lease.id, card: lease.card };
-        this.#revision = (await lease.call(method.registerInstance, { instance }, { signal, timeoutMs })).revision;
+        this.#revision = await this.#takeOver(lease, instance, { signal, timeoutMs });
         // In a registration, the weight 0 means 1.
         if (instance.weight === 0) {
           const request = { service: this.service, id: this.id, leaseId: lease.id, weight: 0 };
@@ -201,11 +206,13 @@ export class Registration implements AsyncDisposable {
         }
       }
       this.#lease = lease;
+      this.#former = [lease.id];
     } catch (error) {
       if (hasReason(error, "INSTANCE_EXISTS")) {
-        this.#former.delete(lease.id);
+        this.#former = [];
         this.#standby = lease;
       } else {
+        this.#former = [...this.#former, lease.id].slice(-maxFormer);
         await this.#leases.discard(lease);
       }
       throw options.signal?.aborted ? options.signal.reason : error;
@@ -262,15 +269,23 @@ export class Registration implements AsyncDisposable {
     }
   }
 
-  /** Removes the instance if a lost session still owns it. That session itself is left to expire. */
-  async #removeFormer(options: CallOptions): Promise<void> {
+  /** Registers the instance, even if a lost session still owns it, and returns the revision. That session is left to expire. */
+  async #takeOver(lease: Lease, instance: InstanceInit, options: CallOptions): Promise<bigint> {
+    const register = async (formerLeaseIds: bigint[]) =>
+      (await lease.call(method.registerInstance, { instance, formerLeaseIds }, options)).revision;
+    try {
+      return await register(this.#former);
+    } catch (error) {
+      // A cluster before 0.4.0 cannot move an instance.
+      if (!this.#former.length || !hasReason(error, "INSTANCE_EXISTS", "NOT_UPGRADED", "INVALID_ARGUMENT")) throw error;
+    }
     for (const leaseId of this.#former) {
       const request = { service: this.service, id: this.id, leaseId };
       await this.#leases.rpc.call(method.deregisterInstance, request, options).catch((error) => {
         if (!hasReason(error, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS", "LEASE_NOT_FOUND", "NOT_OWNER")) throw error;
       });
-      this.#former.delete(leaseId);
     }
+    return register([]);
   }
 
   async #restore(): Promise<void> {
@@ -279,7 +294,6 @@ export class Registration implements AsyncDisposable {
     const backoff = new Backoff();
     for (; !signal.aborted; await pause(this.#standby ? this.#ttlMs / 3 : backoff.next(), { signal })) {
       try {
-        await this.#removeFormer({ signal });
         return await this.#register({ signal });
       } catch (error) {
         if (signal.aborted) return;

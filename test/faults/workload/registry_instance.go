@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"time"
+
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
@@ -75,8 +77,8 @@ func (i *instance) deregister(registration *conclave.Registration) {
 	}
 }
 
-// turnLeased is one registration under a lease that is renewed for a while. It ends
-// by a call or with the lease.
+// turnLeased is one registration under a lease that is renewed for a while. Another
+// lease may take it over. It ends by a call or with the lease.
 func (i *instance) turnLeased() {
 	owner := &leaseOwner{client: i.client, rig: i.rig.leases}
 	lease, ttl, ok := owner.grant()
@@ -84,18 +86,20 @@ func (i *instance) turnLeased() {
 		return
 	}
 	r := i.named()
-	r.Lease, r.TTL = lease, ttl
-	at := i.choose(i.rig.leases.singles)
-	r.Node = at.url
-	ctx, cancel := i.deadline()
-	defer cancel()
-	_, err := at.registry.RegisterInstance(ctx, &conclavev1.RegisterInstanceRequest{
-		Namespace: i.namespace,
-		Instance:  &conclavev1.Instance{Service: r.Key, Id: r.Value, Address: "10.0.0.2:80", LeaseId: lease},
-	})
-	i.changed(&r, toldBy(err))
-	if r.Outcome != history.OK {
+	if !i.registerLeased(&r, lease, ttl) {
 		return
+	}
+	if i.chance(3) {
+		// The checker judges by the newest registration, so its lease must end last even if the takeover fails.
+		next, nextTTL, ok := owner.grant()
+		if ok && nextTTL >= ttl {
+			again := i.begin(history.Registered)
+			again.Key, again.Value = r.Key, r.Value
+			if !i.registerLeased(&again, next, nextTTL, lease) {
+				return
+			}
+			lease, ttl = next, nextTTL
+		}
 	}
 	for range i.rand.IntN(4) {
 		if !i.rest(i.between(ttl/6, ttl/2)) || !owner.renew(lease, ttl) {
@@ -109,4 +113,20 @@ func (i *instance) turnLeased() {
 		defer cancel()
 		i.changed(&end, admin.DeregisterInstance(ctx, r.Key, r.Value))
 	}
+}
+
+// registerLeased registers the instance of a record, or takes it over from a former lease, and reports
+// whether it succeeded.
+func (i *instance) registerLeased(r *history.Record, lease int64, ttl time.Duration, former ...int64) bool {
+	at := i.choose(i.rig.leases.singles)
+	r.Lease, r.TTL, r.Node = lease, ttl, at.url
+	ctx, cancel := i.deadline()
+	defer cancel()
+	_, err := at.registry.RegisterInstance(ctx, &conclavev1.RegisterInstanceRequest{
+		Namespace:      i.namespace,
+		Instance:       &conclavev1.Instance{Service: r.Key, Id: r.Value, Address: "10.0.0.2:80", LeaseId: lease},
+		FormerLeaseIds: former,
+	})
+	i.changed(r, toldBy(err))
+	return r.Outcome == history.OK
 }

@@ -24,6 +24,8 @@ from ._values import Seconds, check_seconds
 from .errors import AlreadyExists, Closed, Error, Lost, NotFound
 
 _DRAIN_TIMEOUT = 3.0
+# How a cluster before 0.4.0 rejects a takeover.
+_NO_TAKEOVER = ("INSTANCE_EXISTS", "NOT_UPGRADED", "INVALID_ARGUMENT")
 
 
 class Registration(Block):
@@ -182,17 +184,7 @@ class Registration(Block):
         if not instance.get("weight"):
             instance["status"] = "INSTANCE_STATUS_STARTING"  # a registration would turn the weight 0 into 1
         try:
-            try:
-                registered = self._caller(
-                    api.REGISTER_INSTANCE, api.RegisterInstanceRequest(instance=instance)
-                )
-            except AlreadyExists:
-                if not self._former:
-                    raise
-                self._remove_own_instance()
-                registered = self._caller(
-                    api.REGISTER_INSTANCE, api.RegisterInstanceRequest(instance=instance)
-                )
+            registered = self._take_over(instance)
             if not instance.get("weight"):
                 restore = api.UpdateInstanceRequest(service=instance["service"], id=instance["id"])
                 restore |= {"leaseId": lease.id, "weight": 0, "status": self._instance["status"]}
@@ -212,10 +204,19 @@ class Registration(Block):
         self._former.append(lease.id)
         return lease
 
-    def _remove_own_instance(self) -> None:
+    def _take_over(self, instance: api.Instance) -> api.RegisterInstanceResponse:
+        """Registers the instance, even if a former session still owns it."""
+        request = api.RegisterInstanceRequest(instance=instance)
+        if self._former:
+            try:
+                return self._caller(api.REGISTER_INSTANCE, request | {"formerLeaseIds": list(self._former)})
+            except Error as error:
+                if error.reason not in _NO_TAKEOVER:
+                    raise
         for lease_id in self._former:
             with suppress(NotFound, AlreadyExists, Lost):  # that session does not own it
                 self._caller(api.DEREGISTER_INSTANCE, self._address(lease_id))
+        return self._caller(api.REGISTER_INSTANCE, request)
 
     def _keep(self) -> None:
         ended, closing, backoff = self._life.ended, self._caller.core.closing, Backoff()

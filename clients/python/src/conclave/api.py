@@ -355,7 +355,7 @@ CancelRateRequest = TypedDict("CancelRateRequest", {"namespace": str, "requestId
 CancelRateResponse = TypedDict("CancelRateResponse", {"canceled": bool}, total=False)
 InstanceStatus = Literal["INSTANCE_STATUS_UNSPECIFIED", "INSTANCE_STATUS_STARTING", "INSTANCE_STATUS_SERVING", "INSTANCE_STATUS_WARNING", "INSTANCE_STATUS_DRAINING", "INSTANCE_STATUS_DOWN"]
 Instance = TypedDict("Instance", {"service": str, "id": str, "address": str, "metadata": dict[str, str], "weight": int, "zone": str, "status": InstanceStatus, "leaseId": Int64, "card": Card, "createRevision": Int64, "modRevision": Int64}, total=False)
-RegisterInstanceRequest = TypedDict("RegisterInstanceRequest", {"namespace": str, "requestId": RequestId, "instance": Instance}, total=False)
+RegisterInstanceRequest = TypedDict("RegisterInstanceRequest", {"namespace": str, "requestId": RequestId, "instance": Instance, "formerLeaseIds": list[Int64]}, total=False)
 RegisterInstanceResponse = TypedDict("RegisterInstanceResponse", {"revision": Int64, "instance": Instance}, total=False)
 UpdateInstanceRequest = TypedDict("UpdateInstanceRequest", {"namespace": str, "requestId": RequestId, "service": str, "id": str, "leaseId": Int64, "status": InstanceStatus, "weight": int, "metadata": dict[str, str], "createRevision": Int64}, total=False)
 UpdateInstanceResponse = TypedDict("UpdateInstanceResponse", {"revision": Int64, "instance": Instance}, total=False)

@@ -211,12 +211,15 @@ func (x *Instance) GetModRevision() int64 {
 }
 
 type RegisterInstanceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId     *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Instance      *Instance              `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Instance  *Instance              `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
+	// Up to 64 sessions that the caller has lost. If one of them still owns the instance, it moves to
+	// instance.lease_id in one commit, and watchers see an update instead of a removal.
+	FormerLeaseIds []int64 `protobuf:"varint,4,rep,packed,name=former_lease_ids,json=formerLeaseIds,proto3" json:"former_lease_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RegisterInstanceRequest) Reset() {
@@ -266,6 +269,13 @@ func (x *RegisterInstanceRequest) GetRequestId() *RequestId {
 func (x *RegisterInstanceRequest) GetInstance() *Instance {
 	if x != nil {
 		return x.Instance
+	}
+	return nil
+}
+
+func (x *RegisterInstanceRequest) GetFormerLeaseIds() []int64 {
+	if x != nil {
+		return x.FormerLeaseIds
 	}
 	return nil
 }
@@ -1143,12 +1153,13 @@ const file_conclave_v1_registry_proto_rawDesc = "" +
 	"\fmod_revision\x18\v \x01(\x03R\vmodRevision\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcb\x01\n" +
 	"\x17RegisterInstanceRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x121\n" +
-	"\binstance\x18\x03 \x01(\v2\x15.conclave.v1.InstanceR\binstance\"i\n" +
+	"\binstance\x18\x03 \x01(\v2\x15.conclave.v1.InstanceR\binstance\x12(\n" +
+	"\x10former_lease_ids\x18\x04 \x03(\x03R\x0eformerLeaseIds\"i\n" +
 	"\x18RegisterInstanceResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x121\n" +
 	"\binstance\x18\x02 \x01(\v2\x15.conclave.v1.InstanceR\binstance\"\xc2\x03\n" +

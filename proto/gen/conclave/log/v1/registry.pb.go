@@ -208,10 +208,12 @@ func (x *Instance) GetModRevision() int64 {
 // RegisterInstance adds an instance under a session, or replaces what the
 // same session registered under the same id.
 type RegisterInstance struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Instance      *Instance              `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Instance *Instance              `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
+	// If one of these sessions owns the instance, the new one takes it over.
+	FormerLeaseIds []int64 `protobuf:"varint,2,rep,packed,name=former_lease_ids,json=formerLeaseIds,proto3" json:"former_lease_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RegisterInstance) Reset() {
@@ -247,6 +249,13 @@ func (*RegisterInstance) Descriptor() ([]byte, []int) {
 func (x *RegisterInstance) GetInstance() *Instance {
 	if x != nil {
 		return x.Instance
+	}
+	return nil
+}
+
+func (x *RegisterInstance) GetFormerLeaseIds() []int64 {
+	if x != nil {
+		return x.FormerLeaseIds
 	}
 	return nil
 }
@@ -553,9 +562,10 @@ const file_conclave_log_v1_registry_proto_rawDesc = "" +
 	"\fmod_revision\x18\v \x01(\x03R\vmodRevision\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"S\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
 	"\x10RegisterInstance\x12?\n" +
-	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\binstance\"O\n" +
+	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\binstance\x122\n" +
+	"\x10former_lease_ids\x18\x02 \x03(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x0eformerLeaseIds\"O\n" +
 	"\x16RegisterInstanceResult\x125\n" +
 	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\"\xfb\x02\n" +
 	"\x0eUpdateInstance\x12\x18\n" +
