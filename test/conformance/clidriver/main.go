@@ -22,6 +22,7 @@ type request struct {
 	Check, CA                      string
 	Every                          int64 `json:"every_ms"`
 	Shared, Stubborn, Txn          bool
+	Background                     bool
 	Slots, Concurrency             int
 	Revision, Job                  int64
 	TTL                            int64 `json:"ttl_ms"`

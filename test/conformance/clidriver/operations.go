@@ -45,6 +45,9 @@ func (o *operation) run() (fields, error) {
 		return o.lock()
 	case "register":
 		args := []string{"service", "register", o.Name, o.Value, "--id", o.Key, "--reregister", "--drain", "0s"}
+		if o.Background {
+			args = append(args, "--background")
+		}
 		if o.Check != "" {
 			args = append(args, "--check", o.Check, "--check-every", millis(o.Every).String(), "--check-cacert", o.CA)
 		}

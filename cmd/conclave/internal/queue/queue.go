@@ -37,7 +37,7 @@ func Commands(a *cli.App) []*cobra.Command {
 
 func newQueueCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("queue", "Enqueue, process and manage jobs", queueHelp,
-		newQueuePutCommand(a), newQueueTakeCommand(a), newQueueAckCommand(a), newQueueNackCommand(a),
+		newQueuePutCommand(a), newQueueTakeCommand(a), newQueueAckCommand(a), newQueueNackCommand(a), newQueueProgressCommand(a),
 		queues.ListCommand(a, "List queues and count their jobs"),
 		queues.ShowCommand(a, "stats QUEUE", "Count the jobs of a queue", getStats), newQueuePeekCommand(a),
 		newQueueKickCommand(a), newQueueBuryCommand(a), newQueueCancelCommand(a), newQueuePurgeCommand(a), newQueueDeleteCommand(a),

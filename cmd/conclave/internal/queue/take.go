@@ -47,9 +47,9 @@ has finished that job, a worker that stops because of --count or --wait exits wi
 
 Without a command, this prints the job's ID and receipt on one line, then the body, and
 exits. A file or pipe gets the body without a trailing newline, unless --count is above 1.
-The job stays claimed for --claim-for (the visibility timeout), which is not extended.
-Before it expires, run "conclave queue ack QUEUE JOB RECEIPT" or "conclave queue nack
-QUEUE JOB RECEIPT". The exit code is 1 if no job is ready within --wait.`
+The job stays claimed for --claim-for (the visibility timeout), which only "conclave queue
+progress" extends. Before it expires, run "conclave queue ack QUEUE JOB RECEIPT" or "conclave
+queue nack QUEUE JOB RECEIPT". The exit code is 1 if no job is ready within --wait.`
 
 const queueTakeExample = `  conclave queue take emails -- ./send-email
   conclave queue take emails --wait 0 -- ./send-email     # until the queue is empty

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -51,12 +52,15 @@ func (r *registrant) register(ctx context.Context, status conclave.InstanceStatu
 	return nil
 }
 
-// keepRegistered registers the instance again whenever its registration is lost, until stop. It ignores
+// keepRegistered registers the instance whenever it has no registration, until stop. It ignores
 // the end of ctx, which a forwarded SIGHUP also causes.
 func (r *registrant) keepRegistered(ctx context.Context) {
 	ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	r.running.Go(func() {
-		for {
+		if r.registration == nil {
+			r.retry(ctx, r.instance.Status, "registered")
+		}
+		for ctx.Err() == nil {
 			lost := r.registration.Context()
 			select {
 			case <-ctx.Done():
@@ -65,24 +69,26 @@ func (r *registrant) keepRegistered(ctx context.Context) {
 				r.app.Notef("the registration was lost: %s; registering again", output.OneLine(cli.Message(context.Cause(lost))))
 				r.reregister(ctx)
 			}
-			if ctx.Err() != nil {
-				return
-			}
 		}
 	})
 }
 
-// reregister retries until the instance is registered or ctx is done.
+// reregister replaces a lost registration.
 func (r *registrant) reregister(ctx context.Context) {
 	// The last status avoids a gap until the next check. The SDK restores an administrator's drain.
 	status := r.registration.Instance().Status
 	if status == conclave.InstanceDraining {
 		status = r.instance.Status
 	}
+	r.retry(ctx, status, "registered again")
+}
+
+// retry tries until the instance is registered, which it reports with note, or ctx is done.
+func (r *registrant) retry(ctx context.Context, status conclave.InstanceStatus, note string) {
 	for reported := ""; ctx.Err() == nil; pause.For(ctx, reregisterPause) {
 		err := r.register(ctx, status, runner.WaitFlags{})
 		if err == nil {
-			r.app.Notef("registered again")
+			r.app.Notef("%s", note)
 			return
 		}
 		if message := output.OneLine(cli.Message(err)); message != reported && ctx.Err() == nil {
@@ -102,7 +108,9 @@ func (r *registrant) stop() {
 
 // drain marks the instance as draining. It is not registered again afterwards.
 func (r *registrant) drain(ctx context.Context) error {
-	r.stop()
+	if r.stop(); r.registration == nil {
+		return errors.New("the instance is not registered yet")
+	}
 	return r.registration.Drain(ctx)
 }
 

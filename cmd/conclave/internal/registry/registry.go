@@ -52,6 +52,8 @@ type registerFlags struct {
 	metadata []string
 	// reregister keeps the command running when the registration is lost.
 	reregister bool
+	// background starts the command before the first registration. It implies reregister.
+	background bool
 }
 
 func newServiceRegisterCommand(a *cli.App) *cobra.Command {
@@ -69,7 +71,8 @@ command's.
 If the instance is deregistered, or the cluster does not respond within the TTL, the
 command receives SIGTERM, and SIGKILL 5 s later. The exit code is then 4. With
 --reregister, the command keeps running instead, and the instance is registered again as
-soon as possible.
+soon as possible. --background also starts the command without waiting for the first
+registration, so that it starts while the cluster is down.
 
 With --check or --check-command, the instance has the status starting until its health
 checks pass, and down after two consecutive failures of one. Without a check, it is
@@ -91,6 +94,9 @@ this waits up to --wait for that session to expire.`,
 			own, command := cli.SplitCommand(cmd, args)
 			if err := wait.Parse(cmd); err != nil {
 				return err
+			}
+			if flags.background && wait.IsSet() {
+				return cli.UsageErrorf("--wait cannot be used with --background, which keeps trying while the command runs")
 			}
 			instance, err := flags.instance(own)
 			if err != nil {
@@ -118,6 +124,7 @@ this waits up to --wait for that session to expire.`,
 	cli.CompleteFlag(cmd, "status", strings.Split(statusNames, ", ")...)
 	set.IntVar(&flags.weight, "weight", 1, "relative share of the traffic")
 	set.BoolVar(&flags.reregister, "reregister", false, "if the registration is lost, keep the command running and register again")
+	set.BoolVar(&flags.background, "background", false, "start the command at once, and register when possible; implies --reregister")
 	set.StringArrayVar(&flags.metadata, "meta", nil, "metadata as NAME=VALUE; can be repeated")
 	return cmd
 }
@@ -146,25 +153,33 @@ func register(ctx context.Context, a *cli.App, instance conclave.Instance, check
 	}
 	r := &registrant{app: a, flags: flags, instance: instance, checks: checks}
 	defer r.close(ctx)
-	if err := r.register(ctx, instance.Status, wait); err != nil {
-		return err
+	hold := runner.Hold{
+		Description: fmt.Sprintf("the registration of %s/%s", instance.Service, instance.ID),
+		Env:         instanceEnv(instance),
+		Command:     command,
 	}
-	if command == nil {
+	if flags.background {
+		// Bad flags must not become a retry loop.
+		if _, err := a.Dial(ctx); err != nil {
+			return err
+		}
+		if err := cli.CheckTTL("--ttl", flags.session.TTL()); err != nil {
+			return err
+		}
+	} else {
+		if err := r.register(ctx, instance.Status, wait); err != nil {
+			return err
+		}
+		hold.Session, hold.Context, hold.Release = r.session, r.registration.Context(), r.registration.Deregister
+	}
+	if command == nil && !flags.background {
 		view := instanceView(r.registration.Instance())
 		err := a.PrintOne(view, fmt.Sprintf("registered %s/%s", view.Service, view.ID), instanceHead, instanceRow(r.registration.Instance())...)
 		if err != nil {
 			return err
 		}
 	}
-	hold := runner.Hold{
-		Session:     r.session,
-		Description: fmt.Sprintf("the registration of %s/%s", instance.Service, instance.ID),
-		Context:     r.registration.Context(),
-		Release:     r.registration.Deregister,
-		Env:         instanceEnv(instance),
-		Command:     command,
-	}
-	if flags.reregister {
+	if flags.reregister || flags.background {
 		// The hold is never lost, and closing the current session releases it.
 		hold.Context, hold.Release = context.WithoutCancel(ctx), func(context.Context) error { return nil }
 		r.keepRegistered(ctx)
