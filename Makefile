@@ -9,7 +9,7 @@ SHELL       := bash
 .PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
 .PHONY: test-remote test-hostile test-scale test-harness test-packages test-chart compat faults race race-build
 .PHONY: test-clients test-clients-full test-database test-database-full bench-database sim test-sim
-.PHONY: lint lint-windows check-generated check-breaking console test-console
+.PHONY: lint lint-windows check-generated check-breaking console test-console vuln
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again. The binary is stripped, so the compiler need not write DWARF.
@@ -23,6 +23,8 @@ CONCURRENT := ./cluster/... ./rpc/... ./sdk/... ./statemachine/...
 
 # How long each fuzz target runs.
 FUZZTIME ?= 10m
+
+GOVULNCHECK := v1.11.0
 
 # How long the soak test runs.
 SOAKTIME ?= 45m
@@ -135,7 +137,7 @@ test-timed: build
 	$(TEST) -p=1 -run='^($(TIMED))$$' ./rpc ./cmd/conclave/internal/runner
 
 test-production: build ## Run the tests of the SDK, the CLI and the examples in the production profile
-	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 -skip='^($(TIMED))$$' ./sdk ./cmd/conclave ./examples/...
+	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 -skip='^($(TIMED))$$' ./sdk ./sdk/servertest ./cmd/conclave ./examples/...
 
 test-e2e: test-system test-process test-scale test-hostile ## Test real processes, permissions and old releases; needs the git history
 
@@ -148,7 +150,7 @@ test-process: build
 # TestWatchProgressRequest needs a node that has published a write when it acknowledges it, as only a leader does.
 test-remote: build ## Run the tests of the APIs and permissions through a node that does not use its replicas directly
 	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 -skip='^($(TIMED)|$(DEBIAN)|TestWatchProgressRequest)$$' \
-		./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk ./test/rights
+		./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk/servertest ./test/rights
 	cd test/compat && CONCLAVE_TEST_REMOTE=1 $(TEST) -run='^TestConclave$$' ./differential -args -seeds 1-6
 
 test-scale: build
@@ -252,7 +254,13 @@ generate: $(BUF) ## Generate the Go code from proto/conclave, docs/configuration
 	$(BUF) generate --template proto/buf.gen.yaml
 	$(BUF) generate --template proto/buf.gen.query.yaml
 	go run ./internal/generate
-	go test -vet=off -count=1 ./internal/config ./sdk -run='^Test(Error)?Reference$$' -update
+	go test -vet=off -count=1 ./internal/config ./sdk/servertest -run='^Test(Error)?Reference$$' -update
+
+# CI cannot reach the databases of these tools.
+vuln: ## Look for known vulnerabilities in the dependencies; run it before a release
+	go run golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK) ./cmd/conclave ./sdk/... ./embed ./conclavetest
+	cd clients/typescript && npm audit --omit=dev
+	cd console && npm audit
 
 console: $(VITE) ## Build console/dist, which the binary embeds, from console/src
 	cd console && npm run --silent generate && npm run --silent build

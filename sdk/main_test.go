@@ -1,29 +1,21 @@
 package conclave_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
-	"sync"
+	"os/exec"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
-	"github.com/conclavehq/conclave/embed"
-	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
-// endpoints are those of a node that all tests and examples of this package
-// share, so each uses different names. They need no dial options.
+// endpoints are those of a node that all examples share, so each uses different names. It is a process,
+// because the tests of this package must not import the server (see package servertest).
 var endpoints []string
-
-// production is the shared cluster if the production profile is selected. Tests that use dial,
-// alone and open need not know of it.
-var production *profile.Cluster
 
 func TestMain(m *testing.M) {
 	code, err := run(m)
@@ -39,10 +31,11 @@ func run(m *testing.M) (code int, err error) {
 	if profile.Selected() {
 		start = startProduction
 	}
-	stop, err := start()
+	url, stop, err := start()
 	if err != nil {
 		return 0, err
 	}
+	endpoints = []string{url}
 	code = m.Run()
 	if err := stop(); err != nil || code != 0 {
 		return code, err
@@ -50,74 +43,41 @@ func run(m *testing.M) (code int, err error) {
 	return 0, goleak.Find(before)
 }
 
-func startNode() (stop func() error, err error) {
+func startNode() (url string, stop func() error, err error) {
+	binary, err := launch.Conclave.Find()
+	if err != nil {
+		return "", nil, err
+	}
 	dir, err := os.MkdirTemp("", "conclave-sdk")
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	node, err := embed.Start(ctx, embed.Config{Dir: dir})
+	urls := launch.URLs(2)
+	node, err := launch.Start(exec.Command(binary, launch.AloneArgs(dir, urls[0], urls[1])...))
 	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
+		return "", nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	endpoints = node.Endpoints()
-	return func() error { return errors.Join(node.Stop(), os.RemoveAll(dir)) }, nil
+	stop = func() error {
+		node.Kill()
+		return os.RemoveAll(dir)
+	}
+	if err := node.WaitReady(); err != nil {
+		return "", nil, errors.Join(err, stop())
+	}
+	return urls[0], stop, nil
 }
 
-func startProduction() (stop func() error, err error) {
-	if production, err = profile.Start(profile.Config{}); err != nil {
-		return nil, err
-	}
-	url, stopSidecar, err := production.Sidecar(production.Endpoints(profile.EtcdPort)[0], profile.Root())
+func startProduction() (url string, stop func() error, err error) {
+	cluster, err := profile.Start(profile.Config{})
 	if err != nil {
-		return nil, errors.Join(err, production.Close())
+		return "", nil, err
 	}
-	endpoints = []string{url}
-	return func() error {
+	url, stopSidecar, err := cluster.Sidecar(cluster.Endpoints(profile.EtcdPort)[0], profile.Root())
+	if err != nil {
+		return "", nil, errors.Join(err, cluster.Close())
+	}
+	return url, func() error {
 		stopSidecar()
-		return production.Close()
+		return cluster.Close()
 	}, nil
-}
-
-// holders maps each client from dial to the one on which open opens its sessions.
-var holders sync.Map
-
-// dial returns a client of the shared node. In the production profile it is root's, and open uses a
-// second client on the other port, with the smallest role for each recipe.
-func dial(t testing.TB, opts ...conclave.Option) *conclave.Client {
-	t.Helper()
-	closing := func(c *conclave.Client, err error) *conclave.Client {
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = c.Close() })
-		return c
-	}
-	if production == nil {
-		return closing(conclave.Dial(t.Context(), endpoints, opts...))
-	}
-	holder, err := production.User(t.Context(), profile.Lock, profile.Campaign, profile.Work,
-		profile.EnterBarriers, profile.JoinPartitions, profile.Register, profile.ReadCounters)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ports, i := profile.Ports(), crc32.ChecksumIEEE([]byte(t.Name()))%2
-	c := closing(production.Dial(t.Context(), ports[i], profile.Root(), opts...))
-	holders.Store(c, closing(production.Dial(t.Context(), ports[1-i], holder, opts...)))
-	return c
-}
-
-// holderOf returns the client of the sessions that open opens for c.
-func holderOf(c *conclave.Client) *conclave.Client {
-	if holder, ok := holders.Load(c); ok {
-		return holder.(*conclave.Client)
-	}
-	return c
-}
-
-// reading makes open use c itself, for a test whose sessions need the read permission.
-func reading(c *conclave.Client) *conclave.Client {
-	holders.Delete(c)
-	return c
 }

@@ -21,10 +21,15 @@ type Node struct {
 func Alone(t testing.TB, dir string) *Node {
 	t.Helper()
 	urls := URLs(2)
-	n := &Node{URL: urls[0], t: t, args: []string{"server", "--name", "n1", "--data-dir", dir, "--log-format", "json",
-		"--listen-client-urls", urls[0], "--listen-peer-urls", urls[1], "--initial-cluster", "n1=" + urls[1]}}
+	n := &Node{URL: urls[0], t: t, args: AloneArgs(dir, urls[0], urls[1])}
 	t.Cleanup(n.Kill)
 	return n
+}
+
+// AloneArgs returns the arguments of a node that is a cluster by itself.
+func AloneArgs(dir, clientURL, peerURL string) []string {
+	return []string{"server", "--name", "n1", "--data-dir", dir, "--log-format", "json",
+		"--listen-client-urls", clientURL, "--listen-peer-urls", peerURL, "--initial-cluster", "n1=" + peerURL}
 }
 
 // Start starts the process and waits until it serves.

@@ -279,7 +279,7 @@ var All = []Plant{
 	{
 		Name: "mutant_73", Bug: "a member lets go of partitions that it still works on",
 		Fault: "F01", Workloads: "Partitions", Checker: "partition: two at work on one",
-		Package: "./sdk", Test: "TestPartitionsNeverOverlap",
+		Package: "./sdk/servertest", Test: "TestPartitionsNeverOverlap",
 	},
 	{
 		Name: "mutant_74", Bug: "the weights of members count for nothing",
@@ -379,7 +379,7 @@ var All = []Plant{
 	{
 		Name: "mutant_93", Bug: "a revert overwrites a concurrent write",
 		Fault: "F37", Workloads: "Counters; the harness", Checker: "a key differs after the revert",
-		Package: "./sdk", Test: "TestRevertBesideAWriter",
+		Package: "./sdk/servertest", Test: "TestRevertBesideAWriter",
 	},
 	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",

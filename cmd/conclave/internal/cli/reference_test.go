@@ -10,7 +10,7 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// The exit codes in docs/errors.md are those of Explain. Their source is sdk/testdata/errors.tmpl.
+// The exit codes in docs/errors.md are those of Explain. Their source is sdk/servertest/testdata/errors.tmpl.
 func TestDocumentedExitCodes(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/errors.md")
 	if err != nil {
