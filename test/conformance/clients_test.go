@@ -30,8 +30,8 @@ type client struct {
 	err   error
 }
 
-// inBackground are the cases for the option background. A Go program uses a goroutine instead.
-var inBackground = []string{"RegistrationInTheBackground", "RegistrationWaitsForItsID"}
+// inBackground are the cases for clients that retry a registration. A Go program does that itself.
+var inBackground = []string{"RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections"}
 
 var clients = []*client{
 	{name: "go", dir: "../../sdk", extra: []string{"UnknownDowngrade"}},

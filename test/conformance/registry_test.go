@@ -115,6 +115,19 @@ var registryCases = map[string]func(*rig){
 		r.require(r.address() == "10.0.0.7:80", "the instance ended with its former session")
 	},
 
+	"RegistrationTakesOverAfterRejections": func(r *rig) {
+		var attempts atomic.Int64
+		r.Handle("RegisterInstance", func(c *proxy.Call) {
+			if n := attempts.Add(1); n > 1 && n <= 11 {
+				c.Reject(connect.CodeResourceExhausted, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED})
+				return
+			}
+			c.Pass()
+		})
+		before, after := r.registerAgain()
+		r.require(after.Created == before.Created, "the instance was removed in between")
+	},
+
 	"RegistrationWithoutTakeoverNotFinalized": registerAgainInOldCluster(connect.CodeFailedPrecondition, conclavev1.ErrorReason_ERROR_REASON_NOT_UPGRADED),
 	"RegistrationWithoutTakeoverUnknownField": registerAgainInOldCluster(connect.CodeInvalidArgument, conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT),
 	"RegistrationWithoutTakeoverIgnoredField": registerAgainInOldCluster(connect.CodeAlreadyExists, conclavev1.ErrorReason_ERROR_REASON_INSTANCE_EXISTS),

@@ -25,7 +25,7 @@ var cases = func() map[string]func(*rig) {
 }()
 
 // optionalCases need a feature that only some clients have.
-var optionalCases = []string{"Fork", "UnknownDowngrade", "RegistrationInTheBackground", "RegistrationWaitsForItsID"}
+var optionalCases = append([]string{"Fork", "UnknownDowngrade"}, inBackground...)
 
 func TestOpen(t *testing.T) { runCases(t, openCluster(t)) }
 

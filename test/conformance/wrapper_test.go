@@ -59,6 +59,7 @@ var notForWrapper = map[string]string{
 	"BalancerSkipsAClosedPort":              noBalancer,
 	"BalancerResendsOnlyIdempotentRequests": noBalancer,
 	"RegistrationWaitsForItsID":             "a wrapper watches the service instead of repeating its request",
+	"RegistrationTakesOverAfterRejections":  "the Go SDK forgets no lost session, and the wrapper's pauses would exceed the case's time",
 	"ClockDrift":                            "the clock of a released binary cannot be advanced; the margin is the Go SDK's",
 	"Fork":                                  "a child inherits no client",
 	"HugeFailure":                           "the reason of a failure is the child's exit code",

@@ -19,8 +19,8 @@ const { method } = RegistryService;
 
 type InstanceInit = MessageInitShape<typeof InstanceSchema>;
 
-/** How many lost sessions a registration takes its instance over from. */
-const maxFormer = 8;
+/** How many sessions of failed attempts are remembered as possible owners of the instance. */
+const maxFailed = 8;
 
 export interface InstanceUpdate {
   /** Default: `serving`. */
@@ -197,12 +197,13 @@ export class Registration implements AsyncDisposable {
       // The instance may change while a request is open.
       for (let sent: Instance | undefined; sent !== this.#instance; ) {
         sent = this.#instance;
-        const instance = { ...sent, status: toStatus(sent.status), leaseId: lease.id, card: lease.card };
+        // In a registration, the weight 0 means 1, so such an instance must not serve before the update.
+        const status = toStatus(sent.weight === 0 ? "starting" : sent.status);
+        const instance = { ...sent, status, leaseId: lease.id, card: lease.card };
         this.#revision = await this.#takeOver(lease, instance, { signal, timeoutMs });
-        // In a registration, the weight 0 means 1.
         if (instance.weight === 0) {
           const request = { service: this.service, id: this.id, leaseId: lease.id, weight: 0 };
-          await lease.call(method.updateInstance, request, { signal, timeoutMs });
+          await lease.call(method.updateInstance, { ...request, status: toStatus(sent.status) }, { signal, timeoutMs });
         }
       }
       this.#lease = lease;
@@ -212,7 +213,8 @@ export class Registration implements AsyncDisposable {
         this.#former = [];
         this.#standby = lease;
       } else {
-        this.#former = [...this.#former, lease.id].slice(-maxFormer);
+        this.#former.push(lease.id);
+        if (this.#former.length > 1 + maxFailed) this.#former.splice(1, 1); // the first one is the last known owner
         await this.#leases.discard(lease);
       }
       throw options.signal?.aborted ? options.signal.reason : error;

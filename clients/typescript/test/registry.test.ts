@@ -58,3 +58,19 @@ test("the balancer takes a Request, and sends its body again", async () => {
     server.close().closeAllConnections();
   }
 });
+
+test("an instance with the weight 0 never serves with another weight", async () => {
+  await using c = node.connect();
+  await using _ = await c.register("idle", "a:0", { id: "other" });
+  const seen: string[] = [];
+  for await (const instances of c.watchInstances("idle")) {
+    const own = instances.find(({ id }) => id === "own");
+    if (own) seen.push(`${own.status} ${own.weight}`);
+    else void c.register("idle", "a:1", { id: "own", weight: 0 }).catch(() => {});
+    if (own?.weight === 0) break;
+  }
+  assert.deepEqual(
+    seen.filter((state) => state.startsWith("serving")),
+    ["serving 0"],
+  );
+});

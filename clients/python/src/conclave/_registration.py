@@ -2,7 +2,6 @@
 
 import os
 import signal
-from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from types import FrameType
@@ -24,6 +23,8 @@ from ._values import Seconds, check_seconds
 from .errors import AlreadyExists, Closed, Error, Lost, NotFound
 
 _DRAIN_TIMEOUT = 3.0
+# How many sessions of failed attempts are remembered as possible owners of the instance.
+_MAX_FAILED = 8
 # How a cluster before 0.4.0 rejects a takeover.
 _NO_TAKEOVER = ("INSTANCE_EXISTS", "NOT_UPGRADED", "INVALID_ARGUMENT")
 
@@ -51,7 +52,7 @@ class Registration(Block):
         self._lock = Mutex()  # serializes requests, and protects the fields below
         self._instance = instance
         self._name = f"instance {instance['id']!r} of service {instance['service']!r}"
-        self._former: deque[int] = deque(maxlen=8)  # sessions that may still own the instance
+        self._former: list[int] = []  # sessions that may still own the instance, oldest first
         self._lease: Lease | None = None  # until the first registration
         self._standby: Lease | None = None  # a session that waits for the ID
         self._background = background
@@ -192,6 +193,7 @@ class Registration(Block):
         except BaseException as error:
             if not isinstance(error, AlreadyExists):
                 self._former.append(lease.id)
+                del self._former[1:-_MAX_FAILED]  # the first one is the last known owner
             elif self._background:
                 self._former.clear()
                 self._standby = lease
@@ -200,8 +202,7 @@ class Registration(Block):
                 lease.close()
             raise
         self._instance = registered["instance"]
-        self._former.clear()
-        self._former.append(lease.id)
+        self._former = [lease.id]
         return lease
 
     def _take_over(self, instance: api.Instance) -> api.RegisterInstanceResponse:
@@ -209,7 +210,7 @@ class Registration(Block):
         request = api.RegisterInstanceRequest(instance=instance)
         if self._former:
             try:
-                return self._caller(api.REGISTER_INSTANCE, request | {"formerLeaseIds": list(self._former)})
+                return self._caller(api.REGISTER_INSTANCE, request | {"formerLeaseIds": self._former})
             except Error as error:
                 if error.reason not in _NO_TAKEOVER:
                     raise
