@@ -13,8 +13,13 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// reregisterPause is the pause after a failed attempt to register again.
-const reregisterPause = time.Second
+const (
+	// reregisterPause is the pause after a failed attempt to register again.
+	reregisterPause = time.Second
+	// rejectedPause replaces it after an error that needs an operator. Frequent logins with a wrong
+	// password would lock out the right one.
+	rejectedPause = 30 * time.Second
+)
 
 // registrant owns the session and the registration of an instance.
 type registrant struct {
@@ -85,15 +90,28 @@ func (r *registrant) reregister(ctx context.Context) {
 
 // retry tries until the instance is registered, which it reports with note, or ctx is done.
 func (r *registrant) retry(ctx context.Context, status conclave.InstanceStatus, note string) {
-	for reported := ""; ctx.Err() == nil; pause.For(ctx, reregisterPause) {
+	for reported := ""; ; {
 		err := r.register(ctx, status, runner.WaitFlags{})
 		if err == nil {
 			r.app.Notef("%s", note)
+		}
+		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if message := output.OneLine(cli.Message(err)); message != reported && ctx.Err() == nil {
-			r.app.Notef("%s; retrying", message)
-			reported = message
+		message := output.OneLine(cli.Message(err))
+		kind, wait := message, reregisterPause
+		if e, ok := errors.AsType[*conclave.Error](err); ok {
+			kind = string(e.Reason) // the message may have changing numbers
+		}
+		if errors.Is(err, conclave.ErrInvalid) || errors.Is(err, conclave.ErrUnauthenticated) {
+			wait = rejectedPause
+		}
+		if kind != reported || wait == rejectedPause {
+			r.app.Warnf("%s; retrying every %s", message, output.FormatDuration(wait))
+			reported = kind
+		}
+		if !pause.For(ctx, wait) {
+			return
 		}
 	}
 }

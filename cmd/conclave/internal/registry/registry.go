@@ -159,7 +159,7 @@ func register(ctx context.Context, a *cli.App, instance conclave.Instance, check
 		Command:     command,
 	}
 	if flags.background {
-		// Bad flags must not become a retry loop.
+		// Reject the flags that can be checked without the cluster.
 		if _, err := a.Dial(ctx); err != nil {
 			return err
 		}
