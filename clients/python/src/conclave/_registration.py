@@ -210,7 +210,7 @@ class Registration(Block):
         request = api.RegisterInstanceRequest(instance=instance)
         if self._former:
             try:
-                return self._caller(api.REGISTER_INSTANCE, request | {"formerLeaseIds": self._former})
+                return self._caller(api.REGISTER_INSTANCE, request | {"formerLeaseIds": list(self._former)})
             except Error as error:
                 if error.reason not in _NO_TAKEOVER:
                     raise
