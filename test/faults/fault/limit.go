@@ -11,8 +11,12 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// maxBallast is the number of steps after which the limit must have been reached.
-const maxBallast = 200
+const (
+	// maxBallast is the number of steps after which the limit must have been reached.
+	maxBallast = 200
+	// ballastTimeout limits one attempt of a step.
+	ballastTimeout = 5 * time.Second
+)
 
 // stateLimit is F34. Leased keys fill the nodes' memory. Most of them stay for the next injection.
 func stateLimit(ctx context.Context, s *Scene) error {
@@ -63,7 +67,15 @@ func addBallast(ctx context.Context, c *conclave.Client, lease conclave.LeaseID,
 	for i := range 127 {
 		puts = append(puts, conclave.OpPut(fmt.Sprint(ballast(step), strings.Repeat("x", 4000), i), "", conclave.WithLease(lease)))
 	}
-	_, err := c.Txn().Then(puts...).Commit(ctx)
-	pause.For(ctx, 30*time.Millisecond) // nodes measure their state ten times per second
-	return err
+	for {
+		// After an unknown outcome, the SDK resends a rejected request for as long as the limit lasts.
+		bounded, cancel := context.WithTimeout(ctx, ballastTimeout)
+		_, err := c.Txn().Then(puts...).Commit(bounded)
+		timedOut := bounded.Err() != nil
+		cancel()
+		// Nodes measure their state ten times per second.
+		if !pause.For(ctx, 30*time.Millisecond) || !timedOut || errors.Is(err, conclave.ErrNoSpace) {
+			return err
+		}
+	}
 }
