@@ -130,3 +130,28 @@ hunts:
       moves: 7866
       operations: 6887588
       waits: {drain: 23.264s, health: 1.012s, moves: 665ms, restart: 8.143s}
+    - commit: bba4cd0d1c
+      first_seed: 1000801
+      duration: 2m0s
+      runs: 59
+      repeated: 9
+      simulated: 2h15m35.032s
+      cpu: 56m24.473s
+      wall: 39m5s
+      by_fault: {F01: 108, F02: 87, F03: 69, F04: 33, F05: 90, F06: 33, F07: 89, F08: 52, F09: 61, F10: 119, F11: 23, F12: 64, F13: 124, F14: 142, F15: 22, F16: 78, F17: 28, F18: 124, F19: 25, F20: 118, F21: 36, F22: 8, F28: 115, F29: 51, F31: 29, F32: 34, F33: 73, F34: 82, F35: 38, F36: 97, F37: 21}
+      moves: 3074
+      operations: 458919
+      waits: {drain: 11.57s, health: 524ms, moves: 520ms, restart: 7.697s}
+    - commit: 8d36791867
+      first_seed: 1000901
+      duration: 2m0s
+      runs: 113
+      failed: [1000982]
+      repeated: 19
+      simulated: 4h24m17.042s
+      cpu: 1h52m30.317s
+      wall: 1h13m56s
+      by_fault: {F01: 144, F02: 97, F03: 133, F04: 72, F05: 121, F06: 158, F07: 133, F08: 50, F09: 100, F10: 149, F11: 65, F12: 203, F13: 129, F14: 130, F15: 106, F16: 178, F17: 116, F18: 276, F19: 137, F20: 117, F21: 64, F22: 144, F28: 244, F29: 75, F31: 71, F32: 66, F33: 158, F34: 84, F35: 105, F36: 63, F37: 72}
+      moves: 5348
+      operations: 2477529
+      waits: {drain: 15.209s, health: 842ms, moves: 2.001s, restart: 6.249s}
