@@ -115,8 +115,11 @@ func TestRecipeRules(t *testing.T) {
 		}, "job_id is required: the ID of a job"},
 		{"no instance", func(c *check) { c.registerInstance(nil) }, "instance is required"},
 		{"instance without session", func(c *check) {
-			c.registerInstance(&conclavev1.Instance{Service: "s", Id: "1"})
+			c.registerInstance(&conclavev1.RegisterInstanceRequest{Instance: &conclavev1.Instance{Service: "s", Id: "1"}})
 		}, "instance.lease_id must be a positive lease ID, not 0"},
+		{"former sessions", func(c *check) {
+			c.registerInstance(&conclavev1.RegisterInstanceRequest{FormerLeaseIds: make([]int64, 65)})
+		}, "former_lease_ids may have at most 64 entries, not 65"},
 		{"weight", func(c *check) {
 			weight := uint32(1<<20 + 1)
 			c.updateInstance(&conclavev1.UpdateInstanceRequest{Service: "s", Id: "1", Weight: &weight})

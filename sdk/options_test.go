@@ -1,4 +1,4 @@
-package servertest
+package conclave_test
 
 import (
 	"go/ast"
