@@ -3,10 +3,12 @@ package rights
 import (
 	"context"
 	"errors"
+	"fmt"
 	"hash/fnv"
 	"net"
 	"net/netip"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -75,10 +77,11 @@ type logins struct {
 }
 
 func newLogins(cost int) *logins {
-	nobody, err := bcrypt.GenerateFromPassword([]byte("nobody"), cost)
-	if err != nil {
-		panic(err) // only for invalid costs and long passwords
+	if cost < bcrypt.MinCost {
+		cost = bcrypt.DefaultCost // as in bcrypt
 	}
+	// A salt and a digest of zeros: it takes as long to check as any hash, and no time at startup.
+	nobody := fmt.Appendf(nil, "$2a$%02d$%s", cost, strings.Repeat(".", 53))
 	return &logins{
 		cost:     cost,
 		hashing:  make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),

@@ -46,6 +46,19 @@ func TestGuessingIsBounded(t *testing.T) {
 	}
 }
 
+// A hash that bcrypt rejects early would reveal that a user does not exist.
+func TestUnknownUsersHashIsValid(t *testing.T) {
+	for configured, want := range map[int]int{0: bcrypt.DefaultCost, 5: 5} {
+		hash := newLogins(configured).nobody
+		if cost, err := bcrypt.Cost(hash); cost != want || err != nil {
+			t.Errorf("the cost is %d, %v; want %d", cost, err, want)
+		}
+		if err := bcrypt.CompareHashAndPassword(hash, nil); !errors.Is(err, bcrypt.ErrMismatchedHashAndPassword) {
+			t.Errorf("the comparison returns %v", err)
+		}
+	}
+}
+
 // Calls that would have to wait for too long for a processor are turned away at once.
 func TestPasswordsAreNotQueuedForEver(t *testing.T) {
 	l := newLogins(bcrypt.MinCost)
