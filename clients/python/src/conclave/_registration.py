@@ -20,9 +20,11 @@ from ._owned import Block, Loss
 from ._patching import Mutex
 from ._signal import Signal, interrupted_by, raise_if_fired, uninterrupted, wait_any
 from ._values import Seconds, check_seconds
-from .errors import AlreadyExists, Closed, Error, Lost, NotFound
+from .errors import AlreadyExists, Closed, Error, InvalidArgument, Lost, NotFound, Unauthenticated
 
 _DRAIN_TIMEOUT = 3.0
+# The pause after an error that needs an operator. Frequent wrong passwords would lock out the right one.
+_REJECTED_PAUSE = 30.0
 # How many sessions of failed attempts are remembered as possible owners of the instance.
 _MAX_FAILED = 8
 # How a cluster before 0.4.0 rejects a takeover.
@@ -236,7 +238,8 @@ class Registration(Block):
                             log.info("waiting for another process to give up %s", self._name)
                     elif not (ended.fired or closing.fired):
                         log.warning("cannot keep %s registered; retrying: %s", self._name, error)
-                        wait_any((ended, closing), backoff.next())
+                        rejected = isinstance(error, InvalidArgument | Unauthenticated)
+                        wait_any((ended, closing), _REJECTED_PAUSE if rejected else backoff.next())
         finally:
             ended.fire(closing.error or Lost(f"{self._name} can no longer be kept registered"))
             for lease in filter(None, (self._lease, self._standby)):
