@@ -69,8 +69,8 @@ func TestInstallGo(t *testing.T) {
 		t.Errorf("the program printed:\n%s", out)
 	}
 	want := []string{
-		"connectrpc.com/connect", "github.com/conclavehq/conclave", "github.com/google/go-cmp",
-		"github.com/rogpeppe/go-internal", "go.uber.org/goleak", "google.golang.org/protobuf",
+		"connectrpc.com/connect", "github.com/conclavehq/conclave", "github.com/google/go-cmp", "github.com/planetscale/vtprotobuf",
+		"github.com/rogpeppe/go-internal", "go.uber.org/goleak", "golang.org/x/sys", "google.golang.org/protobuf",
 	}
 	if got := downloaded(t, cache); !slices.Equal(got, want) {
 		t.Errorf("the SDK downloads %q, want %q; tests that import the server belong in sdk/servertest", got, want)
