@@ -382,6 +382,11 @@ var All = []Plant{
 		Package: "./sdk/servertest", Test: "TestRevertBesideAWriter",
 	},
 	{
+		Name: "mutant_94", Bug: "a takeover leaves the instance with its former session",
+		Fault: "F01", Workloads: "Registry", Checker: "a panic",
+		Package: "./recipes", Test: "TestTakeOverInstance",
+	},
+	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
 		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,
