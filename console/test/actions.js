@@ -166,6 +166,7 @@ export function testActions(enter, user) {
     await dismiss(page);
     await page.sees("again");
     await page.button("Drain…").click();
+    await page.sees("the only serving instance", "dialog");
     await confirm(page, "The instance is draining.");
     assert.equal(await status(), "INSTANCE_STATUS_DRAINING");
     await audited('update instance "web" "i1"', user);

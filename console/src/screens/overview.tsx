@@ -132,7 +132,7 @@ export function OverviewScreen(): JSX.Element {
       </div>
       <div class="card stats">
         <Stat title="Commits" series={series} name="commits_per_second" format={rate} unit="per second" />
-        <Stat title="Commit latency" series={series} name="commit_p99_seconds" format={(s) => duration(s * 1000)} unit="p99" />
+        <Stat title="Commit latency" series={series} name="commit_p99_seconds" format={(s) => duration(s * 1000)} unit="p99 of this node" />
         <Stat title="Sessions" series={series} name="sessions" format={number} value={data && Number(count(ResourceKind.SESSION))} unit={data && `and ${plural(count(ResourceKind.MUTEX), "lock")}`} />
         <Stat title="Waiting for locks" series={series} name="lock_waiters" format={number} unit="waiters" tone={stuck ? "amber" : "blue"} />
       </div>

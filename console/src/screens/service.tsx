@@ -16,13 +16,13 @@ function Status({ of }: { of: Instance }): JSX.Element {
   return <Tag tone={tones[of.status]}>{capitalize(InstanceStatus[of.status]?.toLowerCase() ?? "unknown")}</Tag>;
 }
 
-function drainOrServe({ service, id, createRevision, status: current }: Instance): Action {
+function drainOrServe({ service, id, createRevision, status: current }: Instance, last: boolean): Action {
   const { namespace } = route.value;
   const drain = current !== InstanceStatus.DRAINING;
   const status = drain ? InstanceStatus.DRAINING : InstanceStatus.SERVING;
   return {
     title: <>{drain ? "Drain" : "Undrain"} <Text of={id} chip /></>,
-    body: `${drain ? "Clients finish their requests to it and start no new ones, until an administrator changes its status." : "Clients send requests to it again."} If it has registered again since revision ${createRevision}, nothing changes.`,
+    body: `${last ? "This is the only serving instance of its service. " : ""}${drain ? "Clients finish their requests to it and start no new ones, until an administrator changes its status." : "Clients send requests to it again."} If it has registered again since revision ${createRevision}, nothing changes.`,
     confirm: drain ? "Drain instance" : "Undrain instance",
     command: () => (drain ? commandLine(namespace, "service drain", [service, id]) : commandLine(namespace, "service update", [service, id], { status: "serving" })),
     run: async (steps) => {
@@ -32,7 +32,7 @@ function drainOrServe({ service, id, createRevision, status: current }: Instance
   };
 }
 
-const columns: Column<Instance>[] = [
+const columns = (oneServes: boolean): Column<Instance>[] => [
   { title: "Instance", class: "text main", cell: (i) => <Link to={hrefWith({ instance: i.id })} name={i.id} /> },
   { title: "Status", cell: (i) => <Status of={i} /> },
   { title: "Address", class: "text soft wide", cell: (i) => optional(i.address) },
@@ -42,7 +42,7 @@ const columns: Column<Instance>[] = [
     title: "Action",
     class: "number",
     cell: (i) => (
-      <ActionButton needs={["admin", "service", i.service]} action={() => drainOrServe(i)}>
+      <ActionButton needs={["admin", "service", i.service]} action={() => drainOrServe(i, oneServes && i.status === InstanceStatus.SERVING)}>
         {i.status === InstanceStatus.DRAINING ? "Undrain…" : "Drain…"}
       </ActionButton>
     ),
@@ -82,7 +82,7 @@ export function ServiceScreen(): JSX.Element {
       <Title name={service} tags={!paged && <Tag tone={serving ? "green" : "red"}>{number(serving)} of {number(instances.length)} serving</Tag>} />
       <div class={chosen ? "split" : "stack"}>
         <Card title="Instances" footer={footer}>
-          <Table columns={columns} rows={instances} id={(i) => i.id} chosen={(i) => i.id === params.instance} empty={empty} />
+          <Table columns={columns(!paged && serving === 1)} rows={instances} id={(i) => i.id} chosen={(i) => i.id === params.instance} empty={empty} />
         </Card>
         {chosen && (
           <Card title="Instance" aside={<Status of={chosen} />}>
