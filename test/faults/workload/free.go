@@ -3,10 +3,14 @@ package workload
 import (
 	"context"
 	"fmt"
+	"log"
 	"time"
 
 	"go.etcd.io/etcd/client/v3/concurrency"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
 )
@@ -99,11 +103,25 @@ func (l *Load) freeForeign(ctx context.Context, w history.Workload, names []stri
 	for _, name := range names {
 		c.mayHave(ctx, name, func(ctx context.Context) error {
 			m := concurrency.NewMutex(session, name)
-			if err := m.Lock(ctx); err != nil {
+			if err := reconnecting(ctx, m.Lock); err != nil {
 				return err
 			}
-			return m.Unlock(ctx)
+			return reconnecting(ctx, m.Unlock)
 		})
 	}
 	return nil
+}
+
+// reconnecting repeats an idempotent call of etcd's client while it is unavailable. A connection that was
+// idle since a power loss is reset at its next use, and that client does not resend writes.
+func reconnecting(ctx context.Context, call func(context.Context) error) error {
+	for {
+		err := call(ctx)
+		if status.Code(err) != codes.Unavailable {
+			return err
+		}
+		if log.Printf("retrying a final call: %v", err); !pause.For(ctx, 100*time.Millisecond) {
+			return err
+		}
+	}
 }
