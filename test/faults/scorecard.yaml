@@ -155,3 +155,775 @@ hunts:
       moves: 5348
       operations: 2477529
       waits: {drain: 15.209s, health: 842ms, moves: 2.001s, restart: 6.249s}
+planted:
+    - tag: mutant_01
+      name: acknowledge before the log is synced
+      fault: F15
+      simulated: true
+      commit: e8d63a02c7
+      expected: all
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [harness, queues]
+      proof: 'complaint: restart: took 1m0s after the faults, and the bound is 15s'
+    - tag: mutant_02
+      name: the applied index is a commit of its own
+      fault: F02
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Queues, all via etcd
+      took: 53s
+      seed: 3
+      runs: 3
+      by: [harness]
+      proof: 'hashes: shard 1 at index 288 is 175211e4159077b2 on n2 and 5e3550db9740a665 on n1'
+    - tag: mutant_03
+      name: a follower answers linearizable reads by itself
+      fault: F06
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Lists
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [registers, lists]
+      proof: 'linear: answered at revision 472, although 482 was known before it was called'
+    - tag: mutant_04
+      name: a leader reads without asking a majority
+      fault: F03
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Lists
+      took: 3s
+      seed: 1
+      runs: 1
+      by: [registers, lists]
+      proof: 'linear: answered at revision 473, although 504 was known before it was called'
+    - tag: mutant_05
+      name: a mutex goes to a waiter whose session has ended
+      fault: F10
+      simulated: true
+      commit: e8d63a02c7
+      expected: Mutexes, Guarded
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [harness, mutexes, guarded]
+      proof: 'complaint: drain: took 40.175s after the faults, and the bound is 30s'
+    - tag: mutant_06
+      name: what a deposed leader proposed counts
+      fault: F03
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Counters via etcd; Leases
+      took: 5s
+      seed: 1
+      runs: 1
+      by: [watches, leases]
+      proof: 'lease: the lease 4836987952611213 was gone 11.421456ms before its time'
+    - tag: mutant_07
+      name: leases live by the wall clock
+      fault: F13
+      simulated: true
+      commit: e8d63a02c7
+      expected: Leases, Mutexes, Elections, Registry
+      took: 12s
+      seed: 1
+      runs: 1
+      by: [leases, mutexes, elections, registry]
+      proof: 'lease: the lease 7697635888608582 was gone 2.321052421s before its time'
+    - tag: mutant_08
+      name: time begins anew with each leader
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Leases, Queues
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [leases]
+      proof: 'lease: the lease 1099511627788 is there 1.196391902s after its time, outages not counted'
+    - tag: mutant_09
+      name: tokens are counted by each mutex, and begin again
+      fault: F28
+      simulated: true
+      commit: e8d63a02c7
+      expected: Mutexes, Guarded
+      took: 7s
+      seed: 1
+      runs: 1
+      by: [mutexes, guarded]
+      proof: 'refusals: acquired was refused as "LOST", which it cannot be'
+    - tag: mutant_10
+      name: a resumed watch begins one revision too late
+      fault: F12
+      simulated: true
+      commit: e8d63a02c7
+      expected: Watches
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [registers, watches]
+      proof: 'linear: the acknowledged write at 1053 is lost: the log has nothing there'
+    - tag: mutant_12
+      name: a compaction takes the deletes of its revision along
+      fault: F22
+      simulated: true
+      commit: e8d63a02c7
+      expected: Watches, Compactions
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [watches]
+      proof: 'watch: watcher 43 was not told 469, but what came after it'
+    - tag: mutant_13
+      name: progress runs ahead of the events
+      fault: F18
+      simulated: true
+      commit: e8d63a02c7
+      expected: Watches
+      took: 10s
+      seed: 2
+      runs: 2
+      by: [watches]
+      proof: 'watch: watcher 59 was not told 4514, but what came after it'
+    - tag: mutant_14
+      name: compares are decided before the proposal
+      fault: F12
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Lists
+      took: 5s
+      seed: 1
+      runs: 1
+      by: [registers, lists]
+      proof: 'linear: a refused write is in the log at 2519'
+    - tag: mutant_15
+      name: the SDK sends a transaction again without its id
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Lists, Counters
+      took: 13s
+      seed: 2
+      runs: 2
+      by: [counters]
+      proof: 'linear: a write that was answered with another revision or outcome is in the log at 1849'
+    - tag: mutant_16
+      name: the service ignores request ids
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Lists, Counters, Queues
+      took: 7s
+      seed: 1
+      runs: 1
+      by: [registers]
+      proof: 'linear: a write that was answered with another revision or outcome is in the log at 3884'
+    - tag: mutant_17
+      name: a snapshot leaves the leases out
+      fault: F22
+      simulated: true
+      commit: e8d63a02c7
+      expected: Leases, Mutexes, Registry; the harness
+      took: 16s
+      seed: 1
+      runs: 1
+      by: [watches, leases, mutexes, registry]
+      proof: 'linear: a write that was answered with another revision or outcome is in the log at 1988'
+    - tag: mutant_18
+      name: watches are not told of a replaced state
+      fault: F22
+      simulated: true
+      commit: e8d63a02c7
+      expected: Watches
+      took: 5s
+      seed: 1
+      runs: 1
+      by: [watches]
+      proof: 'watch: watcher 20 was not told 382, but what came after it'
+    - tag: mutant_19
+      name: an ack is taken with any receipt
+      fault: F10
+      simulated: true
+      commit: e8d63a02c7
+      expected: Queues, Guarded
+      took: 16s
+      seed: 3
+      runs: 3
+      by: [queues]
+      proof: 'locks: no order of 3 calls of "queue/0" (job 371) from 15.13675806s on explains them'
+    - tag: mutant_20
+      name: a lost holder is followed by two
+      fault: F10
+      simulated: true
+      commit: e8d63a02c7
+      expected: Mutexes
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [mutexes]
+      proof: 'locks: no order of 100 calls of "mutex/1" (job 0) from 2.511749ms on explains them'
+    - tag: mutant_21
+      name: a new namespace has the keys of the last one
+      fault: F28
+      simulated: true
+      commit: e8d63a02c7
+      expected: Namespaces
+      took: 3s
+      seed: 1
+      runs: 1
+      by: [watches, namespaces]
+      proof: 'linear: nobody wrote what is in the log at 2'
+    - tag: mutant_22
+      name: of many deletes only the first has its previous version
+      fault: F28
+      simulated: true
+      commit: e8d63a02c7
+      expected: Watches
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [watches]
+      proof: 'watch: was not told what "r/000000/93/4" was before 44'
+    - tag: mutant_23
+      name: a successor leads in the term of its predecessor
+      fault: F10
+      simulated: true
+      commit: e8d63a02c7
+      expected: Elections, Guarded
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [elections]
+      proof: 'locks: no order of 89 calls of "election/1" (job 0) from 2.621797ms on explains them'
+    - tag: mutant_24
+      name: an instance stays when its session expires
+      fault: F10
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registry
+      took: 13s
+      seed: 9
+      runs: 9
+      by: [registry]
+      proof: 'registry: "vc" is gone from "service-0", and still seen'
+    - tag: mutant_25
+      name: a job is gone with the worker that had it
+      fault: F10
+      simulated: true
+      commit: e8d63a02c7
+      expected: Queues
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [queues]
+      proof: 'queue: job 30 was enqueued, and neither acknowledged nor found in the end'
+    - tag: mutant_26
+      name: a local read goes back behind what its caller has seen
+      fault: F06
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers
+      took: 3s
+      seed: 1
+      runs: 1
+      by: [registers]
+      proof: 'linear: a local read at 443 is older than 601, as it was asked for'
+    - tag: mutant_51
+      name: a bucket fills beyond its burst
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Rates
+      took: 9s
+      seed: 1
+      runs: 1
+      by: [rates]
+      proof: 'rate: "own/7" had 50 tokens, above its burst of 10'
+    - tag: mutant_52
+      name: a bucket is forgotten while tokens are missing
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Rates
+      took: 3s
+      seed: 2
+      runs: 2
+      by: [rates]
+      proof: 'rate: "own/4" had 10 tokens so soon after 4 were left'
+    - tag: mutant_53
+      name: buckets fill by the wall clock
+      fault: F13
+      simulated: true
+      commit: e8d63a02c7
+      expected: Rates
+      took: 1s
+      seed: 1
+      runs: 1
+      by: [rates]
+      proof: 'rate: 3 tokens of "own/6" were refused, and 3 were left'
+    - tag: mutant_54
+      name: a guard asks for a token and not for its slot
+      fault: F10
+      simulated: true
+      commit: e8d63a02c7
+      expected: Locks
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [locks]
+      proof: 'holds: a write was taken under the guard of slot 0 of "locks/slots" with the token 284, which was over'
+    - tag: mutant_55
+      name: a place that is left lets nobody in
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Locks
+      took: 5s
+      seed: 2
+      runs: 2
+      by: [locks]
+      proof: 'holds: the first in line of "locks/b" waited although there was room'
+    - tag: mutant_56
+      name: readers pass a writer that waits
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Locks
+      took: 3s
+      seed: 1
+      runs: 1
+      by: [locks]
+      proof: 'holds: somebody who came later got "locks/b" before the token 495'
+    - tag: mutant_57
+      name: small takes of a semaphore pass a large one
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Locks
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [locks]
+      proof: 'holds: somebody who came later got "locks/slots" before the token 572'
+    - tag: mutant_58
+      name: a slot is given twice
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Locks
+      took: 6s
+      seed: 2
+      runs: 2
+      by: [the run itself]
+      proof: 'the simulator ended with exit status 2: panic: recipes: lease 6982232853823888 owns slot 1 of mutex "locks/c", which lease 0 holds [recovered, repanicked]'
+    - tag: mutant_59
+      name: IDs are given twice after a set
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Numbers
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [numbers]
+      proof: 'number: the counter was at 0 after IDs up to 206 had been given'
+    - tag: mutant_60
+      name: who waits for a value that a counter passes waits for ever
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Numbers
+      took: 3s
+      seed: 2
+      runs: 2
+      by: [numbers]
+      proof: 'number: somebody waits for 602, and "numbers/ids/0" is at 604'
+    - tag: mutant_61
+      name: a clamped add answers what was asked for
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Numbers
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [numbers]
+      proof: 'number: "numbers/clamped/1" was at 4 values that no change led to, and 0 outcomes are not known'
+    - tag: mutant_62
+      name: a bound is compared with the value before the add
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Numbers
+      took: 3s
+      seed: 2
+      runs: 2
+      by: [numbers]
+      proof: 'number: an add of 4 took "numbers/seats/0" from 10 to 14, beyond its bounds'
+    - tag: mutant_63
+      name: a new leader makes the last job again
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Schedules
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [schedules]
+      proof: 'schedule: "schedules/alone" has the jobs 2 and 3 for one time'
+    - tag: mutant_64
+      name: times without a leader get one job together
+      fault: F02
+      simulated: true
+      commit: e8d63a02c7
+      expected: Schedules
+      took: 16s
+      seed: 13
+      runs: 13
+      by: [schedules]
+      proof: 'schedule: 15 times of "schedules/serial" have no job, and 14 were skipped'
+    - tag: mutant_65
+      name: a schedule that is paused goes on
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Schedules
+      took: 1s
+      seed: 1
+      runs: 1
+      by: [schedules]
+      proof: 'schedule: "schedules/paused" has made jobs while it was paused'
+    - tag: mutant_66
+      name: a job that nobody has taken yet counts as finished
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Schedules
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [schedules]
+      proof: 'schedule: "schedules/alone" has the job 2 before 1 was finished'
+    - tag: mutant_67
+      name: a round of a barrier begins when one party is missing
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Meetings
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [meetings]
+      proof: 'meeting: round 4 of "meetings/b" began when 2 had asked to enter'
+    - tag: mutant_68
+      name: who leaves a round does not wait for the others
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Meetings
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [meetings]
+      proof: 'meeting: all had left, it was said, while somebody was in the round'
+    - tag: mutant_69
+      name: a round that is to break waits for the lost party
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Meetings
+      took: 3s
+      seed: 2
+      runs: 2
+      by: [meetings]
+      proof: 'meeting: 4 parties were in round 12 of "meetings/b", which is for 3'
+    - tag: mutant_70
+      name: a partition is given away before its owner lets go of it
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Partitions
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [partitions]
+      proof: 'partition: two members worked on partition 12 of "partitions/b" for 101.61109ms'
+    - tag: mutant_71
+      name: the guard of a partition takes older tokens
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Partitions
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [partitions]
+      proof: 'partition: a write was taken at 171 under the token 144 of partition 12 of "partitions/b", which had 169 by then'
+    - tag: mutant_72
+      name: what a lost member had is given to nobody
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Partitions
+      took: 3s
+      seed: 1
+      runs: 1
+      by: [partitions]
+      proof: 'partition: a member of "partitions/a" has 6 of 16 partitions, with weight 4 of 9'
+    - tag: mutant_73
+      name: a member lets go of partitions that it still works on
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Partitions
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [partitions]
+      proof: 'partition: two members worked on partition 12 of "partitions/b" for 164.800525ms'
+    - tag: mutant_74
+      name: the weights of members count for nothing
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Partitions
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [partitions]
+      proof: 'partition: a member of "partitions/a" has 4 of 16 partitions, with weight 1 of 10'
+    - tag: mutant_75
+      name: an urgent job does not wait for the one of its group that runs
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Queues
+      took: 11s
+      seed: 3
+      runs: 3
+      by: [queues]
+      proof: 'queue: job 460 was claimed while job 459 of its group was for another 1.104038ms'
+    - tag: mutant_76
+      name: closing a client turns a canceled wait into a hold
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Shutdowns
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [shutdowns]
+      proof: 'grant: the term "shutdowns/term/v3" was held with the token 0'
+    - tag: mutant_77
+      name: a disconnected waiter believes in a grant that was broken
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Breaks
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [breaks]
+      proof: 'grant: the term "breaks/term/v3" was still held 2.501605079s after its break, with a TTL of 2s'
+    - tag: mutant_78
+      name: a holder with a write-only role misses a break
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Breaks
+      took: 5s
+      seed: 1
+      runs: 1
+      by: [breaks]
+      proof: 'grant: the shared-lock "breaks/shared-lock/v7" was still held 2.501463426s after its break, with a TTL of 2s'
+    - tag: mutant_79
+      name: native streams never open on the etcd port
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Breaks, Watches
+      took: 17s
+      seed: 1
+      runs: 1
+      by: [watches, breaks]
+      proof: 'complaint: SDK clients on the etcd port: no progress (watch event) for 1m0s in a healthy cluster'
+    - tag: mutant_80
+      name: a dropped batch is proposed again behind later ones
+      fault: F05
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Counters via etcd
+      took: 53s
+      seed: 9
+      runs: 9
+      by: [registers, counters]
+      proof: 'linear: a write that was answered with another revision or outcome is in the log at 5805'
+    - tag: mutant_81
+      name: a read is answered by a ReadIndex that began before it
+      fault: F11
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Lists
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [registers, lists]
+      proof: 'linear: answered at revision 468, although 469 was known before it was called'
+    - tag: mutant_82
+      name: remote data does not carry the permission floor
+      fault: F08
+      simulated: true
+      commit: e8d63a02c7
+      expected: Permissions
+      took: 7s
+      seed: 1
+      runs: 1
+      by: [permissions]
+      proof: 'complaint: some node: a watch at https://127.0.0.6:7400 returned "secrets/v2", which was written after the permission was revoked'
+    - tag: mutant_83
+      name: a remote source may be behind what was passed on
+      fault: F07
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers, Watches
+      took: 1m27s
+      seed: 5
+      runs: 5
+      by: [watches]
+      proof: 'watch: watcher 113 was not told 4590, but what came after it'
+    - tag: mutant_84
+      name: a replica is deleted on a local read of the table
+      fault: F22
+      simulated: true
+      commit: e8d63a02c7
+      expected: Counters; the harness
+      took: 13s
+      seed: 3
+      runs: 3
+      by: [harness]
+      proof: 'hashes: no more than 0 of 3 replicas of shard 2 were compared'
+    - tag: mutant_85
+      name: a replica ID is reused
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: the harness
+      took: 3m17s
+      seed: 3
+      runs: 3
+      by: [queues, schedules]
+      proof: 'queue: job 298 was enqueued, and neither acknowledged nor found in the end'
+    - tag: mutant_86
+      name: a late withdrawal deletes the key of a live etcd lock
+      fault: F06
+      simulated: true
+      commit: e8d63a02c7
+      expected: Workers
+      took: 20s
+      seed: 11
+      runs: 11
+      by: [workers]
+      proof: 'grant: the etcd-lock "line/etcd-lock/v4" had two holders without a break, with the tokens 158 and 161'
+    - tag: mutant_87
+      name: a grant that is withheld after a revocation stays held
+      fault: F11
+      simulated: true
+      commit: e8d63a02c7
+      expected: Workers
+      took: 6s
+      seed: 2
+      runs: 2
+      by: [workers]
+      proof: 'complaint: line/multi-lock/v3: the wait of a live session ended with ALREADY_HELD: lock mutex "line/multi-lock/v3": this session already holds the mutex; use its current token'
+    - tag: mutant_88
+      name: a failed downgrade takes effect
+      fault: F11
+      simulated: true
+      commit: e8d63a02c7
+      expected: Workers
+      took: 16s
+      seed: 7
+      runs: 7
+      by: [workers]
+      proof: 'grant: the changing-lock "line/changing-lock/v2" had two holders without a break, with the tokens 11 and 13'
+    - tag: mutant_89
+      name: a learner applies what its sole voter has not stored
+      fault: F31
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registers; the harness
+      took: 5s
+      seed: 1
+      runs: 1
+      by: [registers, watches]
+      proof: 'linear: revision 954 has not the effects of its write'
+    - tag: mutant_90
+      name: a limit rejects a resent wait
+      fault: F36
+      simulated: true
+      commit: e8d63a02c7
+      expected: Counters; the harness
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [harness]
+      proof: 'complaint: F36: a resent wait failed at a limit (size quota): the waiter was not told of its grant'
+    - tag: mutant_91
+      name: a limit rejects a worker's session
+      fault: F36
+      simulated: true
+      commit: e8d63a02c7
+      expected: Counters; the harness
+      took: 2s
+      seed: 1
+      runs: 1
+      by: [harness]
+      proof: 'complaint: F36: a new worker failed at a limit (size quota): open a session: the request had no effect, because namespace "backlog-66cc52da" uses 13107 bytes and is over its size quota of 1; finish jobs, delete and compact, or raise --max-size'
+    - tag: mutant_92
+      name: the status omits the memory limit
+      fault: F34
+      simulated: true
+      commit: e8d63a02c7
+      expected: Counters; the harness
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [harness]
+      proof: 'complaint: status of n3: no write has succeeded for 2.504501229s, and nothing needs attention'
+    - tag: mutant_93
+      name: a revert overwrites a concurrent write
+      fault: F37
+      simulated: true
+      commit: e8d63a02c7
+      expected: Counters; the harness
+      took: 10s
+      seed: 3
+      runs: 3
+      by: [harness]
+      proof: 'complaint: F37: after the revert of undone-57e46c05, key "285" is "value 285" and was "newer"'
+    - tag: mutant_94
+      name: a takeover leaves the instance with its former session
+      fault: F01
+      simulated: true
+      commit: e8d63a02c7
+      expected: Registry
+      took: 1s
+      seed: 1
+      runs: 1
+      by: [the run itself]
+      proof: 'the simulator ended with exit status 2: panic: recipes: lease 1330531014340590 owns instance "ve" of "service-1", which lease 1099511627796 registered [recovered, repanicked]'
+    - tag: mutant_nosync
+      name: 'control: nothing is ever synced'
+      fault: F15
+      control: true
+      simulated: true
+      commit: e8d63a02c7
+      expected: all
+      took: 5s
+      seed: 1
+      runs: 1
+      by: [harness, queues, schedules]
+      proof: 'complaint: restart: took 1m0s after the faults, and the bound is 15s'

@@ -5,10 +5,8 @@
 // A program with such a bug starts and serves as any other; what is wrong shows under
 // faults, or among many clients.
 //
-// What the field has and this list has not: a nested transaction that skips
-// authorization, because there is no authorization yet; and a recovery that keeps the
-// old revision, because the state machine stops at the first key that would change at a
-// revision twice. mutant_18 is the silent one of that family.
+// No mutant is a recovery that keeps the old revision, because the state machine stops at
+// the first key that would change twice at one revision. mutant_18 is a silent bug of that kind.
 package planted
 
 import "time"
