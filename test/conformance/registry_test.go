@@ -171,9 +171,11 @@ var registryCases = map[string]func(*rig){
 
 	// Frequent logins with a wrong password would lock out the right one.
 	"RegistrationPausesAfterBadCredentials": func(r *rig) {
-		r.Handle("", func(c *proxy.Call) {
-			c.Reject(connect.CodeUnauthenticated, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_UNAUTHENTICATED})
-		})
+		for _, method := range []string{"Login", "GrantLease"} {
+			r.Handle(method, func(c *proxy.Call) {
+				c.Reject(connect.CodeUnauthenticated, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_UNAUTHENTICATED})
+			})
+		}
 		r.start("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": ttl, "background": true})
 		attempts := func() int { return len(r.Calls("Login")) + len(r.Calls("GrantLease")) }
 		r.until("the first attempt", func() bool { return attempts() > 0 })
