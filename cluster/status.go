@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/internal/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -98,11 +99,11 @@ func (c *Cluster) shards() []ShardStatus {
 // StateMemory returns the size of the records that this node's replicas must keep in memory.
 func (c *Cluster) StateMemory() int64 { return c.replicas.StateMemory() }
 
-// IsLearner reports whether the node itself is a learner.
+// IsLearner reports whether the node itself is a learner, as it also is while it joins.
 func (s Status) IsLearner() bool {
 	for _, node := range s.Members {
 		if node.GetName() == s.Name {
-			return node.GetLearner()
+			return catalog.IsLearner(node)
 		}
 	}
 	return false

@@ -125,8 +125,10 @@ func (c *Catalog) OnlyEverOne() bool {
 func (c *Catalog) Voters() []string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return slices.DeleteFunc(c.namesLocked(), func(name string) bool {
-		node := c.mu.nodes[name]
-		return node.GetLearner() || node.GetJoinsAsLearner() && node.GetStage() == logv1.Node_STAGE_ADDING
-	})
+	return slices.DeleteFunc(c.namesLocked(), func(name string) bool { return IsLearner(c.mu.nodes[name]) })
+}
+
+// IsLearner reports whether a node may lack a vote: it was added as a learner, or is still joining.
+func IsLearner(node *logv1.Node) bool {
+	return node.GetLearner() || node.GetJoinsAsLearner() && node.GetStage() == logv1.Node_STAGE_ADDING
 }

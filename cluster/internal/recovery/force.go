@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/internal/restored"
@@ -155,7 +156,7 @@ func (f *forcing) checkLost(ctx context.Context, last tables) (alone bool, err e
 	for _, node := range last.nodes {
 		name := node.GetName()
 		urls[name] = node.GetPeerUrl()
-		voters[name] = !node.GetLearner() && !(node.GetJoinsAsLearner() && node.GetStage() == logv1.Node_STAGE_ADDING)
+		voters[name] = !catalog.IsLearner(node)
 		if node.GetStage() == logv1.Node_STAGE_REMOVED {
 			delete(urls, name)
 			delete(voters, name)

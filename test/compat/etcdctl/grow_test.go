@@ -29,6 +29,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		})
 		third := join(t, c, "n3")
 		waitFor(t, first, "member list", ", started, n3, ", ", false")
+		waitFor(t, third, "endpoint status -w fields", `"IsLearner" : false`)
 		etcdctl(t, third, "put", "color", "green")
 
 		// Two of three are a majority, and the first one can go.
