@@ -12,71 +12,71 @@ outage:
     p99: 0
     max: 0
 control:
-    lost: 21
-    updates: 2021
+    lost: 38
+    updates: 2722
     guarded_lost: 0
-    guarded_updates: 2000
+    guarded_updates: 2686
 rows:
     - fault: F05
       profile: production
       workloads: 21
       runs: 1
       passed: 1
-      injections: 2
-      recovery: 188ms
-      commits: [b0a06c8c29]
+      injections: 3
+      recovery: 122ms
+      commits: [adf226ab16]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
-      operations: {breaks: 69, compactions: 105, counters: 207, elections: 718, guarded: 323, leases: 1268, lists: 190, locks: 316, meetings: 61, mutexes: 245, namespaces: 594, numbers: 162, partitions: 189, permissions: 10, queues: 273, rates: 76, registers: 802, registry: 533, schedules: 114, shutdowns: 6, watches: 6747}
+      operations: {breaks: 200, compactions: 347, counters: 486, elections: 1262, guarded: 797, leases: 1873, lists: 569, locks: 875, meetings: 177, mutexes: 687, namespaces: 1191, numbers: 366, partitions: 433, permissions: 18, queues: 826, rates: 253, registers: 2015, registry: 875, schedules: 164, shutdowns: 19, watches: 12461}
     - fault: F20
       profile: production
       workloads: 21
       runs: 1
       passed: 1
-      injections: 1
-      recovery: 225ms
-      commits: [b0a06c8c29]
+      injections: 2
+      recovery: 137ms
+      commits: [adf226ab16]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
-      operations: {breaks: 101, compactions: 153, counters: 270, elections: 812, guarded: 380, leases: 1280, lists: 330, locks: 427, meetings: 181, mutexes: 355, namespaces: 566, numbers: 229, partitions: 243, permissions: 14, queues: 490, rates: 152, registers: 1092, registry: 617, schedules: 123, shutdowns: 11, watches: 6905}
+      operations: {breaks: 197, compactions: 415, counters: 646, elections: 1277, guarded: 874, leases: 1980, lists: 718, locks: 765, meetings: 248, mutexes: 587, namespaces: 1269, numbers: 390, partitions: 547, permissions: 14, queues: 1059, rates: 279, registers: 2676, registry: 744, schedules: 149, shutdowns: 15, watches: 14830}
     - fault: F21
       profile: production
       workloads: 21
       runs: 1
       passed: 1
-      injections: 3
-      recovery: 256ms
-      commits: [b0a06c8c29]
+      injections: 4
+      recovery: 96ms
+      commits: [adf226ab16]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
-      operations: {breaks: 112, compactions: 139, counters: 230, elections: 668, guarded: 382, leases: 1723, lists: 281, locks: 400, meetings: 76, mutexes: 301, namespaces: 535, numbers: 159, partitions: 244, permissions: 12, queues: 346, rates: 88, registers: 874, registry: 535, schedules: 114, shutdowns: 12, watches: 8403}
+      operations: {breaks: 211, compactions: 251, counters: 427, elections: 943, guarded: 651, leases: 2153, lists: 454, locks: 561, meetings: 143, mutexes: 416, namespaces: 1009, numbers: 235, partitions: 341, permissions: 13, queues: 613, rates: 159, registers: 1387, registry: 647, schedules: 126, shutdowns: 18, watches: 11476}
     - fault: all
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 33
-      recovery: 1.125s
-      commits: [b0a06c8c29]
+      recovery: 529ms
+      commits: [adf226ab16]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
-      operations: {breaks: 1108, compactions: 2314, counters: 3278, elections: 6184, guarded: 3459, leases: 5267, lists: 3644, locks: 3903, meetings: 1363, mutexes: 2730, namespaces: 4523, numbers: 2515, partitions: 2190, permissions: 130, queues: 6130, rates: 1638, registers: 13804, registry: 5534, schedules: 1145, shutdowns: 98, watches: 90867}
+      operations: {breaks: 1204, compactions: 2475, counters: 3751, elections: 6549, guarded: 4140, leases: 5673, lists: 4391, locks: 4056, meetings: 1173, mutexes: 3237, namespaces: 5699, numbers: 2484, partitions: 2345, permissions: 119, queues: 6482, rates: 1703, registers: 15488, registry: 5374, schedules: 1045, shutdowns: 115, watches: 91277}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 18
-      recovery: 280ms
-      commits: [b0a06c8c29]
+      recovery: 838ms
+      commits: [adf226ab16]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
-      operations: {breaks: 420, compactions: 590, counters: 992, elections: 2363, guarded: 1290, leases: 1898, lists: 1142, locks: 1527, meetings: 484, mutexes: 1064, namespaces: 1729, numbers: 779, partitions: 789, permissions: 44, queues: 1917, rates: 500, registers: 4070, registry: 1985, schedules: 364, shutdowns: 40, watches: 28096}
+      operations: {breaks: 536, compactions: 741, counters: 1273, elections: 2749, guarded: 1696, leases: 2683, lists: 1416, locks: 1990, meetings: 672, mutexes: 1416, namespaces: 2059, numbers: 958, partitions: 984, permissions: 49, queues: 2507, rates: 650, registers: 5253, registry: 2192, schedules: 415, shutdowns: 45, watches: 38812}
     - fault: mistakes
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 14
-      recovery: 425ms
-      commits: [b0a06c8c29]
+      recovery: 129ms
+      commits: [adf226ab16]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
-      operations: {breaks: 396, compactions: 690, counters: 1052, elections: 2933, guarded: 1677, leases: 3488, lists: 1342, locks: 1716, meetings: 298, mutexes: 1240, namespaces: 1901, numbers: 800, partitions: 833, permissions: 59, queues: 1832, rates: 472, registers: 4298, registry: 2423, schedules: 483, shutdowns: 43, watches: 33503}
+      operations: {breaks: 577, compactions: 965, counters: 1491, elections: 2941, guarded: 2147, leases: 3374, lists: 1778, locks: 2248, meetings: 706, mutexes: 1730, namespaces: 2788, numbers: 1056, partitions: 1176, permissions: 46, queues: 2669, rates: 750, registers: 5903, registry: 2198, schedules: 398, shutdowns: 46, watches: 34871}
 hunts:
     - commit: 42068ba686
       first_seed: 1000101
@@ -155,6 +155,18 @@ hunts:
       moves: 5348
       operations: 2477529
       waits: {drain: 15.209s, health: 842ms, moves: 2.001s, restart: 6.249s}
+    - commit: adf226ab16
+      first_seed: 1001101
+      duration: 2m0s
+      runs: 57
+      repeated: 2
+      simulated: 2h11m38.094s
+      cpu: 31m55.348s
+      wall: 45m10s
+      by_fault: {F01: 29, F02: 70, F03: 44, F04: 119, F05: 104, F06: 68, F07: 53, F08: 30, F09: 39, F10: 42, F11: 25, F12: 84, F13: 113, F14: 102, F15: 114, F16: 44, F17: 59, F18: 32, F19: 31, F20: 59, F21: 62, F22: 45, F28: 266, F29: 33, F31: 31, F32: 28, F33: 29, F34: 47, F35: 89, F36: 59, F37: 122}
+      moves: 1696
+      operations: 1711210
+      waits: {drain: 12.95s, health: 798ms, moves: 2ms, restart: 7.273s}
 planted:
     - tag: mutant_01
       name: acknowledge before the log is synced
