@@ -246,7 +246,7 @@ planted:
       by: [leases, mutexes, elections, registry]
       proof: 'lease: the lease 7697635888608582 was gone 2.321052421s before its time'
     - tag: mutant_08
-      name: time begins anew with each leader
+      name: the log clock restarts with each leader
       fault: F01
       simulated: true
       commit: e8d63a02c7

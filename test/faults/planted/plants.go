@@ -70,7 +70,7 @@ var All = []Plant{
 		Package: "./cluster/leader", Test: "TestRegressionEtcd12291WallClockJumps",
 	},
 	{
-		Name: "mutant_08", Bug: "time begins anew with each leader",
+		Name: "mutant_08", Bug: "the log clock restarts with each leader",
 		Fault: "F01", Workloads: "Leases, Queues", Checker: "lease bounds: late",
 		Package: "./cluster", Test: "TestRegressionEtcd9395LeaseAcrossLeaders",
 	},
