@@ -163,6 +163,18 @@ var streamCases = map[string]func(*rig){
 		r.require(r.address() == "", "the instance is still registered")
 	},
 
+	"RegistrationEndsWhileItReturns": func(r *rig) {
+		registration := r.start("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": ttl})
+		registration.ok()
+		r.Freeze()
+		r.until("the instance to expire", func() bool { return r.address() == "" })
+		r.Handle("RegisterInstance", unacknowledged)
+		r.Reset()
+		r.until("the new registration", func() bool { return r.address() != "" })
+		r.do("release", fields{"of": registration})
+		r.require(r.address() == "", "the instance is still registered")
+	},
+
 	"RegistrationSparesOthers": func(r *rig) {
 		_, err := r.rival().Register(r.brief(), conclave.Instance{Service: "web", ID: "w1", Address: "10.0.0.8:80"})
 		r.must(err)

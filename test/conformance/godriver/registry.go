@@ -24,7 +24,10 @@ func (o *operation) register() error {
 	announce := sync.OnceFunc(func() { close(registered) })
 	o.release = func() error {
 		o.cancel()
-		return <-ended
+		if err := <-ended; !errors.Is(err, context.Canceled) { // o.cancel may interrupt a call
+			return err
+		}
+		return nil
 	}
 	go func() {
 		ended <- client.WithSession(o.ctx, func(ctx context.Context, s *conclave.Session) error {
