@@ -47,8 +47,12 @@ func since(ms int64, now time.Time) time.Duration {
 // Queue describes a queue.
 type Queue struct {
 	Ready, Delayed, Claimed, Blocked, Dead, Done, Workers int64
-	// Unattended is 1 for a queue with ready jobs and no worker.
+	// Unattended is 1 for a queue with ready jobs and no worker, unless it is paused.
 	Unattended int64
+	// Paused is 1 for a paused queue, and Limited for one whose policy holds its ready jobs back.
+	Paused, Limited int64
+	// Stalled is how long jobs have waited for claimed ones without any new claim.
+	Stalled time.Duration
 	// Oldest is how long the oldest job has been ready.
 	Oldest time.Duration
 	// These are totals since the queue was created. Plus drops them, because they would fall when one
@@ -61,7 +65,7 @@ func (a Queue) Plus(b Queue) Queue {
 	return Queue{
 		Ready: a.Ready + b.Ready, Delayed: a.Delayed + b.Delayed, Claimed: a.Claimed + b.Claimed, Blocked: a.Blocked + b.Blocked,
 		Dead: a.Dead + b.Dead, Done: a.Done + b.Done, Workers: a.Workers + b.Workers, Unattended: a.Unattended + b.Unattended,
-		Oldest: max(a.Oldest, b.Oldest),
+		Paused: a.Paused + b.Paused, Limited: a.Limited + b.Limited, Oldest: max(a.Oldest, b.Oldest), Stalled: max(a.Stalled, b.Stalled),
 	}
 }
 
@@ -69,11 +73,15 @@ func (a Queue) Plus(b Queue) Queue {
 func queueRow(q *queryv1.QueueStats, idle time.Duration) Queue {
 	row := Queue{
 		Ready: q.GetReady(), Delayed: q.GetDelayed(), Claimed: q.GetClaimed(), Blocked: q.GetBlocked(), Dead: q.GetDead(), Done: q.GetDone(),
-		Workers: q.GetWorkers(), Unattended: count(q.GetReady() > 0 && q.GetWorkers() == 0),
+		Workers: q.GetWorkers(), Unattended: count(q.GetReady() > 0 && q.GetWorkers() == 0 && q.GetPause() == nil),
+		Paused: count(q.GetPause() != nil), Limited: count(q.GetPause() == nil && q.GetHeldBy() != queryv1.HeldBy_HELD_BY_UNSPECIFIED),
 		Enqueued: q.GetEnqueuedTotal(), Acked: q.GetAckedTotal(), Failed: q.GetNackedTotal() + q.GetExpiredTotal(),
 	}
 	if row.Ready > 0 {
 		row.Oldest = time.Duration(q.GetOldestReadyMs())*time.Millisecond + idle
+	}
+	if q.StalledMs != nil {
+		row.Stalled = time.Duration(q.GetStalledMs())*time.Millisecond + idle
 	}
 	return row
 }

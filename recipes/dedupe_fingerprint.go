@@ -151,6 +151,10 @@ func (f *fingerprint) txn(txn *logv1.Txn) {
 				f.add(op.AckJob)
 			case *logv1.TxnOp_NackJob:
 				f.add(op.NackJob)
+			case *logv1.TxnOp_ReleaseLocks:
+				f.add(op.ReleaseLocks)
+			case *logv1.TxnOp_Resign:
+				f.add(op.Resign)
 			}
 		}
 	}

@@ -20,7 +20,7 @@ const causeChanged = "changed"
 // someone else ended it. Neither holds for a session that was closed, or for a new share of partitions.
 func LossCause(lost *queryv1.LostEvent) (expired, broken bool) {
 	switch lost.GetCause() {
-	case causeExpired, "claim expired":
+	case causeExpired, "claim expired", attemptTimedOut:
 		return true, false
 	case causeClosed, causeChanged:
 		return false, false

@@ -20,6 +20,9 @@ const (
 	// The number of attempts in a job's history.
 	maxJobHistory = 16
 
+	// A job with a shorter time limit is confirmed before it starts, so that its timeout counts.
+	confirmWithinMS = 5_000
+
 	defaultMaxAttempts = 10
 	defaultBackoffMS   = 1_000
 	defaultMaxBackoff  = 60_000
@@ -33,6 +36,8 @@ type openQueue struct {
 	tx   Tx
 	name string
 	rec  storagev1.QueueRecord
+	// unblocked reports whether the command may have made any number of jobs claimable.
+	unblocked bool
 }
 
 // open reads a queue's record. An unused queue is empty.
@@ -45,7 +50,7 @@ func open(tx Tx, name string) *openQueue {
 // close ends a command's changes: it gives ready jobs to waiting workers in the same
 // commit (promise R1), and writes the record.
 func (q *openQueue) close() {
-	q.serve()
+	q.armTimer(q.serve())
 	save(q.tx, queueKey(q.tx, q.name), &q.rec)
 }
 
@@ -100,6 +105,8 @@ func newJob(tx Tx, id uint64, cmd *logv1.Enqueue) *job {
 		MaxBackoffMs: cmd.GetMaxBackoffMs(),
 		RetainMs:     cmd.GetRetainMs(),
 		AnyOrder:     cmd.GetAnyOrder() && cmd.GetGroup() != "",
+		Lane:         cmd.GetLane(),
+		TimeoutMs:    max(cmd.GetTimeoutMs(), 0),
 		Headers:      cmd.GetHeaders(),
 		EnqueuedMs:   tx.WallMS(),
 		BodyBytes:    int64(len(cmd.GetBody())),
@@ -135,18 +142,8 @@ func jobBodyKey(r Reader, queue string, id uint64) []byte {
 	return keys.U64(keys.Name(keys.Prefix(r.Namespace(), keys.JobBody), queue), id)
 }
 
-// readyPrefix returns the prefix of a queue's ready index, which is ordered by
-// priority, then ID.
-func readyPrefix(r Reader, queue string) []byte {
-	return keys.Name(keys.Prefix(r.Namespace(), keys.JobReady), queue)
-}
-
-func readyKey(r Reader, queue string, priority int32, id uint64) []byte {
-	return keys.U64(keys.Inverted(readyPrefix(r, queue), priority), id)
-}
-
 // statePrefix returns the prefix of the index of jobs in one state, by ID. Ready jobs
-// are only in the ready index.
+// are only in the ready indexes.
 func statePrefix(r Reader, queue string, state logv1.JobState) []byte {
 	return keys.U8(keys.Name(keys.Prefix(r.Namespace(), keys.JobState), queue), uint8(state))
 }

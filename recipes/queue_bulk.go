@@ -9,7 +9,8 @@ func KickSelectedJobs(tx Tx, cmd *logv1.KickSelectedJobs) (*logv1.KickSelectedJo
 	result := &logv1.KickSelectedJobsResult{}
 	if len(cmd.GetJobIds()) > 0 {
 		skipped, refusal := eachListed(tx, cmd.GetQueue(), cmd.GetJobIds(), func(q *openQueue, j *job) bool {
-			if !kickable(j.rec.State) || !j.isIn(cmd.GetOnlyState()) {
+			takes := cmd.GetClaimed() && j.rec.State == logv1.JobState_JOB_STATE_CLAIMED
+			if !kickable(j.rec.State) && !takes || !j.isIn(cmd.GetOnlyState()) {
 				return false
 			}
 			q.kick(j)
@@ -107,8 +108,8 @@ func PurgeQueue(tx Tx, cmd *logv1.PurgeQueue) (*logv1.PurgeQueueResult, *logv1.R
 	return result, nil
 }
 
-// DeleteQueue removes the next jobs of a queue, and the queue after the last one. Jobs that were
-// enqueued since the first step stay, as if they had created the queue again. Waiting workers keep
+// DeleteQueue removes the next jobs of a queue, and the queue with its policy after the last one.
+// Jobs that were enqueued since the first step stay, as if they had created the queue again. Waiting workers keep
 // their positions, as they do before a queue's first job.
 func DeleteQueue(tx Tx, cmd *logv1.DeleteQueue) (*logv1.DeleteQueueResult, *logv1.Refusal) {
 	w, refusal := openWalk(tx, cmd.GetQueue(), cmd.GetCursor(), maxJobsPerCall)
@@ -126,6 +127,7 @@ func DeleteQueue(tx Tx, cmd *logv1.DeleteQueue) (*logv1.DeleteQueueResult, *logv
 	if result.Next != nil {
 		return result, nil
 	}
+	q.dropFlow()
 	result.NewJobs, result.WaitingWorkers = q.jobs(), q.rec.Waiting
 	if result.NewJobs == 0 {
 		q.drop()

@@ -3,13 +3,12 @@ package recipes
 import (
 	"cmp"
 
-	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
 // ClaimJobs claims the first ready jobs for a session, or adds it to the waiting
-// workers if none is ready. No worker waits while jobs are ready, so a claim never
+// workers if none is claimable. No worker waits while jobs are claimable, so a claim never
 // overtakes an earlier one (promise R4).
 func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refusal) {
 	if cmd.GetMax() > maxJobsPerCall {
@@ -27,7 +26,7 @@ func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refu
 		Confirms: cmd.GetConfirms(),
 	}
 	q := open(tx, cmd.GetQueue())
-	if q.rec.Ready == 0 {
+	if !q.canClaim() {
 		return q.await(worker, cmd.GetWaitMs())
 	}
 
@@ -39,37 +38,63 @@ func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refu
 	return result, nil
 }
 
-// claim claims the first ready jobs for a worker: up to the number that it wants and
-// whose bodies fit in one answer. It only reads the head of the ready index, so its
+// claim claims the next jobs for a worker: up to the number that it wants, that the policy
+// allows, and whose bodies fit in one response. It only reads the heads of indexes, so its
 // cost does not depend on the length of the queue.
-//
-// A worker that can confirm claims has to do so after a wait, during which it may have
-// died, and for a job's last attempt. Other claims save the extra commit.
-func (q *openQueue) claim(worker *storagev1.QueueWaiterRecord, waited bool) []*job {
-	var ids []uint64
-	prefix := readyPrefix(q.tx, q.name)
-	q.tx.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
-		ids = append(ids, columnU64(key[len(key)-8:]))
-		return len(ids) < int(worker.GetMax())
-	})
-	var jobs []*job
-	var bytes int64
-	for _, id := range ids {
-		j := mustJob(q.tx, q.name, id)
+func (q *openQueue) claim(worker *storagev1.QueueWaiterRecord, waited bool) (jobs []*job) {
+	for bytes := int64(0); len(jobs) < int(worker.GetMax()); {
+		index, _ := claimable(q.tx, q.name, &q.rec)
+		if index == nil {
+			break
+		}
+		j := q.first(index)
 		if bytes += j.rec.BodyBytes; len(jobs) > 0 && bytes > maxBytesPerCall {
 			break
 		}
-		q.clearState(j)
-		j.rec.Attempt++
-		j.rec.Receipt = int64(q.tx.NextRevision())
-		j.rec.LeaseId = worker.GetLeaseId()
-		j.rec.ClaimMs = worker.GetClaimMs()
-		j.rec.Worker = worker.GetCard()
-		j.rec.Unconfirmed = worker.GetConfirms() && (waited || j.rec.Attempt >= j.rec.MaxAttempts)
-		q.setState(j, logv1.JobState_JOB_STATE_CLAIMED, later(q.tx, j.rec.ClaimMs))
+		q.grant(j, worker, waited)
 		jobs = append(jobs, j)
 	}
 	return jobs
+}
+
+// grant gives a ready job to a worker.
+//
+// A worker that can confirm claims has to do so after a wait, during which it may have died, and
+// for a job's last attempt. Other claims save the extra commit. It may start the job first,
+// except for the last attempt, and after such a claim was lost: the job may crash its workers.
+func (q *openQueue) grant(j *job, worker *storagev1.QueueWaiterRecord, waited bool) {
+	q.clearState(j)
+	q.takeToken()
+	j.rec.Attempt++
+	j.rec.Receipt = int64(q.tx.NextRevision())
+	j.rec.LeaseId = worker.GetLeaseId()
+	j.rec.ClaimMs = worker.GetClaimMs()
+	j.rec.Worker = worker.GetCard()
+	last := j.rec.Attempt >= j.rec.MaxAttempts
+	j.rec.Unconfirmed = worker.GetConfirms() && (waited || last)
+	limit := cmp.Or(j.rec.TimeoutMs, q.rec.GetPolicy().GetJobTimeoutMs())
+	if since(q.tx, format14) {
+		j.rec.MayStart = j.rec.Unconfirmed && !last && !j.rec.MustConfirm && (limit == 0 || limit >= confirmWithinMS)
+		q.rec.LastClaimMs = int64(q.tx.Clock())
+	}
+	if limit > 0 {
+		j.rec.TimeoutDueMs = int64(later(q.tx, limit))
+	}
+	q.setState(j, logv1.JobState_JOB_STATE_CLAIMED, j.claimEnd(q.tx))
+}
+
+// claimEnd returns the end of a claim that begins or is extended now.
+func (j *job) claimEnd(r Reader) Clock {
+	end := later(r, j.rec.ClaimMs)
+	return min(end, cmp.Or(Clock(j.rec.TimeoutDueMs), end))
+}
+
+// timeLeft returns the milliseconds until a claimed job reaches its time limit, 0 without one.
+func (j *job) timeLeft(r Reader) int64 {
+	if j.rec.TimeoutDueMs == 0 {
+		return 0
+	}
+	return max(j.rec.TimeoutDueMs-int64(r.Clock()), 1)
 }
 
 // ExtendClaim moves the end of a claim, and confirms it. Like the renewal of a lease, it
@@ -80,11 +105,11 @@ func ExtendClaim(tx Tx, cmd *logv1.ExtendClaim) (*logv1.ExtendClaimResult, *logv
 		return nil, refusal
 	}
 	j.rec.ClaimMs = cmp.Or(max(cmd.GetClaimMs(), 0), j.rec.ClaimMs)
-	j.rec.Unconfirmed = false
+	j.rec.Unconfirmed, j.rec.MayStart = false, false
 	if cmd.GetNote() != "" {
 		j.rec.Note = cmd.GetNote()
 	}
-	j.claimUntil(tx, cmd.GetQueue(), later(tx, j.rec.ClaimMs))
+	j.claimUntil(tx, cmd.GetQueue(), j.claimEnd(tx))
 	return &logv1.ExtendClaimResult{}, nil
 }
 
@@ -156,5 +181,8 @@ func (j *job) claimed(r Reader, queue string) *logv1.ClaimedJob {
 		ClaimMs:     j.rec.ClaimMs,
 		EnqueuedMs:  j.rec.EnqueuedMs,
 		Unconfirmed: j.rec.Unconfirmed,
+		MayStart:    j.rec.MayStart,
+		Lane:        j.rec.Lane,
+		TimeoutMs:   j.timeLeft(r),
 	}
 }

@@ -11,6 +11,7 @@ const (
 	attemptNacked   = "nacked"
 	attemptReturned = "returned"
 	attemptExpired  = "expired"
+	attemptTimedOut = "timed out"
 	attemptLost     = "session lost"
 	attemptBuried   = "buried"
 	attemptCanceled = "canceled"
@@ -26,6 +27,7 @@ func AckJob(tx Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal) {
 	q := open(tx, cmd.GetQueue())
 	q.rec.AckedTotal++
 	j.remember(tx, attemptAcked, "")
+	j.rec.Stack = ""
 	q.clearState(j)
 	q.finish(j)
 	retain := j.rec.RetainMs
@@ -61,13 +63,13 @@ func NackJob(tx Tx, cmd *logv1.NackJob) (*logv1.NackJobResult, *logv1.Refusal) {
 		delay = j.backoff()
 	}
 	q.rec.NackedTotal++
-	dead := q.fail(j, attemptNacked, cmd.GetReason(), later(tx, delay))
+	dead := q.fail(j, failure{attemptNacked, cmd.GetReason(), cmd.GetStack()}, later(tx, delay))
 	q.close()
 	return &logv1.NackJobResult{Dead: dead}, nil
 }
 
-// expireClaim ends an expired claim. Extensions move the end of a claim, so only the
-// timer of the current end counts (promise T4).
+// expireClaim ends a claim that has expired or reached its time limit. Extensions move the end of
+// a claim, so only the timer of the current end counts (promise T4).
 func expireClaim(tx Tx, queue string, jobID uint64, due Clock) {
 	j, found := findJob(tx, queue, jobID)
 	if !found || j.rec.State != logv1.JobState_JOB_STATE_CLAIMED || Clock(j.rec.DueMs) != due || due > tx.Clock() {
@@ -75,8 +77,12 @@ func expireClaim(tx Tx, queue string, jobID uint64, due Clock) {
 	}
 	q := open(tx, queue)
 	q.rec.ExpiredTotal++
-	emitLostClaim(tx, queue, j, "claim expired", "")
-	q.fail(j, attemptExpired, "", later(tx, j.backoff()))
+	cause, outcome := "claim expired", attemptExpired
+	if j.rec.TimeoutDueMs != 0 && due >= Clock(j.rec.TimeoutDueMs) {
+		cause, outcome = attemptTimedOut, attemptTimedOut
+	}
+	emitLostClaim(tx, queue, j, cause, "")
+	q.fail(j, failure{outcome: outcome}, later(tx, j.backoff()))
 	q.close()
 }
 
@@ -90,7 +96,7 @@ func loseClaim(tx Tx, p possession, end sessionEnd) {
 	}
 	q := open(tx, p.name)
 	emitLostClaim(tx, p.name, j, end.cause, "")
-	q.fail(j, attemptLost, end.cause, 0)
+	q.fail(j, failure{outcome: attemptLost, reason: end.cause}, 0)
 	q.close()
 }
 
@@ -112,6 +118,9 @@ func BuryJob(tx Tx, cmd *logv1.BuryJob) (*logv1.BuryJobResult, *logv1.Refusal) {
 		}
 	}
 	q := open(tx, cmd.GetQueue())
+	if cmd.GetReceipt() != 0 {
+		j.rec.Stack = cmd.GetStack()
+	}
 	q.bury(j, attemptBuried, cmd.GetReason())
 	q.close()
 	return &logv1.BuryJobResult{}, nil
@@ -160,18 +169,26 @@ func (q *openQueue) giveBack(j *job, reason string, due Clock) {
 	q.schedule(j, due)
 }
 
+// failure is how an attempt has failed.
+type failure struct{ outcome, reason, stack string }
+
 // fail ends an attempt. It returns true if that was the last one. The loss of an
-// unconfirmed claim does not count, because its worker never started the job.
-func (q *openQueue) fail(j *job, outcome, reason string, due Clock) (dead bool) {
-	if j.rec.Unconfirmed && outcome != attemptNacked {
-		q.giveBack(j, "the worker never received the job", 0)
+// unconfirmed claim does not count, because its worker may never have started the job.
+func (q *openQueue) fail(j *job, how failure, due Clock) (dead bool) {
+	if j.rec.Unconfirmed && how.outcome != attemptNacked {
+		reason := "the worker never received the job"
+		if j.rec.MayStart {
+			reason, j.rec.MustConfirm = "the worker never confirmed the job", true
+		}
+		q.giveBack(j, reason, 0)
 		return false
 	}
+	j.rec.Stack = how.stack
 	if j.rec.Attempt >= j.rec.MaxAttempts {
-		q.bury(j, outcome, reason)
+		q.bury(j, how.outcome, how.reason)
 		return true
 	}
-	j.remember(q.tx, outcome, reason)
+	j.remember(q.tx, how.outcome, how.reason)
 	q.clearState(j)
 	q.schedule(j, due)
 	return false

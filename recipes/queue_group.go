@@ -127,7 +127,7 @@ func (j *job) behind(r Reader, queue string) uint64 {
 // blockedKey returns the index entry of a blocked job.
 func (q *openQueue) blockedKey(j *job) []byte {
 	if j.rec.AnyOrder || groupHead(q.tx, q.name, j.rec.Group) == j.id {
-		return keys.U64(keys.Inverted(groupNextPrefix(q.tx, q.name, j.rec.Group), j.rec.Priority), j.id)
+		return ranked(groupNextPrefix(q.tx, q.name, j.rec.Group), j.rec.Priority, j.id)
 	}
 	return keys.U64(groupPrefix(q.tx, q.name, j.rec.Group), j.id)
 }

@@ -30,7 +30,7 @@ func mustJob(r Reader, queue string, id uint64) *job {
 }
 
 // A job is in exactly one state. Only setState and clearState change the state with its
-// index, timer and count, so these stay consistent. Both take the command's revision.
+// indexes, timer and counts, so these stay consistent. Both take the command's revision.
 //
 //	           ┌────────────── delay, back-off ──────────────┐
 //	           ▼                                             │
@@ -46,7 +46,7 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 	j.rec.State, j.rec.DueMs = state, int64(due)
 	switch state {
 	case logv1.JobState_JOB_STATE_READY:
-		q.tx.Set(readyKey(q.tx, q.name, j.rec.Priority, j.id), keys.I64(nil, int64(q.tx.Clock())))
+		q.tx.Set(j.readyKey(q.tx, q.name), keys.I64(nil, int64(q.tx.Clock())))
 	case logv1.JobState_JOB_STATE_DELAYED:
 		setTimer(q.tx, due, timerJobReady, jobColumns(q.name, j.id))
 	case logv1.JobState_JOB_STATE_CLAIMED:
@@ -63,6 +63,7 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 	if state != logv1.JobState_JOB_STATE_READY {
 		q.tx.Set(stateKey(q.tx, q.name, state, j.id), []byte{})
 	}
+	q.countInLane(j, 1)
 	*q.count(state)++
 	save(q.tx, jobKey(q.tx, q.name, j.id), &j.rec)
 }
@@ -74,7 +75,7 @@ func (q *openQueue) clearState(j *job) {
 	state, due := j.rec.State, Clock(j.rec.DueMs)
 	switch state {
 	case logv1.JobState_JOB_STATE_READY:
-		q.tx.Delete(readyKey(q.tx, q.name, j.rec.Priority, j.id))
+		q.tx.Delete(j.readyKey(q.tx, q.name))
 	case logv1.JobState_JOB_STATE_DELAYED:
 		clearTimer(q.tx, due, timerJobReady, jobColumns(q.name, j.id))
 	case logv1.JobState_JOB_STATE_CLAIMED:
@@ -82,6 +83,7 @@ func (q *openQueue) clearState(j *job) {
 		disown(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
 		j.rec.Receipt, j.rec.LeaseId, j.rec.ClaimMs = 0, 0, 0
 		j.rec.Worker, j.rec.Note, j.rec.Unconfirmed = nil, "", false
+		j.rec.TimeoutDueMs, j.rec.MayStart = 0, false
 	case logv1.JobState_JOB_STATE_DONE:
 		clearTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
 	case logv1.JobState_JOB_STATE_BLOCKED:
@@ -93,6 +95,7 @@ func (q *openQueue) clearState(j *job) {
 	if state != logv1.JobState_JOB_STATE_READY {
 		q.tx.Delete(stateKey(q.tx, q.name, state, j.id))
 	}
+	q.countInLane(j, -1)
 	*q.count(state)--
 }
 

@@ -1,9 +1,6 @@
 package recipes
 
 import (
-	"bytes"
-	"slices"
-
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -41,7 +38,7 @@ func PeekJobs(r Reader, query *queryv1.PeekJobs) (*queryv1.PeekJobsResult, *logv
 	var size int64
 	for _, id := range ids {
 		j := mustJob(r, query.GetQueue(), id)
-		size += j.rec.BodyBytes + int64(len(j.rec.Result))
+		size += j.rec.BodyBytes + int64(len(j.rec.Result)+len(j.rec.Stack))
 		if len(result.Jobs) == limit || len(result.Jobs) > 0 && size > maxBytesPerCall {
 			result.More = true
 			break
@@ -51,29 +48,22 @@ func PeekJobs(r Reader, query *queryv1.PeekJobs) (*queryv1.PeekJobsResult, *logv
 	return result, nil
 }
 
-// readyJobs returns ready jobs after the query's cursor, in the order of claims.
-func readyJobs(r Reader, query *queryv1.PeekJobs, limit int) []uint64 {
-	prefix := readyPrefix(r, query.GetQueue())
-	from := prefix
-	if id := query.GetAfterJobId(); id != 0 {
-		priority := query.GetAfterPriority()
-		if j, found := findJob(r, query.GetQueue(), id); found {
-			priority = j.rec.Priority
-		}
-		from = keys.After(readyKey(r, query.GetQueue(), priority, id))
+// readyJobs returns ready jobs after the query's cursor, by priority, then ID.
+func readyJobs(r Reader, query *queryv1.PeekJobs, limit int) (ids []uint64) {
+	after := readyEntry{id: query.GetAfterJobId(), priority: query.GetAfterPriority()}
+	if j, found := findJob(r, query.GetQueue(), after.id); found {
+		after.priority = j.rec.Priority
 	}
-	var ids []uint64
-	r.Scan(from, keys.After(prefix), func(key, _ []byte) bool {
-		ids = append(ids, columnU64(key[len(key)-8:]))
-		return len(ids) < limit
-	})
+	for _, entry := range readyAfter(r, query.GetQueue(), after, limit) {
+		ids = append(ids, entry.id)
+	}
 	return ids
 }
 
 // info returns a job for display.
 func (j *job) info(r Reader, queue string) *queryv1.JobInfo {
 	info := j.infoWithoutBody(r, queue)
-	info.Body = r.Get(jobBodyKey(r, queue, j.id))
+	info.Body, info.Stack = r.Get(jobBodyKey(r, queue, j.id)), j.rec.Stack
 	return info
 }
 
@@ -97,6 +87,9 @@ func (j *job) infoWithoutBody(r Reader, queue string) *queryv1.JobInfo {
 		Result:      j.rec.Result,
 		Headers:     j.rec.Headers,
 		RetainMs:    j.rec.RetainMs,
+		Lane:        j.rec.Lane,
+		TimeoutMs:   j.rec.TimeoutMs,
+		TimeoutInMs: j.timeLeft(r),
 	}
 	if j.rec.BackoffMs != defaultBackoffMS || j.rec.MaxBackoffMs != defaultMaxBackoff {
 		info.BackoffMs, info.MaxBackoffMs = j.rec.BackoffMs, j.rec.MaxBackoffMs
@@ -186,40 +179,32 @@ func queueStats(r Reader, queue string, rec *storagev1.QueueRecord) *queryv1.Que
 		NackedTotal:    rec.GetNackedTotal(),
 		ExpiredTotal:   rec.GetExpiredTotal(),
 		LastJobId:      rec.GetLastJobId(),
+		Policy:         rec.GetPolicy(),
 	}
-	if stats.Ready > 0 {
-		stats.OldestReadyMs = oldestReady(r, queue)
+	if rec.Ready > rec.LanedReady {
+		stats.OldestReadyMs = oldestReady(r, keys.JobReady, queue)
 	}
+	if rec.LanedReady > 0 {
+		stats.OldestReadyMs = max(stats.OldestReadyMs, oldestReady(r, keys.LanedReady, queue))
+	}
+	if paused(r, rec) {
+		stats.Pause, stats.ResumesInMs = rec.Pause, max(rec.Pause.UntilMs-int64(r.Clock()), 0)
+	}
+	if rec.Ready > 0 {
+		_, stats.HeldBy = claimable(r, queue, rec)
+	}
+	stats.StalledMs = stalled(r, rec, stats)
 	return stats
 }
 
-// The limits of oldestReady.
-const (
-	oldestPriorities  = 32
-	oldestPerPriority = 8
-)
-
-// oldestReady returns the longest time that one of the first jobs of each priority has been ready. The
-// first one alone is not enough: a job that is retried keeps its ID, and so passes older ready jobs.
-func oldestReady(r Reader, queue string) (ms int64) {
-	prefix := readyPrefix(r, queue)
-	from, end := prefix, keys.After(prefix)
-	for range oldestPriorities {
-		var priority []byte // the key without the job's ID
-		read, more := 0, false
-		r.Scan(from, end, func(key, readySince []byte) bool {
-			if priority == nil {
-				priority = slices.Clone(key[:len(key)-8])
-			}
-			if more = read == oldestPerPriority || !bytes.HasPrefix(key, priority); !more {
-				ms, read = max(ms, int64(r.Clock())-columnI64(readySince)), read+1
-			}
-			return !more
-		})
-		if !more {
-			break
-		}
-		from = keys.After(priority)
+// stalled returns for how long jobs have waited for claimed ones without any new claim, or nil if none do.
+func stalled(r Reader, rec *storagev1.QueueRecord, stats *queryv1.QueueStats) *int64 {
+	if rec.Claimed == 0 || rec.Ready+rec.Blocked == 0 || rec.LastClaimMs == 0 || stats.Pause != nil || stats.HeldBy == queryv1.HeldBy_HELD_BY_RATE {
+		return nil
 	}
-	return ms
+	ms := int64(r.Clock()) - rec.LastClaimMs
+	if rec.Blocked == 0 {
+		ms = min(ms, stats.OldestReadyMs)
+	}
+	return &ms
 }

@@ -329,7 +329,10 @@ func (w *queueWorld) compare(after string) {
 		WaitingWorkers: int64(len(w.sim.waiters)), EnqueuedTotal: int64(len(w.sim.jobs)), LastJobId: uint64(len(w.sim.jobs)),
 		AckedTotal: w.sim.acked, NackedTotal: w.sim.nacked, ExpiredTotal: w.sim.expired,
 	}
-	if diff := cmp.Diff(want, stats, protocmp.Transform(), protocmp.IgnoreFields(stats, "oldest_ready_ms")); diff != "" {
+	if stats.StalledMs != nil && (want.Claimed == 0 || want.Ready+want.Blocked == 0) {
+		w.t.Errorf("after %s: the queue is stalled, but no job waits for a claimed one", after)
+	}
+	if diff := cmp.Diff(want, stats, protocmp.Transform(), protocmp.IgnoreFields(stats, "oldest_ready_ms", "stalled_ms")); diff != "" {
 		w.t.Errorf("after %s: counts differ (-want +got):\n%s", after, diff)
 	}
 	for _, j := range w.sim.jobs {

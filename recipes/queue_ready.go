@@ -43,7 +43,7 @@ func kickMany(tx Tx, cmd *logv1.KickJobs) (*logv1.KickJobsResult, *logv1.Refusal
 		return nil, refuse(logv1.Reason_REASON_TOO_MANY, "a kick moves at most %d jobs, not %d", maxJobsPerCall, cmd.GetLimit())
 	}
 	q := open(tx, cmd.GetQueue())
-	if q.rec.LastJobId == 0 {
+	if q.rec.LastJobId == 0 && q.rec.Policy == nil && q.rec.Pause == nil {
 		return nil, refuse(logv1.Reason_REASON_QUEUE_NOT_FOUND, "there is no queue %q", cmd.GetQueue())
 	}
 	state := logv1.JobState_JOB_STATE_DEAD
@@ -68,8 +68,13 @@ func kickable(state logv1.JobState) bool {
 	return state == logv1.JobState_JOB_STATE_DEAD || state == logv1.JobState_JOB_STATE_DELAYED
 }
 
-// kick makes a dead or delayed job ready.
+// kick makes a dead, delayed or claimed job ready. The attempt of a claimed one does not count.
 func (q *openQueue) kick(j *job) {
+	if j.rec.State == logv1.JobState_JOB_STATE_CLAIMED {
+		emitLostClaim(q.tx, q.name, j, "kicked", "")
+		q.giveBack(j, "kicked by an administrator", 0)
+		return
+	}
 	if j.rec.State == logv1.JobState_JOB_STATE_DEAD {
 		j.rec.Attempt = 0
 	}

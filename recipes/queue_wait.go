@@ -29,14 +29,19 @@ func (q *openQueue) await(worker *storagev1.QueueWaiterRecord, waitMS int64) (*l
 	return &logv1.ClaimJobsResult{Ticket: ticket}, nil
 }
 
-// serve gives ready jobs to the waiting workers, first come, first served. Each gets as
-// many as it wants before the next one is served.
-func (q *openQueue) serve() {
-	for q.rec.Ready > 0 && q.rec.Waiting > 0 {
+// serve gives claimable jobs to the waiting workers, first come, first served. Each gets as
+// many as it wants before the next one is served. After unblock, it stops at the size of one
+// claim, and reports whether it could continue.
+func (q *openQueue) serve() (more bool) {
+	var jobs, bytes int64
+	for q.rec.Waiting > 0 && q.canClaim() {
+		if q.unblocked && (jobs >= maxJobsPerCall || bytes >= maxBytesPerCall) {
+			return true
+		}
 		next, dropped := queueLine.next(q.tx, q.name)
 		q.rec.Waiting -= int64(len(dropped))
 		if next == nil {
-			return
+			break
 		}
 		queueLine.remove(q.tx, q.name, next)
 		q.rec.Waiting--
@@ -48,9 +53,11 @@ func (q *openQueue) serve() {
 		}
 		for _, j := range q.claim(next.waiter, true) {
 			granted.JobIds = append(granted.JobIds, j.id)
+			jobs, bytes = jobs+1, bytes+j.rec.BodyBytes
 		}
 		closeTicket(q.tx, next.ticket, granted)
 	}
+	return false
 }
 
 // dropQueueWaiter ends a wait without a job. It does nothing if the wait has ended.
@@ -58,7 +65,7 @@ func dropQueueWaiter(tx Tx, queue string, ticket int64, outcome logv1.TicketOutc
 	if queueLine.drop(tx, queue, ticket, outcome, detail) != nil {
 		q := open(tx, queue)
 		q.rec.Waiting--
-		// No live worker waits while a job is ready, so there is nobody to serve. Looking for one
+		// No live worker waits while a job is claimable, so there is nobody to serve. Looking for one
 		// would skip all expired workers again for each of them.
 		save(tx, queueKey(tx, queue), &q.rec)
 	}

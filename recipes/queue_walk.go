@@ -102,35 +102,24 @@ func (w *walk) ahead(state logv1.JobState) []position {
 	return found
 }
 
-// readyAhead is ahead for the ready index.
+// readyAhead is ahead for the ready indexes.
 func (w *walk) readyAhead() []position {
 	tx, queue := w.q.tx, w.q.name
-	prefix := readyPrefix(tx, queue)
-	from, end := prefix, keys.After(prefix)
-	if w.cursor.AfterJobId != 0 {
-		from = keys.After(readyKey(tx, queue, w.cursor.AfterPriority, w.cursor.AfterJobId))
-	}
 	var found []position
-	for len(found) <= w.jobs {
-		var id uint64
-		var readySince int64
-		tx.Scan(from, end, func(key, value []byte) bool {
-			id, readySince = columnU64(key[len(key)-8:]), columnI64(value)
-			return false
-		})
-		if id == 0 {
+	for after := (readyEntry{id: w.cursor.AfterJobId, priority: w.cursor.AfterPriority}); len(found) <= w.jobs; {
+		next := readyAfter(tx, queue, after, 1)
+		if len(next) == 0 {
 			break
 		}
-		j := mustJob(tx, queue, id)
-		p := position{id: id, priority: j.rec.Priority}
+		p := position{id: next[0].id, priority: next[0].priority}
 		switch {
-		case id > w.cursor.LastJobId: // and so are all further jobs of this priority
+		case p.id > w.cursor.LastJobId: // and so are all further jobs of this priority
 			p.id, p.skip = math.MaxUint64, true
-		case !w.first && j.rec.Group != "" && readySince >= w.cursor.StartedMs:
+		case !w.first && next[0].since >= w.cursor.StartedMs && mustJob(tx, queue, p.id).rec.Group != "":
 			p.skip = true // it was blocked until an earlier step removed the job before it
 		}
 		found = append(found, p)
-		from = keys.After(readyKey(tx, queue, p.priority, p.id))
+		after.id, after.priority = p.id, p.priority
 	}
 	return found
 }

@@ -24,6 +24,7 @@ const (
 	timerHandOver     timerKind = 11 // name: a hand-over is forgotten
 	timerRate         timerKind = 32 // name: the bucket may be full
 	timerShareDelay   timerKind = 12 // name, slot u32: the lock-delay ends
+	timerQueueWake    timerKind = 13 // queue name: a pause ends, or waiting workers can be served
 	timerCleanup      timerKind = 31 // lease i64: a session that has ended still owns something
 	timerPlace        timerKind = 33 // name, ticket i64
 	timerSettle       timerKind = 34 // name: members of a group have come or gone
@@ -168,6 +169,8 @@ func fire(tx Tx, timer dueTimer) {
 		timeOut(tx, columns, dropCandidate)
 	case timerQueueWait:
 		timeOut(tx, columns, dropQueueWaiter)
+	case timerQueueWake:
+		wakeQueue(tx, timerName(columns))
 	case timerClaim:
 		queue, job := timerJob(columns)
 		expireClaim(tx, queue, job, timer.due)

@@ -30,7 +30,7 @@ func Txn(tx Tx, cmd *logv1.Txn) (*logv1.TxnResult, *logv1.Refusal) {
 	if refusal != nil {
 		return nil, refusal
 	}
-	// The queue rules check while they run, so this can still be refused.
+	// The rules of recipes check while they run, so this can still be refused.
 	mark := tx.Mark()
 	left := maxAnswerBytes
 	result, refusal := plan.run(tx, &left)
@@ -105,6 +105,15 @@ func checkOp(r Reader, op *logv1.TxnOp) (*txnPlan, *logv1.Refusal) {
 		if body.ClaimJobs.GetWaitMs() != 0 {
 			return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "a claim in a transaction cannot wait")
 		}
+	case *logv1.TxnOp_ReleaseLocks:
+		// What an earlier operation grants must not be released: its token would be granted again (promise R2).
+		for _, hold := range body.ReleaseLocks.GetHolds() {
+			if refusal := checkHold(r, loadMutex(r, hold.GetName()), hold); refusal != nil {
+				return nil, refusal
+			}
+		}
+	case *logv1.TxnOp_Resign:
+		return nil, checkTerm(r, loadElection(r, body.Resign.GetName()), body.Resign.GetTerm())
 	case *logv1.TxnOp_DeleteRange, *logv1.TxnOp_Enqueue, *logv1.TxnOp_AckJob, *logv1.TxnOp_NackJob:
 	default:
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "an operation of the transaction is empty")
@@ -157,6 +166,12 @@ func (p *txnPlan) runOp(tx Tx, i int, op *logv1.TxnOp, left *int) (*logv1.TxnOpR
 	case *logv1.TxnOp_NackJob:
 		done, refusal := NackJob(tx, body.NackJob)
 		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_NackJob{NackJob: done}}, refusal
+	case *logv1.TxnOp_ReleaseLocks:
+		done, refusal := ReleaseLocks(tx, body.ReleaseLocks)
+		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_ReleaseLocks{ReleaseLocks: done}}, refusal
+	case *logv1.TxnOp_Resign:
+		done, refusal := Resign(tx, body.Resign)
+		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_Resign{Resign: done}}, refusal
 	}
 	panic("recipes: an operation of a transaction was not checked")
 }

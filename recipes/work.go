@@ -79,6 +79,10 @@ func fireCounted(tx Tx, timer dueTimer) int {
 		waiting := loadMutex(tx, timerName(columns)).Waiting
 		fire(tx, timer)
 		return max(work, int(waiting-loadMutex(tx, timerName(columns)).Waiting))
+	case timerQueueWake:
+		claimed := open(tx, timerName(columns)).rec.Claimed
+		fire(tx, timer)
+		return max(work, int(open(tx, timerName(columns)).rec.Claimed-claimed))
 	case timerCleanup:
 		work = max(work, ownedWork(tx, columnI64(columns)))
 	case timerSettle:

@@ -34,6 +34,8 @@ func act(cmd *logv1.Command) string {
 	case *logv1.Command_PurgeQueue:
 		p := body.PurgeQueue
 		return fmt.Sprintf("purge %s jobs of queue %q: %s", selection(p.GetState()), p.GetQueue(), p.GetReason())
+	case *logv1.Command_SetQueuePolicy:
+		return fmt.Sprintf("set the policy of a queue: %v", body.SetQueuePolicy)
 	case *logv1.Command_BuryJob:
 		if body.BuryJob.GetReceipt() == 0 {
 			return fmt.Sprintf("bury job %d of queue %q: %s", body.BuryJob.GetJobId(), body.BuryJob.GetQueue(), body.BuryJob.GetReason())

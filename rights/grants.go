@@ -16,6 +16,8 @@ func takesGrant(cmd *logv1.Command) bool {
 		*logv1.Command_BreakMembership, *logv1.Command_CancelJob, *logv1.Command_CancelJobs,
 		*logv1.Command_PurgeQueue, *logv1.Command_DeleteQueue:
 		return true
+	case *logv1.Command_KickSelectedJobs:
+		return body.KickSelectedJobs.GetClaimed()
 	case *logv1.Command_BuryJob:
 		return body.BuryJob.GetReceipt() == 0
 	}

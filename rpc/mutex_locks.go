@@ -40,13 +40,9 @@ func planReleaseLocks(req *conclavev1.ReleaseLocksRequest) (out change[conclavev
 	if err := validated(req, func(c *check) { c.holds("holds", req.GetHolds()) }); err != nil {
 		return out, err
 	}
-	release := &logv1.ReleaseLocks{Holds: translate.Each(req.GetHolds(), translate.LogHoldRef)}
-	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_ReleaseLocks{ReleaseLocks: release}}
+	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_ReleaseLocks{ReleaseLocks: translate.ReleaseLocksCommand(req)}}
 	out.respond = func(result *logv1.Result) *conclavev1.ReleaseLocksResponse {
-		return &conclavev1.ReleaseLocksResponse{
-			Revision: result.GetRevision(),
-			Lost:     translate.Each(result.GetReleaseLocks().GetLost(), translate.HoldRef),
-		}
+		return translate.ReleaseLocksResponse(result.GetRevision(), result.GetReleaseLocks())
 	}
 	return out, nil
 }

@@ -37,6 +37,7 @@ func planKickSelectedJobs(req *conclavev1.KickSelectedJobsRequest) (out change[c
 		Cursor: translate.LogJobCursor(req.GetCursor()),
 
 		OnlyState: logv1.JobState(req.GetOnlyState()),
+		Claimed:   req.GetOnlyState() == conclavev1.JobState_JOB_STATE_CLAIMED,
 	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_KickSelectedJobs{KickSelectedJobs: kick}}
 	out.respond = func(result *logv1.Result) *conclavev1.KickSelectedJobsResponse {

@@ -37,6 +37,8 @@ func (c *check) enqueue(req *conclavev1.EnqueueRequest) {
 	if req.GetAnyOrder() && req.GetGroup() == "" {
 		c.invalid("any_order", "requires a group")
 	}
+	c.optionalName("lane", req.GetLane())
+	c.timeLimit("timeout", req.GetTimeout())
 	c.optionalName("dedup_id", req.GetDedupId())
 	between(c, "max_attempts", req.GetMaxAttempts(), 0, maxAttempts)
 	c.duration("backoff.initial", req.GetBackoff().GetInitial(), 0, maxTTL)
@@ -71,6 +73,7 @@ func (c *check) nackJob(req *conclavev1.NackJobRequest) {
 	c.claim(req)
 	c.duration("delay", req.GetDelay(), 0, maxJobDelay)
 	c.text("reason", req.GetReason(), maxTextBytes)
+	c.text("stack", req.GetStack(), maxStackBytes)
 }
 
 // claim validates the fields that identify a claimed job.

@@ -58,7 +58,7 @@ func TestTxnRules(t *testing.T) {
 		{"inner request id", txn(op(&conclavev1.PutRequest{Key: "a", RequestId: &conclavev1.RequestId{}})), "failure[0].put.request_id must be set on the transaction, not here"},
 		{"inner guards", txn(op(&conclavev1.PutRequest{Key: "a", Guards: make([]*conclavev1.Guard, 1)})), "failure[0].put.guards must be set on the transaction, not here"},
 		{"inner key", txn(op(&conclavev1.PutRequest{})), "failure[0].put.key is required: 1 to 4096 bytes"},
-		{"no operation", txn(&conclavev1.TxnRequest{Success: []*conclavev1.TxnOp{{}}}), "success[0].op is required: put, range, delete, txn, enqueue, claim_jobs, ack_job or nack_job"},
+		{"no operation", txn(&conclavev1.TxnRequest{Success: []*conclavev1.TxnOp{{}}}), "success[0].op is required: put, range, delete, txn, enqueue, claim_jobs, ack_job, nack_job, release_locks or resign"},
 		{"serializable inside", txn(&conclavev1.TxnRequest{Success: []*conclavev1.TxnOp{{Op: &conclavev1.TxnOp_Range{
 			Range: &conclavev1.RangeRequest{Span: span, Serializable: true},
 		}}}}), "success[0].range.serializable and min_revision cannot be set in a transaction"},

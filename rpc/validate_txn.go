@@ -18,7 +18,7 @@ const (
 )
 
 // txnSize is the size of a whole transaction.
-type txnSize struct{ ops, compares, bytes int }
+type txnSize struct{ ops, compares, bytes, releases int }
 
 func (c *check) txn(req *conclavev1.TxnRequest) {
 	c.guards(req.GetGuards())
@@ -26,6 +26,10 @@ func (c *check) txn(req *conclavev1.TxnRequest) {
 	c.branches(req, size, maxTxnDepth)
 	if size.bytes > maxTxnBytes {
 		c.tooLarge("transaction", "must write at most %d bytes, not %d; split it", maxTxnBytes, size.bytes)
+	}
+	if size.releases > maxParts { // each may grant a lock to many waiters
+		c.refuse(conclavev1.ErrorReason_ERROR_REASON_TOO_MANY_OPERATIONS, "transaction",
+			"must end at most %d holds and terms, not %d; split it", maxParts, size.releases)
 	}
 }
 
@@ -117,8 +121,15 @@ func (c *check) txnOp(op *conclavev1.TxnOp, size *txnSize, depth int) {
 		size.bytes += len(translate.ValueBytes(op.AckJob.GetResult()))
 	case *conclavev1.TxnOp_NackJob:
 		c.within("nack_job.", func() { c.inner(op.NackJob, nil); c.nackJob(op.NackJob) })
+		size.bytes += len(op.NackJob.GetStack())
+	case *conclavev1.TxnOp_ReleaseLocks:
+		c.within("release_locks.", func() { c.inner(op.ReleaseLocks, nil); c.holds("holds", op.ReleaseLocks.GetHolds()) })
+		size.releases += len(op.ReleaseLocks.GetHolds())
+	case *conclavev1.TxnOp_Resign:
+		c.within("resign.", func() { c.inner(op.Resign, nil); c.resign(op.Resign) })
+		size.releases++
 	default:
-		c.invalid("op", "is required: put, range, delete, txn, enqueue, claim_jobs, ack_job or nack_job")
+		c.invalid("op", "is required: put, range, delete, txn, enqueue, claim_jobs, ack_job, nack_job, release_locks or resign")
 	}
 }
 

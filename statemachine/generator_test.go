@@ -320,7 +320,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	},
 	"kick_selected_jobs": func(g *generator, c *logv1.Command) {
 		job := g.job()
-		kick := &logv1.KickSelectedJobs{Queue: job.queue, JobIds: []uint64{job.id, job.id + 1}, OnlyState: g.onlyState()}
+		kick := &logv1.KickSelectedJobs{Queue: job.queue, JobIds: []uint64{job.id, job.id + 1}, OnlyState: g.onlyState(), Claimed: g.chance()}
 		if g.rng.IntN(2) == 0 {
 			kick = &logv1.KickSelectedJobs{Queue: g.queue(), State: logv1.JobState(g.rng.IntN(7)), Limit: 2}
 		}
@@ -329,6 +329,17 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	"cancel_jobs": func(g *generator, c *logv1.Command) {
 		job := g.job()
 		c.Body = &logv1.Command_CancelJobs{CancelJobs: &logv1.CancelJobs{Queue: job.queue, JobIds: []uint64{job.id + 1, job.id + 2}, OnlyState: g.onlyState()}}
+	},
+	"set_queue_policy": func(g *generator, c *logv1.Command) {
+		c.Body = &logv1.Command_SetQueuePolicy{SetQueuePolicy: &logv1.SetQueuePolicy{
+			Queue: g.queue(), MaxRunning: new(g.sometimes(3)), MaxRunningPerLane: new(g.sometimes(1)), JobTimeoutMs: new(g.sometimes(900)),
+			Rate: &logv1.Rate{Tokens: g.sometimes(5), PeriodMs: 1000, Burst: 3}}}
+	},
+	"pause_queue": func(g *generator, c *logv1.Command) {
+		c.Body = &logv1.Command_PauseQueue{PauseQueue: &logv1.PauseQueue{Queue: g.queue(), ForMs: 1 + int64(g.small(3))*300}}
+	},
+	"resume_queue": func(g *generator, c *logv1.Command) {
+		c.Body = &logv1.Command_ResumeQueue{ResumeQueue: &logv1.ResumeQueue{Queue: g.queue()}}
 	},
 	"purge_queue": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_PurgeQueue{PurgeQueue: &logv1.PurgeQueue{
@@ -595,6 +606,9 @@ func (g *generator) enqueue() *logv1.Enqueue {
 	}
 	if g.chance() {
 		e.DedupId = g.name("d", 3)
+	}
+	if g.chance() {
+		e.Lane, e.TimeoutMs = g.name("l", 2), g.sometimes(700)
 	}
 	return e
 }

@@ -165,11 +165,23 @@ groups:
   - name: conclave-recipes
     rules:
       - alert: ConclaveQueueBacklog
-        expr: max by (job, ns, name) (conclave_queue_oldest_ready_seconds) > 10 * 60
+        expr: max by (job, ns, name) (conclave_queue_oldest_ready_seconds) > 10 * 60 unless max by (job, ns, name) (conclave_queue_paused{name!=""}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A job of queue {{ $labels.name }} has waited for {{ $value | humanizeDuration }}."
+      - alert: ConclaveQueueStalled
+        expr: max by (job, ns, name) (conclave_queue_stalled_seconds) > 5 * 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.name }} has started no job for {{ $value | humanizeDuration }}."
+      - alert: ConclaveQueuePaused
+        expr: max by (job, ns, name) (conclave_queue_paused) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.name }} has been paused for an hour."
       - alert: ConclaveQueueUnattended
         expr: max by (job, ns, name) (conclave_queue_unattended) > 0
         for: 10m

@@ -64,6 +64,10 @@ const (
 	JobGroupHead Table = 0x48 // queue, group name
 	JobGroupTurn Table = 0x49 // queue, group name
 	JobGroupNext Table = 0x4A // queue, group name, inverted priority u32, job u64
+	Lane         Table = 0x4B // queue, lane name
+	LaneOrder    Table = 0x4C // queue, claimed u64, turn u64
+	LaneJob      Table = 0x4D // queue, lane name, inverted priority u32, job u64
+	LanedReady   Table = 0x4E // queue, inverted priority u32, job u64
 
 	Counter Table = 0x80 // name
 

@@ -151,4 +151,8 @@ var (
 	FinalizeUpgrade    = Procedure[conclavev1.FinalizeUpgradeRequest, conclavev1.FinalizeUpgradeResponse]{conclavev1.Procedure_PROCEDURE_UPGRADE_FINALIZE_UPGRADE, conclavev1connect.UpgradeServiceFinalizeUpgradeProcedure}
 	RevertKeys         = Procedure[conclavev1.RevertKeysRequest, conclavev1.RevertKeysResponse]{conclavev1.Procedure_PROCEDURE_UNDO_REVERT_KEYS, conclavev1connect.UndoServiceRevertKeysProcedure}
 	ProtectNamespace   = Procedure[conclavev1.ProtectNamespaceRequest, conclavev1.ProtectNamespaceResponse]{conclavev1.Procedure_PROCEDURE_UNDO_PROTECT_NAMESPACE, conclavev1connect.UndoServiceProtectNamespaceProcedure}
+	SetQueuePolicy     = Procedure[conclavev1.SetQueuePolicyRequest, conclavev1.SetQueuePolicyResponse]{conclavev1.Procedure_PROCEDURE_QUEUEFLOW_SET_QUEUE_POLICY, conclavev1connect.QueueFlowServiceSetQueuePolicyProcedure}
+	PauseQueue         = Procedure[conclavev1.PauseQueueRequest, conclavev1.PauseQueueResponse]{conclavev1.Procedure_PROCEDURE_QUEUEFLOW_PAUSE_QUEUE, conclavev1connect.QueueFlowServicePauseQueueProcedure}
+	ResumeQueue        = Procedure[conclavev1.ResumeQueueRequest, conclavev1.ResumeQueueResponse]{conclavev1.Procedure_PROCEDURE_QUEUEFLOW_RESUME_QUEUE, conclavev1connect.QueueFlowServiceResumeQueueProcedure}
+	ListLanes          = Procedure[conclavev1.ListLanesRequest, conclavev1.ListLanesResponse]{conclavev1.Procedure_PROCEDURE_QUEUEFLOW_LIST_LANES, conclavev1connect.QueueFlowServiceListLanesProcedure}
 )

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,6 +13,9 @@ import (
 	"github.com/conclavehq/conclave/rpc/sentence"
 	"github.com/conclavehq/conclave/rpc/translate"
 )
+
+// examinedClaims is how many claimed jobs are searched for the one that has run the longest.
+const examinedClaims = 1000
 
 func queueRef(name string) *conclavev1.ResourceRef {
 	return translate.ResourceRef(logv1.Thing_THING_QUEUE, name)
@@ -31,6 +35,9 @@ func (e *Explainer) queue() {
 	switch {
 	case s == nil:
 		return
+	case s.Pause != nil || s.HeldBy != queryv1.HeldBy_HELD_BY_UNSPECIFIED:
+		e.say(0, "queue {} has {} ready and {} claimed", ref, sentence.Count(s.Ready, "job"), s.Claimed)
+		e.heldBack(1, s)
 	case s.Ready > 0 && s.Claimed > 0:
 		e.say(0, "queue {} has {} ready and {} claimed", ref, sentence.Count(s.Ready, "job"), s.Claimed)
 	case s.Ready > 0:
@@ -40,7 +47,50 @@ func (e *Explainer) queue() {
 	default:
 		e.say(0, "queue {} has no ready jobs: {} claimed, {} delayed, {} blocked by their group and {} dead", ref, s.Claimed, s.Delayed, s.Blocked, s.Dead)
 	}
+	e.longestClaim(s)
 	e.say(0, "to see why a job waits: {}", sentence.Command("why", "JOB", e.name))
+}
+
+// heldBack explains a queue's pause, or the limit that holds its ready jobs back.
+func (e *Explainer) heldBack(depth int, s *queryv1.QueueStats) {
+	name, policy := s.GetQueue(), s.GetPolicy()
+	if pause := s.GetPause(); pause != nil {
+		e.say(depth, "the queue is paused since {}: {}", sentence.Time(pause.GetSinceMs()), cmp.Or(pause.GetReason(), "no reason was given"))
+		if s.GetResumesInMs() > 0 {
+			e.say(depth, "it resumes within {}", sentence.Millis(s.GetResumesInMs()))
+		}
+		e.say(depth, "to resume it now: {}", sentence.Command("queue resume", "", name))
+		return
+	}
+	switch s.GetHeldBy() {
+	case queryv1.HeldBy_HELD_BY_MAX_RUNNING:
+		e.say(depth, "the queue runs at most {} at a time; to change that: {}",
+			sentence.Count(policy.GetMaxRunning(), "job"), sentence.Command("queue set", "--max-running N", name))
+	case queryv1.HeldBy_HELD_BY_MAX_RUNNING_PER_LANE:
+		e.say(depth, "each lane with a ready job is at its limit of {}; to see them: {}",
+			sentence.Count(policy.GetMaxRunningPerLane(), "running job"), sentence.Command("queue lanes", "", name))
+	case queryv1.HeldBy_HELD_BY_RATE:
+		e.say(depth, "the queue starts at most {} in {}; to change that: {}",
+			sentence.Count(policy.GetRate().GetTokens(), "job"), sentence.Millis(policy.GetRate().GetPeriodMs()), sentence.Command("queue set", "--rate RATE", name))
+	}
+}
+
+// longestClaim explains the job that has run the longest among the first claimed ones, if others wait for it.
+func (e *Explainer) longestClaim(s *queryv1.QueueStats) {
+	if s.StalledMs == nil {
+		return
+	}
+	claimed := e.ask(&queryv1.Query{Body: &queryv1.Query_SearchJobs{SearchJobs: &queryv1.SearchJobs{
+		Queue: s.GetQueue(), State: logv1.JobState_JOB_STATE_CLAIMED, Limit: examinedClaims,
+	}}}, logv1.Reason_REASON_QUEUE_NOT_FOUND).GetSearchJobs().GetJobs()
+	if len(claimed) == 0 {
+		return
+	}
+	longest := slices.MinFunc(claimed, func(a, b *queryv1.JobInfo) int {
+		return cmp.Compare(a.GetWorker().GetSinceMs(), b.GetWorker().GetSinceMs())
+	})
+	e.job(1, s.GetQueue(), longest)
+	e.say(2, "if its handler hangs: {}", sentence.Command("queue kick", "--state claimed", s.GetQueue(), longest.GetJobId()))
 }
 
 // part explains one instance or job.
@@ -70,6 +120,7 @@ func (e *Explainer) job(depth int, queue string, j *queryv1.JobInfo) {
 	switch state := j.GetState(); {
 	case state == logv1.JobState_JOB_STATE_READY:
 		e.say(depth, "job {} is ready and waits for a worker; it was enqueued at {}", id, sentence.Time(j.GetEnqueuedMs()))
+		e.heldBack(depth+1, e.getQueue(queue))
 	case state == logv1.JobState_JOB_STATE_DELAYED && j.GetAttempt() == 0:
 		e.say(depth, "job {} will be ready in {}; to run it now: {}", id, due, kick)
 	case state == logv1.JobState_JOB_STATE_DELAYED:
@@ -83,9 +134,12 @@ func (e *Explainer) job(depth int, queue string, j *queryv1.JobInfo) {
 		if j.GetNote() != "" {
 			e.say(depth+1, "progress: {}", j.GetNote())
 		}
+		if j.GetTimeoutInMs() > 0 {
+			e.say(depth+1, "the attempt times out within {}", sentence.Millis(j.GetTimeoutInMs()))
+		}
 		e.waits(depth+1, j.GetLeaseId(), j.GetWorker(), nil)
 	case state == logv1.JobState_JOB_STATE_DEAD:
-		e.say(depth, "job {} is dead after {} attempts; to retry it: {}", id, j.GetAttempt(), kick)
+		e.say(depth, "job {} is dead after {}; to retry it: {}", id, sentence.Count(int64(j.GetAttempt()), "attempt"), kick)
 	default:
 		e.say(depth, "job {} is {}", id, strings.ToLower(strings.TrimPrefix(state.String(), "JOB_STATE_")))
 	}
@@ -124,7 +178,9 @@ func (e *Explainer) schedule() {
 	e.scheduledJob(s, queue, zone)
 	if !e.reads(logv1.Thing_THING_QUEUE, queue) {
 		e.say(1, "checking for workers requires read permission for queue {}", queueRef(queue))
-	} else if stats := e.getQueue(queue); stats.GetWaitingWorkers() == 0 && stats.GetClaimed() == 0 {
+	} else if stats := e.getQueue(queue); stats.GetPause() != nil {
+		e.heldBack(1, stats)
+	} else if stats.GetWaitingWorkers() == 0 && stats.GetClaimed() == 0 {
 		e.say(1, "no worker is waiting on queue {}, which has {} ready; to start one: {}",
 			queueRef(queue), sentence.Count(stats.GetReady(), "job"), sentence.Command("queue take", "-- COMMAND", queue))
 	}

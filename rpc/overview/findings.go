@@ -16,6 +16,10 @@ import (
 const (
 	// unattendedAfter is how long jobs may be ready without a worker, as while one restarts.
 	unattendedAfter = 30 * time.Second
+	// stalledAfter is how long jobs may wait for claimed ones without any new claim.
+	stalledAfter = 5 * time.Minute
+	// forgottenAfter is how long a pause without an end may last.
+	forgottenAfter = time.Hour
 	// cycleAfter is how long a wait-for cycle may last. The holders of one session need not depend on
 	// each other, so a brief one is no fault.
 	cycleAfter = 10 * time.Second
@@ -92,11 +96,26 @@ func (f *finder) checkQueue(q *queryv1.QueueStats, readySinceMs int64) {
 			Summary: sentence.New("{} dead in {}", sentence.Choose(q.GetDead(), "job is", "jobs are"), ref),
 		})
 	}
-	if waited := sentence.Millis(q.GetOldestReadyMs()); q.GetWorkers() == 0 && waited > unattendedAfter {
+	if waited := sentence.Millis(q.GetOldestReadyMs()); q.GetWorkers() == 0 && q.GetPause() == nil && waited > unattendedAfter {
 		f.add(q.GetReady(), &conclavev1.Finding{
 			Kind: conclavev1.Finding_KIND_NO_WORKER, Resource: ref, Since: translate.Timestamp(readySinceMs),
 			Summary: sentence.New("No worker is taking jobs from {}", ref),
 			Detail:  sentence.New("{} ready, and the oldest has waited {}", sentence.Choose(q.GetReady(), "job is", "jobs are"), waited),
+		})
+	}
+	if stalled := sentence.Millis(q.GetStalledMs()); stalled > stalledAfter {
+		waiting := q.GetReady() + q.GetBlocked()
+		f.add(waiting, &conclavev1.Finding{
+			Kind: conclavev1.Finding_KIND_STALLED_QUEUE, Resource: ref, Since: translate.Timestamp(f.Now.UnixMilli() - q.GetStalledMs()),
+			Summary: sentence.New("Queue {} has started no job for {}", ref, stalled),
+			Detail:  sentence.New("{} waiting for {}, whose handlers may hang", sentence.Choose(waiting, "job is", "jobs are"), sentence.Count(q.GetClaimed(), "claimed job")),
+		})
+	}
+	if pause := q.GetPause(); pause != nil && pause.GetUntilMs() == 0 && f.Now.Sub(time.UnixMilli(pause.GetSinceMs())) > forgottenAfter {
+		f.add(q.GetReady(), &conclavev1.Finding{
+			Kind: conclavev1.Finding_KIND_PAUSED_QUEUE, Resource: ref, Since: translate.Timestamp(pause.GetSinceMs()),
+			Summary: sentence.New("Queue {} is still paused", ref),
+			Detail:  sentence.New("{} ready", sentence.Choose(q.GetReady(), "job is", "jobs are")),
 		})
 	}
 }

@@ -69,6 +69,12 @@ func TestFindings(t *testing.T) {
 		"readers' cycle":  {namespace{graph: cycle(time.Minute, 0)}, "WAIT_CYCLE! a"},
 		"brief cycle":     {namespace{graph: cycle(time.Second, 0)}, ""},
 		"semaphore":       {namespace{graph: cycle(time.Minute, 2)}, ""},
+		"stalled or paused": {namespace{queues: []*queryv1.QueueStats{
+			{Queue: "hung", Ready: 1, Claimed: 1, Workers: 1, StalledMs: new(int64(400_000))},
+			{Queue: "slow", Ready: 1, Claimed: 1, Workers: 1, StalledMs: new(int64(1000))},
+			{Queue: "paused", Ready: 1, OldestReadyMs: 60_000, Pause: &logv1.QueuePause{SinceMs: ago(time.Minute)}},
+			{Queue: "forgotten", Pause: &logv1.QueuePause{SinceMs: ago(2 * time.Hour)}},
+		}}, "STALLED_QUEUE hung, PAUSED_QUEUE forgotten"},
 		"critical first": {namespace{queues: []*queryv1.QueueStats{
 			{Queue: "idle", Ready: 1, OldestReadyMs: 60_000}, {Queue: "new", Ready: 1, OldestReadyMs: 1000},
 			{Queue: "busy", Ready: 1, OldestReadyMs: 60_000, Workers: 1}, {Queue: "failed", Dead: 1},

@@ -61,6 +61,9 @@ func (s *Scan) rows(kind conclavev1.ResourceKind, counts bool, visit func(row)) 
 				q.OldestReadyMs += s.Idle.Milliseconds()
 				next.sinceMs = s.Now.UnixMilli() - q.OldestReadyMs
 			}
+			if q.StalledMs != nil {
+				*q.StalledMs += s.Idle.Milliseconds()
+			}
 			visit(next)
 		})
 	case schedule:

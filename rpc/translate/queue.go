@@ -19,6 +19,8 @@ func EnqueueCommand(req *conclavev1.EnqueueRequest) *logv1.Enqueue {
 		RetainMs:    Millis(req.GetRetain()),
 		Headers:     req.GetHeaders(),
 		AnyOrder:    req.GetAnyOrder(),
+		Lane:        req.GetLane(),
+		TimeoutMs:   Millis(req.GetTimeout()),
 	}
 	// Absent is the default; a zero that is given means no back-off at all.
 	if initial := req.GetBackoff().GetInitial(); initial != nil {
@@ -45,6 +47,8 @@ func ClaimJobsCommand(req *conclavev1.ClaimJobsRequest) *logv1.ClaimJobs {
 		ClaimMs: Millis(req.GetClaimFor()),
 		WaitMs:  WaitMillis(req.GetWait(), req.GetWaitForever()),
 		Card:    LogCard(req.GetCard()),
+
+		Confirms: req.GetConfirms(),
 	}
 }
 
@@ -66,6 +70,9 @@ func claimedJob(j *logv1.ClaimedJob) *conclavev1.ClaimedJob {
 		ClaimFor:    Duration(j.GetClaimMs()),
 		Enqueued:    Timestamp(j.GetEnqueuedMs()),
 		Unconfirmed: j.GetUnconfirmed(),
+		MayStart:    j.GetMayStart(),
+		Lane:        j.GetLane(),
+		Timeout:     OptionalDuration(j.GetTimeoutMs()),
 	}
 }
 
@@ -87,6 +94,7 @@ func NackJobCommand(req *conclavev1.NackJobRequest) *logv1.NackJob {
 		Receipt: req.GetReceipt(),
 		DelayMs: -1, // the job's own back-off
 		Reason:  req.GetReason(),
+		Stack:   req.GetStack(),
 
 		NotFailed: req.GetNotFailed(),
 	}
@@ -126,6 +134,10 @@ func Job(j *queryv1.JobInfo) *conclavev1.Job {
 		AnyOrder:    j.GetAnyOrder(),
 		LeaseId:     j.GetLeaseId(),
 		BodySize:    j.GetBodySize(),
+		Lane:        j.GetLane(),
+		Timeout:     OptionalDuration(j.GetTimeoutMs()),
+		TimeoutIn:   OptionalDuration(j.GetTimeoutInMs()),
+		Stack:       j.GetStack(),
 
 		Retain:       OptionalDuration(j.GetRetainMs()),
 		BlockedDelay: OptionalDuration(j.GetBlockedDelayMs()),
@@ -154,7 +166,7 @@ func QueueStats(s *queryv1.QueueStats) *conclavev1.QueueStats {
 	if s == nil {
 		return nil
 	}
-	return &conclavev1.QueueStats{
+	out := &conclavev1.QueueStats{
 		Queue:          s.GetQueue(),
 		Ready:          s.GetReady(),
 		Delayed:        s.GetDelayed(),
@@ -169,7 +181,32 @@ func QueueStats(s *queryv1.QueueStats) *conclavev1.QueueStats {
 		ExpiredTotal:   s.GetExpiredTotal(),
 		OldestReady:    OptionalDuration(s.GetOldestReadyMs()),
 		LastJobId:      s.GetLastJobId(),
+		Policy:         QueuePolicy(s.GetPolicy()),
+		HeldBy:         conclavev1.HeldBy(s.GetHeldBy()),
 	}
+	if p := s.GetPause(); p != nil {
+		out.Pause = &conclavev1.QueuePause{Reason: p.GetReason(), Since: Timestamp(p.GetSinceMs()), ResumesIn: OptionalDuration(s.GetResumesInMs())}
+	}
+	if s.StalledMs != nil {
+		out.Stalled = Duration(s.GetStalledMs())
+	}
+	return out
+}
+
+// QueuePolicy returns the limits of a queue for the API.
+func QueuePolicy(p *logv1.QueuePolicy) *conclavev1.QueuePolicy {
+	if p == nil {
+		return nil
+	}
+	return &conclavev1.QueuePolicy{
+		MaxRunning: p.GetMaxRunning(), MaxRunningPerLane: p.GetMaxRunningPerLane(),
+		Rate: apiRate(p.GetRate()), JobTimeout: OptionalDuration(p.GetJobTimeoutMs()),
+	}
+}
+
+// Lane returns the counts of a lane for the API.
+func Lane(l *queryv1.LaneInfo) *conclavev1.Lane {
+	return &conclavev1.Lane{Lane: l.GetLane(), Ready: l.GetReady(), Claimed: l.GetClaimed()}
 }
 
 // JobCursor returns the position of a bulk operation for the API.

@@ -23,11 +23,14 @@ func LogRate(r *conclavev1.Rate) *logv1.Rate {
 
 // Rate returns what is in a bucket for the API.
 func Rate(r *queryv1.RateInfo) *conclavev1.RateState {
-	out := &conclavev1.RateState{
-		Name: r.GetName(), Set: r.GetFixed(), Left: r.GetLeft(), FullIn: OptionalDuration(r.GetFullInMs()),
+	return &conclavev1.RateState{
+		Name: r.GetName(), Rate: apiRate(r.GetRate()), Set: r.GetFixed(), Left: r.GetLeft(), FullIn: OptionalDuration(r.GetFullInMs()),
 	}
-	if rate := r.GetRate(); rate != nil {
-		out.Rate = &conclavev1.Rate{Tokens: rate.GetTokens(), Period: Duration(rate.GetPeriodMs()), Burst: rate.GetBurst()}
+}
+
+func apiRate(r *logv1.Rate) *conclavev1.Rate {
+	if r == nil {
+		return nil
 	}
-	return out
+	return &conclavev1.Rate{Tokens: r.GetTokens(), Period: Duration(r.GetPeriodMs()), Burst: r.GetBurst()}
 }

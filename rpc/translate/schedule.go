@@ -50,6 +50,8 @@ func enqueueRequest(cmd *logv1.Enqueue) *conclavev1.EnqueueRequest {
 		MaxAttempts: cmd.GetMaxAttempts(),
 		Retain:      OptionalDuration(cmd.GetRetainMs()),
 		Headers:     cmd.GetHeaders(),
+		Lane:        cmd.GetLane(),
+		Timeout:     OptionalDuration(cmd.GetTimeoutMs()),
 	}
 	if cmd.GetBackoffMs() != 0 || cmd.GetMaxBackoffMs() != 0 {
 		req.Backoff = &conclavev1.Backoff{Max: OptionalDuration(cmd.GetMaxBackoffMs())}

@@ -45,6 +45,10 @@ func logTxnOp(op *conclavev1.TxnOp) *logv1.TxnOp {
 		return &logv1.TxnOp{Op: &logv1.TxnOp_AckJob{AckJob: AckJobCommand(op.AckJob)}}
 	case *conclavev1.TxnOp_NackJob:
 		return &logv1.TxnOp{Op: &logv1.TxnOp_NackJob{NackJob: NackJobCommand(op.NackJob)}}
+	case *conclavev1.TxnOp_ReleaseLocks:
+		return &logv1.TxnOp{Op: &logv1.TxnOp_ReleaseLocks{ReleaseLocks: ReleaseLocksCommand(op.ReleaseLocks)}}
+	case *conclavev1.TxnOp_Resign:
+		return &logv1.TxnOp{Op: &logv1.TxnOp_Resign{Resign: ResignCommand(op.Resign)}}
 	}
 	return &logv1.TxnOp{}
 }
@@ -94,6 +98,12 @@ func txnOpResponse(revision int64, op *conclavev1.TxnOp, r *logv1.TxnOpResult) *
 	case *logv1.TxnOpResult_NackJob:
 		return &conclavev1.TxnOpResponse{Response: &conclavev1.TxnOpResponse_NackJob{
 			NackJob: NackJobResponse(revision, result.NackJob)}}
+	case *logv1.TxnOpResult_ReleaseLocks:
+		return &conclavev1.TxnOpResponse{Response: &conclavev1.TxnOpResponse_ReleaseLocks{
+			ReleaseLocks: ReleaseLocksResponse(revision, result.ReleaseLocks)}}
+	case *logv1.TxnOpResult_Resign:
+		return &conclavev1.TxnOpResponse{Response: &conclavev1.TxnOpResponse_Resign{
+			Resign: ResignResponse(revision, result.Resign)}}
 	}
 	return &conclavev1.TxnOpResponse{}
 }

@@ -180,7 +180,7 @@ func (s *site) applied() string {
 }
 
 // leftOut are the fields that change by themselves.
-var leftOut = []protoreflect.Name{"remaining_ms", "expires_in_ms", "due_in_ms", "oldest_ready_ms", "revision"}
+var leftOut = []protoreflect.Name{"remaining_ms", "expires_in_ms", "due_in_ms", "oldest_ready_ms", "stalled_ms", "revision"}
 
 // state returns all that there is, one thing after the other.
 func (s *site) state() []proto.Message {

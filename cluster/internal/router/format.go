@@ -2,6 +2,7 @@ package router
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -27,8 +28,7 @@ func (r *Router) downgrade(command *logv1.Command, encoded []byte) ([]byte, erro
 	if errors.Is(err, api.ErrUnavailable) { // the nodes may well support it
 		return nil, err
 	}
-	if command.GetUserName() != "" {
-		command.UserName = "" // until all nodes are upgraded, only the audit log has the user
+	if dropUserName(command) || dropStack(command) || dropConfirms(command) {
 		if encoded, err = command.MarshalVT(); err != nil {
 			return nil, err
 		}
@@ -36,10 +36,6 @@ func (r *Router) downgrade(command *logv1.Command, encoded []byte) ([]byte, erro
 	}
 	if nack := command.GetNackJob(); nack.GetNotFailed() {
 		nack.NotFailed = false // until all nodes are upgraded, each attempt counts
-		return command.MarshalVT()
-	}
-	if claim := command.GetClaimJobs(); claim.GetConfirms() {
-		claim.Confirms = false // until then, a claim counts even if it never reaches its worker
 		return command.MarshalVT()
 	}
 	if acquire := command.GetAcquireMutex(); len(acquire.GetKeeps()) > 0 {
@@ -51,4 +47,46 @@ func (r *Router) downgrade(command *logv1.Command, encoded []byte) ([]byte, erro
 		return command.MarshalVT()
 	}
 	return nil, err
+}
+
+// dropUserName leaves the user of a command to the audit log. Like the functions below, it reports
+// whether it changed the command.
+func dropUserName(command *logv1.Command) (dropped bool) {
+	dropped, command.UserName = command.GetUserName() != "", ""
+	return dropped
+}
+
+// dropStack leaves a failed job with only its reason.
+func dropStack(command *logv1.Command) (dropped bool) {
+	if bury := command.GetBuryJob(); bury.GetStack() != "" {
+		bury.Stack, dropped = "", true
+	}
+	drop := func(nack *logv1.NackJob) {
+		if nack.GetStack() != "" {
+			nack.Stack, dropped = "", true
+		}
+	}
+	drop(command.GetNackJob())
+	eachOp(command.GetTxn(), func(op *logv1.TxnOp) { drop(op.GetNackJob()) })
+	return dropped
+}
+
+// dropConfirms makes a claim count even if it never reaches its worker.
+func dropConfirms(command *logv1.Command) (dropped bool) {
+	drop := func(claim *logv1.ClaimJobs) {
+		if claim.GetConfirms() {
+			claim.Confirms, dropped = false, true
+		}
+	}
+	drop(command.GetClaimJobs())
+	eachOp(command.GetTxn(), func(op *logv1.TxnOp) { drop(op.GetClaimJobs()) })
+	return dropped
+}
+
+// eachOp visits the operations of a transaction, including nested ones.
+func eachOp(txn *logv1.Txn, visit func(*logv1.TxnOp)) {
+	for _, op := range slices.Concat(txn.GetSuccess(), txn.GetFailure()) {
+		visit(op)
+		eachOp(op.GetTxn(), visit)
+	}
 }

@@ -52,6 +52,28 @@ func TestClaimsAreConfirmedAfterAnUpgrade(t *testing.T) {
 	}
 }
 
+// Promise S4: a job fails during an upgrade, also in a transaction, and keeps its stack once all nodes can.
+func TestStacksAreStoredAfterAnUpgrade(t *testing.T) {
+	for format, want := range map[uint32]string{13: "", 14: "main.go:1"} {
+		cmd := &logv1.Command{Body: &logv1.Command_Txn{Txn: &logv1.Txn{Success: []*logv1.TxnOp{
+			{Op: &logv1.TxnOp_NackJob{NackJob: &logv1.NackJob{Queue: "q", Stack: "main.go:1"}}},
+			{Op: &logv1.TxnOp_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{Queue: "q", Confirms: true}}},
+		}}}}
+		encoded, err := cmd.MarshalVT()
+		if err != nil {
+			t.Fatal(err)
+		}
+		encoded, err = routerAt(format).downgrade(cmd, encoded)
+		var logged logv1.Command
+		if err != nil || logged.UnmarshalVT(encoded) != nil {
+			t.Fatalf("format %d: %v", format, err)
+		}
+		if ops := logged.GetTxn().GetSuccess(); ops[0].GetNackJob().GetStack() != want || !ops[1].GetClaimJobs().GetConfirms() {
+			t.Errorf("format %d: %v", format, &logged)
+		}
+	}
+}
+
 // Promise S4: a break works during an upgrade, and records its user once all nodes can.
 func TestUserOfABreakIsLoggedAfterAnUpgrade(t *testing.T) {
 	for format, want := range map[uint32]string{4: "", 5: "", 6: "ann"} {

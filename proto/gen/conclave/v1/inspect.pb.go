@@ -172,6 +172,10 @@ const (
 	// The namespace is near or over its size quota. Findings about quotas have no resource.
 	Finding_KIND_SIZE_QUOTA  Finding_Kind = 9
 	Finding_KIND_WRITE_QUOTA Finding_Kind = 10
+	// Jobs wait for claimed ones, and no job has been claimed for a while.
+	Finding_KIND_STALLED_QUEUE Finding_Kind = 11
+	// The queue has been paused for a long time, and the pause has no end.
+	Finding_KIND_PAUSED_QUEUE Finding_Kind = 12
 )
 
 // Enum value maps for Finding_Kind.
@@ -188,6 +192,8 @@ var (
 		8:  "KIND_SCHEDULE_MISSED",
 		9:  "KIND_SIZE_QUOTA",
 		10: "KIND_WRITE_QUOTA",
+		11: "KIND_STALLED_QUEUE",
+		12: "KIND_PAUSED_QUEUE",
 	}
 	Finding_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":      0,
@@ -201,6 +207,8 @@ var (
 		"KIND_SCHEDULE_MISSED":  8,
 		"KIND_SIZE_QUOTA":       9,
 		"KIND_WRITE_QUOTA":      10,
+		"KIND_STALLED_QUEUE":    11,
+		"KIND_PAUSED_QUEUE":     12,
 	}
 )
 
@@ -3700,14 +3708,14 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\rResourceCount\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.conclave.v1.ResourceKindR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x97\x04\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xc6\x04\n" +
 	"\aFinding\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.conclave.v1.Finding.KindR\x04kind\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x124\n" +
 	"\bresource\x18\x03 \x01(\v2\x18.conclave.v1.ResourceRefR\bresource\x12/\n" +
 	"\asummary\x18\x04 \x01(\v2\x15.conclave.v1.SentenceR\asummary\x12-\n" +
 	"\x06detail\x18\x05 \x01(\v2\x15.conclave.v1.SentenceR\x06detail\x120\n" +
-	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xf8\x01\n" +
+	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xa7\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eKIND_DEAD_JOBS\x10\x01\x12\x12\n" +
@@ -3720,7 +3728,9 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\x14KIND_SCHEDULE_MISSED\x10\b\x12\x13\n" +
 	"\x0fKIND_SIZE_QUOTA\x10\t\x12\x14\n" +
 	"\x10KIND_WRITE_QUOTA\x10\n" +
-	"\"\xef\x01\n" +
+	"\x12\x16\n" +
+	"\x12KIND_STALLED_QUEUE\x10\v\x12\x15\n" +
+	"\x11KIND_PAUSED_QUEUE\x10\f\"\xef\x01\n" +
 	"\x16SearchResourcesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12-\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x19.conclave.v1.ResourceKindR\x04kind\x12\x1a\n" +

@@ -1293,6 +1293,8 @@ type TxnOp struct {
 	//	*TxnOp_ClaimJobs
 	//	*TxnOp_AckJob
 	//	*TxnOp_NackJob
+	//	*TxnOp_ReleaseLocks
+	//	*TxnOp_Resign
 	Op            isTxnOp_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1407,6 +1409,24 @@ func (x *TxnOp) GetNackJob() *NackJobRequest {
 	return nil
 }
 
+func (x *TxnOp) GetReleaseLocks() *ReleaseLocksRequest {
+	if x != nil {
+		if x, ok := x.Op.(*TxnOp_ReleaseLocks); ok {
+			return x.ReleaseLocks
+		}
+	}
+	return nil
+}
+
+func (x *TxnOp) GetResign() *ResignRequest {
+	if x != nil {
+		if x, ok := x.Op.(*TxnOp_Resign); ok {
+			return x.Resign
+		}
+	}
+	return nil
+}
+
 type isTxnOp_Op interface {
 	isTxnOp_Op()
 }
@@ -1443,6 +1463,16 @@ type TxnOp_NackJob struct {
 	NackJob *NackJobRequest `protobuf:"bytes,8,opt,name=nack_job,json=nackJob,proto3,oneof"`
 }
 
+type TxnOp_ReleaseLocks struct {
+	// The transaction fails unless all of the holds are current when it begins.
+	ReleaseLocks *ReleaseLocksRequest `protobuf:"bytes,9,opt,name=release_locks,json=releaseLocks,proto3,oneof"`
+}
+
+type TxnOp_Resign struct {
+	// The transaction fails unless the term is current when it begins.
+	Resign *ResignRequest `protobuf:"bytes,10,opt,name=resign,proto3,oneof"`
+}
+
 func (*TxnOp_Put) isTxnOp_Op() {}
 
 func (*TxnOp_Range) isTxnOp_Op() {}
@@ -1458,6 +1488,10 @@ func (*TxnOp_ClaimJobs) isTxnOp_Op() {}
 func (*TxnOp_AckJob) isTxnOp_Op() {}
 
 func (*TxnOp_NackJob) isTxnOp_Op() {}
+
+func (*TxnOp_ReleaseLocks) isTxnOp_Op() {}
+
+func (*TxnOp_Resign) isTxnOp_Op() {}
 
 type TxnResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1533,6 +1567,8 @@ type TxnOpResponse struct {
 	//	*TxnOpResponse_ClaimJobs
 	//	*TxnOpResponse_AckJob
 	//	*TxnOpResponse_NackJob
+	//	*TxnOpResponse_ReleaseLocks
+	//	*TxnOpResponse_Resign
 	Response      isTxnOpResponse_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1647,6 +1683,24 @@ func (x *TxnOpResponse) GetNackJob() *NackJobResponse {
 	return nil
 }
 
+func (x *TxnOpResponse) GetReleaseLocks() *ReleaseLocksResponse {
+	if x != nil {
+		if x, ok := x.Response.(*TxnOpResponse_ReleaseLocks); ok {
+			return x.ReleaseLocks
+		}
+	}
+	return nil
+}
+
+func (x *TxnOpResponse) GetResign() *ResignResponse {
+	if x != nil {
+		if x, ok := x.Response.(*TxnOpResponse_Resign); ok {
+			return x.Resign
+		}
+	}
+	return nil
+}
+
 type isTxnOpResponse_Response interface {
 	isTxnOpResponse_Response()
 }
@@ -1683,6 +1737,14 @@ type TxnOpResponse_NackJob struct {
 	NackJob *NackJobResponse `protobuf:"bytes,8,opt,name=nack_job,json=nackJob,proto3,oneof"`
 }
 
+type TxnOpResponse_ReleaseLocks struct {
+	ReleaseLocks *ReleaseLocksResponse `protobuf:"bytes,9,opt,name=release_locks,json=releaseLocks,proto3,oneof"`
+}
+
+type TxnOpResponse_Resign struct {
+	Resign *ResignResponse `protobuf:"bytes,10,opt,name=resign,proto3,oneof"`
+}
+
 func (*TxnOpResponse_Put) isTxnOpResponse_Response() {}
 
 func (*TxnOpResponse_Range) isTxnOpResponse_Response() {}
@@ -1698,6 +1760,10 @@ func (*TxnOpResponse_ClaimJobs) isTxnOpResponse_Response() {}
 func (*TxnOpResponse_AckJob) isTxnOpResponse_Response() {}
 
 func (*TxnOpResponse_NackJob) isTxnOpResponse_Response() {}
+
+func (*TxnOpResponse_ReleaseLocks) isTxnOpResponse_Response() {}
+
+func (*TxnOpResponse_Resign) isTxnOpResponse_Response() {}
 
 type CompactRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1807,7 +1873,7 @@ var File_conclave_v1_kv_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x14conclave/v1/kv.proto\x12\vconclave.v1\x1a\x17conclave/v1/queue.proto\x1a\x17conclave/v1/types.proto\"\xe4\x01\n" +
+	"\x14conclave/v1/kv.proto\x12\vconclave.v1\x1a\x1aconclave/v1/election.proto\x1a\x17conclave/v1/mutex.proto\x1a\x17conclave/v1/queue.proto\x1a\x17conclave/v1/types.proto\"\xe4\x01\n" +
 	"\bKeyValue\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tkey_bytes\x18\x02 \x01(\fR\bkeyBytes\x12(\n" +
@@ -1898,7 +1964,7 @@ const file_conclave_v1_kv_proto_rawDesc = "" +
 	"\x06guards\x18\x03 \x03(\v2\x12.conclave.v1.GuardR\x06guards\x120\n" +
 	"\bcompares\x18\x04 \x03(\v2\x14.conclave.v1.CompareR\bcompares\x12,\n" +
 	"\asuccess\x18\x05 \x03(\v2\x12.conclave.v1.TxnOpR\asuccess\x12,\n" +
-	"\afailure\x18\x06 \x03(\v2\x12.conclave.v1.TxnOpR\afailure\"\xba\x03\n" +
+	"\afailure\x18\x06 \x03(\v2\x12.conclave.v1.TxnOpR\afailure\"\xb9\x04\n" +
 	"\x05TxnOp\x12+\n" +
 	"\x03put\x18\x01 \x01(\v2\x17.conclave.v1.PutRequestH\x00R\x03put\x121\n" +
 	"\x05range\x18\x02 \x01(\v2\x19.conclave.v1.RangeRequestH\x00R\x05range\x124\n" +
@@ -1908,12 +1974,15 @@ const file_conclave_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"claim_jobs\x18\x06 \x01(\v2\x1d.conclave.v1.ClaimJobsRequestH\x00R\tclaimJobs\x125\n" +
 	"\aack_job\x18\a \x01(\v2\x1a.conclave.v1.AckJobRequestH\x00R\x06ackJob\x128\n" +
-	"\bnack_job\x18\b \x01(\v2\x1b.conclave.v1.NackJobRequestH\x00R\anackJobB\x04\n" +
+	"\bnack_job\x18\b \x01(\v2\x1b.conclave.v1.NackJobRequestH\x00R\anackJob\x12G\n" +
+	"\rrelease_locks\x18\t \x01(\v2 .conclave.v1.ReleaseLocksRequestH\x00R\freleaseLocks\x124\n" +
+	"\x06resign\x18\n" +
+	" \x01(\v2\x1a.conclave.v1.ResignRequestH\x00R\x06resignB\x04\n" +
 	"\x02op\"\x81\x01\n" +
 	"\vTxnResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1c\n" +
 	"\tsucceeded\x18\x02 \x01(\bR\tsucceeded\x128\n" +
-	"\tresponses\x18\x03 \x03(\v2\x1a.conclave.v1.TxnOpResponseR\tresponses\"\xd0\x03\n" +
+	"\tresponses\x18\x03 \x03(\v2\x1a.conclave.v1.TxnOpResponseR\tresponses\"\xd1\x04\n" +
 	"\rTxnOpResponse\x12,\n" +
 	"\x03put\x18\x01 \x01(\v2\x18.conclave.v1.PutResponseH\x00R\x03put\x122\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.conclave.v1.RangeResponseH\x00R\x05range\x125\n" +
@@ -1923,7 +1992,10 @@ const file_conclave_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"claim_jobs\x18\x06 \x01(\v2\x1e.conclave.v1.ClaimJobsResponseH\x00R\tclaimJobs\x126\n" +
 	"\aack_job\x18\a \x01(\v2\x1b.conclave.v1.AckJobResponseH\x00R\x06ackJob\x129\n" +
-	"\bnack_job\x18\b \x01(\v2\x1c.conclave.v1.NackJobResponseH\x00R\anackJobB\n" +
+	"\bnack_job\x18\b \x01(\v2\x1c.conclave.v1.NackJobResponseH\x00R\anackJob\x12H\n" +
+	"\rrelease_locks\x18\t \x01(\v2!.conclave.v1.ReleaseLocksResponseH\x00R\freleaseLocks\x125\n" +
+	"\x06resign\x18\n" +
+	" \x01(\v2\x1b.conclave.v1.ResignResponseH\x00R\x06resignB\n" +
 	"\n" +
 	"\bresponse\"\x81\x01\n" +
 	"\x0eCompactRequest\x12\x1c\n" +
@@ -1982,38 +2054,42 @@ func file_conclave_v1_kv_proto_rawDescGZIP() []byte {
 var file_conclave_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_conclave_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_conclave_v1_kv_proto_goTypes = []any{
-	(SortOrder)(0),            // 0: conclave.v1.SortOrder
-	(SortTarget)(0),           // 1: conclave.v1.SortTarget
-	(CompareTarget)(0),        // 2: conclave.v1.CompareTarget
-	(CompareOperator)(0),      // 3: conclave.v1.CompareOperator
-	(*KeyValue)(nil),          // 4: conclave.v1.KeyValue
-	(*PutRequest)(nil),        // 5: conclave.v1.PutRequest
-	(*PutResponse)(nil),       // 6: conclave.v1.PutResponse
-	(*GetRequest)(nil),        // 7: conclave.v1.GetRequest
-	(*GetResponse)(nil),       // 8: conclave.v1.GetResponse
-	(*Span)(nil),              // 9: conclave.v1.Span
-	(*RangeRequest)(nil),      // 10: conclave.v1.RangeRequest
-	(*RangeResponse)(nil),     // 11: conclave.v1.RangeResponse
-	(*DeleteRequest)(nil),     // 12: conclave.v1.DeleteRequest
-	(*DeleteResponse)(nil),    // 13: conclave.v1.DeleteResponse
-	(*Compare)(nil),           // 14: conclave.v1.Compare
-	(*TxnRequest)(nil),        // 15: conclave.v1.TxnRequest
-	(*TxnOp)(nil),             // 16: conclave.v1.TxnOp
-	(*TxnResponse)(nil),       // 17: conclave.v1.TxnResponse
-	(*TxnOpResponse)(nil),     // 18: conclave.v1.TxnOpResponse
-	(*CompactRequest)(nil),    // 19: conclave.v1.CompactRequest
-	(*CompactResponse)(nil),   // 20: conclave.v1.CompactResponse
-	(*Value)(nil),             // 21: conclave.v1.Value
-	(*RequestId)(nil),         // 22: conclave.v1.RequestId
-	(*Guard)(nil),             // 23: conclave.v1.Guard
-	(*EnqueueRequest)(nil),    // 24: conclave.v1.EnqueueRequest
-	(*ClaimJobsRequest)(nil),  // 25: conclave.v1.ClaimJobsRequest
-	(*AckJobRequest)(nil),     // 26: conclave.v1.AckJobRequest
-	(*NackJobRequest)(nil),    // 27: conclave.v1.NackJobRequest
-	(*EnqueueResponse)(nil),   // 28: conclave.v1.EnqueueResponse
-	(*ClaimJobsResponse)(nil), // 29: conclave.v1.ClaimJobsResponse
-	(*AckJobResponse)(nil),    // 30: conclave.v1.AckJobResponse
-	(*NackJobResponse)(nil),   // 31: conclave.v1.NackJobResponse
+	(SortOrder)(0),               // 0: conclave.v1.SortOrder
+	(SortTarget)(0),              // 1: conclave.v1.SortTarget
+	(CompareTarget)(0),           // 2: conclave.v1.CompareTarget
+	(CompareOperator)(0),         // 3: conclave.v1.CompareOperator
+	(*KeyValue)(nil),             // 4: conclave.v1.KeyValue
+	(*PutRequest)(nil),           // 5: conclave.v1.PutRequest
+	(*PutResponse)(nil),          // 6: conclave.v1.PutResponse
+	(*GetRequest)(nil),           // 7: conclave.v1.GetRequest
+	(*GetResponse)(nil),          // 8: conclave.v1.GetResponse
+	(*Span)(nil),                 // 9: conclave.v1.Span
+	(*RangeRequest)(nil),         // 10: conclave.v1.RangeRequest
+	(*RangeResponse)(nil),        // 11: conclave.v1.RangeResponse
+	(*DeleteRequest)(nil),        // 12: conclave.v1.DeleteRequest
+	(*DeleteResponse)(nil),       // 13: conclave.v1.DeleteResponse
+	(*Compare)(nil),              // 14: conclave.v1.Compare
+	(*TxnRequest)(nil),           // 15: conclave.v1.TxnRequest
+	(*TxnOp)(nil),                // 16: conclave.v1.TxnOp
+	(*TxnResponse)(nil),          // 17: conclave.v1.TxnResponse
+	(*TxnOpResponse)(nil),        // 18: conclave.v1.TxnOpResponse
+	(*CompactRequest)(nil),       // 19: conclave.v1.CompactRequest
+	(*CompactResponse)(nil),      // 20: conclave.v1.CompactResponse
+	(*Value)(nil),                // 21: conclave.v1.Value
+	(*RequestId)(nil),            // 22: conclave.v1.RequestId
+	(*Guard)(nil),                // 23: conclave.v1.Guard
+	(*EnqueueRequest)(nil),       // 24: conclave.v1.EnqueueRequest
+	(*ClaimJobsRequest)(nil),     // 25: conclave.v1.ClaimJobsRequest
+	(*AckJobRequest)(nil),        // 26: conclave.v1.AckJobRequest
+	(*NackJobRequest)(nil),       // 27: conclave.v1.NackJobRequest
+	(*ReleaseLocksRequest)(nil),  // 28: conclave.v1.ReleaseLocksRequest
+	(*ResignRequest)(nil),        // 29: conclave.v1.ResignRequest
+	(*EnqueueResponse)(nil),      // 30: conclave.v1.EnqueueResponse
+	(*ClaimJobsResponse)(nil),    // 31: conclave.v1.ClaimJobsResponse
+	(*AckJobResponse)(nil),       // 32: conclave.v1.AckJobResponse
+	(*NackJobResponse)(nil),      // 33: conclave.v1.NackJobResponse
+	(*ReleaseLocksResponse)(nil), // 34: conclave.v1.ReleaseLocksResponse
+	(*ResignResponse)(nil),       // 35: conclave.v1.ResignResponse
 }
 var file_conclave_v1_kv_proto_depIdxs = []int32{
 	21, // 0: conclave.v1.KeyValue.value:type_name -> conclave.v1.Value
@@ -2047,33 +2123,37 @@ var file_conclave_v1_kv_proto_depIdxs = []int32{
 	25, // 28: conclave.v1.TxnOp.claim_jobs:type_name -> conclave.v1.ClaimJobsRequest
 	26, // 29: conclave.v1.TxnOp.ack_job:type_name -> conclave.v1.AckJobRequest
 	27, // 30: conclave.v1.TxnOp.nack_job:type_name -> conclave.v1.NackJobRequest
-	18, // 31: conclave.v1.TxnResponse.responses:type_name -> conclave.v1.TxnOpResponse
-	6,  // 32: conclave.v1.TxnOpResponse.put:type_name -> conclave.v1.PutResponse
-	11, // 33: conclave.v1.TxnOpResponse.range:type_name -> conclave.v1.RangeResponse
-	13, // 34: conclave.v1.TxnOpResponse.delete:type_name -> conclave.v1.DeleteResponse
-	17, // 35: conclave.v1.TxnOpResponse.txn:type_name -> conclave.v1.TxnResponse
-	28, // 36: conclave.v1.TxnOpResponse.enqueue:type_name -> conclave.v1.EnqueueResponse
-	29, // 37: conclave.v1.TxnOpResponse.claim_jobs:type_name -> conclave.v1.ClaimJobsResponse
-	30, // 38: conclave.v1.TxnOpResponse.ack_job:type_name -> conclave.v1.AckJobResponse
-	31, // 39: conclave.v1.TxnOpResponse.nack_job:type_name -> conclave.v1.NackJobResponse
-	22, // 40: conclave.v1.CompactRequest.request_id:type_name -> conclave.v1.RequestId
-	5,  // 41: conclave.v1.KVService.Put:input_type -> conclave.v1.PutRequest
-	7,  // 42: conclave.v1.KVService.Get:input_type -> conclave.v1.GetRequest
-	10, // 43: conclave.v1.KVService.Range:input_type -> conclave.v1.RangeRequest
-	12, // 44: conclave.v1.KVService.Delete:input_type -> conclave.v1.DeleteRequest
-	15, // 45: conclave.v1.KVService.Txn:input_type -> conclave.v1.TxnRequest
-	19, // 46: conclave.v1.KVService.Compact:input_type -> conclave.v1.CompactRequest
-	6,  // 47: conclave.v1.KVService.Put:output_type -> conclave.v1.PutResponse
-	8,  // 48: conclave.v1.KVService.Get:output_type -> conclave.v1.GetResponse
-	11, // 49: conclave.v1.KVService.Range:output_type -> conclave.v1.RangeResponse
-	13, // 50: conclave.v1.KVService.Delete:output_type -> conclave.v1.DeleteResponse
-	17, // 51: conclave.v1.KVService.Txn:output_type -> conclave.v1.TxnResponse
-	20, // 52: conclave.v1.KVService.Compact:output_type -> conclave.v1.CompactResponse
-	47, // [47:53] is the sub-list for method output_type
-	41, // [41:47] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	28, // 31: conclave.v1.TxnOp.release_locks:type_name -> conclave.v1.ReleaseLocksRequest
+	29, // 32: conclave.v1.TxnOp.resign:type_name -> conclave.v1.ResignRequest
+	18, // 33: conclave.v1.TxnResponse.responses:type_name -> conclave.v1.TxnOpResponse
+	6,  // 34: conclave.v1.TxnOpResponse.put:type_name -> conclave.v1.PutResponse
+	11, // 35: conclave.v1.TxnOpResponse.range:type_name -> conclave.v1.RangeResponse
+	13, // 36: conclave.v1.TxnOpResponse.delete:type_name -> conclave.v1.DeleteResponse
+	17, // 37: conclave.v1.TxnOpResponse.txn:type_name -> conclave.v1.TxnResponse
+	30, // 38: conclave.v1.TxnOpResponse.enqueue:type_name -> conclave.v1.EnqueueResponse
+	31, // 39: conclave.v1.TxnOpResponse.claim_jobs:type_name -> conclave.v1.ClaimJobsResponse
+	32, // 40: conclave.v1.TxnOpResponse.ack_job:type_name -> conclave.v1.AckJobResponse
+	33, // 41: conclave.v1.TxnOpResponse.nack_job:type_name -> conclave.v1.NackJobResponse
+	34, // 42: conclave.v1.TxnOpResponse.release_locks:type_name -> conclave.v1.ReleaseLocksResponse
+	35, // 43: conclave.v1.TxnOpResponse.resign:type_name -> conclave.v1.ResignResponse
+	22, // 44: conclave.v1.CompactRequest.request_id:type_name -> conclave.v1.RequestId
+	5,  // 45: conclave.v1.KVService.Put:input_type -> conclave.v1.PutRequest
+	7,  // 46: conclave.v1.KVService.Get:input_type -> conclave.v1.GetRequest
+	10, // 47: conclave.v1.KVService.Range:input_type -> conclave.v1.RangeRequest
+	12, // 48: conclave.v1.KVService.Delete:input_type -> conclave.v1.DeleteRequest
+	15, // 49: conclave.v1.KVService.Txn:input_type -> conclave.v1.TxnRequest
+	19, // 50: conclave.v1.KVService.Compact:input_type -> conclave.v1.CompactRequest
+	6,  // 51: conclave.v1.KVService.Put:output_type -> conclave.v1.PutResponse
+	8,  // 52: conclave.v1.KVService.Get:output_type -> conclave.v1.GetResponse
+	11, // 53: conclave.v1.KVService.Range:output_type -> conclave.v1.RangeResponse
+	13, // 54: conclave.v1.KVService.Delete:output_type -> conclave.v1.DeleteResponse
+	17, // 55: conclave.v1.KVService.Txn:output_type -> conclave.v1.TxnResponse
+	20, // 56: conclave.v1.KVService.Compact:output_type -> conclave.v1.CompactResponse
+	51, // [51:57] is the sub-list for method output_type
+	45, // [45:51] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_kv_proto_init() }
@@ -2081,6 +2161,8 @@ func file_conclave_v1_kv_proto_init() {
 	if File_conclave_v1_kv_proto != nil {
 		return
 	}
+	file_conclave_v1_election_proto_init()
+	file_conclave_v1_mutex_proto_init()
 	file_conclave_v1_queue_proto_init()
 	file_conclave_v1_types_proto_init()
 	file_conclave_v1_kv_proto_msgTypes[5].OneofWrappers = []any{
@@ -2097,6 +2179,8 @@ func file_conclave_v1_kv_proto_init() {
 		(*TxnOp_ClaimJobs)(nil),
 		(*TxnOp_AckJob)(nil),
 		(*TxnOp_NackJob)(nil),
+		(*TxnOp_ReleaseLocks)(nil),
+		(*TxnOp_Resign)(nil),
 	}
 	file_conclave_v1_kv_proto_msgTypes[14].OneofWrappers = []any{
 		(*TxnOpResponse_Put)(nil),
@@ -2107,6 +2191,8 @@ func file_conclave_v1_kv_proto_init() {
 		(*TxnOpResponse_ClaimJobs)(nil),
 		(*TxnOpResponse_AckJob)(nil),
 		(*TxnOpResponse_NackJob)(nil),
+		(*TxnOpResponse_ReleaseLocks)(nil),
+		(*TxnOpResponse_Resign)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

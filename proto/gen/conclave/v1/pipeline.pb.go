@@ -169,6 +169,10 @@ const (
 	Procedure_PROCEDURE_UNDO_REVERT_KEYS              Procedure = 280
 	Procedure_PROCEDURE_UNDO_PROTECT_NAMESPACE        Procedure = 281
 	Procedure_PROCEDURE_BACKUP_CONFIRM_BACKUP         Procedure = 290
+	Procedure_PROCEDURE_QUEUEFLOW_SET_QUEUE_POLICY    Procedure = 300
+	Procedure_PROCEDURE_QUEUEFLOW_PAUSE_QUEUE         Procedure = 301
+	Procedure_PROCEDURE_QUEUEFLOW_RESUME_QUEUE        Procedure = 302
+	Procedure_PROCEDURE_QUEUEFLOW_LIST_LANES          Procedure = 303
 )
 
 // Enum value maps for Procedure.
@@ -317,6 +321,10 @@ var (
 		280: "PROCEDURE_UNDO_REVERT_KEYS",
 		281: "PROCEDURE_UNDO_PROTECT_NAMESPACE",
 		290: "PROCEDURE_BACKUP_CONFIRM_BACKUP",
+		300: "PROCEDURE_QUEUEFLOW_SET_QUEUE_POLICY",
+		301: "PROCEDURE_QUEUEFLOW_PAUSE_QUEUE",
+		302: "PROCEDURE_QUEUEFLOW_RESUME_QUEUE",
+		303: "PROCEDURE_QUEUEFLOW_LIST_LANES",
 	}
 	Procedure_value = map[string]int32{
 		"PROCEDURE_UNSPECIFIED":                   0,
@@ -462,6 +470,10 @@ var (
 		"PROCEDURE_UNDO_REVERT_KEYS":              280,
 		"PROCEDURE_UNDO_PROTECT_NAMESPACE":        281,
 		"PROCEDURE_BACKUP_CONFIRM_BACKUP":         290,
+		"PROCEDURE_QUEUEFLOW_SET_QUEUE_POLICY":    300,
+		"PROCEDURE_QUEUEFLOW_PAUSE_QUEUE":         301,
+		"PROCEDURE_QUEUEFLOW_RESUME_QUEUE":        302,
+		"PROCEDURE_QUEUEFLOW_LIST_LANES":          303,
 	}
 )
 
@@ -1098,7 +1110,7 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\tCallError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
-	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xbe'\n" +
+	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xdb(\n" +
 	"\tProcedure\x12\x19\n" +
 	"\x15PROCEDURE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10PROCEDURE_KV_PUT\x10\x01\x12\x14\n" +
@@ -1243,7 +1255,11 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\"PROCEDURE_UPGRADE_FINALIZE_UPGRADE\x10\x85\x02\x12\x1f\n" +
 	"\x1aPROCEDURE_UNDO_REVERT_KEYS\x10\x98\x02\x12%\n" +
 	" PROCEDURE_UNDO_PROTECT_NAMESPACE\x10\x99\x02\x12$\n" +
-	"\x1fPROCEDURE_BACKUP_CONFIRM_BACKUP\x10\xa2\x022\xae\x01\n" +
+	"\x1fPROCEDURE_BACKUP_CONFIRM_BACKUP\x10\xa2\x02\x12)\n" +
+	"$PROCEDURE_QUEUEFLOW_SET_QUEUE_POLICY\x10\xac\x02\x12$\n" +
+	"\x1fPROCEDURE_QUEUEFLOW_PAUSE_QUEUE\x10\xad\x02\x12%\n" +
+	" PROCEDURE_QUEUEFLOW_RESUME_QUEUE\x10\xae\x02\x12#\n" +
+	"\x1ePROCEDURE_QUEUEFLOW_LIST_LANES\x10\xaf\x022\xae\x01\n" +
 	"\x0fPipelineService\x12K\n" +
 	"\bPipeline\x12\x1c.conclave.v1.PipelineRequest\x1a\x1d.conclave.v1.PipelineResponse(\x010\x01\x12N\n" +
 	"\tWatchMany\x12\x1d.conclave.v1.WatchManyRequest\x1a\x1e.conclave.v1.WatchManyResponse(\x010\x01B\xae\x01\n" +

@@ -86,6 +86,63 @@ func (JobState) EnumDescriptor() ([]byte, []int) {
 	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{0}
 }
 
+// HeldBy is what keeps the ready jobs of a queue from being claimed.
+type HeldBy int32
+
+const (
+	// Nothing does, or no job is ready.
+	HeldBy_HELD_BY_UNSPECIFIED          HeldBy = 0
+	HeldBy_HELD_BY_PAUSE                HeldBy = 1
+	HeldBy_HELD_BY_MAX_RUNNING          HeldBy = 2
+	HeldBy_HELD_BY_MAX_RUNNING_PER_LANE HeldBy = 3
+	HeldBy_HELD_BY_RATE                 HeldBy = 4
+)
+
+// Enum value maps for HeldBy.
+var (
+	HeldBy_name = map[int32]string{
+		0: "HELD_BY_UNSPECIFIED",
+		1: "HELD_BY_PAUSE",
+		2: "HELD_BY_MAX_RUNNING",
+		3: "HELD_BY_MAX_RUNNING_PER_LANE",
+		4: "HELD_BY_RATE",
+	}
+	HeldBy_value = map[string]int32{
+		"HELD_BY_UNSPECIFIED":          0,
+		"HELD_BY_PAUSE":                1,
+		"HELD_BY_MAX_RUNNING":          2,
+		"HELD_BY_MAX_RUNNING_PER_LANE": 3,
+		"HELD_BY_RATE":                 4,
+	}
+)
+
+func (x HeldBy) Enum() *HeldBy {
+	p := new(HeldBy)
+	*p = x
+	return p
+}
+
+func (x HeldBy) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HeldBy) Descriptor() protoreflect.EnumDescriptor {
+	return file_conclave_v1_queue_proto_enumTypes[1].Descriptor()
+}
+
+func (HeldBy) Type() protoreflect.EnumType {
+	return &file_conclave_v1_queue_proto_enumTypes[1]
+}
+
+func (x HeldBy) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HeldBy.Descriptor instead.
+func (HeldBy) EnumDescriptor() ([]byte, []int) {
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{1}
+}
+
 type EnqueueRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -113,7 +170,11 @@ type EnqueueRequest struct {
 	// for its next attempt blocks none. Jobs without any_order can be in the same group:
 	// they keep their order among themselves, and the others run before, between and after
 	// them.
-	AnyOrder      bool `protobuf:"varint,13,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
+	AnyOrder bool `protobuf:"varint,13,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
+	// The next job comes from the lane with the fewest claimed jobs. Jobs without a lane form one.
+	Lane string `protobuf:"bytes,14,opt,name=lane,proto3" json:"lane,omitempty"`
+	// The time limit of each attempt, from 100 ms to 366 days. Absent: that of the queue's policy.
+	Timeout       *durationpb.Duration `protobuf:"bytes,15,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -237,6 +298,20 @@ func (x *EnqueueRequest) GetAnyOrder() bool {
 		return x.AnyOrder
 	}
 	return false
+}
+
+func (x *EnqueueRequest) GetLane() string {
+	if x != nil {
+		return x.Lane
+	}
+	return ""
+}
+
+func (x *EnqueueRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
 }
 
 type EnqueueResponse struct {
@@ -498,7 +573,13 @@ type ClaimedJob struct {
 	ClaimFor    *durationpb.Duration   `protobuf:"bytes,9,opt,name=claim_for,json=claimFor,proto3" json:"claim_for,omitempty"`
 	Enqueued    *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=enqueued,proto3" json:"enqueued,omitempty"`
 	// Call ExtendClaim before starting the job; see ClaimJobsRequest.confirms.
-	Unconfirmed   bool `protobuf:"varint,11,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	Unconfirmed bool `protobuf:"varint,11,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// With unconfirmed: the worker may start the job first. Unless the job ends soon, it should still
+	// call ExtendClaim, so that a crash counts as an attempt.
+	MayStart bool   `protobuf:"varint,12,opt,name=may_start,json=mayStart,proto3" json:"may_start,omitempty"`
+	Lane     string `protobuf:"bytes,13,opt,name=lane,proto3" json:"lane,omitempty"`
+	// The time until the server ends this attempt. Absent without a time limit.
+	Timeout       *durationpb.Duration `protobuf:"bytes,14,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -608,6 +689,27 @@ func (x *ClaimedJob) GetUnconfirmed() bool {
 		return x.Unconfirmed
 	}
 	return false
+}
+
+func (x *ClaimedJob) GetMayStart() bool {
+	if x != nil {
+		return x.MayStart
+	}
+	return false
+}
+
+func (x *ClaimedJob) GetLane() string {
+	if x != nil {
+		return x.Lane
+	}
+	return ""
+}
+
+func (x *ClaimedJob) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
 }
 
 type ExtendClaimRequest struct {
@@ -880,7 +982,9 @@ type NackJobRequest struct {
 	Reason string               `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The job did not fail, for example because its worker is stopping: the attempt does
 	// not count, and without a delay the job is ready at once.
-	NotFailed     bool `protobuf:"varint,8,opt,name=not_failed,json=notFailed,proto3" json:"not_failed,omitempty"`
+	NotFailed bool `protobuf:"varint,8,opt,name=not_failed,json=notFailed,proto3" json:"not_failed,omitempty"`
+	// The handler's stack trace; up to 8 KiB.
+	Stack         string `protobuf:"bytes,9,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -971,6 +1075,13 @@ func (x *NackJobRequest) GetNotFailed() bool {
 	return false
 }
 
+func (x *NackJobRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
 type NackJobResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -1031,8 +1142,10 @@ type BuryJobRequest struct {
 	Queue     string                 `protobuf:"bytes,3,opt,name=queue,proto3" json:"queue,omitempty"`
 	JobId     uint64                 `protobuf:"varint,4,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
 	// The worker's receipt; 0 if an administrator buries it.
-	Receipt       int64  `protobuf:"varint,5,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	Receipt int64  `protobuf:"varint,5,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	Reason  string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The handler's stack trace; up to 8 KiB.
+	Stack         string `protobuf:"bytes,7,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1105,6 +1218,13 @@ func (x *BuryJobRequest) GetReceipt() int64 {
 func (x *BuryJobRequest) GetReason() string {
 	if x != nil {
 		return x.Reason
+	}
+	return ""
+}
+
+func (x *BuryJobRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
 	}
 	return ""
 }
@@ -1622,7 +1742,14 @@ type Job struct {
 	Backoff *Backoff             `protobuf:"bytes,21,opt,name=backoff,proto3" json:"backoff,omitempty"`
 	Retain  *durationpb.Duration `protobuf:"bytes,22,opt,name=retain,proto3" json:"retain,omitempty"`
 	// Of a blocked job: the rest of its own delay.
-	BlockedDelay  *durationpb.Duration `protobuf:"bytes,23,opt,name=blocked_delay,json=blockedDelay,proto3" json:"blocked_delay,omitempty"`
+	BlockedDelay *durationpb.Duration `protobuf:"bytes,23,opt,name=blocked_delay,json=blockedDelay,proto3" json:"blocked_delay,omitempty"`
+	Lane         string               `protobuf:"bytes,24,opt,name=lane,proto3" json:"lane,omitempty"`
+	// As enqueued.
+	Timeout *durationpb.Duration `protobuf:"bytes,25,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Of a claimed job: the time until its attempt reaches the time limit.
+	TimeoutIn *durationpb.Duration `protobuf:"bytes,26,opt,name=timeout_in,json=timeoutIn,proto3" json:"timeout_in,omitempty"`
+	// The stack trace of the last failed attempt, if its worker sent one. SearchJobs omits it.
+	Stack         string `protobuf:"bytes,27,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1816,6 +1943,34 @@ func (x *Job) GetBlockedDelay() *durationpb.Duration {
 		return x.BlockedDelay
 	}
 	return nil
+}
+
+func (x *Job) GetLane() string {
+	if x != nil {
+		return x.Lane
+	}
+	return ""
+}
+
+func (x *Job) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *Job) GetTimeoutIn() *durationpb.Duration {
+	if x != nil {
+		return x.TimeoutIn
+	}
+	return nil
+}
+
+func (x *Job) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
 }
 
 type GetJobRequest struct {
@@ -2094,7 +2249,14 @@ type QueueStats struct {
 	ExpiredTotal   int64                  `protobuf:"varint,12,opt,name=expired_total,json=expiredTotal,proto3" json:"expired_total,omitempty"`
 	OldestReady    *durationpb.Duration   `protobuf:"bytes,13,opt,name=oldest_ready,json=oldestReady,proto3" json:"oldest_ready,omitempty"`
 	// The ID of the newest job that was enqueued.
-	LastJobId     uint64 `protobuf:"varint,14,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
+	LastJobId uint64       `protobuf:"varint,14,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
+	Policy    *QueuePolicy `protobuf:"bytes,15,opt,name=policy,proto3" json:"policy,omitempty"`
+	// Absent unless the queue is paused.
+	Pause  *QueuePause `protobuf:"bytes,16,opt,name=pause,proto3" json:"pause,omitempty"`
+	HeldBy HeldBy      `protobuf:"varint,17,opt,name=held_by,json=heldBy,proto3,enum=conclave.v1.HeldBy" json:"held_by,omitempty"`
+	// Set while jobs wait for claimed ones, unless a pause or the rate holds them back: for how long
+	// no job has been claimed.
+	Stalled       *durationpb.Duration `protobuf:"bytes,18,opt,name=stalled,proto3" json:"stalled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2227,6 +2389,169 @@ func (x *QueueStats) GetLastJobId() uint64 {
 	return 0
 }
 
+func (x *QueueStats) GetPolicy() *QueuePolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *QueueStats) GetPause() *QueuePause {
+	if x != nil {
+		return x.Pause
+	}
+	return nil
+}
+
+func (x *QueueStats) GetHeldBy() HeldBy {
+	if x != nil {
+		return x.HeldBy
+	}
+	return HeldBy_HELD_BY_UNSPECIFIED
+}
+
+func (x *QueueStats) GetStalled() *durationpb.Duration {
+	if x != nil {
+		return x.Stalled
+	}
+	return nil
+}
+
+// QueuePolicy has the limits of a queue. A zero or absent field is no limit.
+type QueuePolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The most claimed jobs.
+	MaxRunning int64 `protobuf:"varint,1,opt,name=max_running,json=maxRunning,proto3" json:"max_running,omitempty"`
+	// The most claimed jobs of each lane. It does not apply to jobs without a lane.
+	MaxRunningPerLane int64 `protobuf:"varint,2,opt,name=max_running_per_lane,json=maxRunningPerLane,proto3" json:"max_running_per_lane,omitempty"`
+	// Each claim of a job takes one token.
+	Rate *Rate `protobuf:"bytes,3,opt,name=rate,proto3" json:"rate,omitempty"`
+	// The time limit of each attempt, for jobs without their own.
+	JobTimeout    *durationpb.Duration `protobuf:"bytes,4,opt,name=job_timeout,json=jobTimeout,proto3" json:"job_timeout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueuePolicy) Reset() {
+	*x = QueuePolicy{}
+	mi := &file_conclave_v1_queue_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueuePolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueuePolicy) ProtoMessage() {}
+
+func (x *QueuePolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_queue_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueuePolicy.ProtoReflect.Descriptor instead.
+func (*QueuePolicy) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *QueuePolicy) GetMaxRunning() int64 {
+	if x != nil {
+		return x.MaxRunning
+	}
+	return 0
+}
+
+func (x *QueuePolicy) GetMaxRunningPerLane() int64 {
+	if x != nil {
+		return x.MaxRunningPerLane
+	}
+	return 0
+}
+
+func (x *QueuePolicy) GetRate() *Rate {
+	if x != nil {
+		return x.Rate
+	}
+	return nil
+}
+
+func (x *QueuePolicy) GetJobTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.JobTimeout
+	}
+	return nil
+}
+
+// QueuePause is why and until when a queue is paused.
+type QueuePause struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Reason string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	Since  *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	// Absent if the pause lasts until ResumeQueue.
+	ResumesIn     *durationpb.Duration `protobuf:"bytes,3,opt,name=resumes_in,json=resumesIn,proto3" json:"resumes_in,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueuePause) Reset() {
+	*x = QueuePause{}
+	mi := &file_conclave_v1_queue_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueuePause) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueuePause) ProtoMessage() {}
+
+func (x *QueuePause) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_queue_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueuePause.ProtoReflect.Descriptor instead.
+func (*QueuePause) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *QueuePause) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *QueuePause) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *QueuePause) GetResumesIn() *durationpb.Duration {
+	if x != nil {
+		return x.ResumesIn
+	}
+	return nil
+}
+
 type GetQueueRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -2237,7 +2562,7 @@ type GetQueueRequest struct {
 
 func (x *GetQueueRequest) Reset() {
 	*x = GetQueueRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[26]
+	mi := &file_conclave_v1_queue_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +2574,7 @@ func (x *GetQueueRequest) String() string {
 func (*GetQueueRequest) ProtoMessage() {}
 
 func (x *GetQueueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[26]
+	mi := &file_conclave_v1_queue_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +2587,7 @@ func (x *GetQueueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetQueueRequest.ProtoReflect.Descriptor instead.
 func (*GetQueueRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{26}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetQueueRequest) GetNamespace() string {
@@ -2289,7 +2614,7 @@ type GetQueueResponse struct {
 
 func (x *GetQueueResponse) Reset() {
 	*x = GetQueueResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[27]
+	mi := &file_conclave_v1_queue_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2626,7 @@ func (x *GetQueueResponse) String() string {
 func (*GetQueueResponse) ProtoMessage() {}
 
 func (x *GetQueueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[27]
+	mi := &file_conclave_v1_queue_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2639,7 @@ func (x *GetQueueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetQueueResponse.ProtoReflect.Descriptor instead.
 func (*GetQueueResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{27}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetQueueResponse) GetRevision() int64 {
@@ -2343,7 +2668,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[28]
+	mi := &file_conclave_v1_queue_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2355,7 +2680,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[28]
+	mi := &file_conclave_v1_queue_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2368,7 +2693,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{28}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListQueuesRequest) GetNamespace() string {
@@ -2410,7 +2735,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_conclave_v1_queue_proto_msgTypes[29]
+	mi := &file_conclave_v1_queue_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2422,7 +2747,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_queue_proto_msgTypes[29]
+	mi := &file_conclave_v1_queue_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2435,7 +2760,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{29}
+	return file_conclave_v1_queue_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListQueuesResponse) GetRevision() int64 {
@@ -2463,7 +2788,7 @@ var File_conclave_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x17conclave/v1/queue.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc4\x04\n" +
+	"\x17conclave/v1/queue.proto\x12\vconclave.v1\x1a\x16conclave/v1/rate.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8d\x05\n" +
 	"\x0eEnqueueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2479,7 +2804,9 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	" \x01(\v2\x14.conclave.v1.BackoffR\abackoff\x121\n" +
 	"\x06retain\x18\v \x01(\v2\x19.google.protobuf.DurationR\x06retain\x12B\n" +
 	"\aheaders\x18\f \x03(\v2(.conclave.v1.EnqueueRequest.HeadersEntryR\aheaders\x12\x1b\n" +
-	"\tany_order\x18\r \x01(\bR\banyOrder\x1a:\n" +
+	"\tany_order\x18\r \x01(\bR\banyOrder\x12\x12\n" +
+	"\x04lane\x18\x0e \x01(\tR\x04lane\x123\n" +
+	"\atimeout\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\atimeout\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"b\n" +
@@ -2504,7 +2831,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"allowEmpty\"\\\n" +
 	"\x11ClaimJobsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12+\n" +
-	"\x04jobs\x18\x02 \x03(\v2\x17.conclave.v1.ClaimedJobR\x04jobs\"\xe2\x03\n" +
+	"\x04jobs\x18\x02 \x03(\v2\x17.conclave.v1.ClaimedJobR\x04jobs\"\xc8\x04\n" +
 	"\n" +
 	"ClaimedJob\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -2518,7 +2845,10 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\tclaim_for\x18\t \x01(\v2\x19.google.protobuf.DurationR\bclaimFor\x126\n" +
 	"\benqueued\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\benqueued\x12 \n" +
-	"\vunconfirmed\x18\v \x01(\bR\vunconfirmed\x1a:\n" +
+	"\vunconfirmed\x18\v \x01(\bR\vunconfirmed\x12\x1b\n" +
+	"\tmay_start\x18\f \x01(\bR\bmayStart\x12\x12\n" +
+	"\x04lane\x18\r \x01(\tR\x04lane\x123\n" +
+	"\atimeout\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\atimeout\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfc\x01\n" +
@@ -2541,7 +2871,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\areceipt\x18\x05 \x01(\x03R\areceipt\x12*\n" +
 	"\x06result\x18\x06 \x01(\v2\x12.conclave.v1.ValueR\x06result\",\n" +
 	"\x0eAckJobResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\"\x94\x02\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\"\xaa\x02\n" +
 	"\x0eNackJobRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2552,10 +2882,11 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x05delay\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12\x16\n" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"not_failed\x18\b \x01(\bR\tnotFailed\"A\n" +
+	"not_failed\x18\b \x01(\bR\tnotFailed\x12\x14\n" +
+	"\x05stack\x18\t \x01(\tR\x05stack\"A\n" +
 	"\x0fNackJobResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x12\n" +
-	"\x04dead\x18\x02 \x01(\bR\x04dead\"\xc4\x01\n" +
+	"\x04dead\x18\x02 \x01(\bR\x04dead\"\xda\x01\n" +
 	"\x0eBuryJobRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2563,7 +2894,8 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x05queue\x18\x03 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x04 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x05 \x01(\x03R\areceipt\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"-\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05stack\x18\a \x01(\tR\x05stack\"-\n" +
 	"\x0fBuryJobResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\"\xa9\x01\n" +
 	"\x0fKickJobsRequest\x12\x1c\n" +
@@ -2599,7 +2931,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x06worker\x18\x02 \x01(\v2\x11.conclave.v1.CardR\x06worker\x120\n" +
 	"\x05ended\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05ended\x12\x18\n" +
 	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xa2\a\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xbb\b\n" +
 	"\x03Job\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12+\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\x12&\n" +
@@ -2624,7 +2956,12 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\tbody_size\x18\x14 \x01(\x03R\bbodySize\x12.\n" +
 	"\abackoff\x18\x15 \x01(\v2\x14.conclave.v1.BackoffR\abackoff\x121\n" +
 	"\x06retain\x18\x16 \x01(\v2\x19.google.protobuf.DurationR\x06retain\x12>\n" +
-	"\rblocked_delay\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\fblockedDelay\x1a:\n" +
+	"\rblocked_delay\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\fblockedDelay\x12\x12\n" +
+	"\x04lane\x18\x18 \x01(\tR\x04lane\x123\n" +
+	"\atimeout\x18\x19 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x128\n" +
+	"\n" +
+	"timeout_in\x18\x1a \x01(\v2\x19.google.protobuf.DurationR\ttimeoutIn\x12\x14\n" +
+	"\x05stack\x18\x1b \x01(\tR\x05stack\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Z\n" +
@@ -2646,7 +2983,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x10PeekJobsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12$\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x10.conclave.v1.JobR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xc5\x03\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\x89\x05\n" +
 	"\n" +
 	"QueueStats\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
@@ -2664,7 +3001,24 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\fnacked_total\x18\v \x01(\x03R\vnackedTotal\x12#\n" +
 	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\x12<\n" +
 	"\foldest_ready\x18\r \x01(\v2\x19.google.protobuf.DurationR\voldestReady\x12\x1e\n" +
-	"\vlast_job_id\x18\x0e \x01(\x04R\tlastJobId\"E\n" +
+	"\vlast_job_id\x18\x0e \x01(\x04R\tlastJobId\x120\n" +
+	"\x06policy\x18\x0f \x01(\v2\x18.conclave.v1.QueuePolicyR\x06policy\x12-\n" +
+	"\x05pause\x18\x10 \x01(\v2\x17.conclave.v1.QueuePauseR\x05pause\x12,\n" +
+	"\aheld_by\x18\x11 \x01(\x0e2\x13.conclave.v1.HeldByR\x06heldBy\x123\n" +
+	"\astalled\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\astalled\"\xc2\x01\n" +
+	"\vQueuePolicy\x12\x1f\n" +
+	"\vmax_running\x18\x01 \x01(\x03R\n" +
+	"maxRunning\x12/\n" +
+	"\x14max_running_per_lane\x18\x02 \x01(\x03R\x11maxRunningPerLane\x12%\n" +
+	"\x04rate\x18\x03 \x01(\v2\x11.conclave.v1.RateR\x04rate\x12:\n" +
+	"\vjob_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"jobTimeout\"\x90\x01\n" +
+	"\n" +
+	"QueuePause\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x128\n" +
+	"\n" +
+	"resumes_in\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tresumesIn\"E\n" +
 	"\x0fGetQueueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\tR\x05queue\"]\n" +
@@ -2687,7 +3041,13 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x11JOB_STATE_CLAIMED\x10\x03\x12\x12\n" +
 	"\x0eJOB_STATE_DEAD\x10\x04\x12\x12\n" +
 	"\x0eJOB_STATE_DONE\x10\x05\x12\x15\n" +
-	"\x11JOB_STATE_BLOCKED\x10\x062\xe0\a\n" +
+	"\x11JOB_STATE_BLOCKED\x10\x06*\x81\x01\n" +
+	"\x06HeldBy\x12\x17\n" +
+	"\x13HELD_BY_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rHELD_BY_PAUSE\x10\x01\x12\x17\n" +
+	"\x13HELD_BY_MAX_RUNNING\x10\x02\x12 \n" +
+	"\x1cHELD_BY_MAX_RUNNING_PER_LANE\x10\x03\x12\x10\n" +
+	"\fHELD_BY_RATE\x10\x042\xe0\a\n" +
 	"\fQueueService\x12D\n" +
 	"\aEnqueue\x12\x1b.conclave.v1.EnqueueRequest\x1a\x1c.conclave.v1.EnqueueResponse\x12J\n" +
 	"\tClaimJobs\x12\x1d.conclave.v1.ClaimJobsRequest\x1a\x1e.conclave.v1.ClaimJobsResponse\x12P\n" +
@@ -2718,126 +3078,142 @@ func file_conclave_v1_queue_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_queue_proto_rawDescData
 }
 
-var file_conclave_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_conclave_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_conclave_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_conclave_v1_queue_proto_goTypes = []any{
 	(JobState)(0),                 // 0: conclave.v1.JobState
-	(*EnqueueRequest)(nil),        // 1: conclave.v1.EnqueueRequest
-	(*EnqueueResponse)(nil),       // 2: conclave.v1.EnqueueResponse
-	(*ClaimJobsRequest)(nil),      // 3: conclave.v1.ClaimJobsRequest
-	(*ClaimJobsResponse)(nil),     // 4: conclave.v1.ClaimJobsResponse
-	(*ClaimedJob)(nil),            // 5: conclave.v1.ClaimedJob
-	(*ExtendClaimRequest)(nil),    // 6: conclave.v1.ExtendClaimRequest
-	(*ExtendClaimResponse)(nil),   // 7: conclave.v1.ExtendClaimResponse
-	(*AckJobRequest)(nil),         // 8: conclave.v1.AckJobRequest
-	(*AckJobResponse)(nil),        // 9: conclave.v1.AckJobResponse
-	(*NackJobRequest)(nil),        // 10: conclave.v1.NackJobRequest
-	(*NackJobResponse)(nil),       // 11: conclave.v1.NackJobResponse
-	(*BuryJobRequest)(nil),        // 12: conclave.v1.BuryJobRequest
-	(*BuryJobResponse)(nil),       // 13: conclave.v1.BuryJobResponse
-	(*KickJobsRequest)(nil),       // 14: conclave.v1.KickJobsRequest
-	(*KickJobsResponse)(nil),      // 15: conclave.v1.KickJobsResponse
-	(*CancelJobRequest)(nil),      // 16: conclave.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),     // 17: conclave.v1.CancelJobResponse
-	(*CancelClaimRequest)(nil),    // 18: conclave.v1.CancelClaimRequest
-	(*CancelClaimResponse)(nil),   // 19: conclave.v1.CancelClaimResponse
-	(*JobAttempt)(nil),            // 20: conclave.v1.JobAttempt
-	(*Job)(nil),                   // 21: conclave.v1.Job
-	(*GetJobRequest)(nil),         // 22: conclave.v1.GetJobRequest
-	(*GetJobResponse)(nil),        // 23: conclave.v1.GetJobResponse
-	(*PeekJobsRequest)(nil),       // 24: conclave.v1.PeekJobsRequest
-	(*PeekJobsResponse)(nil),      // 25: conclave.v1.PeekJobsResponse
-	(*QueueStats)(nil),            // 26: conclave.v1.QueueStats
-	(*GetQueueRequest)(nil),       // 27: conclave.v1.GetQueueRequest
-	(*GetQueueResponse)(nil),      // 28: conclave.v1.GetQueueResponse
-	(*ListQueuesRequest)(nil),     // 29: conclave.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),    // 30: conclave.v1.ListQueuesResponse
-	nil,                           // 31: conclave.v1.EnqueueRequest.HeadersEntry
-	nil,                           // 32: conclave.v1.ClaimedJob.HeadersEntry
-	nil,                           // 33: conclave.v1.Job.HeadersEntry
-	(*RequestId)(nil),             // 34: conclave.v1.RequestId
-	(*Value)(nil),                 // 35: conclave.v1.Value
-	(*durationpb.Duration)(nil),   // 36: google.protobuf.Duration
-	(*Backoff)(nil),               // 37: conclave.v1.Backoff
-	(*Card)(nil),                  // 38: conclave.v1.Card
-	(*timestamppb.Timestamp)(nil), // 39: google.protobuf.Timestamp
+	(HeldBy)(0),                   // 1: conclave.v1.HeldBy
+	(*EnqueueRequest)(nil),        // 2: conclave.v1.EnqueueRequest
+	(*EnqueueResponse)(nil),       // 3: conclave.v1.EnqueueResponse
+	(*ClaimJobsRequest)(nil),      // 4: conclave.v1.ClaimJobsRequest
+	(*ClaimJobsResponse)(nil),     // 5: conclave.v1.ClaimJobsResponse
+	(*ClaimedJob)(nil),            // 6: conclave.v1.ClaimedJob
+	(*ExtendClaimRequest)(nil),    // 7: conclave.v1.ExtendClaimRequest
+	(*ExtendClaimResponse)(nil),   // 8: conclave.v1.ExtendClaimResponse
+	(*AckJobRequest)(nil),         // 9: conclave.v1.AckJobRequest
+	(*AckJobResponse)(nil),        // 10: conclave.v1.AckJobResponse
+	(*NackJobRequest)(nil),        // 11: conclave.v1.NackJobRequest
+	(*NackJobResponse)(nil),       // 12: conclave.v1.NackJobResponse
+	(*BuryJobRequest)(nil),        // 13: conclave.v1.BuryJobRequest
+	(*BuryJobResponse)(nil),       // 14: conclave.v1.BuryJobResponse
+	(*KickJobsRequest)(nil),       // 15: conclave.v1.KickJobsRequest
+	(*KickJobsResponse)(nil),      // 16: conclave.v1.KickJobsResponse
+	(*CancelJobRequest)(nil),      // 17: conclave.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),     // 18: conclave.v1.CancelJobResponse
+	(*CancelClaimRequest)(nil),    // 19: conclave.v1.CancelClaimRequest
+	(*CancelClaimResponse)(nil),   // 20: conclave.v1.CancelClaimResponse
+	(*JobAttempt)(nil),            // 21: conclave.v1.JobAttempt
+	(*Job)(nil),                   // 22: conclave.v1.Job
+	(*GetJobRequest)(nil),         // 23: conclave.v1.GetJobRequest
+	(*GetJobResponse)(nil),        // 24: conclave.v1.GetJobResponse
+	(*PeekJobsRequest)(nil),       // 25: conclave.v1.PeekJobsRequest
+	(*PeekJobsResponse)(nil),      // 26: conclave.v1.PeekJobsResponse
+	(*QueueStats)(nil),            // 27: conclave.v1.QueueStats
+	(*QueuePolicy)(nil),           // 28: conclave.v1.QueuePolicy
+	(*QueuePause)(nil),            // 29: conclave.v1.QueuePause
+	(*GetQueueRequest)(nil),       // 30: conclave.v1.GetQueueRequest
+	(*GetQueueResponse)(nil),      // 31: conclave.v1.GetQueueResponse
+	(*ListQueuesRequest)(nil),     // 32: conclave.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),    // 33: conclave.v1.ListQueuesResponse
+	nil,                           // 34: conclave.v1.EnqueueRequest.HeadersEntry
+	nil,                           // 35: conclave.v1.ClaimedJob.HeadersEntry
+	nil,                           // 36: conclave.v1.Job.HeadersEntry
+	(*RequestId)(nil),             // 37: conclave.v1.RequestId
+	(*Value)(nil),                 // 38: conclave.v1.Value
+	(*durationpb.Duration)(nil),   // 39: google.protobuf.Duration
+	(*Backoff)(nil),               // 40: conclave.v1.Backoff
+	(*Card)(nil),                  // 41: conclave.v1.Card
+	(*timestamppb.Timestamp)(nil), // 42: google.protobuf.Timestamp
+	(*Rate)(nil),                  // 43: conclave.v1.Rate
 }
 var file_conclave_v1_queue_proto_depIdxs = []int32{
-	34, // 0: conclave.v1.EnqueueRequest.request_id:type_name -> conclave.v1.RequestId
-	35, // 1: conclave.v1.EnqueueRequest.body:type_name -> conclave.v1.Value
-	36, // 2: conclave.v1.EnqueueRequest.delay:type_name -> google.protobuf.Duration
-	37, // 3: conclave.v1.EnqueueRequest.backoff:type_name -> conclave.v1.Backoff
-	36, // 4: conclave.v1.EnqueueRequest.retain:type_name -> google.protobuf.Duration
-	31, // 5: conclave.v1.EnqueueRequest.headers:type_name -> conclave.v1.EnqueueRequest.HeadersEntry
-	34, // 6: conclave.v1.ClaimJobsRequest.request_id:type_name -> conclave.v1.RequestId
-	36, // 7: conclave.v1.ClaimJobsRequest.claim_for:type_name -> google.protobuf.Duration
-	36, // 8: conclave.v1.ClaimJobsRequest.wait:type_name -> google.protobuf.Duration
-	38, // 9: conclave.v1.ClaimJobsRequest.card:type_name -> conclave.v1.Card
-	5,  // 10: conclave.v1.ClaimJobsResponse.jobs:type_name -> conclave.v1.ClaimedJob
-	35, // 11: conclave.v1.ClaimedJob.body:type_name -> conclave.v1.Value
-	32, // 12: conclave.v1.ClaimedJob.headers:type_name -> conclave.v1.ClaimedJob.HeadersEntry
-	36, // 13: conclave.v1.ClaimedJob.claim_for:type_name -> google.protobuf.Duration
-	39, // 14: conclave.v1.ClaimedJob.enqueued:type_name -> google.protobuf.Timestamp
-	34, // 15: conclave.v1.ExtendClaimRequest.request_id:type_name -> conclave.v1.RequestId
-	36, // 16: conclave.v1.ExtendClaimRequest.claim_for:type_name -> google.protobuf.Duration
-	34, // 17: conclave.v1.AckJobRequest.request_id:type_name -> conclave.v1.RequestId
-	35, // 18: conclave.v1.AckJobRequest.result:type_name -> conclave.v1.Value
-	34, // 19: conclave.v1.NackJobRequest.request_id:type_name -> conclave.v1.RequestId
-	36, // 20: conclave.v1.NackJobRequest.delay:type_name -> google.protobuf.Duration
-	34, // 21: conclave.v1.BuryJobRequest.request_id:type_name -> conclave.v1.RequestId
-	34, // 22: conclave.v1.KickJobsRequest.request_id:type_name -> conclave.v1.RequestId
-	34, // 23: conclave.v1.CancelJobRequest.request_id:type_name -> conclave.v1.RequestId
-	34, // 24: conclave.v1.CancelClaimRequest.request_id:type_name -> conclave.v1.RequestId
-	38, // 25: conclave.v1.JobAttempt.worker:type_name -> conclave.v1.Card
-	39, // 26: conclave.v1.JobAttempt.ended:type_name -> google.protobuf.Timestamp
-	0,  // 27: conclave.v1.Job.state:type_name -> conclave.v1.JobState
-	35, // 28: conclave.v1.Job.body:type_name -> conclave.v1.Value
-	39, // 29: conclave.v1.Job.enqueued:type_name -> google.protobuf.Timestamp
-	36, // 30: conclave.v1.Job.due_in:type_name -> google.protobuf.Duration
-	38, // 31: conclave.v1.Job.worker:type_name -> conclave.v1.Card
-	20, // 32: conclave.v1.Job.history:type_name -> conclave.v1.JobAttempt
-	35, // 33: conclave.v1.Job.result:type_name -> conclave.v1.Value
-	33, // 34: conclave.v1.Job.headers:type_name -> conclave.v1.Job.HeadersEntry
-	37, // 35: conclave.v1.Job.backoff:type_name -> conclave.v1.Backoff
-	36, // 36: conclave.v1.Job.retain:type_name -> google.protobuf.Duration
-	36, // 37: conclave.v1.Job.blocked_delay:type_name -> google.protobuf.Duration
-	21, // 38: conclave.v1.GetJobResponse.job:type_name -> conclave.v1.Job
-	0,  // 39: conclave.v1.PeekJobsRequest.state:type_name -> conclave.v1.JobState
-	21, // 40: conclave.v1.PeekJobsResponse.jobs:type_name -> conclave.v1.Job
-	36, // 41: conclave.v1.QueueStats.oldest_ready:type_name -> google.protobuf.Duration
-	26, // 42: conclave.v1.GetQueueResponse.stats:type_name -> conclave.v1.QueueStats
-	26, // 43: conclave.v1.ListQueuesResponse.queues:type_name -> conclave.v1.QueueStats
-	1,  // 44: conclave.v1.QueueService.Enqueue:input_type -> conclave.v1.EnqueueRequest
-	3,  // 45: conclave.v1.QueueService.ClaimJobs:input_type -> conclave.v1.ClaimJobsRequest
-	6,  // 46: conclave.v1.QueueService.ExtendClaim:input_type -> conclave.v1.ExtendClaimRequest
-	8,  // 47: conclave.v1.QueueService.AckJob:input_type -> conclave.v1.AckJobRequest
-	10, // 48: conclave.v1.QueueService.NackJob:input_type -> conclave.v1.NackJobRequest
-	12, // 49: conclave.v1.QueueService.BuryJob:input_type -> conclave.v1.BuryJobRequest
-	14, // 50: conclave.v1.QueueService.KickJobs:input_type -> conclave.v1.KickJobsRequest
-	16, // 51: conclave.v1.QueueService.CancelJob:input_type -> conclave.v1.CancelJobRequest
-	18, // 52: conclave.v1.QueueService.CancelClaim:input_type -> conclave.v1.CancelClaimRequest
-	22, // 53: conclave.v1.QueueService.GetJob:input_type -> conclave.v1.GetJobRequest
-	24, // 54: conclave.v1.QueueService.PeekJobs:input_type -> conclave.v1.PeekJobsRequest
-	27, // 55: conclave.v1.QueueService.GetQueue:input_type -> conclave.v1.GetQueueRequest
-	29, // 56: conclave.v1.QueueService.ListQueues:input_type -> conclave.v1.ListQueuesRequest
-	2,  // 57: conclave.v1.QueueService.Enqueue:output_type -> conclave.v1.EnqueueResponse
-	4,  // 58: conclave.v1.QueueService.ClaimJobs:output_type -> conclave.v1.ClaimJobsResponse
-	7,  // 59: conclave.v1.QueueService.ExtendClaim:output_type -> conclave.v1.ExtendClaimResponse
-	9,  // 60: conclave.v1.QueueService.AckJob:output_type -> conclave.v1.AckJobResponse
-	11, // 61: conclave.v1.QueueService.NackJob:output_type -> conclave.v1.NackJobResponse
-	13, // 62: conclave.v1.QueueService.BuryJob:output_type -> conclave.v1.BuryJobResponse
-	15, // 63: conclave.v1.QueueService.KickJobs:output_type -> conclave.v1.KickJobsResponse
-	17, // 64: conclave.v1.QueueService.CancelJob:output_type -> conclave.v1.CancelJobResponse
-	19, // 65: conclave.v1.QueueService.CancelClaim:output_type -> conclave.v1.CancelClaimResponse
-	23, // 66: conclave.v1.QueueService.GetJob:output_type -> conclave.v1.GetJobResponse
-	25, // 67: conclave.v1.QueueService.PeekJobs:output_type -> conclave.v1.PeekJobsResponse
-	28, // 68: conclave.v1.QueueService.GetQueue:output_type -> conclave.v1.GetQueueResponse
-	30, // 69: conclave.v1.QueueService.ListQueues:output_type -> conclave.v1.ListQueuesResponse
-	57, // [57:70] is the sub-list for method output_type
-	44, // [44:57] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	37, // 0: conclave.v1.EnqueueRequest.request_id:type_name -> conclave.v1.RequestId
+	38, // 1: conclave.v1.EnqueueRequest.body:type_name -> conclave.v1.Value
+	39, // 2: conclave.v1.EnqueueRequest.delay:type_name -> google.protobuf.Duration
+	40, // 3: conclave.v1.EnqueueRequest.backoff:type_name -> conclave.v1.Backoff
+	39, // 4: conclave.v1.EnqueueRequest.retain:type_name -> google.protobuf.Duration
+	34, // 5: conclave.v1.EnqueueRequest.headers:type_name -> conclave.v1.EnqueueRequest.HeadersEntry
+	39, // 6: conclave.v1.EnqueueRequest.timeout:type_name -> google.protobuf.Duration
+	37, // 7: conclave.v1.ClaimJobsRequest.request_id:type_name -> conclave.v1.RequestId
+	39, // 8: conclave.v1.ClaimJobsRequest.claim_for:type_name -> google.protobuf.Duration
+	39, // 9: conclave.v1.ClaimJobsRequest.wait:type_name -> google.protobuf.Duration
+	41, // 10: conclave.v1.ClaimJobsRequest.card:type_name -> conclave.v1.Card
+	6,  // 11: conclave.v1.ClaimJobsResponse.jobs:type_name -> conclave.v1.ClaimedJob
+	38, // 12: conclave.v1.ClaimedJob.body:type_name -> conclave.v1.Value
+	35, // 13: conclave.v1.ClaimedJob.headers:type_name -> conclave.v1.ClaimedJob.HeadersEntry
+	39, // 14: conclave.v1.ClaimedJob.claim_for:type_name -> google.protobuf.Duration
+	42, // 15: conclave.v1.ClaimedJob.enqueued:type_name -> google.protobuf.Timestamp
+	39, // 16: conclave.v1.ClaimedJob.timeout:type_name -> google.protobuf.Duration
+	37, // 17: conclave.v1.ExtendClaimRequest.request_id:type_name -> conclave.v1.RequestId
+	39, // 18: conclave.v1.ExtendClaimRequest.claim_for:type_name -> google.protobuf.Duration
+	37, // 19: conclave.v1.AckJobRequest.request_id:type_name -> conclave.v1.RequestId
+	38, // 20: conclave.v1.AckJobRequest.result:type_name -> conclave.v1.Value
+	37, // 21: conclave.v1.NackJobRequest.request_id:type_name -> conclave.v1.RequestId
+	39, // 22: conclave.v1.NackJobRequest.delay:type_name -> google.protobuf.Duration
+	37, // 23: conclave.v1.BuryJobRequest.request_id:type_name -> conclave.v1.RequestId
+	37, // 24: conclave.v1.KickJobsRequest.request_id:type_name -> conclave.v1.RequestId
+	37, // 25: conclave.v1.CancelJobRequest.request_id:type_name -> conclave.v1.RequestId
+	37, // 26: conclave.v1.CancelClaimRequest.request_id:type_name -> conclave.v1.RequestId
+	41, // 27: conclave.v1.JobAttempt.worker:type_name -> conclave.v1.Card
+	42, // 28: conclave.v1.JobAttempt.ended:type_name -> google.protobuf.Timestamp
+	0,  // 29: conclave.v1.Job.state:type_name -> conclave.v1.JobState
+	38, // 30: conclave.v1.Job.body:type_name -> conclave.v1.Value
+	42, // 31: conclave.v1.Job.enqueued:type_name -> google.protobuf.Timestamp
+	39, // 32: conclave.v1.Job.due_in:type_name -> google.protobuf.Duration
+	41, // 33: conclave.v1.Job.worker:type_name -> conclave.v1.Card
+	21, // 34: conclave.v1.Job.history:type_name -> conclave.v1.JobAttempt
+	38, // 35: conclave.v1.Job.result:type_name -> conclave.v1.Value
+	36, // 36: conclave.v1.Job.headers:type_name -> conclave.v1.Job.HeadersEntry
+	40, // 37: conclave.v1.Job.backoff:type_name -> conclave.v1.Backoff
+	39, // 38: conclave.v1.Job.retain:type_name -> google.protobuf.Duration
+	39, // 39: conclave.v1.Job.blocked_delay:type_name -> google.protobuf.Duration
+	39, // 40: conclave.v1.Job.timeout:type_name -> google.protobuf.Duration
+	39, // 41: conclave.v1.Job.timeout_in:type_name -> google.protobuf.Duration
+	22, // 42: conclave.v1.GetJobResponse.job:type_name -> conclave.v1.Job
+	0,  // 43: conclave.v1.PeekJobsRequest.state:type_name -> conclave.v1.JobState
+	22, // 44: conclave.v1.PeekJobsResponse.jobs:type_name -> conclave.v1.Job
+	39, // 45: conclave.v1.QueueStats.oldest_ready:type_name -> google.protobuf.Duration
+	28, // 46: conclave.v1.QueueStats.policy:type_name -> conclave.v1.QueuePolicy
+	29, // 47: conclave.v1.QueueStats.pause:type_name -> conclave.v1.QueuePause
+	1,  // 48: conclave.v1.QueueStats.held_by:type_name -> conclave.v1.HeldBy
+	39, // 49: conclave.v1.QueueStats.stalled:type_name -> google.protobuf.Duration
+	43, // 50: conclave.v1.QueuePolicy.rate:type_name -> conclave.v1.Rate
+	39, // 51: conclave.v1.QueuePolicy.job_timeout:type_name -> google.protobuf.Duration
+	42, // 52: conclave.v1.QueuePause.since:type_name -> google.protobuf.Timestamp
+	39, // 53: conclave.v1.QueuePause.resumes_in:type_name -> google.protobuf.Duration
+	27, // 54: conclave.v1.GetQueueResponse.stats:type_name -> conclave.v1.QueueStats
+	27, // 55: conclave.v1.ListQueuesResponse.queues:type_name -> conclave.v1.QueueStats
+	2,  // 56: conclave.v1.QueueService.Enqueue:input_type -> conclave.v1.EnqueueRequest
+	4,  // 57: conclave.v1.QueueService.ClaimJobs:input_type -> conclave.v1.ClaimJobsRequest
+	7,  // 58: conclave.v1.QueueService.ExtendClaim:input_type -> conclave.v1.ExtendClaimRequest
+	9,  // 59: conclave.v1.QueueService.AckJob:input_type -> conclave.v1.AckJobRequest
+	11, // 60: conclave.v1.QueueService.NackJob:input_type -> conclave.v1.NackJobRequest
+	13, // 61: conclave.v1.QueueService.BuryJob:input_type -> conclave.v1.BuryJobRequest
+	15, // 62: conclave.v1.QueueService.KickJobs:input_type -> conclave.v1.KickJobsRequest
+	17, // 63: conclave.v1.QueueService.CancelJob:input_type -> conclave.v1.CancelJobRequest
+	19, // 64: conclave.v1.QueueService.CancelClaim:input_type -> conclave.v1.CancelClaimRequest
+	23, // 65: conclave.v1.QueueService.GetJob:input_type -> conclave.v1.GetJobRequest
+	25, // 66: conclave.v1.QueueService.PeekJobs:input_type -> conclave.v1.PeekJobsRequest
+	30, // 67: conclave.v1.QueueService.GetQueue:input_type -> conclave.v1.GetQueueRequest
+	32, // 68: conclave.v1.QueueService.ListQueues:input_type -> conclave.v1.ListQueuesRequest
+	3,  // 69: conclave.v1.QueueService.Enqueue:output_type -> conclave.v1.EnqueueResponse
+	5,  // 70: conclave.v1.QueueService.ClaimJobs:output_type -> conclave.v1.ClaimJobsResponse
+	8,  // 71: conclave.v1.QueueService.ExtendClaim:output_type -> conclave.v1.ExtendClaimResponse
+	10, // 72: conclave.v1.QueueService.AckJob:output_type -> conclave.v1.AckJobResponse
+	12, // 73: conclave.v1.QueueService.NackJob:output_type -> conclave.v1.NackJobResponse
+	14, // 74: conclave.v1.QueueService.BuryJob:output_type -> conclave.v1.BuryJobResponse
+	16, // 75: conclave.v1.QueueService.KickJobs:output_type -> conclave.v1.KickJobsResponse
+	18, // 76: conclave.v1.QueueService.CancelJob:output_type -> conclave.v1.CancelJobResponse
+	20, // 77: conclave.v1.QueueService.CancelClaim:output_type -> conclave.v1.CancelClaimResponse
+	24, // 78: conclave.v1.QueueService.GetJob:output_type -> conclave.v1.GetJobResponse
+	26, // 79: conclave.v1.QueueService.PeekJobs:output_type -> conclave.v1.PeekJobsResponse
+	31, // 80: conclave.v1.QueueService.GetQueue:output_type -> conclave.v1.GetQueueResponse
+	33, // 81: conclave.v1.QueueService.ListQueues:output_type -> conclave.v1.ListQueuesResponse
+	69, // [69:82] is the sub-list for method output_type
+	56, // [56:69] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_queue_proto_init() }
@@ -2845,14 +3221,15 @@ func file_conclave_v1_queue_proto_init() {
 	if File_conclave_v1_queue_proto != nil {
 		return
 	}
+	file_conclave_v1_rate_proto_init()
 	file_conclave_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_queue_proto_rawDesc), len(file_conclave_v1_queue_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   33,
+			NumEnums:      2,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

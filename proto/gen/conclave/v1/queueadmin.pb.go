@@ -112,7 +112,8 @@ type KickSelectedJobsRequest struct {
 	// The most jobs in this step; 0 means 1000.
 	Limit  int32      `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
 	Cursor *JobCursor `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// With job_ids: skip the listed jobs that are in another state.
+	// With job_ids: skip the listed jobs that are in another state. JOB_STATE_CLAIMED takes jobs from
+	// their workers, without counting the attempt.
 	OnlyState     JobState `protobuf:"varint,8,opt,name=only_state,json=onlyState,proto3,enum=conclave.v1.JobState" json:"only_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -107,7 +107,11 @@ type Enqueue struct {
 	Headers  map[string]string `protobuf:"bytes,11,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Within its group, the job keeps no order: of those that could run, the highest
 	// priority goes first, and while it is delayed, others run.
-	AnyOrder      bool `protobuf:"varint,12,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
+	AnyOrder bool `protobuf:"varint,12,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
+	// Lanes share the queue's workers fairly.
+	Lane string `protobuf:"bytes,13,opt,name=lane,proto3" json:"lane,omitempty"`
+	// The time limit of each attempt; 0: that of the queue's policy.
+	TimeoutMs     int64 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -224,6 +228,20 @@ func (x *Enqueue) GetAnyOrder() bool {
 		return x.AnyOrder
 	}
 	return false
+}
+
+func (x *Enqueue) GetLane() string {
+	if x != nil {
+		return x.Lane
+	}
+	return ""
+}
+
+func (x *Enqueue) GetTimeoutMs() int64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
 }
 
 type EnqueueResult struct {
@@ -443,7 +461,12 @@ type ClaimedJob struct {
 	ClaimMs     int64             `protobuf:"varint,9,opt,name=claim_ms,json=claimMs,proto3" json:"claim_ms,omitempty"`
 	EnqueuedMs  int64             `protobuf:"varint,10,opt,name=enqueued_ms,json=enqueuedMs,proto3" json:"enqueued_ms,omitempty"`
 	// If the claim is lost before its first extension, the attempt does not count.
-	Unconfirmed   bool `protobuf:"varint,11,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	Unconfirmed bool `protobuf:"varint,11,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// The worker may start an unconfirmed job before it confirms the claim.
+	MayStart bool   `protobuf:"varint,12,opt,name=may_start,json=mayStart,proto3" json:"may_start,omitempty"`
+	Lane     string `protobuf:"bytes,13,opt,name=lane,proto3" json:"lane,omitempty"`
+	// The time until the attempt reaches its time limit; 0 without one.
+	TimeoutMs     int64 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -553,6 +576,27 @@ func (x *ClaimedJob) GetUnconfirmed() bool {
 		return x.Unconfirmed
 	}
 	return false
+}
+
+func (x *ClaimedJob) GetMayStart() bool {
+	if x != nil {
+		return x.MayStart
+	}
+	return false
+}
+
+func (x *ClaimedJob) GetLane() string {
+	if x != nil {
+		return x.Lane
+	}
+	return ""
+}
+
+func (x *ClaimedJob) GetTimeoutMs() int64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
 }
 
 // ExtendClaim moves the claim's end to claim_ms from now.
@@ -784,7 +828,8 @@ type NackJob struct {
 	DelayMs int64  `protobuf:"varint,4,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`
 	Reason  string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The job did not fail: the attempt does not count, and there is no back-off.
-	NotFailed     bool `protobuf:"varint,6,opt,name=not_failed,json=notFailed,proto3" json:"not_failed,omitempty"`
+	NotFailed     bool   `protobuf:"varint,6,opt,name=not_failed,json=notFailed,proto3" json:"not_failed,omitempty"`
+	Stack         string `protobuf:"bytes,7,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -861,6 +906,13 @@ func (x *NackJob) GetNotFailed() bool {
 	return false
 }
 
+func (x *NackJob) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
 type NackJobResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether the attempts are used up, so that the job is dead.
@@ -914,6 +966,7 @@ type BuryJob struct {
 	JobId         uint64                 `protobuf:"varint,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
 	Receipt       int64                  `protobuf:"varint,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Stack         string                 `protobuf:"bytes,5,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -972,6 +1025,13 @@ func (x *BuryJob) GetReceipt() int64 {
 func (x *BuryJob) GetReason() string {
 	if x != nil {
 		return x.Reason
+	}
+	return ""
+}
+
+func (x *BuryJob) GetStack() string {
+	if x != nil {
+		return x.Stack
 	}
 	return ""
 }
@@ -1303,7 +1363,9 @@ type KickSelectedJobs struct {
 	Limit  int32                  `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	Cursor *JobCursor             `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// With job_ids: skip the jobs in other states.
-	OnlyState     JobState `protobuf:"varint,6,opt,name=only_state,json=onlyState,proto3,enum=conclave.log.v1.JobState" json:"only_state,omitempty"`
+	OnlyState JobState `protobuf:"varint,6,opt,name=only_state,json=onlyState,proto3,enum=conclave.log.v1.JobState" json:"only_state,omitempty"`
+	// With job_ids: also take claimed jobs from their workers.
+	Claimed       bool `protobuf:"varint,7,opt,name=claimed,proto3" json:"claimed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1378,6 +1440,13 @@ func (x *KickSelectedJobs) GetOnlyState() JobState {
 		return x.OnlyState
 	}
 	return JobState_JOB_STATE_UNSPECIFIED
+}
+
+func (x *KickSelectedJobs) GetClaimed() bool {
+	if x != nil {
+		return x.Claimed
+	}
+	return false
 }
 
 type KickSelectedJobsResult struct {
@@ -1824,6 +1893,447 @@ func (x *DeleteQueueResult) GetWaitingWorkers() int64 {
 	return 0
 }
 
+// QueuePolicy limits the claims of a queue. A zero or absent field is no limit.
+type QueuePolicy struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	MaxRunning        int64                  `protobuf:"varint,1,opt,name=max_running,json=maxRunning,proto3" json:"max_running,omitempty"`
+	MaxRunningPerLane int64                  `protobuf:"varint,2,opt,name=max_running_per_lane,json=maxRunningPerLane,proto3" json:"max_running_per_lane,omitempty"`
+	Rate              *Rate                  `protobuf:"bytes,3,opt,name=rate,proto3" json:"rate,omitempty"`
+	JobTimeoutMs      int64                  `protobuf:"varint,4,opt,name=job_timeout_ms,json=jobTimeoutMs,proto3" json:"job_timeout_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *QueuePolicy) Reset() {
+	*x = QueuePolicy{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueuePolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueuePolicy) ProtoMessage() {}
+
+func (x *QueuePolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueuePolicy.ProtoReflect.Descriptor instead.
+func (*QueuePolicy) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *QueuePolicy) GetMaxRunning() int64 {
+	if x != nil {
+		return x.MaxRunning
+	}
+	return 0
+}
+
+func (x *QueuePolicy) GetMaxRunningPerLane() int64 {
+	if x != nil {
+		return x.MaxRunningPerLane
+	}
+	return 0
+}
+
+func (x *QueuePolicy) GetRate() *Rate {
+	if x != nil {
+		return x.Rate
+	}
+	return nil
+}
+
+func (x *QueuePolicy) GetJobTimeoutMs() int64 {
+	if x != nil {
+		return x.JobTimeoutMs
+	}
+	return 0
+}
+
+// SetQueuePolicy changes the limits that are present, and creates the queue if necessary.
+type SetQueuePolicy struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Queue             string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	MaxRunning        *int64                 `protobuf:"varint,2,opt,name=max_running,json=maxRunning,proto3,oneof" json:"max_running,omitempty"`
+	MaxRunningPerLane *int64                 `protobuf:"varint,3,opt,name=max_running_per_lane,json=maxRunningPerLane,proto3,oneof" json:"max_running_per_lane,omitempty"`
+	// A rate without tokens removes the limit.
+	Rate          *Rate  `protobuf:"bytes,4,opt,name=rate,proto3" json:"rate,omitempty"`
+	JobTimeoutMs  *int64 `protobuf:"varint,5,opt,name=job_timeout_ms,json=jobTimeoutMs,proto3,oneof" json:"job_timeout_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetQueuePolicy) Reset() {
+	*x = SetQueuePolicy{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetQueuePolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetQueuePolicy) ProtoMessage() {}
+
+func (x *SetQueuePolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetQueuePolicy.ProtoReflect.Descriptor instead.
+func (*SetQueuePolicy) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *SetQueuePolicy) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *SetQueuePolicy) GetMaxRunning() int64 {
+	if x != nil && x.MaxRunning != nil {
+		return *x.MaxRunning
+	}
+	return 0
+}
+
+func (x *SetQueuePolicy) GetMaxRunningPerLane() int64 {
+	if x != nil && x.MaxRunningPerLane != nil {
+		return *x.MaxRunningPerLane
+	}
+	return 0
+}
+
+func (x *SetQueuePolicy) GetRate() *Rate {
+	if x != nil {
+		return x.Rate
+	}
+	return nil
+}
+
+func (x *SetQueuePolicy) GetJobTimeoutMs() int64 {
+	if x != nil && x.JobTimeoutMs != nil {
+		return *x.JobTimeoutMs
+	}
+	return 0
+}
+
+type SetQueuePolicyResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Policy        *QueuePolicy           `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetQueuePolicyResult) Reset() {
+	*x = SetQueuePolicyResult{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetQueuePolicyResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetQueuePolicyResult) ProtoMessage() {}
+
+func (x *SetQueuePolicyResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetQueuePolicyResult.ProtoReflect.Descriptor instead.
+func (*SetQueuePolicyResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *SetQueuePolicyResult) GetPolicy() *QueuePolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+// PauseQueue stops all claims, and creates the queue if necessary. It replaces an earlier pause.
+type PauseQueue struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Queue  string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// 0: until ResumeQueue.
+	ForMs         int64 `protobuf:"varint,3,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseQueue) Reset() {
+	*x = PauseQueue{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseQueue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseQueue) ProtoMessage() {}
+
+func (x *PauseQueue) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseQueue.ProtoReflect.Descriptor instead.
+func (*PauseQueue) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *PauseQueue) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *PauseQueue) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *PauseQueue) GetForMs() int64 {
+	if x != nil {
+		return x.ForMs
+	}
+	return 0
+}
+
+type PauseQueueResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseQueueResult) Reset() {
+	*x = PauseQueueResult{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseQueueResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseQueueResult) ProtoMessage() {}
+
+func (x *PauseQueueResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseQueueResult.ProtoReflect.Descriptor instead.
+func (*PauseQueueResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{30}
+}
+
+// ResumeQueue ends a pause.
+type ResumeQueue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeQueue) Reset() {
+	*x = ResumeQueue{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeQueue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeQueue) ProtoMessage() {}
+
+func (x *ResumeQueue) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeQueue.ProtoReflect.Descriptor instead.
+func (*ResumeQueue) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *ResumeQueue) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+type ResumeQueueResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WasPaused     bool                   `protobuf:"varint,1,opt,name=was_paused,json=wasPaused,proto3" json:"was_paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeQueueResult) Reset() {
+	*x = ResumeQueueResult{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeQueueResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeQueueResult) ProtoMessage() {}
+
+func (x *ResumeQueueResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeQueueResult.ProtoReflect.Descriptor instead.
+func (*ResumeQueueResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ResumeQueueResult) GetWasPaused() bool {
+	if x != nil {
+		return x.WasPaused
+	}
+	return false
+}
+
+// QueuePause is why and until when a queue is paused.
+type QueuePause struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Reason string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The leader's wall clock.
+	SinceMs int64 `protobuf:"varint,2,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	// By the log clock; 0: until ResumeQueue.
+	UntilMs       int64 `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueuePause) Reset() {
+	*x = QueuePause{}
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueuePause) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueuePause) ProtoMessage() {}
+
+func (x *QueuePause) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueuePause.ProtoReflect.Descriptor instead.
+func (*QueuePause) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *QueuePause) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *QueuePause) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *QueuePause) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
 // CancelClaim leaves the line of waiting workers. Jobs that had been given
 // already are given back as if they had not been claimed.
 type CancelClaim struct {
@@ -1838,7 +2348,7 @@ type CancelClaim struct {
 
 func (x *CancelClaim) Reset() {
 	*x = CancelClaim{}
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[26]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +2360,7 @@ func (x *CancelClaim) String() string {
 func (*CancelClaim) ProtoMessage() {}
 
 func (x *CancelClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[26]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +2373,7 @@ func (x *CancelClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelClaim.ProtoReflect.Descriptor instead.
 func (*CancelClaim) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{26}
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CancelClaim) GetQueue() string {
@@ -1896,7 +2406,7 @@ type CancelClaimResult struct {
 
 func (x *CancelClaimResult) Reset() {
 	*x = CancelClaimResult{}
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[27]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1908,7 +2418,7 @@ func (x *CancelClaimResult) String() string {
 func (*CancelClaimResult) ProtoMessage() {}
 
 func (x *CancelClaimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[27]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +2431,7 @@ func (x *CancelClaimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelClaimResult.ProtoReflect.Descriptor instead.
 func (*CancelClaimResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{27}
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CancelClaimResult) GetReturned() int32 {
@@ -1937,7 +2447,7 @@ type JobAttempt struct {
 	Attempt int32                  `protobuf:"varint,1,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	Worker  *Card                  `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
 	EndedMs int64                  `protobuf:"varint,3,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
-	// acked, nacked, expired, session lost, buried, canceled
+	// acked, nacked, returned, expired, timed out, session lost, buried, canceled
 	Outcome       string `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1946,7 +2456,7 @@ type JobAttempt struct {
 
 func (x *JobAttempt) Reset() {
 	*x = JobAttempt{}
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[28]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1958,7 +2468,7 @@ func (x *JobAttempt) String() string {
 func (*JobAttempt) ProtoMessage() {}
 
 func (x *JobAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_queue_proto_msgTypes[28]
+	mi := &file_conclave_log_v1_queue_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1971,7 +2481,7 @@ func (x *JobAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobAttempt.ProtoReflect.Descriptor instead.
 func (*JobAttempt) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{28}
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *JobAttempt) GetAttempt() int32 {
@@ -2013,7 +2523,7 @@ var File_conclave_log_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xc4\x03\n" +
+	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\x8b\x04\n" +
 	"\aEnqueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12\x1a\n" +
@@ -2028,7 +2538,10 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\tretain_ms\x18\n" +
 	" \x01(\x03R\bretainMs\x12?\n" +
 	"\aheaders\x18\v \x03(\v2%.conclave.log.v1.Enqueue.HeadersEntryR\aheaders\x12%\n" +
-	"\tany_order\x18\f \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\banyOrder\x1a:\n" +
+	"\tany_order\x18\f \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\banyOrder\x12\x1c\n" +
+	"\x04lane\x18\r \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x04lane\x12'\n" +
+	"\n" +
+	"timeout_ms\x18\x0e \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\ttimeoutMs\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"D\n" +
@@ -2045,7 +2558,7 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\bconfirms\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\aR\bconfirms\"Z\n" +
 	"\x0fClaimJobsResult\x12/\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
-	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"\x9e\x03\n" +
+	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"\xee\x03\n" +
 	"\n" +
 	"ClaimedJob\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -2060,7 +2573,11 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\venqueued_ms\x18\n" +
 	" \x01(\x03R\n" +
 	"enqueuedMs\x12 \n" +
-	"\vunconfirmed\x18\v \x01(\bR\vunconfirmed\x1a:\n" +
+	"\vunconfirmed\x18\v \x01(\bR\vunconfirmed\x12\x1b\n" +
+	"\tmay_start\x18\f \x01(\bR\bmayStart\x12\x12\n" +
+	"\x04lane\x18\r \x01(\tR\x04lane\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x0e \x01(\x03R\ttimeoutMs\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x01\n" +
@@ -2076,7 +2593,7 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\fR\x06result\"\x0e\n" +
-	"\fAckJobResult\"\xac\x01\n" +
+	"\fAckJobResult\"\xcc\x01\n" +
 	"\aNackJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -2084,14 +2601,16 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\bdelay_ms\x18\x04 \x01(\x03R\adelayMs\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12'\n" +
 	"\n" +
-	"not_failed\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\tnotFailed\"#\n" +
+	"not_failed\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\tnotFailed\x12\x1e\n" +
+	"\x05stack\x18\a \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x05stack\"#\n" +
 	"\rNackJobResult\x12\x12\n" +
-	"\x04dead\x18\x01 \x01(\bR\x04dead\"r\n" +
+	"\x04dead\x18\x01 \x01(\bR\x04dead\"\x92\x01\n" +
 	"\aBuryJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\"\n" +
 	"\areceipt\x18\x03 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02(\x04R\areceipt\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x0f\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1e\n" +
+	"\x05stack\x18\x05 \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x05stack\"\x0f\n" +
 	"\rBuryJobResult\"M\n" +
 	"\bKickJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
@@ -2112,7 +2631,7 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"afterJobId\x12%\n" +
 	"\x0eafter_priority\x18\x04 \x01(\x05R\rafterPriority\x12\x1f\n" +
 	"\vsecond_pass\x18\x05 \x01(\bR\n" +
-	"secondPass\"\x80\x02\n" +
+	"secondPass\"\xa4\x02\n" +
 	"\x10KickSelectedJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x17\n" +
 	"\ajob_ids\x18\x02 \x03(\x04R\x06jobIds\x12/\n" +
@@ -2120,7 +2639,8 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\x122\n" +
 	"\x06cursor\x18\x05 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\x12B\n" +
 	"\n" +
-	"only_state\x18\x06 \x01(\x0e2\x19.conclave.log.v1.JobStateB\b\xaa\xf4\xbc\x8e\f\x02\b\vR\tonlyState\"\x88\x01\n" +
+	"only_state\x18\x06 \x01(\x0e2\x19.conclave.log.v1.JobStateB\b\xaa\xf4\xbc\x8e\f\x02\b\vR\tonlyState\x12\"\n" +
+	"\aclaimed\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\aclaimed\"\x88\x01\n" +
 	"\x16KickSelectedJobsResult\x12\x16\n" +
 	"\x06kicked\x18\x01 \x01(\x03R\x06kicked\x12&\n" +
 	"\x0fskipped_job_ids\x18\x02 \x03(\x04R\rskippedJobIds\x12.\n" +
@@ -2153,7 +2673,41 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\aremoved\x18\x01 \x01(\x03R\aremoved\x12.\n" +
 	"\x04next\x18\x02 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\x12\x19\n" +
 	"\bnew_jobs\x18\x03 \x01(\x03R\anewJobs\x12'\n" +
-	"\x0fwaiting_workers\x18\x04 \x01(\x03R\x0ewaitingWorkers\"V\n" +
+	"\x0fwaiting_workers\x18\x04 \x01(\x03R\x0ewaitingWorkers\"\xb0\x01\n" +
+	"\vQueuePolicy\x12\x1f\n" +
+	"\vmax_running\x18\x01 \x01(\x03R\n" +
+	"maxRunning\x12/\n" +
+	"\x14max_running_per_lane\x18\x02 \x01(\x03R\x11maxRunningPerLane\x12)\n" +
+	"\x04rate\x18\x03 \x01(\v2\x15.conclave.log.v1.RateR\x04rate\x12$\n" +
+	"\x0ejob_timeout_ms\x18\x04 \x01(\x03R\fjobTimeoutMs\"\x94\x02\n" +
+	"\x0eSetQueuePolicy\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12$\n" +
+	"\vmax_running\x18\x02 \x01(\x03H\x00R\n" +
+	"maxRunning\x88\x01\x01\x124\n" +
+	"\x14max_running_per_lane\x18\x03 \x01(\x03H\x01R\x11maxRunningPerLane\x88\x01\x01\x12)\n" +
+	"\x04rate\x18\x04 \x01(\v2\x15.conclave.log.v1.RateR\x04rate\x12)\n" +
+	"\x0ejob_timeout_ms\x18\x05 \x01(\x03H\x02R\fjobTimeoutMs\x88\x01\x01B\x0e\n" +
+	"\f_max_runningB\x17\n" +
+	"\x15_max_running_per_laneB\x11\n" +
+	"\x0f_job_timeout_ms\"L\n" +
+	"\x14SetQueuePolicyResult\x124\n" +
+	"\x06policy\x18\x01 \x01(\v2\x1c.conclave.log.v1.QueuePolicyR\x06policy\"Q\n" +
+	"\n" +
+	"PauseQueue\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x15\n" +
+	"\x06for_ms\x18\x03 \x01(\x03R\x05forMs\"\x12\n" +
+	"\x10PauseQueueResult\"#\n" +
+	"\vResumeQueue\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\"2\n" +
+	"\x11ResumeQueueResult\x12\x1d\n" +
+	"\n" +
+	"was_paused\x18\x01 \x01(\bR\twasPaused\"Z\n" +
+	"\n" +
+	"QueuePause\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x19\n" +
+	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x19\n" +
+	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\"V\n" +
 	"\vCancelClaim\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x19\n" +
@@ -2191,7 +2745,7 @@ func file_conclave_log_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_log_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_log_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_conclave_log_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_conclave_log_v1_queue_proto_goTypes = []any{
 	(JobState)(0),                  // 0: conclave.log.v1.JobState
 	(*Enqueue)(nil),                // 1: conclave.log.v1.Enqueue
@@ -2220,18 +2774,27 @@ var file_conclave_log_v1_queue_proto_goTypes = []any{
 	(*PurgeQueueResult)(nil),       // 24: conclave.log.v1.PurgeQueueResult
 	(*DeleteQueue)(nil),            // 25: conclave.log.v1.DeleteQueue
 	(*DeleteQueueResult)(nil),      // 26: conclave.log.v1.DeleteQueueResult
-	(*CancelClaim)(nil),            // 27: conclave.log.v1.CancelClaim
-	(*CancelClaimResult)(nil),      // 28: conclave.log.v1.CancelClaimResult
-	(*JobAttempt)(nil),             // 29: conclave.log.v1.JobAttempt
-	nil,                            // 30: conclave.log.v1.Enqueue.HeadersEntry
-	nil,                            // 31: conclave.log.v1.ClaimedJob.HeadersEntry
-	(*Card)(nil),                   // 32: conclave.log.v1.Card
+	(*QueuePolicy)(nil),            // 27: conclave.log.v1.QueuePolicy
+	(*SetQueuePolicy)(nil),         // 28: conclave.log.v1.SetQueuePolicy
+	(*SetQueuePolicyResult)(nil),   // 29: conclave.log.v1.SetQueuePolicyResult
+	(*PauseQueue)(nil),             // 30: conclave.log.v1.PauseQueue
+	(*PauseQueueResult)(nil),       // 31: conclave.log.v1.PauseQueueResult
+	(*ResumeQueue)(nil),            // 32: conclave.log.v1.ResumeQueue
+	(*ResumeQueueResult)(nil),      // 33: conclave.log.v1.ResumeQueueResult
+	(*QueuePause)(nil),             // 34: conclave.log.v1.QueuePause
+	(*CancelClaim)(nil),            // 35: conclave.log.v1.CancelClaim
+	(*CancelClaimResult)(nil),      // 36: conclave.log.v1.CancelClaimResult
+	(*JobAttempt)(nil),             // 37: conclave.log.v1.JobAttempt
+	nil,                            // 38: conclave.log.v1.Enqueue.HeadersEntry
+	nil,                            // 39: conclave.log.v1.ClaimedJob.HeadersEntry
+	(*Card)(nil),                   // 40: conclave.log.v1.Card
+	(*Rate)(nil),                   // 41: conclave.log.v1.Rate
 }
 var file_conclave_log_v1_queue_proto_depIdxs = []int32{
-	30, // 0: conclave.log.v1.Enqueue.headers:type_name -> conclave.log.v1.Enqueue.HeadersEntry
-	32, // 1: conclave.log.v1.ClaimJobs.card:type_name -> conclave.log.v1.Card
+	38, // 0: conclave.log.v1.Enqueue.headers:type_name -> conclave.log.v1.Enqueue.HeadersEntry
+	40, // 1: conclave.log.v1.ClaimJobs.card:type_name -> conclave.log.v1.Card
 	5,  // 2: conclave.log.v1.ClaimJobsResult.jobs:type_name -> conclave.log.v1.ClaimedJob
-	31, // 3: conclave.log.v1.ClaimedJob.headers:type_name -> conclave.log.v1.ClaimedJob.HeadersEntry
+	39, // 3: conclave.log.v1.ClaimedJob.headers:type_name -> conclave.log.v1.ClaimedJob.HeadersEntry
 	0,  // 4: conclave.log.v1.KickSelectedJobs.state:type_name -> conclave.log.v1.JobState
 	18, // 5: conclave.log.v1.KickSelectedJobs.cursor:type_name -> conclave.log.v1.JobCursor
 	0,  // 6: conclave.log.v1.KickSelectedJobs.only_state:type_name -> conclave.log.v1.JobState
@@ -2242,12 +2805,15 @@ var file_conclave_log_v1_queue_proto_depIdxs = []int32{
 	18, // 11: conclave.log.v1.PurgeQueueResult.next:type_name -> conclave.log.v1.JobCursor
 	18, // 12: conclave.log.v1.DeleteQueue.cursor:type_name -> conclave.log.v1.JobCursor
 	18, // 13: conclave.log.v1.DeleteQueueResult.next:type_name -> conclave.log.v1.JobCursor
-	32, // 14: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	41, // 14: conclave.log.v1.QueuePolicy.rate:type_name -> conclave.log.v1.Rate
+	41, // 15: conclave.log.v1.SetQueuePolicy.rate:type_name -> conclave.log.v1.Rate
+	27, // 16: conclave.log.v1.SetQueuePolicyResult.policy:type_name -> conclave.log.v1.QueuePolicy
+	40, // 17: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_queue_proto_init() }
@@ -2256,14 +2822,16 @@ func file_conclave_log_v1_queue_proto_init() {
 		return
 	}
 	file_conclave_log_v1_marks_proto_init()
+	file_conclave_log_v1_rate_proto_init()
 	file_conclave_log_v1_types_proto_init()
+	file_conclave_log_v1_queue_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_queue_proto_rawDesc), len(file_conclave_log_v1_queue_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   31,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -118,6 +118,7 @@ type Query struct {
 	//	*Query_SearchJobs
 	//	*Query_GroupDeadJobs
 	//	*Query_ListWorkers
+	//	*Query_ListLanes
 	//	*Query_ListInstances
 	//	*Query_ListServices
 	//	*Query_ListNodes
@@ -418,6 +419,15 @@ func (x *Query) GetListWorkers() *ListWorkers {
 	if x != nil {
 		if x, ok := x.Body.(*Query_ListWorkers); ok {
 			return x.ListWorkers
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetListLanes() *ListLanes {
+	if x != nil {
+		if x, ok := x.Body.(*Query_ListLanes); ok {
+			return x.ListLanes
 		}
 	}
 	return nil
@@ -744,6 +754,10 @@ type Query_ListWorkers struct {
 	ListWorkers *ListWorkers `protobuf:"bytes,56,opt,name=list_workers,json=listWorkers,proto3,oneof"`
 }
 
+type Query_ListLanes struct {
+	ListLanes *ListLanes `protobuf:"bytes,57,opt,name=list_lanes,json=listLanes,proto3,oneof"`
+}
+
 type Query_ListInstances struct {
 	ListInstances *ListInstances `protobuf:"bytes,60,opt,name=list_instances,json=listInstances,proto3,oneof"`
 }
@@ -890,6 +904,8 @@ func (*Query_GroupDeadJobs) isQuery_Body() {}
 
 func (*Query_ListWorkers) isQuery_Body() {}
 
+func (*Query_ListLanes) isQuery_Body() {}
+
 func (*Query_ListInstances) isQuery_Body() {}
 
 func (*Query_ListServices) isQuery_Body() {}
@@ -974,6 +990,7 @@ type Answer struct {
 	//	*Answer_SearchJobs
 	//	*Answer_GroupDeadJobs
 	//	*Answer_ListWorkers
+	//	*Answer_ListLanes
 	//	*Answer_ListInstances
 	//	*Answer_ListServices
 	//	*Answer_ListNodes
@@ -1288,6 +1305,15 @@ func (x *Answer) GetListWorkers() *ListWorkersResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_ListWorkers); ok {
 			return x.ListWorkers
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetListLanes() *ListLanesResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_ListLanes); ok {
+			return x.ListLanes
 		}
 	}
 	return nil
@@ -1613,6 +1639,10 @@ type Answer_ListWorkers struct {
 	ListWorkers *ListWorkersResult `protobuf:"bytes,56,opt,name=list_workers,json=listWorkers,proto3,oneof"`
 }
 
+type Answer_ListLanes struct {
+	ListLanes *ListLanesResult `protobuf:"bytes,57,opt,name=list_lanes,json=listLanes,proto3,oneof"`
+}
+
 type Answer_ListInstances struct {
 	ListInstances *ListInstancesResult `protobuf:"bytes,60,opt,name=list_instances,json=listInstances,proto3,oneof"`
 }
@@ -1758,6 +1788,8 @@ func (*Answer_SearchJobs) isAnswer_Body() {}
 func (*Answer_GroupDeadJobs) isAnswer_Body() {}
 
 func (*Answer_ListWorkers) isAnswer_Body() {}
+
+func (*Answer_ListLanes) isAnswer_Body() {}
 
 func (*Answer_ListInstances) isAnswer_Body() {}
 
@@ -2598,7 +2630,7 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xe2\x1d\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xab\x1e\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2634,7 +2666,9 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\vsearch_jobs\x186 \x01(\v2\x1d.conclave.query.v1.SearchJobsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"searchJobs\x12T\n" +
 	"\x0fgroup_dead_jobs\x187 \x01(\v2 .conclave.query.v1.GroupDeadJobsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rgroupDeadJobs\x12M\n" +
-	"\flist_workers\x188 \x01(\v2\x1e.conclave.query.v1.ListWorkersB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vlistWorkers\x12S\n" +
+	"\flist_workers\x188 \x01(\v2\x1e.conclave.query.v1.ListWorkersB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vlistWorkers\x12G\n" +
+	"\n" +
+	"list_lanes\x189 \x01(\v2\x1c.conclave.query.v1.ListLanesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\tlistLanes\x12S\n" +
 	"\x0elist_instances\x18< \x01(\v2 .conclave.query.v1.ListInstancesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rlistInstances\x12P\n" +
 	"\rlist_services\x18= \x01(\v2\x1f.conclave.query.v1.ListServicesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\flistServices\x12G\n" +
 	"\n" +
@@ -2669,7 +2703,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"\xe6\x1c\n" +
+	"\x04body\"\xab\x1d\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2706,7 +2740,9 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\vsearch_jobs\x186 \x01(\v2#.conclave.query.v1.SearchJobsResultH\x00R\n" +
 	"searchJobs\x12P\n" +
 	"\x0fgroup_dead_jobs\x187 \x01(\v2&.conclave.query.v1.GroupDeadJobsResultH\x00R\rgroupDeadJobs\x12I\n" +
-	"\flist_workers\x188 \x01(\v2$.conclave.query.v1.ListWorkersResultH\x00R\vlistWorkers\x12O\n" +
+	"\flist_workers\x188 \x01(\v2$.conclave.query.v1.ListWorkersResultH\x00R\vlistWorkers\x12C\n" +
+	"\n" +
+	"list_lanes\x189 \x01(\v2\".conclave.query.v1.ListLanesResultH\x00R\tlistLanes\x12O\n" +
 	"\x0elist_instances\x18< \x01(\v2&.conclave.query.v1.ListInstancesResultH\x00R\rlistInstances\x12L\n" +
 	"\rlist_services\x18= \x01(\v2%.conclave.query.v1.ListServicesResultH\x00R\flistServices\x12C\n" +
 	"\n" +
@@ -2865,87 +2901,89 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*SearchJobs)(nil),             // 34: conclave.query.v1.SearchJobs
 	(*GroupDeadJobs)(nil),          // 35: conclave.query.v1.GroupDeadJobs
 	(*ListWorkers)(nil),            // 36: conclave.query.v1.ListWorkers
-	(*ListInstances)(nil),          // 37: conclave.query.v1.ListInstances
-	(*ListServices)(nil),           // 38: conclave.query.v1.ListServices
-	(*ListNodes)(nil),              // 39: conclave.query.v1.ListNodes
-	(*ListNamespaces)(nil),         // 40: conclave.query.v1.ListNamespaces
-	(*GetPlacement)(nil),           // 41: conclave.query.v1.GetPlacement
-	(*GetUsage)(nil),               // 42: conclave.query.v1.GetUsage
-	(*FindRequest)(nil),            // 43: conclave.query.v1.FindRequest
-	(*GetStatus)(nil),              // 44: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 45: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 46: conclave.query.v1.GetHead
-	(*GetImport)(nil),              // 47: conclave.query.v1.GetImport
-	(*ExportKeys)(nil),             // 48: conclave.query.v1.ExportKeys
-	(*GetRate)(nil),                // 49: conclave.query.v1.GetRate
-	(*ListRates)(nil),              // 50: conclave.query.v1.ListRates
-	(*GetCounter)(nil),             // 51: conclave.query.v1.GetCounter
-	(*ListCounters)(nil),           // 52: conclave.query.v1.ListCounters
-	(*GetBarrier)(nil),             // 53: conclave.query.v1.GetBarrier
-	(*ListBarriers)(nil),           // 54: conclave.query.v1.ListBarriers
-	(*GetSchedule)(nil),            // 55: conclave.query.v1.GetSchedule
-	(*ListSchedules)(nil),          // 56: conclave.query.v1.ListSchedules
-	(*ListDueSchedules)(nil),       // 57: conclave.query.v1.ListDueSchedules
-	(*GetGroup)(nil),               // 58: conclave.query.v1.GetGroup
-	(*ListGroups)(nil),             // 59: conclave.query.v1.ListGroups
-	(*v1.Refusal)(nil),             // 60: conclave.log.v1.Refusal
-	(*v1.RangeResult)(nil),         // 61: conclave.log.v1.RangeResult
-	(*v1.TxnResult)(nil),           // 62: conclave.log.v1.TxnResult
-	(*HashKeysResult)(nil),         // 63: conclave.query.v1.HashKeysResult
-	(*CountKeysResult)(nil),        // 64: conclave.query.v1.CountKeysResult
-	(*ListKeysResult)(nil),         // 65: conclave.query.v1.ListKeysResult
-	(*GetKeyHistoryResult)(nil),    // 66: conclave.query.v1.GetKeyHistoryResult
-	(*DiffKeysResult)(nil),         // 67: conclave.query.v1.DiffKeysResult
-	(*GetLeaseResult)(nil),         // 68: conclave.query.v1.GetLeaseResult
-	(*ListLeasesResult)(nil),       // 69: conclave.query.v1.ListLeasesResult
-	(*ListWaitsResult)(nil),        // 70: conclave.query.v1.ListWaitsResult
-	(*CountLeasesResult)(nil),      // 71: conclave.query.v1.CountLeasesResult
-	(*ListPossessionsResult)(nil),  // 72: conclave.query.v1.ListPossessionsResult
-	(*GetMutexResult)(nil),         // 73: conclave.query.v1.GetMutexResult
-	(*ListMutexesResult)(nil),      // 74: conclave.query.v1.ListMutexesResult
-	(*GetWaitGraphResult)(nil),     // 75: conclave.query.v1.GetWaitGraphResult
-	(*ListHoldsResult)(nil),        // 76: conclave.query.v1.ListHoldsResult
-	(*GetElectionResult)(nil),      // 77: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 78: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 79: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 80: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 81: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 82: conclave.query.v1.ListQueuesResult
-	(*SearchJobsResult)(nil),       // 83: conclave.query.v1.SearchJobsResult
-	(*GroupDeadJobsResult)(nil),    // 84: conclave.query.v1.GroupDeadJobsResult
-	(*ListWorkersResult)(nil),      // 85: conclave.query.v1.ListWorkersResult
-	(*ListInstancesResult)(nil),    // 86: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 87: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 88: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 89: conclave.query.v1.ListNamespacesResult
-	(*GetPlacementResult)(nil),     // 90: conclave.query.v1.GetPlacementResult
-	(*GetUsageResult)(nil),         // 91: conclave.query.v1.GetUsageResult
-	(*FindRequestResult)(nil),      // 92: conclave.query.v1.FindRequestResult
-	(*GetStatusResult)(nil),        // 93: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 94: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 95: conclave.query.v1.GetHeadResult
-	(*GetImportResult)(nil),        // 96: conclave.query.v1.GetImportResult
-	(*ExportKeysResult)(nil),       // 97: conclave.query.v1.ExportKeysResult
-	(*GetRateResult)(nil),          // 98: conclave.query.v1.GetRateResult
-	(*ListRatesResult)(nil),        // 99: conclave.query.v1.ListRatesResult
-	(*GetCounterResult)(nil),       // 100: conclave.query.v1.GetCounterResult
-	(*ListCountersResult)(nil),     // 101: conclave.query.v1.ListCountersResult
-	(*GetBarrierResult)(nil),       // 102: conclave.query.v1.GetBarrierResult
-	(*ListBarriersResult)(nil),     // 103: conclave.query.v1.ListBarriersResult
-	(*GetScheduleResult)(nil),      // 104: conclave.query.v1.GetScheduleResult
-	(*ListSchedulesResult)(nil),    // 105: conclave.query.v1.ListSchedulesResult
-	(*ListDueSchedulesResult)(nil), // 106: conclave.query.v1.ListDueSchedulesResult
-	(*GetGroupResult)(nil),         // 107: conclave.query.v1.GetGroupResult
-	(*ListGroupsResult)(nil),       // 108: conclave.query.v1.ListGroupsResult
-	(v1.TicketOutcome)(0),          // 109: conclave.log.v1.TicketOutcome
-	(*v1.ClaimedJob)(nil),          // 110: conclave.log.v1.ClaimedJob
-	(*KVEvent)(nil),                // 111: conclave.query.v1.KVEvent
-	(*EndedHold)(nil),              // 112: conclave.query.v1.EndedHold
-	(*Leader)(nil),                 // 113: conclave.query.v1.Leader
-	(*v1.Instance)(nil),            // 114: conclave.log.v1.Instance
-	(*MutexHold)(nil),              // 115: conclave.query.v1.MutexHold
-	(*v1.Namespace)(nil),           // 116: conclave.log.v1.Namespace
-	(*v1.Node)(nil),                // 117: conclave.log.v1.Node
+	(*ListLanes)(nil),              // 37: conclave.query.v1.ListLanes
+	(*ListInstances)(nil),          // 38: conclave.query.v1.ListInstances
+	(*ListServices)(nil),           // 39: conclave.query.v1.ListServices
+	(*ListNodes)(nil),              // 40: conclave.query.v1.ListNodes
+	(*ListNamespaces)(nil),         // 41: conclave.query.v1.ListNamespaces
+	(*GetPlacement)(nil),           // 42: conclave.query.v1.GetPlacement
+	(*GetUsage)(nil),               // 43: conclave.query.v1.GetUsage
+	(*FindRequest)(nil),            // 44: conclave.query.v1.FindRequest
+	(*GetStatus)(nil),              // 45: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 46: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 47: conclave.query.v1.GetHead
+	(*GetImport)(nil),              // 48: conclave.query.v1.GetImport
+	(*ExportKeys)(nil),             // 49: conclave.query.v1.ExportKeys
+	(*GetRate)(nil),                // 50: conclave.query.v1.GetRate
+	(*ListRates)(nil),              // 51: conclave.query.v1.ListRates
+	(*GetCounter)(nil),             // 52: conclave.query.v1.GetCounter
+	(*ListCounters)(nil),           // 53: conclave.query.v1.ListCounters
+	(*GetBarrier)(nil),             // 54: conclave.query.v1.GetBarrier
+	(*ListBarriers)(nil),           // 55: conclave.query.v1.ListBarriers
+	(*GetSchedule)(nil),            // 56: conclave.query.v1.GetSchedule
+	(*ListSchedules)(nil),          // 57: conclave.query.v1.ListSchedules
+	(*ListDueSchedules)(nil),       // 58: conclave.query.v1.ListDueSchedules
+	(*GetGroup)(nil),               // 59: conclave.query.v1.GetGroup
+	(*ListGroups)(nil),             // 60: conclave.query.v1.ListGroups
+	(*v1.Refusal)(nil),             // 61: conclave.log.v1.Refusal
+	(*v1.RangeResult)(nil),         // 62: conclave.log.v1.RangeResult
+	(*v1.TxnResult)(nil),           // 63: conclave.log.v1.TxnResult
+	(*HashKeysResult)(nil),         // 64: conclave.query.v1.HashKeysResult
+	(*CountKeysResult)(nil),        // 65: conclave.query.v1.CountKeysResult
+	(*ListKeysResult)(nil),         // 66: conclave.query.v1.ListKeysResult
+	(*GetKeyHistoryResult)(nil),    // 67: conclave.query.v1.GetKeyHistoryResult
+	(*DiffKeysResult)(nil),         // 68: conclave.query.v1.DiffKeysResult
+	(*GetLeaseResult)(nil),         // 69: conclave.query.v1.GetLeaseResult
+	(*ListLeasesResult)(nil),       // 70: conclave.query.v1.ListLeasesResult
+	(*ListWaitsResult)(nil),        // 71: conclave.query.v1.ListWaitsResult
+	(*CountLeasesResult)(nil),      // 72: conclave.query.v1.CountLeasesResult
+	(*ListPossessionsResult)(nil),  // 73: conclave.query.v1.ListPossessionsResult
+	(*GetMutexResult)(nil),         // 74: conclave.query.v1.GetMutexResult
+	(*ListMutexesResult)(nil),      // 75: conclave.query.v1.ListMutexesResult
+	(*GetWaitGraphResult)(nil),     // 76: conclave.query.v1.GetWaitGraphResult
+	(*ListHoldsResult)(nil),        // 77: conclave.query.v1.ListHoldsResult
+	(*GetElectionResult)(nil),      // 78: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 79: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 80: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 81: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 82: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 83: conclave.query.v1.ListQueuesResult
+	(*SearchJobsResult)(nil),       // 84: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobsResult)(nil),    // 85: conclave.query.v1.GroupDeadJobsResult
+	(*ListWorkersResult)(nil),      // 86: conclave.query.v1.ListWorkersResult
+	(*ListLanesResult)(nil),        // 87: conclave.query.v1.ListLanesResult
+	(*ListInstancesResult)(nil),    // 88: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 89: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 90: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 91: conclave.query.v1.ListNamespacesResult
+	(*GetPlacementResult)(nil),     // 92: conclave.query.v1.GetPlacementResult
+	(*GetUsageResult)(nil),         // 93: conclave.query.v1.GetUsageResult
+	(*FindRequestResult)(nil),      // 94: conclave.query.v1.FindRequestResult
+	(*GetStatusResult)(nil),        // 95: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 96: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 97: conclave.query.v1.GetHeadResult
+	(*GetImportResult)(nil),        // 98: conclave.query.v1.GetImportResult
+	(*ExportKeysResult)(nil),       // 99: conclave.query.v1.ExportKeysResult
+	(*GetRateResult)(nil),          // 100: conclave.query.v1.GetRateResult
+	(*ListRatesResult)(nil),        // 101: conclave.query.v1.ListRatesResult
+	(*GetCounterResult)(nil),       // 102: conclave.query.v1.GetCounterResult
+	(*ListCountersResult)(nil),     // 103: conclave.query.v1.ListCountersResult
+	(*GetBarrierResult)(nil),       // 104: conclave.query.v1.GetBarrierResult
+	(*ListBarriersResult)(nil),     // 105: conclave.query.v1.ListBarriersResult
+	(*GetScheduleResult)(nil),      // 106: conclave.query.v1.GetScheduleResult
+	(*ListSchedulesResult)(nil),    // 107: conclave.query.v1.ListSchedulesResult
+	(*ListDueSchedulesResult)(nil), // 108: conclave.query.v1.ListDueSchedulesResult
+	(*GetGroupResult)(nil),         // 109: conclave.query.v1.GetGroupResult
+	(*ListGroupsResult)(nil),       // 110: conclave.query.v1.ListGroupsResult
+	(v1.TicketOutcome)(0),          // 111: conclave.log.v1.TicketOutcome
+	(*v1.ClaimedJob)(nil),          // 112: conclave.log.v1.ClaimedJob
+	(*KVEvent)(nil),                // 113: conclave.query.v1.KVEvent
+	(*EndedHold)(nil),              // 114: conclave.query.v1.EndedHold
+	(*Leader)(nil),                 // 115: conclave.query.v1.Leader
+	(*v1.Instance)(nil),            // 116: conclave.log.v1.Instance
+	(*MutexHold)(nil),              // 117: conclave.query.v1.MutexHold
+	(*v1.Namespace)(nil),           // 118: conclave.log.v1.Namespace
+	(*v1.Node)(nil),                // 119: conclave.log.v1.Node
 }
 var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	12,  // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
@@ -2973,102 +3011,104 @@ var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	34,  // 22: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
 	35,  // 23: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
 	36,  // 24: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
-	37,  // 25: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
-	38,  // 26: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
-	39,  // 27: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
-	40,  // 28: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
-	41,  // 29: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
-	42,  // 30: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
-	43,  // 31: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
-	44,  // 32: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	45,  // 33: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	46,  // 34: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
-	3,   // 35: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
-	47,  // 36: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
-	48,  // 37: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
-	49,  // 38: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
-	50,  // 39: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
-	51,  // 40: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
-	52,  // 41: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
-	53,  // 42: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
-	54,  // 43: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
-	55,  // 44: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
-	56,  // 45: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
-	57,  // 46: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
-	58,  // 47: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
-	59,  // 48: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
-	60,  // 49: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
-	61,  // 50: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
-	62,  // 51: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
-	63,  // 52: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
-	64,  // 53: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
-	65,  // 54: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
-	66,  // 55: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
-	67,  // 56: conclave.query.v1.Answer.diff_keys:type_name -> conclave.query.v1.DiffKeysResult
-	68,  // 57: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
-	69,  // 58: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
-	70,  // 59: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
-	71,  // 60: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
-	72,  // 61: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
-	73,  // 62: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
-	74,  // 63: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
-	75,  // 64: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
-	76,  // 65: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
-	77,  // 66: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	78,  // 67: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	79,  // 68: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	80,  // 69: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	81,  // 70: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	82,  // 71: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	83,  // 72: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
-	84,  // 73: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
-	85,  // 74: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
-	86,  // 75: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	87,  // 76: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	88,  // 77: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	89,  // 78: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	90,  // 79: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
-	91,  // 80: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
-	92,  // 81: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
-	93,  // 82: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	94,  // 83: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	95,  // 84: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
-	4,   // 85: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
-	96,  // 86: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
-	97,  // 87: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
-	98,  // 88: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
-	99,  // 89: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
-	100, // 90: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
-	101, // 91: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
-	102, // 92: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
-	103, // 93: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
-	104, // 94: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
-	105, // 95: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
-	106, // 96: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
-	107, // 97: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
-	108, // 98: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
-	109, // 99: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
-	110, // 100: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
-	111, // 101: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
-	4,   // 102: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
-	6,   // 103: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
-	7,   // 104: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
-	8,   // 105: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
-	9,   // 106: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
-	10,  // 107: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
-	11,  // 108: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	112, // 109: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
-	0,   // 110: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
-	113, // 111: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
-	114, // 112: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
-	115, // 113: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
-	116, // 114: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
-	117, // 115: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
-	116, // [116:116] is the sub-list for method output_type
-	116, // [116:116] is the sub-list for method input_type
-	116, // [116:116] is the sub-list for extension type_name
-	116, // [116:116] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	37,  // 25: conclave.query.v1.Query.list_lanes:type_name -> conclave.query.v1.ListLanes
+	38,  // 26: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
+	39,  // 27: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
+	40,  // 28: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
+	41,  // 29: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
+	42,  // 30: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
+	43,  // 31: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
+	44,  // 32: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
+	45,  // 33: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	46,  // 34: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	47,  // 35: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	3,   // 36: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
+	48,  // 37: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
+	49,  // 38: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
+	50,  // 39: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
+	51,  // 40: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
+	52,  // 41: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
+	53,  // 42: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
+	54,  // 43: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
+	55,  // 44: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
+	56,  // 45: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
+	57,  // 46: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
+	58,  // 47: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
+	59,  // 48: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
+	60,  // 49: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
+	61,  // 50: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
+	62,  // 51: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
+	63,  // 52: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
+	64,  // 53: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
+	65,  // 54: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
+	66,  // 55: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
+	67,  // 56: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
+	68,  // 57: conclave.query.v1.Answer.diff_keys:type_name -> conclave.query.v1.DiffKeysResult
+	69,  // 58: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
+	70,  // 59: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
+	71,  // 60: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
+	72,  // 61: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
+	73,  // 62: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
+	74,  // 63: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
+	75,  // 64: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
+	76,  // 65: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
+	77,  // 66: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
+	78,  // 67: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	79,  // 68: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	80,  // 69: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	81,  // 70: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	82,  // 71: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	83,  // 72: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	84,  // 73: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
+	85,  // 74: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
+	86,  // 75: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
+	87,  // 76: conclave.query.v1.Answer.list_lanes:type_name -> conclave.query.v1.ListLanesResult
+	88,  // 77: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	89,  // 78: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	90,  // 79: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	91,  // 80: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	92,  // 81: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
+	93,  // 82: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
+	94,  // 83: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
+	95,  // 84: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	96,  // 85: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	97,  // 86: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	4,   // 87: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
+	98,  // 88: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
+	99,  // 89: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
+	100, // 90: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
+	101, // 91: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
+	102, // 92: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
+	103, // 93: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
+	104, // 94: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
+	105, // 95: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
+	106, // 96: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
+	107, // 97: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
+	108, // 98: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
+	109, // 99: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
+	110, // 100: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
+	111, // 101: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
+	112, // 102: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
+	113, // 103: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
+	4,   // 104: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
+	6,   // 105: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
+	7,   // 106: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
+	8,   // 107: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
+	9,   // 108: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
+	10,  // 109: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
+	11,  // 110: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
+	114, // 111: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
+	0,   // 112: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
+	115, // 113: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
+	116, // 114: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
+	117, // 115: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
+	118, // 116: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
+	119, // 117: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
+	118, // [118:118] is the sub-list for method output_type
+	118, // [118:118] is the sub-list for method input_type
+	118, // [118:118] is the sub-list for extension type_name
+	118, // [118:118] is the sub-list for extension extendee
+	0,   // [0:118] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_query_proto_init() }
@@ -3116,6 +3156,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_SearchJobs)(nil),
 		(*Query_GroupDeadJobs)(nil),
 		(*Query_ListWorkers)(nil),
+		(*Query_ListLanes)(nil),
 		(*Query_ListInstances)(nil),
 		(*Query_ListServices)(nil),
 		(*Query_ListNodes)(nil),
@@ -3167,6 +3208,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_SearchJobs)(nil),
 		(*Answer_GroupDeadJobs)(nil),
 		(*Answer_ListWorkers)(nil),
+		(*Answer_ListLanes)(nil),
 		(*Answer_ListInstances)(nil),
 		(*Answer_ListServices)(nil),
 		(*Answer_ListNodes)(nil),

@@ -22,6 +22,62 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// HeldBy is what keeps the ready jobs of a queue from being claimed.
+type HeldBy int32
+
+const (
+	HeldBy_HELD_BY_UNSPECIFIED          HeldBy = 0
+	HeldBy_HELD_BY_PAUSE                HeldBy = 1
+	HeldBy_HELD_BY_MAX_RUNNING          HeldBy = 2
+	HeldBy_HELD_BY_MAX_RUNNING_PER_LANE HeldBy = 3
+	HeldBy_HELD_BY_RATE                 HeldBy = 4
+)
+
+// Enum value maps for HeldBy.
+var (
+	HeldBy_name = map[int32]string{
+		0: "HELD_BY_UNSPECIFIED",
+		1: "HELD_BY_PAUSE",
+		2: "HELD_BY_MAX_RUNNING",
+		3: "HELD_BY_MAX_RUNNING_PER_LANE",
+		4: "HELD_BY_RATE",
+	}
+	HeldBy_value = map[string]int32{
+		"HELD_BY_UNSPECIFIED":          0,
+		"HELD_BY_PAUSE":                1,
+		"HELD_BY_MAX_RUNNING":          2,
+		"HELD_BY_MAX_RUNNING_PER_LANE": 3,
+		"HELD_BY_RATE":                 4,
+	}
+)
+
+func (x HeldBy) Enum() *HeldBy {
+	p := new(HeldBy)
+	*p = x
+	return p
+}
+
+func (x HeldBy) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HeldBy) Descriptor() protoreflect.EnumDescriptor {
+	return file_conclave_query_v1_queue_proto_enumTypes[0].Descriptor()
+}
+
+func (HeldBy) Type() protoreflect.EnumType {
+	return &file_conclave_query_v1_queue_proto_enumTypes[0]
+}
+
+func (x HeldBy) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HeldBy.Descriptor instead.
+func (HeldBy) EnumDescriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{0}
+}
+
 // JobInfo describes a job to people.
 type JobInfo struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -53,9 +109,14 @@ type JobInfo struct {
 	MaxBackoffMs int64 `protobuf:"varint,22,opt,name=max_backoff_ms,json=maxBackoffMs,proto3" json:"max_backoff_ms,omitempty"`
 	RetainMs     int64 `protobuf:"varint,23,opt,name=retain_ms,json=retainMs,proto3" json:"retain_ms,omitempty"`
 	// BLOCKED: the rest of its own delay.
-	BlockedDelayMs int64 `protobuf:"varint,24,opt,name=blocked_delay_ms,json=blockedDelayMs,proto3" json:"blocked_delay_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	BlockedDelayMs int64  `protobuf:"varint,24,opt,name=blocked_delay_ms,json=blockedDelayMs,proto3" json:"blocked_delay_ms,omitempty"`
+	Lane           string `protobuf:"bytes,25,opt,name=lane,proto3" json:"lane,omitempty"`
+	TimeoutMs      int64  `protobuf:"varint,26,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// CLAIMED: until the attempt reaches its time limit.
+	TimeoutInMs   int64  `protobuf:"varint,27,opt,name=timeout_in_ms,json=timeoutInMs,proto3" json:"timeout_in_ms,omitempty"`
+	Stack         string `protobuf:"bytes,28,opt,name=stack,proto3" json:"stack,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobInfo) Reset() {
@@ -254,6 +315,34 @@ func (x *JobInfo) GetBlockedDelayMs() int64 {
 		return x.BlockedDelayMs
 	}
 	return 0
+}
+
+func (x *JobInfo) GetLane() string {
+	if x != nil {
+		return x.Lane
+	}
+	return ""
+}
+
+func (x *JobInfo) GetTimeoutMs() int64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *JobInfo) GetTimeoutInMs() int64 {
+	if x != nil {
+		return x.TimeoutInMs
+	}
+	return 0
+}
+
+func (x *JobInfo) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
 }
 
 type GetJob struct {
@@ -501,8 +590,16 @@ type QueueStats struct {
 	// Age of the oldest of the first ready jobs of each priority, by the log clock.
 	OldestReadyMs int64 `protobuf:"varint,13,opt,name=oldest_ready_ms,json=oldestReadyMs,proto3" json:"oldest_ready_ms,omitempty"`
 	// The sessions that wait for a job or have claimed one. Only set with count_workers.
-	Workers       int64  `protobuf:"varint,14,opt,name=workers,proto3" json:"workers,omitempty"`
-	LastJobId     uint64 `protobuf:"varint,15,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
+	Workers   int64           `protobuf:"varint,14,opt,name=workers,proto3" json:"workers,omitempty"`
+	LastJobId uint64          `protobuf:"varint,15,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
+	Policy    *v1.QueuePolicy `protobuf:"bytes,16,opt,name=policy,proto3" json:"policy,omitempty"`
+	Pause     *v1.QueuePause  `protobuf:"bytes,17,opt,name=pause,proto3" json:"pause,omitempty"`
+	// The rest of a pause that has an end.
+	ResumesInMs int64  `protobuf:"varint,18,opt,name=resumes_in_ms,json=resumesInMs,proto3" json:"resumes_in_ms,omitempty"`
+	HeldBy      HeldBy `protobuf:"varint,19,opt,name=held_by,json=heldBy,proto3,enum=conclave.query.v1.HeldBy" json:"held_by,omitempty"`
+	// Set while jobs wait for claimed ones, unless a pause or the rate holds them back: for how long
+	// no job has been claimed.
+	StalledMs     *int64 `protobuf:"varint,20,opt,name=stalled_ms,json=stalledMs,proto3,oneof" json:"stalled_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -642,6 +739,214 @@ func (x *QueueStats) GetLastJobId() uint64 {
 	return 0
 }
 
+func (x *QueueStats) GetPolicy() *v1.QueuePolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *QueueStats) GetPause() *v1.QueuePause {
+	if x != nil {
+		return x.Pause
+	}
+	return nil
+}
+
+func (x *QueueStats) GetResumesInMs() int64 {
+	if x != nil {
+		return x.ResumesInMs
+	}
+	return 0
+}
+
+func (x *QueueStats) GetHeldBy() HeldBy {
+	if x != nil {
+		return x.HeldBy
+	}
+	return HeldBy_HELD_BY_UNSPECIFIED
+}
+
+func (x *QueueStats) GetStalledMs() int64 {
+	if x != nil && x.StalledMs != nil {
+		return *x.StalledMs
+	}
+	return 0
+}
+
+// ListLanes is a query for the lanes that have a ready or claimed job, by name.
+type ListLanes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         int32                  `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLanes) Reset() {
+	*x = ListLanes{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLanes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLanes) ProtoMessage() {}
+
+func (x *ListLanes) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLanes.ProtoReflect.Descriptor instead.
+func (*ListLanes) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListLanes) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *ListLanes) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *ListLanes) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ListLanesResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lanes         []*LaneInfo            `protobuf:"bytes,1,rep,name=lanes,proto3" json:"lanes,omitempty"`
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLanesResult) Reset() {
+	*x = ListLanesResult{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLanesResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLanesResult) ProtoMessage() {}
+
+func (x *ListLanesResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLanesResult.ProtoReflect.Descriptor instead.
+func (*ListLanesResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ListLanesResult) GetLanes() []*LaneInfo {
+	if x != nil {
+		return x.Lanes
+	}
+	return nil
+}
+
+func (x *ListLanesResult) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+type LaneInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lane          string                 `protobuf:"bytes,1,opt,name=lane,proto3" json:"lane,omitempty"`
+	Ready         int64                  `protobuf:"varint,2,opt,name=ready,proto3" json:"ready,omitempty"`
+	Claimed       int64                  `protobuf:"varint,3,opt,name=claimed,proto3" json:"claimed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LaneInfo) Reset() {
+	*x = LaneInfo{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LaneInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LaneInfo) ProtoMessage() {}
+
+func (x *LaneInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LaneInfo.ProtoReflect.Descriptor instead.
+func (*LaneInfo) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *LaneInfo) GetLane() string {
+	if x != nil {
+		return x.Lane
+	}
+	return ""
+}
+
+func (x *LaneInfo) GetReady() int64 {
+	if x != nil {
+		return x.Ready
+	}
+	return 0
+}
+
+func (x *LaneInfo) GetClaimed() int64 {
+	if x != nil {
+		return x.Claimed
+	}
+	return 0
+}
+
 type GetQueue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
@@ -651,7 +956,7 @@ type GetQueue struct {
 
 func (x *GetQueue) Reset() {
 	*x = GetQueue{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[6]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +968,7 @@ func (x *GetQueue) String() string {
 func (*GetQueue) ProtoMessage() {}
 
 func (x *GetQueue) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[6]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +981,7 @@ func (x *GetQueue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetQueue.ProtoReflect.Descriptor instead.
 func (*GetQueue) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{6}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetQueue) GetQueue() string {
@@ -695,7 +1000,7 @@ type GetQueueResult struct {
 
 func (x *GetQueueResult) Reset() {
 	*x = GetQueueResult{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[7]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +1012,7 @@ func (x *GetQueueResult) String() string {
 func (*GetQueueResult) ProtoMessage() {}
 
 func (x *GetQueueResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[7]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +1025,7 @@ func (x *GetQueueResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetQueueResult.ProtoReflect.Descriptor instead.
 func (*GetQueueResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{7}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetQueueResult) GetStats() *QueueStats {
@@ -745,7 +1050,7 @@ type ListQueues struct {
 
 func (x *ListQueues) Reset() {
 	*x = ListQueues{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[8]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +1062,7 @@ func (x *ListQueues) String() string {
 func (*ListQueues) ProtoMessage() {}
 
 func (x *ListQueues) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[8]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +1075,7 @@ func (x *ListQueues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueues.ProtoReflect.Descriptor instead.
 func (*ListQueues) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{8}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListQueues) GetPrefix() string {
@@ -818,7 +1123,7 @@ type ListQueuesResult struct {
 
 func (x *ListQueuesResult) Reset() {
 	*x = ListQueuesResult{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[9]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +1135,7 @@ func (x *ListQueuesResult) String() string {
 func (*ListQueuesResult) ProtoMessage() {}
 
 func (x *ListQueuesResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[9]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +1148,7 @@ func (x *ListQueuesResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResult.ProtoReflect.Descriptor instead.
 func (*ListQueuesResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{9}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListQueuesResult) GetQueues() []*QueueStats {
@@ -881,7 +1186,7 @@ type SearchJobs struct {
 
 func (x *SearchJobs) Reset() {
 	*x = SearchJobs{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[10]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +1198,7 @@ func (x *SearchJobs) String() string {
 func (*SearchJobs) ProtoMessage() {}
 
 func (x *SearchJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[10]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +1211,7 @@ func (x *SearchJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchJobs.ProtoReflect.Descriptor instead.
 func (*SearchJobs) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{10}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SearchJobs) GetQueue() string {
@@ -969,7 +1274,7 @@ type JobPosition struct {
 
 func (x *JobPosition) Reset() {
 	*x = JobPosition{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[11]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -981,7 +1286,7 @@ func (x *JobPosition) String() string {
 func (*JobPosition) ProtoMessage() {}
 
 func (x *JobPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[11]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -994,7 +1299,7 @@ func (x *JobPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPosition.ProtoReflect.Descriptor instead.
 func (*JobPosition) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{11}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JobPosition) GetJobId() uint64 {
@@ -1023,7 +1328,7 @@ type SearchJobsResult struct {
 
 func (x *SearchJobsResult) Reset() {
 	*x = SearchJobsResult{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[12]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1340,7 @@ func (x *SearchJobsResult) String() string {
 func (*SearchJobsResult) ProtoMessage() {}
 
 func (x *SearchJobsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[12]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1353,7 @@ func (x *SearchJobsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchJobsResult.ProtoReflect.Descriptor instead.
 func (*SearchJobsResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{12}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SearchJobsResult) GetJobs() []*JobInfo {
@@ -1077,7 +1382,7 @@ type GroupDeadJobs struct {
 
 func (x *GroupDeadJobs) Reset() {
 	*x = GroupDeadJobs{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[13]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1089,7 +1394,7 @@ func (x *GroupDeadJobs) String() string {
 func (*GroupDeadJobs) ProtoMessage() {}
 
 func (x *GroupDeadJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[13]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1102,7 +1407,7 @@ func (x *GroupDeadJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDeadJobs.ProtoReflect.Descriptor instead.
 func (*GroupDeadJobs) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{13}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GroupDeadJobs) GetQueue() string {
@@ -1132,7 +1437,7 @@ type GroupDeadJobsResult struct {
 
 func (x *GroupDeadJobsResult) Reset() {
 	*x = GroupDeadJobsResult{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[14]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1144,7 +1449,7 @@ func (x *GroupDeadJobsResult) String() string {
 func (*GroupDeadJobsResult) ProtoMessage() {}
 
 func (x *GroupDeadJobsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[14]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1157,7 +1462,7 @@ func (x *GroupDeadJobsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDeadJobsResult.ProtoReflect.Descriptor instead.
 func (*GroupDeadJobsResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{14}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GroupDeadJobsResult) GetGroups() []*JobErrorGroup {
@@ -1201,7 +1506,7 @@ type JobErrorGroup struct {
 
 func (x *JobErrorGroup) Reset() {
 	*x = JobErrorGroup{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[15]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1518,7 @@ func (x *JobErrorGroup) String() string {
 func (*JobErrorGroup) ProtoMessage() {}
 
 func (x *JobErrorGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[15]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1531,7 @@ func (x *JobErrorGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobErrorGroup.ProtoReflect.Descriptor instead.
 func (*JobErrorGroup) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{15}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobErrorGroup) GetError() string {
@@ -1267,7 +1572,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[16]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1584,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[16]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1597,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{16}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListWorkers) GetQueue() string {
@@ -1312,7 +1617,7 @@ type ListWorkersResult struct {
 
 func (x *ListWorkersResult) Reset() {
 	*x = ListWorkersResult{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[17]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1324,7 +1629,7 @@ func (x *ListWorkersResult) String() string {
 func (*ListWorkersResult) ProtoMessage() {}
 
 func (x *ListWorkersResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[17]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1337,7 +1642,7 @@ func (x *ListWorkersResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersResult.ProtoReflect.Descriptor instead.
 func (*ListWorkersResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{17}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListWorkersResult) GetWorkers() []*Worker {
@@ -1367,7 +1672,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[18]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1684,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[18]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1697,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{18}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Worker) GetLeaseId() int64 {
@@ -1427,7 +1732,7 @@ var File_conclave_query_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/queue.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xd0\x06\n" +
+	"\x1dconclave/query/v1/queue.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xbd\a\n" +
 	"\aJobInfo\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12/\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x12\n" +
@@ -1455,7 +1760,12 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"backoff_ms\x18\x15 \x01(\x03R\tbackoffMs\x12$\n" +
 	"\x0emax_backoff_ms\x18\x16 \x01(\x03R\fmaxBackoffMs\x12\x1b\n" +
 	"\tretain_ms\x18\x17 \x01(\x03R\bretainMs\x12(\n" +
-	"\x10blocked_delay_ms\x18\x18 \x01(\x03R\x0eblockedDelayMs\x1a:\n" +
+	"\x10blocked_delay_ms\x18\x18 \x01(\x03R\x0eblockedDelayMs\x12\x12\n" +
+	"\x04lane\x18\x19 \x01(\tR\x04lane\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x1a \x01(\x03R\ttimeoutMs\x12\"\n" +
+	"\rtimeout_in_ms\x18\x1b \x01(\x03R\vtimeoutInMs\x12\x14\n" +
+	"\x05stack\x18\x1c \x01(\tR\x05stack\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"5\n" +
@@ -1473,7 +1783,7 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\x0eafter_priority\x18\x05 \x01(\x05R\rafterPriority\"T\n" +
 	"\x0ePeekJobsResult\x12.\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1a.conclave.query.v1.JobInfoR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\xc9\x03\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xbd\x05\n" +
 	"\n" +
 	"QueueStats\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
@@ -1492,7 +1802,25 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\x12&\n" +
 	"\x0foldest_ready_ms\x18\r \x01(\x03R\roldestReadyMs\x12\x18\n" +
 	"\aworkers\x18\x0e \x01(\x03R\aworkers\x12\x1e\n" +
-	"\vlast_job_id\x18\x0f \x01(\x04R\tlastJobId\" \n" +
+	"\vlast_job_id\x18\x0f \x01(\x04R\tlastJobId\x124\n" +
+	"\x06policy\x18\x10 \x01(\v2\x1c.conclave.log.v1.QueuePolicyR\x06policy\x121\n" +
+	"\x05pause\x18\x11 \x01(\v2\x1b.conclave.log.v1.QueuePauseR\x05pause\x12\"\n" +
+	"\rresumes_in_ms\x18\x12 \x01(\x03R\vresumesInMs\x122\n" +
+	"\aheld_by\x18\x13 \x01(\x0e2\x19.conclave.query.v1.HeldByR\x06heldBy\x12\"\n" +
+	"\n" +
+	"stalled_ms\x18\x14 \x01(\x03H\x00R\tstalledMs\x88\x01\x01B\r\n" +
+	"\v_stalled_ms\"M\n" +
+	"\tListLanes\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\x05R\x05limit\"X\n" +
+	"\x0fListLanesResult\x121\n" +
+	"\x05lanes\x18\x01 \x03(\v2\x1b.conclave.query.v1.LaneInfoR\x05lanes\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"N\n" +
+	"\bLaneInfo\x12\x12\n" +
+	"\x04lane\x18\x01 \x01(\tR\x04lane\x12\x14\n" +
+	"\x05ready\x18\x02 \x01(\x03R\x05ready\x12\x18\n" +
+	"\aclaimed\x18\x03 \x01(\x03R\aclaimed\" \n" +
 	"\bGetQueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\"E\n" +
 	"\x0eGetQueueResult\x123\n" +
@@ -1547,7 +1875,13 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12)\n" +
 	"\x04card\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x18\n" +
 	"\aclaimed\x18\x03 \x01(\x03R\aclaimed\x12\x18\n" +
-	"\awaiting\x18\x04 \x01(\bR\awaitingB\xcd\x01\n" +
+	"\awaiting\x18\x04 \x01(\bR\awaiting*\x81\x01\n" +
+	"\x06HeldBy\x12\x17\n" +
+	"\x13HELD_BY_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rHELD_BY_PAUSE\x10\x01\x12\x17\n" +
+	"\x13HELD_BY_MAX_RUNNING\x10\x02\x12 \n" +
+	"\x1cHELD_BY_MAX_RUNNING_PER_LANE\x10\x03\x12\x10\n" +
+	"\fHELD_BY_RATE\x10\x04B\xcd\x01\n" +
 	"\x15com.conclave.query.v1B\n" +
 	"QueueProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
@@ -1563,56 +1897,67 @@ func file_conclave_query_v1_queue_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_queue_proto_rawDescData
 }
 
-var file_conclave_query_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_conclave_query_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_conclave_query_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_conclave_query_v1_queue_proto_goTypes = []any{
-	(*JobInfo)(nil),             // 0: conclave.query.v1.JobInfo
-	(*GetJob)(nil),              // 1: conclave.query.v1.GetJob
-	(*GetJobResult)(nil),        // 2: conclave.query.v1.GetJobResult
-	(*PeekJobs)(nil),            // 3: conclave.query.v1.PeekJobs
-	(*PeekJobsResult)(nil),      // 4: conclave.query.v1.PeekJobsResult
-	(*QueueStats)(nil),          // 5: conclave.query.v1.QueueStats
-	(*GetQueue)(nil),            // 6: conclave.query.v1.GetQueue
-	(*GetQueueResult)(nil),      // 7: conclave.query.v1.GetQueueResult
-	(*ListQueues)(nil),          // 8: conclave.query.v1.ListQueues
-	(*ListQueuesResult)(nil),    // 9: conclave.query.v1.ListQueuesResult
-	(*SearchJobs)(nil),          // 10: conclave.query.v1.SearchJobs
-	(*JobPosition)(nil),         // 11: conclave.query.v1.JobPosition
-	(*SearchJobsResult)(nil),    // 12: conclave.query.v1.SearchJobsResult
-	(*GroupDeadJobs)(nil),       // 13: conclave.query.v1.GroupDeadJobs
-	(*GroupDeadJobsResult)(nil), // 14: conclave.query.v1.GroupDeadJobsResult
-	(*JobErrorGroup)(nil),       // 15: conclave.query.v1.JobErrorGroup
-	(*ListWorkers)(nil),         // 16: conclave.query.v1.ListWorkers
-	(*ListWorkersResult)(nil),   // 17: conclave.query.v1.ListWorkersResult
-	(*Worker)(nil),              // 18: conclave.query.v1.Worker
-	nil,                         // 19: conclave.query.v1.JobInfo.HeadersEntry
-	(v1.JobState)(0),            // 20: conclave.log.v1.JobState
-	(*v1.Card)(nil),             // 21: conclave.log.v1.Card
-	(*v1.JobAttempt)(nil),       // 22: conclave.log.v1.JobAttempt
-	(*Visible)(nil),             // 23: conclave.query.v1.Visible
+	(HeldBy)(0),                 // 0: conclave.query.v1.HeldBy
+	(*JobInfo)(nil),             // 1: conclave.query.v1.JobInfo
+	(*GetJob)(nil),              // 2: conclave.query.v1.GetJob
+	(*GetJobResult)(nil),        // 3: conclave.query.v1.GetJobResult
+	(*PeekJobs)(nil),            // 4: conclave.query.v1.PeekJobs
+	(*PeekJobsResult)(nil),      // 5: conclave.query.v1.PeekJobsResult
+	(*QueueStats)(nil),          // 6: conclave.query.v1.QueueStats
+	(*ListLanes)(nil),           // 7: conclave.query.v1.ListLanes
+	(*ListLanesResult)(nil),     // 8: conclave.query.v1.ListLanesResult
+	(*LaneInfo)(nil),            // 9: conclave.query.v1.LaneInfo
+	(*GetQueue)(nil),            // 10: conclave.query.v1.GetQueue
+	(*GetQueueResult)(nil),      // 11: conclave.query.v1.GetQueueResult
+	(*ListQueues)(nil),          // 12: conclave.query.v1.ListQueues
+	(*ListQueuesResult)(nil),    // 13: conclave.query.v1.ListQueuesResult
+	(*SearchJobs)(nil),          // 14: conclave.query.v1.SearchJobs
+	(*JobPosition)(nil),         // 15: conclave.query.v1.JobPosition
+	(*SearchJobsResult)(nil),    // 16: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobs)(nil),       // 17: conclave.query.v1.GroupDeadJobs
+	(*GroupDeadJobsResult)(nil), // 18: conclave.query.v1.GroupDeadJobsResult
+	(*JobErrorGroup)(nil),       // 19: conclave.query.v1.JobErrorGroup
+	(*ListWorkers)(nil),         // 20: conclave.query.v1.ListWorkers
+	(*ListWorkersResult)(nil),   // 21: conclave.query.v1.ListWorkersResult
+	(*Worker)(nil),              // 22: conclave.query.v1.Worker
+	nil,                         // 23: conclave.query.v1.JobInfo.HeadersEntry
+	(v1.JobState)(0),            // 24: conclave.log.v1.JobState
+	(*v1.Card)(nil),             // 25: conclave.log.v1.Card
+	(*v1.JobAttempt)(nil),       // 26: conclave.log.v1.JobAttempt
+	(*v1.QueuePolicy)(nil),      // 27: conclave.log.v1.QueuePolicy
+	(*v1.QueuePause)(nil),       // 28: conclave.log.v1.QueuePause
+	(*Visible)(nil),             // 29: conclave.query.v1.Visible
 }
 var file_conclave_query_v1_queue_proto_depIdxs = []int32{
-	20, // 0: conclave.query.v1.JobInfo.state:type_name -> conclave.log.v1.JobState
-	21, // 1: conclave.query.v1.JobInfo.worker:type_name -> conclave.log.v1.Card
-	22, // 2: conclave.query.v1.JobInfo.history:type_name -> conclave.log.v1.JobAttempt
-	19, // 3: conclave.query.v1.JobInfo.headers:type_name -> conclave.query.v1.JobInfo.HeadersEntry
-	0,  // 4: conclave.query.v1.GetJobResult.job:type_name -> conclave.query.v1.JobInfo
-	20, // 5: conclave.query.v1.PeekJobs.state:type_name -> conclave.log.v1.JobState
-	0,  // 6: conclave.query.v1.PeekJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
-	5,  // 7: conclave.query.v1.GetQueueResult.stats:type_name -> conclave.query.v1.QueueStats
-	23, // 8: conclave.query.v1.ListQueues.visible:type_name -> conclave.query.v1.Visible
-	5,  // 9: conclave.query.v1.ListQueuesResult.queues:type_name -> conclave.query.v1.QueueStats
-	20, // 10: conclave.query.v1.SearchJobs.state:type_name -> conclave.log.v1.JobState
-	11, // 11: conclave.query.v1.SearchJobs.after:type_name -> conclave.query.v1.JobPosition
-	0,  // 12: conclave.query.v1.SearchJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
-	11, // 13: conclave.query.v1.SearchJobsResult.next:type_name -> conclave.query.v1.JobPosition
-	15, // 14: conclave.query.v1.GroupDeadJobsResult.groups:type_name -> conclave.query.v1.JobErrorGroup
-	18, // 15: conclave.query.v1.ListWorkersResult.workers:type_name -> conclave.query.v1.Worker
-	21, // 16: conclave.query.v1.Worker.card:type_name -> conclave.log.v1.Card
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	24, // 0: conclave.query.v1.JobInfo.state:type_name -> conclave.log.v1.JobState
+	25, // 1: conclave.query.v1.JobInfo.worker:type_name -> conclave.log.v1.Card
+	26, // 2: conclave.query.v1.JobInfo.history:type_name -> conclave.log.v1.JobAttempt
+	23, // 3: conclave.query.v1.JobInfo.headers:type_name -> conclave.query.v1.JobInfo.HeadersEntry
+	1,  // 4: conclave.query.v1.GetJobResult.job:type_name -> conclave.query.v1.JobInfo
+	24, // 5: conclave.query.v1.PeekJobs.state:type_name -> conclave.log.v1.JobState
+	1,  // 6: conclave.query.v1.PeekJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
+	27, // 7: conclave.query.v1.QueueStats.policy:type_name -> conclave.log.v1.QueuePolicy
+	28, // 8: conclave.query.v1.QueueStats.pause:type_name -> conclave.log.v1.QueuePause
+	0,  // 9: conclave.query.v1.QueueStats.held_by:type_name -> conclave.query.v1.HeldBy
+	9,  // 10: conclave.query.v1.ListLanesResult.lanes:type_name -> conclave.query.v1.LaneInfo
+	6,  // 11: conclave.query.v1.GetQueueResult.stats:type_name -> conclave.query.v1.QueueStats
+	29, // 12: conclave.query.v1.ListQueues.visible:type_name -> conclave.query.v1.Visible
+	6,  // 13: conclave.query.v1.ListQueuesResult.queues:type_name -> conclave.query.v1.QueueStats
+	24, // 14: conclave.query.v1.SearchJobs.state:type_name -> conclave.log.v1.JobState
+	15, // 15: conclave.query.v1.SearchJobs.after:type_name -> conclave.query.v1.JobPosition
+	1,  // 16: conclave.query.v1.SearchJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
+	15, // 17: conclave.query.v1.SearchJobsResult.next:type_name -> conclave.query.v1.JobPosition
+	19, // 18: conclave.query.v1.GroupDeadJobsResult.groups:type_name -> conclave.query.v1.JobErrorGroup
+	22, // 19: conclave.query.v1.ListWorkersResult.workers:type_name -> conclave.query.v1.Worker
+	25, // 20: conclave.query.v1.Worker.card:type_name -> conclave.log.v1.Card
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_queue_proto_init() }
@@ -1621,19 +1966,21 @@ func file_conclave_query_v1_queue_proto_init() {
 		return
 	}
 	file_conclave_query_v1_auth_proto_init()
-	file_conclave_query_v1_queue_proto_msgTypes[10].OneofWrappers = []any{}
+	file_conclave_query_v1_queue_proto_msgTypes[5].OneofWrappers = []any{}
+	file_conclave_query_v1_queue_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_queue_proto_rawDesc), len(file_conclave_query_v1_queue_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   20,
+			NumEnums:      1,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_conclave_query_v1_queue_proto_goTypes,
 		DependencyIndexes: file_conclave_query_v1_queue_proto_depIdxs,
+		EnumInfos:         file_conclave_query_v1_queue_proto_enumTypes,
 		MessageInfos:      file_conclave_query_v1_queue_proto_msgTypes,
 	}.Build()
 	File_conclave_query_v1_queue_proto = out.File

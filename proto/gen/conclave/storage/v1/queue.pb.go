@@ -42,6 +42,21 @@ type QueueRecord struct {
 	AckedTotal    int64 `protobuf:"varint,10,opt,name=acked_total,json=ackedTotal,proto3" json:"acked_total,omitempty"`
 	NackedTotal   int64 `protobuf:"varint,11,opt,name=nacked_total,json=nackedTotal,proto3" json:"nacked_total,omitempty"`
 	ExpiredTotal  int64 `protobuf:"varint,12,opt,name=expired_total,json=expiredTotal,proto3" json:"expired_total,omitempty"`
+	// The log clock of the last claim.
+	LastClaimMs int64           `protobuf:"varint,13,opt,name=last_claim_ms,json=lastClaimMs,proto3" json:"last_claim_ms,omitempty"`
+	Policy      *v1.QueuePolicy `protobuf:"bytes,14,opt,name=policy,proto3" json:"policy,omitempty"`
+	Pause       *v1.QueuePause  `protobuf:"bytes,15,opt,name=pause,proto3" json:"pause,omitempty"`
+	// The bucket of policy.rate, as in a RateRecord.
+	RateMissing int64 `protobuf:"varint,16,opt,name=rate_missing,json=rateMissing,proto3" json:"rate_missing,omitempty"`
+	RateAtMs    int64 `protobuf:"varint,17,opt,name=rate_at_ms,json=rateAtMs,proto3" json:"rate_at_ms,omitempty"`
+	// When the queue's timer is due, 0 if it has none.
+	WakeMs int64 `protobuf:"varint,18,opt,name=wake_ms,json=wakeMs,proto3" json:"wake_ms,omitempty"`
+	// The part of ready and claimed that has a lane.
+	LanedReady   int64 `protobuf:"varint,19,opt,name=laned_ready,json=lanedReady,proto3" json:"laned_ready,omitempty"`
+	LanedClaimed int64 `protobuf:"varint,20,opt,name=laned_claimed,json=lanedClaimed,proto3" json:"laned_claimed,omitempty"`
+	// The last turn that a lane took, and that of the jobs without a lane.
+	LastTurn      uint64 `protobuf:"varint,21,opt,name=last_turn,json=lastTurn,proto3" json:"last_turn,omitempty"`
+	PlainTurn     uint64 `protobuf:"varint,22,opt,name=plain_turn,json=plainTurn,proto3" json:"plain_turn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +175,138 @@ func (x *QueueRecord) GetExpiredTotal() int64 {
 	return 0
 }
 
+func (x *QueueRecord) GetLastClaimMs() int64 {
+	if x != nil {
+		return x.LastClaimMs
+	}
+	return 0
+}
+
+func (x *QueueRecord) GetPolicy() *v1.QueuePolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *QueueRecord) GetPause() *v1.QueuePause {
+	if x != nil {
+		return x.Pause
+	}
+	return nil
+}
+
+func (x *QueueRecord) GetRateMissing() int64 {
+	if x != nil {
+		return x.RateMissing
+	}
+	return 0
+}
+
+func (x *QueueRecord) GetRateAtMs() int64 {
+	if x != nil {
+		return x.RateAtMs
+	}
+	return 0
+}
+
+func (x *QueueRecord) GetWakeMs() int64 {
+	if x != nil {
+		return x.WakeMs
+	}
+	return 0
+}
+
+func (x *QueueRecord) GetLanedReady() int64 {
+	if x != nil {
+		return x.LanedReady
+	}
+	return 0
+}
+
+func (x *QueueRecord) GetLanedClaimed() int64 {
+	if x != nil {
+		return x.LanedClaimed
+	}
+	return 0
+}
+
+func (x *QueueRecord) GetLastTurn() uint64 {
+	if x != nil {
+		return x.LastTurn
+	}
+	return 0
+}
+
+func (x *QueueRecord) GetPlainTurn() uint64 {
+	if x != nil {
+		return x.PlainTurn
+	}
+	return 0
+}
+
+// LaneRecord exists while a lane has a ready or claimed job.
+type LaneRecord struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Ready   int64                  `protobuf:"varint,1,opt,name=ready,proto3" json:"ready,omitempty"`
+	Claimed int64                  `protobuf:"varint,2,opt,name=claimed,proto3" json:"claimed,omitempty"`
+	// Of the lanes with equally many claimed jobs, the lowest turn is served first.
+	Turn          uint64 `protobuf:"varint,3,opt,name=turn,proto3" json:"turn,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LaneRecord) Reset() {
+	*x = LaneRecord{}
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LaneRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LaneRecord) ProtoMessage() {}
+
+func (x *LaneRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LaneRecord.ProtoReflect.Descriptor instead.
+func (*LaneRecord) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *LaneRecord) GetReady() int64 {
+	if x != nil {
+		return x.Ready
+	}
+	return 0
+}
+
+func (x *LaneRecord) GetClaimed() int64 {
+	if x != nil {
+		return x.Claimed
+	}
+	return 0
+}
+
+func (x *LaneRecord) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
 // RefoundRecord is there once a namespace was taken into another cluster, or one of its
 // queues was deleted.
 type RefoundRecord struct {
@@ -176,7 +323,7 @@ type RefoundRecord struct {
 
 func (x *RefoundRecord) Reset() {
 	*x = RefoundRecord{}
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[1]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -188,7 +335,7 @@ func (x *RefoundRecord) String() string {
 func (*RefoundRecord) ProtoMessage() {}
 
 func (x *RefoundRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[1]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -201,7 +348,7 @@ func (x *RefoundRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefoundRecord.ProtoReflect.Descriptor instead.
 func (*RefoundRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{1}
+	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RefoundRecord) GetLastJobId() uint64 {
@@ -260,14 +407,25 @@ type JobRecord struct {
 	// As enqueued.
 	AnyOrder bool `protobuf:"varint,21,opt,name=any_order,json=anyOrder,proto3" json:"any_order,omitempty"`
 	// CLAIMED only: the worker has yet to confirm that it received the job.
-	Unconfirmed   bool `protobuf:"varint,22,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	Unconfirmed bool `protobuf:"varint,22,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// As enqueued.
+	Lane      string `protobuf:"bytes,23,opt,name=lane,proto3" json:"lane,omitempty"`
+	TimeoutMs int64  `protobuf:"varint,24,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// CLAIMED only: the log clock at which the attempt times out, 0 without a time limit.
+	TimeoutDueMs int64 `protobuf:"varint,25,opt,name=timeout_due_ms,json=timeoutDueMs,proto3" json:"timeout_due_ms,omitempty"`
+	// CLAIMED only: the worker may start the job before it confirms.
+	MayStart bool `protobuf:"varint,26,opt,name=may_start,json=mayStart,proto3" json:"may_start,omitempty"`
+	// Such a claim was lost without a confirmation, perhaps because the job crashed its worker.
+	MustConfirm bool `protobuf:"varint,27,opt,name=must_confirm,json=mustConfirm,proto3" json:"must_confirm,omitempty"`
+	// The stack trace of the last failed attempt, if its worker sent one.
+	Stack         string `protobuf:"bytes,28,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
 	*x = JobRecord{}
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -279,7 +437,7 @@ func (x *JobRecord) String() string {
 func (*JobRecord) ProtoMessage() {}
 
 func (x *JobRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -292,7 +450,7 @@ func (x *JobRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRecord.ProtoReflect.Descriptor instead.
 func (*JobRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{2}
+	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *JobRecord) GetState() v1.JobState {
@@ -449,6 +607,48 @@ func (x *JobRecord) GetUnconfirmed() bool {
 	return false
 }
 
+func (x *JobRecord) GetLane() string {
+	if x != nil {
+		return x.Lane
+	}
+	return ""
+}
+
+func (x *JobRecord) GetTimeoutMs() int64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *JobRecord) GetTimeoutDueMs() int64 {
+	if x != nil {
+		return x.TimeoutDueMs
+	}
+	return 0
+}
+
+func (x *JobRecord) GetMayStart() bool {
+	if x != nil {
+		return x.MayStart
+	}
+	return false
+}
+
+func (x *JobRecord) GetMustConfirm() bool {
+	if x != nil {
+		return x.MustConfirm
+	}
+	return false
+}
+
+func (x *JobRecord) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
 // QueueWaiterRecord is a worker in line.
 type QueueWaiterRecord struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -466,7 +666,7 @@ type QueueWaiterRecord struct {
 
 func (x *QueueWaiterRecord) Reset() {
 	*x = QueueWaiterRecord{}
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[3]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -478,7 +678,7 @@ func (x *QueueWaiterRecord) String() string {
 func (*QueueWaiterRecord) ProtoMessage() {}
 
 func (x *QueueWaiterRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[3]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -491,7 +691,7 @@ func (x *QueueWaiterRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueWaiterRecord.ProtoReflect.Descriptor instead.
 func (*QueueWaiterRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{3}
+	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *QueueWaiterRecord) GetLeaseId() int64 {
@@ -540,7 +740,7 @@ var File_conclave_storage_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/storage/v1/queue.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\"\xe3\x02\n" +
+	"\x1fconclave/storage/v1/queue.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\"\xcc\x05\n" +
 	"\vQueueRecord\x12\x1e\n" +
 	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\x12\x14\n" +
 	"\x05ready\x18\x02 \x01(\x03R\x05ready\x12\x18\n" +
@@ -555,11 +755,29 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	" \x01(\x03R\n" +
 	"ackedTotal\x12!\n" +
 	"\fnacked_total\x18\v \x01(\x03R\vnackedTotal\x12#\n" +
-	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\"k\n" +
+	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\x12\"\n" +
+	"\rlast_claim_ms\x18\r \x01(\x03R\vlastClaimMs\x124\n" +
+	"\x06policy\x18\x0e \x01(\v2\x1c.conclave.log.v1.QueuePolicyR\x06policy\x121\n" +
+	"\x05pause\x18\x0f \x01(\v2\x1b.conclave.log.v1.QueuePauseR\x05pause\x12!\n" +
+	"\frate_missing\x18\x10 \x01(\x03R\vrateMissing\x12\x1c\n" +
+	"\n" +
+	"rate_at_ms\x18\x11 \x01(\x03R\brateAtMs\x12\x17\n" +
+	"\awake_ms\x18\x12 \x01(\x03R\x06wakeMs\x12\x1f\n" +
+	"\vlaned_ready\x18\x13 \x01(\x03R\n" +
+	"lanedReady\x12#\n" +
+	"\rlaned_claimed\x18\x14 \x01(\x03R\flanedClaimed\x12\x1b\n" +
+	"\tlast_turn\x18\x15 \x01(\x04R\blastTurn\x12\x1d\n" +
+	"\n" +
+	"plain_turn\x18\x16 \x01(\x04R\tplainTurn\"P\n" +
+	"\n" +
+	"LaneRecord\x12\x14\n" +
+	"\x05ready\x18\x01 \x01(\x03R\x05ready\x12\x18\n" +
+	"\aclaimed\x18\x02 \x01(\x03R\aclaimed\x12\x12\n" +
+	"\x04turn\x18\x03 \x01(\x04R\x04turn\"k\n" +
 	"\rRefoundRecord\x12\x1e\n" +
 	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\x12\x14\n" +
 	"\x05floor\x18\x02 \x01(\x03R\x05floor\x12$\n" +
-	"\x0efloor_clock_ms\x18\x03 \x01(\x03R\ffloorClockMs\"\xa3\x06\n" +
+	"\x0efloor_clock_ms\x18\x03 \x01(\x03R\ffloorClockMs\"\xd2\a\n" +
 	"\tJobRecord\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
@@ -586,7 +804,14 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\x04note\x18\x13 \x01(\tR\x04note\x12\x16\n" +
 	"\x06result\x18\x14 \x01(\fR\x06result\x12\x1b\n" +
 	"\tany_order\x18\x15 \x01(\bR\banyOrder\x12 \n" +
-	"\vunconfirmed\x18\x16 \x01(\bR\vunconfirmed\x1a:\n" +
+	"\vunconfirmed\x18\x16 \x01(\bR\vunconfirmed\x12\x12\n" +
+	"\x04lane\x18\x17 \x01(\tR\x04lane\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x18 \x01(\x03R\ttimeoutMs\x12$\n" +
+	"\x0etimeout_due_ms\x18\x19 \x01(\x03R\ftimeoutDueMs\x12\x1b\n" +
+	"\tmay_start\x18\x1a \x01(\bR\bmayStart\x12!\n" +
+	"\fmust_confirm\x18\x1b \x01(\bR\vmustConfirm\x12\x14\n" +
+	"\x05stack\x18\x1c \x01(\tR\x05stack\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb9\x01\n" +
@@ -612,28 +837,33 @@ func file_conclave_storage_v1_queue_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_queue_proto_rawDescData
 }
 
-var file_conclave_storage_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_conclave_storage_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_conclave_storage_v1_queue_proto_goTypes = []any{
 	(*QueueRecord)(nil),       // 0: conclave.storage.v1.QueueRecord
-	(*RefoundRecord)(nil),     // 1: conclave.storage.v1.RefoundRecord
-	(*JobRecord)(nil),         // 2: conclave.storage.v1.JobRecord
-	(*QueueWaiterRecord)(nil), // 3: conclave.storage.v1.QueueWaiterRecord
-	nil,                       // 4: conclave.storage.v1.JobRecord.HeadersEntry
-	(v1.JobState)(0),          // 5: conclave.log.v1.JobState
-	(*v1.JobAttempt)(nil),     // 6: conclave.log.v1.JobAttempt
-	(*v1.Card)(nil),           // 7: conclave.log.v1.Card
+	(*LaneRecord)(nil),        // 1: conclave.storage.v1.LaneRecord
+	(*RefoundRecord)(nil),     // 2: conclave.storage.v1.RefoundRecord
+	(*JobRecord)(nil),         // 3: conclave.storage.v1.JobRecord
+	(*QueueWaiterRecord)(nil), // 4: conclave.storage.v1.QueueWaiterRecord
+	nil,                       // 5: conclave.storage.v1.JobRecord.HeadersEntry
+	(*v1.QueuePolicy)(nil),    // 6: conclave.log.v1.QueuePolicy
+	(*v1.QueuePause)(nil),     // 7: conclave.log.v1.QueuePause
+	(v1.JobState)(0),          // 8: conclave.log.v1.JobState
+	(*v1.JobAttempt)(nil),     // 9: conclave.log.v1.JobAttempt
+	(*v1.Card)(nil),           // 10: conclave.log.v1.Card
 }
 var file_conclave_storage_v1_queue_proto_depIdxs = []int32{
-	5, // 0: conclave.storage.v1.JobRecord.state:type_name -> conclave.log.v1.JobState
-	4, // 1: conclave.storage.v1.JobRecord.headers:type_name -> conclave.storage.v1.JobRecord.HeadersEntry
-	6, // 2: conclave.storage.v1.JobRecord.history:type_name -> conclave.log.v1.JobAttempt
-	7, // 3: conclave.storage.v1.JobRecord.worker:type_name -> conclave.log.v1.Card
-	7, // 4: conclave.storage.v1.QueueWaiterRecord.card:type_name -> conclave.log.v1.Card
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	6,  // 0: conclave.storage.v1.QueueRecord.policy:type_name -> conclave.log.v1.QueuePolicy
+	7,  // 1: conclave.storage.v1.QueueRecord.pause:type_name -> conclave.log.v1.QueuePause
+	8,  // 2: conclave.storage.v1.JobRecord.state:type_name -> conclave.log.v1.JobState
+	5,  // 3: conclave.storage.v1.JobRecord.headers:type_name -> conclave.storage.v1.JobRecord.HeadersEntry
+	9,  // 4: conclave.storage.v1.JobRecord.history:type_name -> conclave.log.v1.JobAttempt
+	10, // 5: conclave.storage.v1.JobRecord.worker:type_name -> conclave.log.v1.Card
+	10, // 6: conclave.storage.v1.QueueWaiterRecord.card:type_name -> conclave.log.v1.Card
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_queue_proto_init() }
@@ -647,7 +877,7 @@ func file_conclave_storage_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_queue_proto_rawDesc), len(file_conclave_storage_v1_queue_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

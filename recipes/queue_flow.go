@@ -1,0 +1,179 @@
+package recipes
+
+import (
+	"cmp"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+)
+
+// SetQueuePolicy changes the limits that are present. It ends no claim and no pause.
+func SetQueuePolicy(tx Tx, cmd *logv1.SetQueuePolicy) (*logv1.SetQueuePolicyResult, *logv1.Refusal) {
+	rate := cmd.GetRate()
+	if min(cmd.GetMaxRunning(), cmd.GetMaxRunningPerLane(), cmd.GetJobTimeoutMs()) < 0 || rate.GetTokens() != 0 && !works(rate) {
+		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "limits must not be negative, and a rate needs tokens, a period and a burst")
+	}
+	q := open(tx, cmd.GetQueue())
+	policy := cmp.Or(q.rec.Policy.CloneVT(), &logv1.QueuePolicy{})
+	policy.MaxRunning = *cmp.Or(cmd.MaxRunning, &policy.MaxRunning)
+	policy.MaxRunningPerLane = *cmp.Or(cmd.MaxRunningPerLane, &policy.MaxRunningPerLane)
+	policy.JobTimeoutMs = *cmp.Or(cmd.JobTimeoutMs, &policy.JobTimeoutMs)
+	switch {
+	case works(rate):
+		b := queueBucket(tx, &q.rec)
+		b.change(rate)
+		policy.Rate, q.rec.RateMissing, q.rec.RateAtMs = rate, min(b.Missing, rate.GetBurst()*rate.GetPeriodMs()), b.AtMs
+	case rate != nil:
+		policy.Rate, q.rec.RateMissing, q.rec.RateAtMs = nil, 0, 0
+	}
+	if q.rec.Policy = policy; policy.SizeVT() == 0 {
+		q.rec.Policy = nil
+	}
+	q.unblock()
+	return &logv1.SetQueuePolicyResult{Policy: policy}, nil
+}
+
+// PauseQueue stops all claims.
+func PauseQueue(tx Tx, cmd *logv1.PauseQueue) (*logv1.PauseQueueResult, *logv1.Refusal) {
+	tx.NextRevision()
+	q := open(tx, cmd.GetQueue())
+	pause := &logv1.QueuePause{Reason: cmd.GetReason(), SinceMs: tx.WallMS()}
+	if paused(tx, &q.rec) {
+		pause.SinceMs = q.rec.Pause.SinceMs
+	}
+	if cmd.GetForMs() > 0 {
+		pause.UntilMs = int64(later(tx, cmd.GetForMs()))
+	}
+	q.rec.Pause = pause
+	q.close()
+	return &logv1.PauseQueueResult{}, nil
+}
+
+// ResumeQueue ends a pause. It has no effect without one.
+func ResumeQueue(tx Tx, cmd *logv1.ResumeQueue) (*logv1.ResumeQueueResult, *logv1.Refusal) {
+	if tx.Get(queueKey(tx, cmd.GetQueue())) == nil {
+		return nil, noQueue(cmd.GetQueue())
+	}
+	q := open(tx, cmd.GetQueue())
+	if !paused(tx, &q.rec) {
+		return &logv1.ResumeQueueResult{}, nil
+	}
+	q.rec.Pause = nil
+	q.unblock()
+	return &logv1.ResumeQueueResult{WasPaused: true}, nil
+}
+
+// wakeQueue handles the queue's timer.
+func wakeQueue(tx Tx, queue string) {
+	q := open(tx, queue)
+	if q.rec.WakeMs == 0 || Clock(q.rec.WakeMs) > tx.Clock() {
+		return
+	}
+	if !paused(tx, &q.rec) {
+		q.rec.Pause = nil
+	}
+	q.unblock()
+}
+
+// unblock is close for a command that may have made any number of jobs claimable.
+func (q *openQueue) unblock() {
+	q.tx.NextRevision()
+	q.setTimer(0)
+	q.unblocked = true
+	q.close()
+}
+
+func paused(r Reader, rec *storagev1.QueueRecord) bool {
+	return rec.Pause != nil && (rec.Pause.UntilMs == 0 || Clock(rec.Pause.UntilMs) > r.Clock())
+}
+
+// queueBucket returns the current bucket of a queue's rate.
+func queueBucket(r Reader, rec *storagev1.QueueRecord) *bucket {
+	b := &bucket{}
+	b.Rate, b.Missing, b.AtMs = rec.GetPolicy().GetRate(), rec.RateMissing, rec.RateAtMs
+	b.fill(r.Clock())
+	return b
+}
+
+// claimable returns the prefix of an index whose first job is the next one to claim. Otherwise it
+// returns nil and, if a job is ready, the reason (promise Q16).
+func claimable(r Reader, queue string, rec *storagev1.QueueRecord) ([]byte, queryv1.HeldBy) {
+	policy := rec.GetPolicy()
+	switch {
+	case rec.Ready == 0:
+		return nil, queryv1.HeldBy_HELD_BY_UNSPECIFIED
+	case paused(r, rec):
+		return nil, queryv1.HeldBy_HELD_BY_PAUSE
+	case policy.GetMaxRunning() > 0 && rec.Claimed >= policy.GetMaxRunning():
+		return nil, queryv1.HeldBy_HELD_BY_MAX_RUNNING
+	}
+	jobs := nextLane(r, queue, rec)
+	switch {
+	case jobs == nil:
+		return nil, queryv1.HeldBy_HELD_BY_MAX_RUNNING_PER_LANE
+	case policy.GetRate() != nil && queueBucket(r, rec).left() == 0:
+		return nil, queryv1.HeldBy_HELD_BY_RATE
+	}
+	return jobs, queryv1.HeldBy_HELD_BY_UNSPECIFIED
+}
+
+// canClaim reports whether a job can be claimed now. While the timer is due, the waiting workers
+// come first, and only the timer serves them: that bounds the work of other commands.
+func (q *openQueue) canClaim() bool {
+	if q.rec.Waiting > 0 && q.timerDue() {
+		return false
+	}
+	jobs, _ := claimable(q.tx, q.name, &q.rec)
+	return jobs != nil
+}
+
+func (q *openQueue) timerDue() bool { return q.rec.WakeMs != 0 && Clock(q.rec.WakeMs) <= q.tx.Clock() }
+
+// takeToken counts a claim against the rate.
+func (q *openQueue) takeToken() {
+	if rate := q.rec.GetPolicy().GetRate(); rate != nil {
+		b := queueBucket(q.tx, &q.rec)
+		q.rec.RateMissing, q.rec.RateAtMs = b.Missing+rate.GetPeriodMs(), b.AtMs
+	}
+}
+
+// armTimer sets the queue's timer to the next time at which the clock alone changes what can be
+// claimed. If more is true, serve has left work for it.
+func (q *openQueue) armTimer(more bool) {
+	var due Clock
+	switch rate := q.rec.GetPolicy().GetRate(); {
+	case q.timerDue() && !paused(q.tx, &q.rec):
+		return
+	case more:
+		due = max(q.tx.Clock(), 1)
+	case q.rec.Pause != nil:
+		due = Clock(q.rec.Pause.UntilMs)
+	case rate != nil && q.rec.Waiting > 0:
+		if _, held := claimable(q.tx, q.name, &q.rec); held == queryv1.HeldBy_HELD_BY_RATE {
+			due = later(q.tx, queueBucket(q.tx, &q.rec).without(rate.GetBurst()-1))
+		}
+	}
+	q.setTimer(due)
+}
+
+// setTimer moves the queue's timer, or with 0 removes it.
+func (q *openQueue) setTimer(due Clock) {
+	if Clock(q.rec.WakeMs) == due {
+		return
+	}
+	if q.rec.WakeMs != 0 {
+		clearTimer(q.tx, Clock(q.rec.WakeMs), timerQueueWake, nameColumn(q.name))
+	}
+	if q.rec.WakeMs = int64(due); due != 0 {
+		setTimer(q.tx, due, timerQueueWake, nameColumn(q.name))
+	}
+}
+
+// dropFlow removes the policy and the pause.
+func (q *openQueue) dropFlow() {
+	if q.rec.Policy != nil || q.rec.Pause != nil || q.rec.WakeMs != 0 {
+		q.rec.Policy, q.rec.Pause, q.rec.RateMissing, q.rec.RateAtMs = nil, nil, 0, 0
+		q.unblock()
+	}
+}
