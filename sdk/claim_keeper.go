@@ -25,16 +25,20 @@ type claimKeeper struct {
 	running bool
 }
 
-func (k *claimKeeper) add(j *Job) {
+// add keeps a claim, and first extends it after a delay.
+func (k *claimKeeper) add(j *Job, delay time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.wake == nil {
 		k.wake = make(chan struct{}, 1)
 	}
-	k.due.set(j, time.Now().Add(j.extendIn()))
+	k.due.set(j, time.Now().Add(delay))
 	if !k.running {
 		k.running = k.session.start(k.run)
 		return
+	}
+	if first, _ := k.due.first(); first != j {
+		return // the timer is early enough
 	}
 	select {
 	case k.wake <- struct{}{}:

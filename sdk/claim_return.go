@@ -23,41 +23,44 @@ func (j *Job) unstarted() unstarted { return unstarted{j.worker.name, j.ID, j.Re
 // claimRequests tracks what a session still has to learn from the service, or report to it, about
 // its claims.
 type claimRequests struct {
-	mu      sync.Mutex // protects the fields below
-	queues  map[string]queueRequests
-	reports map[chan struct{}]struct{} // each is closed when its background request has ended
+	mu sync.Mutex // protects the fields below
+	// delivered has the highest receipt of each queue that the application has seen.
+	delivered map[string]Token
+	open      map[*claimRequest]struct{} // the requests that may have unknown jobs
+	reports   map[chan struct{}]struct{} // each is closed when its background request has ended
 }
 
-type queueRequests struct {
-	open      int   // claim requests that may have unknown jobs
-	delivered Token // the highest receipt that the application has seen
-}
-
-func (r *claimRequests) update(queue string, change func(*queueRequests)) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.queues == nil {
-		r.queues = make(map[string]queueRequests)
-	}
-	q := r.queues[queue]
-	change(&q)
-	r.queues[queue] = q
+type claimRequest struct {
+	queue string
+	after Token // its jobs have higher receipts
 }
 
 // requesting records a claim request. If the session ends before resolved is called, the request
 // stays open, and Close looks for its jobs.
 func (s *Session) requesting(queue string) (resolved func()) {
-	s.claims.requests.update(queue, func(q *queueRequests) { q.open++ })
+	r := &s.claims.requests
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.open == nil {
+		r.open, r.delivered = make(map[*claimRequest]struct{}), make(map[string]Token)
+	}
+	request := &claimRequest{queue, r.delivered[queue]}
+	r.open[request] = struct{}{}
 	return func() {
 		if s.err() == nil {
-			s.claims.requests.update(queue, func(q *queueRequests) { q.open-- })
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			delete(r.open, request)
 		}
 	}
 }
 
-// delivering records that the application gets the jobs with a receipt.
+// delivering records that the application gets the jobs with a receipt, from an open request.
 func (s *Session) delivering(queue string, receipt Token) {
-	s.claims.requests.update(queue, func(q *queueRequests) { q.delivered = max(q.delivered, receipt) })
+	r := &s.claims.requests
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.delivered[queue] = max(r.delivered[queue], receipt)
 }
 
 // report sends the outcome of a claim in the background. It continues for a while after the
@@ -120,7 +123,7 @@ func (s *Session) settleClaims(ctx context.Context) {
 	defer cancel()
 	r := &s.claims.requests
 	r.mu.Lock()
-	reports, queues := slices.Collect(maps.Keys(r.reports)), maps.Clone(r.queues)
+	reports, open := slices.Collect(maps.Keys(r.reports)), slices.Collect(maps.Keys(r.open))
 	r.mu.Unlock()
 	for _, done := range reports {
 		select {
@@ -129,7 +132,8 @@ func (s *Session) settleClaims(ctx context.Context) {
 			return
 		}
 	}
-	claims := append(blameless(s.claims.jobs()), s.undelivered(ctx, queues)...)
+	known := s.claims.jobs()
+	claims := append(blameless(known), s.undelivered(ctx, open, known)...)
 	s.returnClaims(ctx, claims, "the worker closed its session")
 }
 
@@ -158,19 +162,24 @@ func blameless(jobs []*Job) (claims []unstarted) {
 	return claims
 }
 
-// undelivered returns the claims of requests that were still open when the session ended.
-func (s *Session) undelivered(ctx context.Context, queues map[string]queueRequests) (claims []unstarted) {
-	maps.DeleteFunc(queues, func(_ string, q queueRequests) bool { return q.open == 0 })
-	if len(queues) == 0 {
+// undelivered returns the claims of requests that were still open when the session ended. Later
+// requests may have delivered their jobs, which are known.
+func (s *Session) undelivered(ctx context.Context, open []*claimRequest, known []*Job) (claims []unstarted) {
+	if len(open) == 0 {
 		return nil
+	}
+	delivered := make(map[unstarted]bool, len(known))
+	for _, j := range known {
+		delivered[j.unstarted()] = true
 	}
 	grants, err := s.Grants(ctx)
 	if err != nil {
 		s.client.log.Warn("session: listing the claims failed; a job in transit may lose an attempt", "session", s.id, "error", err)
 	}
 	for _, g := range grants {
-		if q, open := queues[g.Name]; open && g.Kind == GrantClaim && g.Token > q.delivered {
-			claims = append(claims, unstarted{g.Name, g.Job, g.Token})
+		claim, requested := unstarted{g.Name, g.Job, g.Token}, func(r *claimRequest) bool { return r.queue == g.Name && g.Token > r.after }
+		if g.Kind == GrantClaim && !delivered[claim] && slices.ContainsFunc(open, requested) {
+			claims = append(claims, claim)
 		}
 	}
 	return claims

@@ -65,20 +65,28 @@ func (h *Hold) Guard() Guard { return h.Ref().Guard() }
 // twice does nothing. If ctx ends before the service has answered, Unlock
 // continues in the background; if it fails there, the session is lost.
 func (h *Hold) Unlock(ctx context.Context) error {
-	c, ref := h.session.client, h.Ref()
-	err := h.finish(ctx, func(ctx context.Context, id *requestID) error {
+	return withOp(h.finish(ctx, h.release(h.Ref())), "unlock mutex %q", h.mutex.name)
+}
+
+// OpUnlock releases the hold in a transaction, so that a last write and the release are one commit. The
+// transaction fails unless the hold is current. Commit ends the hold whatever its result: if the
+// operation did not run, it releases the hold by itself.
+func (h *Hold) OpUnlock() Op {
+	ref := h.Ref()
+	op := &conclavev1.TxnOp{Op: &conclavev1.TxnOp_ReleaseLocks{ReleaseLocks: &conclavev1.ReleaseLocksRequest{Holds: []*conclavev1.HoldRef{ref.proto()}}}}
+	return Op{op: op, releases: []txnRelease{{&h.tenure, op, func(ctx context.Context, id *requestID) error { return h.release(h.Ref())(ctx, id) }}}}
+}
+
+func (h *Hold) release(ref HoldRef) func(context.Context, *requestID) error {
+	return func(ctx context.Context, id *requestID) error {
 		if h.mutex.units > 0 || h.shares.Load() {
 			return h.session.releaseLocks(ctx, id, []*conclavev1.HoldRef{ref.proto()})
 		}
-		req := &conclavev1.ReleaseMutexRequest{
-			Namespace: c.namespaceAddress(),
-			Name:      ref.Name,
-			Token:     int64(ref.Token),
-		}
+		c := h.session.client
+		req := &conclavev1.ReleaseMutexRequest{Namespace: c.namespaceAddress(), Name: ref.Name, Token: int64(ref.Token)}
 		_, err := mutateAs(ctx, c, id, procedures.ReleaseMutex, req, &req.RequestId)
 		return err
-	})
-	return withOp(err, "unlock mutex %q", h.mutex.name)
+	}
 }
 
 // Upgrade waits until nobody else shares the mutex, and makes this its only hold,

@@ -74,8 +74,19 @@ func (q *Queue) KickByState(ctx context.Context, state JobState, limit int, opts
 // KickJobs makes the listed jobs ready. It skips those that do not exist or are neither dead nor
 // delayed, and returns their IDs.
 func (q *Queue) KickJobs(ctx context.Context, ids []JobID, opts ...BulkOption) (kicked int64, skipped []JobID, err error) {
+	return q.kickListed(ctx, ids, 0, opts)
+}
+
+// KickClaimedJobs takes the listed jobs from their workers, for example because their handlers hang,
+// and makes them ready without counting the attempt. Their contexts end, but another worker may start
+// them first. It skips those that are not claimed, and returns their IDs.
+func (q *Queue) KickClaimedJobs(ctx context.Context, ids []JobID, opts ...BulkOption) (kicked int64, skipped []JobID, err error) {
+	return q.kickListed(ctx, ids, JobClaimed, opts)
+}
+
+func (q *Queue) kickListed(ctx context.Context, ids []JobID, only JobState, opts []BulkOption) (kicked int64, skipped []JobID, err error) {
 	for _, part := range idParts(ids) {
-		req := &conclavev1.KickSelectedJobsRequest{Namespace: q.client.namespaceAddress(), Queue: q.name, JobIds: part}
+		req := &conclavev1.KickSelectedJobsRequest{Namespace: q.client.namespaceAddress(), Queue: q.name, JobIds: part, OnlyState: conclavev1.JobState(only)}
 		res, err := bulkStep(ctx, q.client, opts, procedures.KickSelectedJobs, req, &req.RequestId)
 		if err != nil {
 			return kicked, skipped, withOp(err, "kick jobs of %q", q.name)

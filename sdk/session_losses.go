@@ -113,8 +113,10 @@ func lossOf(lost *conclavev1.Lost) *Error {
 		}
 	}
 	switch lost.GetCause() {
-	case "broken", "handed over", "canceled", "buried":
+	case "broken", "handed over", "canceled", "buried", "kicked":
 		e.Reason = reasonBroken
+	case "timed out":
+		e = timedOut(e.Token)
 	case "changed":
 		e.Reason = reasonPartitionsChanged
 	case "session closed": // by others: Close ends the session here first

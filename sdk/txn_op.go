@@ -4,11 +4,14 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// Op is an operation of a transaction. Job has two more: OpAck and OpNack.
+// Op is an operation of a transaction. There are more on Job, Hold and Term: OpAck, OpNack,
+// OpUnlock and OpResign.
 type Op struct {
 	op *conclavev1.TxnOp
 	// finishes is the job whose claim ends when the operation is committed.
 	finishes *Job
+	// releases has the holds and terms that the operation ends, with those of nested ones.
+	releases []txnRelease
 }
 
 // OpPut writes a key.
@@ -36,7 +39,7 @@ func OpEnqueue(queue string, body []byte, opts ...EnqueueOption) Op {
 // outermost transaction can have guards.
 func OpTxn(t *Txn) Op {
 	nested := t.request()
-	return Op{op: &conclavev1.TxnOp{Op: &conclavev1.TxnOp_Txn{Txn: nested}}}
+	return Op{op: &conclavev1.TxnOp{Op: &conclavev1.TxnOp_Txn{Txn: nested}}, releases: t.releases()}
 }
 
 // PreviousOption is an option of OpPut, Delete, OpDelete and Watch.

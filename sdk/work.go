@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -25,7 +25,8 @@ var errStopping = &Error{Reason: reasonReleased, Message: "the worker is stoppin
 //   - Later: it runs again after a while, and the attempt does not count.
 //   - Bury: it is dead, and waits for somebody to look at it.
 //   - any other error, and a panic: it failed, with the error as reason. It is tried
-//     again after its back-off, until its attempts are used up.
+//     again after its back-off, until its attempts are used up. The job keeps the stack
+//     trace of a panic, or of an error that prints one with %+v.
 //
 // A handler may also finish the job itself, e.g. in a transaction with Job.OpAck. Its context
 // ends when the job is lost, and it has to return then: another worker may get the job.
@@ -79,27 +80,17 @@ func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOp
 	life, stop := outlast(ctx, cfg.grace)
 	defer stop()
 
-	var handlers sync.WaitGroup
-	defer handlers.Wait()
-	busy := make(chan struct{}, n)
+	p := &handlerPool{worker: w, cfg: w.cfg, work: ctx, life: life, handle: handle, busy: make(chan struct{}, n)}
+	p.cfg.confirmLater = true
+	defer p.stop()
 	for {
-		free := reserve(ctx, busy)
+		free := reserve(ctx, p.busy)
 		if free == 0 {
 			return w.ended()
 		}
-		jobs, err := w.claim(ctx, free, w.cfg)
-		for range free - len(jobs) {
-			<-busy
-		}
-		if ctx.Err() != nil {
-			w.session.giveBack(jobs, stoppedWaiting)
+		jobs, err := w.claim(ctx, free, p.cfg)
+		if p.start(jobs, free); ctx.Err() != nil {
 			return w.ended()
-		}
-		for _, job := range jobs {
-			handlers.Go(func() {
-				defer func() { <-busy }()
-				job.do(ctx, life, handle)
-			})
 		}
 		if err != nil {
 			return withOp(err, "work on %q", w.name)
@@ -134,11 +125,11 @@ func reserve(ctx context.Context, busy chan struct{}) (free int) {
 }
 
 // do runs a handler and reports its outcome. work is the context of Work, and life outlasts it by
-// the time to finish.
-func (j *Job) do(work, life context.Context, handle Handler) {
+// the time to finish. If do returns true, the handler has succeeded, and the caller acks the job.
+func (j *Job) do(work, life context.Context, handle Handler) (ack bool) {
 	if j.ctx.Err() != nil {
 		j.worker.session.giveBack([]*Job{j}, tooLate)
-		return
+		return false
 	}
 	j.mu.Lock()
 	j.started, j.work = true, work
@@ -148,15 +139,19 @@ func (j *Job) do(work, life context.Context, handle Handler) {
 	failure := errHandlerExited
 	defer func() {
 		stop()
+		if ack = failure == nil && j.ctx.Err() == nil && !j.isFinished(); ack {
+			return
+		}
 		stopped := life.Err() != nil || work.Err() != nil && errors.Is(failure, work.Err())
 		if err := j.conclude(context.WithoutCancel(life), failure, stopped); err != nil {
 			j.worker.client.warnOfJob(outcomeLost, j.worker.name, j.ID, err)
 		}
 	}()
 	failure = j.handle(ctx, handle)
+	return false
 }
 
-// conclude finishes a job according to its handler's error. stopped reports whether the handler
+// conclude finishes a job according to its handler's error, unless do returns it for an ack. stopped reports whether the handler
 // was interrupted because the worker stops.
 func (j *Job) conclude(ctx context.Context, failure error, stopped bool) (err error) {
 	if j.isFinished() {
@@ -169,23 +164,19 @@ func (j *Job) conclude(ctx context.Context, failure error, stopped bool) (err er
 		}
 		return cause
 	}
-	ctx, cancel := context.WithTimeout(ctx, leavePatience)
-	defer cancel()
-	ctx, stop := within(ctx, j.worker.session.ctx) // a lost claim cannot be finished
+	ctx, stop := j.worker.reporting(ctx)
 	defer stop()
 	said, told := errors.AsType[*verdict](failure)
 	reason := fmt.Sprint(failure) // survives an Error method that panics
 	switch {
-	case failure == nil:
-		err = j.Ack(ctx)
 	case told && said.dead:
-		err = j.Bury(ctx, reason)
+		err = j.bury(ctx, reason, stackOf(said.err))
 	case told:
 		err = j.Nack(ctx, NotFailed(), RetryIn(said.later), WithReason(reason))
 	case stopped:
 		err = j.Nack(ctx, NotFailed(), WithReason("the worker stopped"))
 	default:
-		err = j.Nack(ctx, WithReason(reason))
+		err = j.Nack(ctx, WithReason(reason), WithStack(stackOf(failure)))
 	}
 	if !j.isFinished() {
 		j.end() // the ack was rejected; without extensions, the job runs again
@@ -193,11 +184,37 @@ func (j *Job) conclude(ctx context.Context, failure error, stopped bool) (err er
 	return err
 }
 
+// reporting returns the context for reporting the outcome of a job.
+func (w *Worker) reporting(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithTimeout(ctx, leavePatience)
+	ctx, leave := within(ctx, w.session.ctx) // a lost claim cannot be finished
+	return ctx, func() {
+		leave()
+		cancel()
+	}
+}
+
+// panicked is the failure of a handler that panicked.
+type panicked struct{ message, stack string }
+
+func (p *panicked) Error() string { return p.message }
+
+// stackOf returns the stack trace of a panic, or of an error that prints one with %+v.
+func stackOf(failure error) string {
+	if p, ok := errors.AsType[*panicked](failure); ok {
+		return p.stack
+	}
+	if verbose := fmt.Sprintf("%+v", failure); verbose != fmt.Sprint(failure) {
+		return verbose
+	}
+	return ""
+}
+
 // handle calls a handler, and returns a panic as an error.
 func (j *Job) handle(ctx context.Context, handle Handler) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic: %v%s", cause, callers())
+			err = &panicked{fmt.Sprintf("panic: %v%s", cause, callers()), string(debug.Stack())}
 			j.worker.client.log.Error("a handler panicked", "queue", j.worker.name, "job", j.ID, "error", err)
 		}
 	}()

@@ -48,6 +48,11 @@ func TestRecipeAlerts(t *testing.T) {
 
 	must(t, job.Bury(ctx, "bad address"))
 	result(c.Root.Queue("exports").Enqueue(ctx, nil))(t)
+	for _, queue := range []string{"thumbnails", "thumbnails", "paused"} {
+		result(c.Root.Queue(queue).Enqueue(ctx, nil))(t)
+	}
+	result(holder.Worker("thumbnails").Claim(ctx, 1))(t)
+	must(t, c.Root.Queue("paused").Pause(ctx, "", 0))
 	waiter := session().Mutex("ledger")
 	inBackground(t, func(ctx context.Context) { _, _ = waiter.Lock(ctx) })
 	must(t, leaving.Close(ctx))
@@ -64,6 +69,9 @@ func TestRecipeAlerts(t *testing.T) {
 	p.fires("ConclaveDeadJobs", `ns="default"`, `name="emails"`)
 	p.fires("ConclaveQueueUnattended", `name="exports"`)
 	p.fires("ConclaveQueueBacklog", `name="exports"`)
+	p.fires("ConclaveQueueStalled", `name="thumbnails"`)
+	p.fires("ConclaveQueuePaused", `name="paused"`)
+	p.await(`count(ALERTS{name="paused"}) == 1`)
 	p.fires("ConclaveLockStuck", `ns="default"`)
 	p.fires("ConclaveElectionLeaderless", `name="scheduler"`)
 	p.fires("ConclaveServiceUnavailable", `name="web"`)

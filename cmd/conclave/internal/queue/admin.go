@@ -19,8 +19,8 @@ func newQueuePeekCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "peek QUEUE [JOB]",
 		Short: "Show jobs without claiming them",
-		Long: `List the jobs in one state, or show one job with its history. Ready jobs are listed in the
-order in which they will be claimed. --state all also shows each job's group, its worker's
+		Long: `List the jobs in one state, or show one job with its history. Ready jobs are listed by
+priority, then ID. --state all also shows each job's group, its worker's
 progress note, and the job that blocks it.`,
 		Example: `  conclave queue peek emails
   conclave queue peek emails --state dead --limit 5

@@ -2,7 +2,9 @@ package queue
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +17,10 @@ const queueKickHelp = `Make dead-lettered or delayed jobs ready. A dead-lettered
 
 Without JOB, all dead-lettered jobs are kicked. Delayed jobs, including those waiting for
 a retry, are kicked only by ID or with --state delayed. If some listed jobs cannot be
-kicked, the others still are, and the exit code is 1.`
+kicked, the others still are, and the exit code is 1.
+
+With JOB and --state claimed, a job is taken from its worker, whose handler may hang. The
+attempt does not count, and another worker may start the job before the first has stopped.`
 
 func newQueueKickCommand(a *cli.App) *cobra.Command {
 	var (
@@ -30,6 +35,7 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 		Long:    queueKickHelp,
 		Example: `  conclave queue kick emails
   conclave queue kick emails 17 18 23
+  conclave queue kick emails 17 --state claimed
   conclave queue kick emails --state delayed --limit 100
   conclave queue kick emails --error "smtp: 421 too many connections"`,
 		Args:              takesJobs,
@@ -37,6 +43,9 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("limit") && limit < 1 {
 				return cli.UsageErrorf("--limit %d: must be 1 or more", limit)
+			}
+			if slices.Equal(names, []string{"claimed"}) {
+				return kickClaimed(cmd, a, args)
 			}
 			ids, states, err := selectJobs(cmd, args[1:], names, []conclave.JobState{conclave.JobDelayed, conclave.JobDead})
 			if err != nil {
@@ -51,7 +60,10 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 					b.done, err = b.queue.KickByError(ctx, lastError, b.timeout)
 					return b.finish(err)
 				case len(ids) == 1:
-					return b.one(ctx, ids[0], b.queue.KickJob)
+					if err = b.one(ctx, ids[0], b.queue.KickJob); errors.Is(err, conclave.ErrWrongState) {
+						a.Notef("to take a claimed job from its worker, add --state claimed")
+					}
+					return err
 				case len(ids) > 1:
 					kicked, skipped, err := b.queue.KickJobs(ctx, ids, b.timeout)
 					return b.listed(kicked, skipped, "not found, or neither dead nor delayed", err)
@@ -63,10 +75,24 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of jobs (default: all)")
-	cmd.Flags().StringSliceVar(&names, "state", nil, "dead, delayed or both (default: dead)")
-	cli.CompleteFlag(cmd, "state", "dead", "delayed")
+	cmd.Flags().StringSliceVar(&names, "state", nil, "dead, delayed or both (default: dead); with JOB, claimed")
+	cli.CompleteFlag(cmd, "state", "dead", "delayed", "claimed")
 	defineError(cmd, &lastError)
 	return cmd
+}
+
+func kickClaimed(cmd *cobra.Command, a *cli.App, args []string) error {
+	if len(args) == 1 || cmd.Flags().Changed("error") || cmd.Flags().Changed("limit") {
+		return cli.UsageErrorf("--state claimed requires JOB, and cannot be combined with --error or --limit")
+	}
+	ids, err := parseJobs(args[1:])
+	if err != nil {
+		return err
+	}
+	return runBulk(cmd.Context(), a, args[0], "kicked", "ready", func(ctx context.Context, b *bulk) error {
+		kicked, skipped, err := b.queue.KickClaimedJobs(ctx, ids, b.timeout)
+		return b.listed(kicked, skipped, "not found, or not claimed", err)
+	})
 }
 
 // kickDead kicks dead jobs. Where possible, it uses the call that older servers support.

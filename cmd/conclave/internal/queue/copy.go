@@ -201,6 +201,7 @@ func (c *copier) missing(ctx context.Context, id conclave.JobID) (*conclave.JobI
 func copyOptions(job *conclave.JobInfo) []conclave.EnqueueOption {
 	options := []conclave.EnqueueOption{
 		conclave.WithPriority(job.Priority), conclave.WithGroup(job.Group), conclave.WithMaxAttempts(job.MaxAttempts), conclave.WithHeaders(job.Headers),
+		conclave.WithLane(job.Lane), conclave.WithJobTimeout(job.Timeout),
 		conclave.WithDedup(cmp.Or(job.DedupID, fmt.Sprintf("copy-%d-%d", job.ID, job.Enqueued.UnixMilli()))),
 	}
 	if job.AnyOrder {

@@ -26,6 +26,7 @@ const queueExample = `  conclave queue put emails '{"to":"ada@example.com"}'
   conclave queue put emails hello --group ada --any-order --priority 5
   conclave queue take emails -- ./send-email        # run for each job, body on standard input
   conclave queue stats emails
+  conclave queue set emails --max-running 10 --job-timeout 5m
   conclave queue peek emails --state dead
   conclave queue kick emails 17                     # retry a dead-lettered job
   conclave queue purge emails --state dead`
@@ -41,7 +42,7 @@ func newQueueCommand(a *cli.App) *cobra.Command {
 		queues.ListCommand(a, "List queues and count their jobs"),
 		queues.ShowCommand(a, "stats QUEUE", "Count the jobs of a queue", getStats), newQueuePeekCommand(a),
 		newQueueKickCommand(a), newQueueBuryCommand(a), newQueueCancelCommand(a), newQueuePurgeCommand(a), newQueueDeleteCommand(a),
-		newQueueCopyCommand(a))
+		newQueueSetCommand(a), newQueuePauseCommand(a), newQueueResumeCommand(a), newQueueLanesCommand(a), newQueueCopyCommand(a))
 	group.Example = queueExample
 	return group
 }
@@ -49,7 +50,8 @@ func newQueueCommand(a *cli.App) *cobra.Command {
 type enqueueFlags struct {
 	priority, attempts                 int
 	delay, backoff, maxBackoff, retain time.Duration
-	group, dedup                       string
+	timeout                            time.Duration
+	group, lane, dedup                 string
 	anyOrder                           bool
 	traced                             bool // the job gets the trace context of this process
 	headers                            []string
@@ -120,6 +122,8 @@ func (f *enqueueFlags) define(cmd *cobra.Command) {
 	set.IntVar(&f.priority, "priority", 0, "higher priorities are claimed first; -1000 to 1000")
 	set.StringVar(&f.group, "group", "", "group whose jobs run one at a time, in FIFO order")
 	set.BoolVar(&f.anyOrder, "any-order", false, "run the jobs of --group by priority, and do not let a delayed job block others")
+	set.StringVar(&f.lane, "lane", "", "lane, such as a tenant; lanes share the workers fairly")
+	set.DurationVar(&f.timeout, "job-timeout", 0, "time limit of each attempt (default: the queue's, or none)")
 	set.IntVar(&f.attempts, "max-attempts", 0, "dead-letter the job after this many failures (default 10)")
 	set.DurationVar(&f.backoff, "backoff", time.Second, "delay after the first failure; doubles with each failure")
 	set.DurationVar(&f.maxBackoff, "max-backoff", time.Minute, "maximum delay after a failure")
@@ -149,7 +153,7 @@ func enqueue(ctx context.Context, a *cli.App, q *conclave.Queue, body, dedup str
 }
 
 func (f *enqueueFlags) options(cmd *cobra.Command) ([]conclave.EnqueueOption, error) {
-	if err := cmp.Or(cli.CheckNotNegative(cmd, "delay", "backoff", "max-backoff", "retain"), cli.CheckPriority(f.priority)); err != nil {
+	if err := cmp.Or(cli.CheckNotNegative(cmd, "delay", "backoff", "max-backoff", "retain"), checkJobTimeout(f.timeout), cli.CheckPriority(f.priority)); err != nil {
 		return nil, err
 	}
 	if cmd.Flags().Changed("max-attempts") && f.attempts < 1 {
@@ -157,7 +161,7 @@ func (f *enqueueFlags) options(cmd *cobra.Command) ([]conclave.EnqueueOption, er
 	}
 	options := []conclave.EnqueueOption{
 		conclave.WithPriority(f.priority), conclave.WithGroup(f.group), conclave.WithDedup(f.dedup),
-		conclave.WithMaxAttempts(f.attempts),
+		conclave.WithMaxAttempts(f.attempts), conclave.WithLane(f.lane), conclave.WithJobTimeout(f.timeout),
 	}
 	if f.anyOrder {
 		if f.group == "" {
@@ -224,9 +228,9 @@ func newQueueAckCommand(a *cli.App) *cobra.Command {
 
 func newQueueNackCommand(a *cli.App) *cobra.Command {
 	var (
-		delay     time.Duration
-		reason    anyText
-		notFailed bool
+		delay         time.Duration
+		reason, stack anyText
+		notFailed     bool
 	)
 	cmd := &cobra.Command{
 		Use:               "nack QUEUE JOB RECEIPT",
@@ -238,7 +242,7 @@ func newQueueNackCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			options := []conclave.NackOption{conclave.WithReason(string(reason))}
+			options := []conclave.NackOption{conclave.WithReason(string(reason)), conclave.WithStack(string(stack))}
 			if cmd.Flags().Changed("delay") {
 				options = append(options, conclave.RetryIn(delay))
 			}
@@ -259,6 +263,7 @@ func newQueueNackCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().DurationVar(&delay, "delay", 0, "delay before the retry (default: the job's backoff)")
 	cmd.Flags().Var(&reason, "reason", "reason to record in the job's history; truncated to 1024 bytes")
+	cmd.Flags().Var(&stack, "stack", "stack trace to keep with the job; truncated to 8 KiB")
 	cmd.Flags().BoolVar(&notFailed, "not-failed", false, "do not count the attempt")
 	return cmd
 }

@@ -18,15 +18,22 @@ func takesJobs(cmd *cobra.Command, args []string) error {
 	return cli.Args("QUEUE")(cmd, args[:min(len(args), 1)])
 }
 
-// selectJobs parses a list of jobs or the values of --state. It returns the states in the order
-// of allowed.
-func selectJobs(cmd *cobra.Command, args, names []string, allowed []conclave.JobState) (ids []conclave.JobID, states []conclave.JobState, err error) {
+func parseJobs(args []string) (ids []conclave.JobID, _ error) {
 	for _, arg := range args {
 		id, err := cli.ParseNumber("JOB", arg)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		ids = append(ids, conclave.JobID(id))
+	}
+	return ids, nil
+}
+
+// selectJobs parses a list of jobs or the values of --state. It returns the states in the order
+// of allowed.
+func selectJobs(cmd *cobra.Command, args, names []string, allowed []conclave.JobState) (ids []conclave.JobID, states []conclave.JobState, err error) {
+	if ids, err = parseJobs(args); err != nil {
+		return nil, nil, err
 	}
 	if flags := cmd.Flags(); flags.Changed("error") && (len(ids) > 0 || flags.Changed("state") || flags.Changed("limit")) {
 		return nil, nil, cli.UsageErrorf("--error cannot be combined with JOB, --state or --limit")

@@ -28,14 +28,16 @@ receives the body on standard input, and
   CONCLAVE_JOB_ID    the ID of the job
   CONCLAVE_RECEIPT   the fencing token of the claim
   CONCLAVE_ATTEMPT   the number of this attempt, starting at 1
+  CONCLAVE_LANE      the job's lane, which may be empty
   CONCLAVE_HEADERS   all headers, as a JSON object
   CONCLAVE_HEADER_*  each header, in upper case and with _ for characters other than
                      letters and digits: due-ms becomes CONCLAVE_HEADER_DUE_MS
   TRACEPARENT        the job's W3C trace context, if it has one, with TRACESTATE
 
 Exit code 0 acks the job. Any other code nacks it, and it is retried after its backoff.
-The claim is extended while the command runs. If the claim is lost, the command is
-terminated as by "conclave lock". With --once, the exit code is the command's.
+The claim is extended while the command runs. If the claim is lost or the job reaches its
+--job-timeout, the command is terminated as by "conclave lock". With --once, the exit code is
+the command's.
 
 Stop signals are forwarded to the command. Unless it then exits with 0, the job becomes
 ready immediately and the attempt is not counted. The attempt is also not counted if the

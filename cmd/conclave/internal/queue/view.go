@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
@@ -22,6 +23,10 @@ type jobJSON struct {
 	Priority    int               `json:"priority"`
 	Group       string            `json:"group,omitempty"`
 	AnyOrder    bool              `json:"any_order,omitempty"`
+	Lane        string            `json:"lane,omitempty"`
+	Timeout     output.Duration   `json:"job_timeout,omitempty"`
+	TimeoutIn   output.Duration   `json:"timeout_in,omitempty"`
+	Stack       string            `json:"stack,omitempty"`
 	Behind      conclave.JobID    `json:"behind,omitempty"`
 	DedupID     string            `json:"dedup_id,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
@@ -45,7 +50,7 @@ func claimView(queue string, j *conclave.Job) jobJSON {
 	return jobJSON{
 		Queue: queue, ID: j.ID, State: conclave.JobClaimed.String(), Body: output.Text(j.Body), Receipt: j.Receipt,
 		Attempt: j.Attempt, MaxAttempts: j.MaxAttempts, Priority: j.Priority, Group: j.Group,
-		Headers: j.Headers, Enqueued: j.Enqueued,
+		Lane: j.Lane, Headers: j.Headers, Enqueued: j.Enqueued,
 	}
 }
 
@@ -53,7 +58,7 @@ func jobView(queue string, j *conclave.JobInfo) jobJSON {
 	view := jobJSON{
 		Queue: queue, ID: j.ID, State: j.State.String(), Body: output.Text(j.Body), Receipt: j.Receipt,
 		Attempt: j.Attempt, MaxAttempts: j.MaxAttempts, Priority: j.Priority, Group: j.Group, DedupID: j.DedupID,
-		AnyOrder: j.AnyOrder, Behind: j.Behind,
+		AnyOrder: j.AnyOrder, Behind: j.Behind, Lane: j.Lane, Timeout: output.Duration(j.Timeout), TimeoutIn: output.Duration(j.TimeoutIn), Stack: j.Stack,
 		Headers: j.Headers, Enqueued: j.Enqueued, DueIn: output.Duration(j.DueIn), Worker: output.NewCard(j.Worker), Note: j.Note,
 	}
 	if len(j.Result) > 0 {
@@ -121,7 +126,13 @@ func printJob(w io.Writer, j *conclave.JobInfo) {
 	if j.AnyOrder {
 		line("order", "any")
 	}
+	line("lane", j.Lane)
 	line("dedup", j.DedupID)
+	if j.TimeoutIn > 0 {
+		line("timeout", "in "+output.FormatDuration(j.TimeoutIn))
+	} else if j.Timeout > 0 {
+		line("timeout", output.FormatDuration(j.Timeout))
+	}
 	if j.Worker != nil {
 		line("worker", fmt.Sprintf("%s, receipt %d", j.Worker, j.Receipt))
 	}
@@ -142,6 +153,9 @@ func printJob(w io.Writer, j *conclave.JobInfo) {
 			continue
 		}
 		line("history", fmt.Sprintf("attempt %d by %s, %s, %s", past.Attempt, past.Worker, output.FormatTime(past.Ended), Outcome(past)))
+	}
+	for frame := range strings.Lines(j.Stack) {
+		line("stack", strings.TrimSuffix(frame, "\n"))
 	}
 }
 
@@ -171,12 +185,34 @@ type statsJSON struct {
 	Nacked         int64           `json:"nacked_total"`
 	Expired        int64           `json:"expired_total"`
 	OldestReady    output.Duration `json:"oldest_ready"`
+	Stalled        output.Duration `json:"stalled,omitempty"`
+	HeldBy         conclave.HeldBy `json:"held_by,omitempty"`
+	Policy         policyJSON      `json:"policy,omitzero"`
+	Pause          pauseJSON       `json:"pause,omitzero"`
+}
+
+type policyJSON struct {
+	MaxRunning        int64           `json:"max_running,omitempty"`
+	MaxRunningPerLane int64           `json:"max_running_per_lane,omitempty"`
+	Rate              int64           `json:"rate,omitempty"`
+	RatePeriod        output.Duration `json:"rate_period,omitempty"`
+	Burst             int64           `json:"burst,omitempty"`
+	JobTimeout        output.Duration `json:"job_timeout,omitempty"`
+}
+
+type pauseJSON struct {
+	Reason    string          `json:"reason"`
+	Since     time.Time       `json:"since"`
+	ResumesIn output.Duration `json:"resumes_in,omitempty"`
 }
 
 func statsView(s *conclave.QueueStats) statsJSON {
+	p := s.Policy
 	return statsJSON{
 		s.Queue, s.Ready, s.Delayed, s.Claimed, s.Dead, s.Done, s.Blocked, s.WaitingWorkers,
-		s.Enqueued, s.Acked, s.Nacked, s.Expired, output.Duration(s.OldestReady),
+		s.Enqueued, s.Acked, s.Nacked, s.Expired, output.Duration(s.OldestReady), output.Duration(s.Stalled), s.HeldBy,
+		policyJSON{p.MaxRunning, p.MaxRunningPerLane, p.Rate, output.Duration(p.RatePeriod), p.Burst, output.Duration(p.JobTimeout)},
+		pauseJSON{s.Pause.Reason, s.Pause.Since, output.Duration(s.Pause.ResumesIn)},
 	}
 }
 
@@ -216,4 +252,12 @@ func printStats(w io.Writer, s *conclave.QueueStats) {
 	}
 	fmt.Fprintf(w, "workers waiting: %d\noldest ready:    %s\nsince it exists: %d enqueued, %d acked, %d nacked, %d expired\n",
 		s.WaitingWorkers, oldest(s), s.Enqueued, s.Acked, s.Nacked, s.Expired)
+	if s.Policy != (conclave.QueuePolicy{}) {
+		fmt.Fprintf(w, "policy:          %s\n", policyText(s))
+	}
+	if s.Pause.Paused {
+		fmt.Fprintf(w, "state:           %s\n", pauseText(s))
+	} else if s.HeldBy != "" {
+		fmt.Fprintf(w, "held back by:    %s\n", s.HeldBy)
+	}
 }

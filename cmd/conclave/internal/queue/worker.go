@@ -30,7 +30,8 @@ type worker struct {
 	command []string
 	grace   runner.Grace
 
-	unrecorded int64 // jobs whose outcome the service did not record
+	next       *conclave.Job // claimed by the last ack
+	unrecorded int64         // jobs whose outcome the service did not record
 }
 
 // workerError is a failure that is not the job's. The job is returned with its attempt, and the
@@ -55,7 +56,7 @@ func runWorker(ctx context.Context, a *cli.App, queue string, flags takeFlags, c
 			return nil // the claim reports any other error
 		})
 	}
-	w := &worker{app: a, queue: s.Worker(queue, conclave.WithClaimFor(flags.claimFor)), flags: flags, command: command, grace: grace.In(s)}
+	w := &worker{app: a, queue: s.Worker(queue, conclave.WithClaimFor(flags.claimFor), conclave.ConfirmLater()), flags: flags, command: command, grace: grace.In(s)}
 	if err := w.run(ctx, s); err != nil || w.unrecorded == 0 || ctx.Err() != nil {
 		return err
 	}
@@ -65,7 +66,7 @@ func runWorker(ctx context.Context, a *cli.App, queue string, flags takeFlags, c
 func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 	flags := w.flags
 	for done, failedStarts := 0, 0; flags.count == 0 || done < flags.count; {
-		jobs, err := flags.claim(ctx, w.queue, 1)
+		jobs, err := w.claim(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return returnJobs(ctx, jobs, interruptedReason)
@@ -76,7 +77,7 @@ func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 		case len(jobs) == 0:
 			return nil
 		}
-		code, err := w.work(ctx, jobs[0])
+		code, err := w.work(ctx, jobs[0], done+1 != flags.count)
 		if s.Context().Err() != nil {
 			return cli.Lost("the session was lost", context.Cause(s.Context()))
 		}
@@ -90,7 +91,7 @@ func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 		if flags.once && err == nil && code != cli.ExitOK {
 			err = cli.Exit(code, "")
 		}
-		if flags.once || ctx.Err() != nil || affectsAllJobs(err) {
+		if flags.once || ctx.Err() != nil && w.next == nil || affectsAllJobs(err) {
 			return err
 		}
 		if err != nil {
@@ -103,12 +104,21 @@ func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 	return nil
 }
 
+// claim returns the job that the last ack has claimed, or else claims one.
+func (w *worker) claim(ctx context.Context) ([]*conclave.Job, error) {
+	if next := w.next; next != nil {
+		w.next = nil
+		return []*conclave.Job{next}, nil
+	}
+	return w.flags.claim(ctx, w.queue, 1)
+}
+
 // finishedElsewhere reports whether a job has an outcome although work failed: an administrator
-// ended its claim, or the command did with the receipt. A claim that expires ends here before the
+// or its time limit ended its claim, or the command did with the receipt. A claim that expires ends here before the
 // service rejects its receipt, so its context has another cause.
 func (w *worker) finishedElsewhere(ctx context.Context, job *conclave.Job, failure error) bool {
 	cause := context.Cause(job.Context())
-	if errors.Is(cause, conclave.ErrBroken) {
+	if errors.Is(cause, conclave.ErrBroken) || errors.Is(cause, conclave.ErrJobTimeout) {
 		return true
 	}
 	if errors.Is(cause, conclave.ErrReleased) { // by a nack, before it was sent
@@ -139,8 +149,8 @@ func affectsAllJobs(err error) bool {
 
 const interruptedReason = "the worker was interrupted"
 
-// work runs the command for one job, and acks or nacks it.
-func (w *worker) work(ctx context.Context, job *conclave.Job) (code int, err error) {
+// work runs the command for one job, and acks or nacks it. With more, an ack claims the next job.
+func (w *worker) work(ctx context.Context, job *conclave.Job, more bool) (code int, err error) {
 	code, interrupted, failed := w.execute(ctx, job)
 	if job.Context().Err() != nil {
 		return code, cli.Lost(fmt.Sprintf("job %d of %q was lost", job.ID, w.queue.Name()), context.Cause(job.Context()))
@@ -154,8 +164,13 @@ func (w *worker) work(ctx context.Context, job *conclave.Job) (code int, err err
 		}
 		return code, workerError{failed}
 	}
+	more = more && ctx.Err() == nil
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), runner.ReleaseTimeout)
 	defer cancel()
+	if code == cli.ExitOK && more {
+		w.next, err = job.AckAndClaim(ctx)
+		return code, err
+	}
 	if code == cli.ExitOK {
 		return code, job.Ack(ctx)
 	}
@@ -184,6 +199,7 @@ func (w *worker) execute(ctx context.Context, job *conclave.Job) (code int, inte
 		"CONCLAVE_QUEUE="+w.queue.Name(),
 		"CONCLAVE_JOB_ID="+job.ID.String(),
 		"CONCLAVE_RECEIPT="+job.Receipt.String(),
+		"CONCLAVE_LANE="+job.Lane,
 		fmt.Sprintf("CONCLAVE_ATTEMPT=%d", job.Attempt))}
 	command.Env = slices.Concat(command.Env, headers, traceEnvironment(job.Headers))
 	code, err = command.Run(job.Context(), a)

@@ -1,13 +1,9 @@
 package rate
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
-	"math"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,8 +21,6 @@ const limitExample = `  conclave limit take api --rate 10/s --burst 20 && ./call
   conclave limit take mails --rate 100/h --wait 5m && ./send-mail
   conclave limit set api --rate 2/s                 # override the rate for all clients`
 
-const rateRule = "must be tokens per time, such as 10/s, 100/h or 5/10m"
-
 // Commands returns the limit command.
 func Commands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{newLimitCommand(a)}
@@ -41,63 +35,9 @@ func newLimitCommand(a *cli.App) *cobra.Command {
 	return group
 }
 
-// rateFlags are the flags that describe a rate.
-type rateFlags struct {
-	rate  string
-	burst int
-}
-
-func (f *rateFlags) add(cmd *cobra.Command, rate string) {
-	cmd.Flags().StringVar(&f.rate, "rate", "", rate)
-	cmd.Flags().IntVar(&f.burst, "burst", 0, "bucket size (default: the tokens of one period)")
-}
-
-// options returns the options for the flags that are set.
-func (f *rateFlags) options(cmd *cobra.Command) ([]conclave.RateOption, error) {
-	switch burst := cmd.Flags().Changed("burst"); {
-	case f.rate == "" && burst:
-		return nil, cli.UsageErrorf("--burst needs --rate: it %s", rateRule)
-	case f.rate == "":
-		return nil, nil
-	case burst && f.burst < 1:
-		return nil, cli.UsageErrorf("--burst %d: must be 1 or more", f.burst)
-	}
-	count, span, _ := strings.Cut(f.rate, "/")
-	tokens, err := strconv.Atoi(strings.TrimSpace(count))
-	period, bad := parsePeriod(strings.TrimSpace(span))
-	if err != nil || bad != nil || tokens < 1 || period < time.Millisecond {
-		return nil, cli.UsageErrorf("--rate %q: %s", f.rate, rateRule)
-	}
-	return []conclave.RateOption{conclave.Per(period, tokens), conclave.Burst(f.burst)}, nil
-}
-
-// periodUnits are the units of a period that time.ParseDuration lacks, in the singular.
-var periodUnits = map[string]time.Duration{
-	"sec": time.Second, "second": time.Second, "min": time.Minute, "minute": time.Minute, "hr": time.Hour, "hour": time.Hour,
-	"d": 24 * time.Hour, "day": 24 * time.Hour, "w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
-}
-
-// parsePeriod reads the time of a rate: s, 10m, 1h30m, min, 2 days.
-func parsePeriod(text string) (time.Duration, error) {
-	name := strings.TrimLeft(text, "0123456789")
-	count := cmp.Or(strings.TrimSuffix(text, name), "1")
-	unit, ok := periodUnits[strings.TrimSuffix(strings.ToLower(strings.TrimSpace(name)), "s")]
-	if !ok {
-		if !strings.ContainsAny(text, "0123456789") {
-			text = "1" + text
-		}
-		return time.ParseDuration(text)
-	}
-	n, err := strconv.ParseInt(count, 10, 64)
-	if err == nil && n > math.MaxInt64/int64(unit) {
-		err = strconv.ErrRange
-	}
-	return time.Duration(n) * unit, err
-}
-
 func newLimitTakeCommand(a *cli.App) *cobra.Command {
 	var (
-		rate   rateFlags
+		rate   cli.RateFlags
 		tokens int
 		wait   time.Duration
 	)
@@ -111,7 +51,7 @@ longer than --wait.
 A rate set with "conclave limit set" takes precedence, and makes --rate optional.`,
 		Args: cli.Args("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			options, err := rate.options(cmd)
+			options, err := rate.Options(cmd)
 			if err != nil {
 				return err
 			}
@@ -130,7 +70,7 @@ A rate set with "conclave limit set" takes precedence, and makes --rate optional
 				[]string{"NAME", "TOKENS", "LEFT"}, args[0], fmt.Sprint(tokens), fmt.Sprint(taken.Left))
 		},
 	}
-	rate.add(cmd, "refill rate, such as 10/s, 100/h or 5/10m")
+	rate.Define(cmd, "refill rate, such as 10/s, 100/h or 5/10m")
 	cmd.Flags().IntVar(&tokens, "tokens", 1, "number of tokens to take")
 	cmd.Flags().DurationVar(&wait, "wait", 0, "maximum time to wait for the tokens")
 	return cmd
@@ -153,16 +93,16 @@ func takeTokens(ctx context.Context, a *cli.App, name string, options []conclave
 }
 
 func newLimitSetCommand(a *cli.App) *cobra.Command {
-	var rate rateFlags
+	var rate cli.RateFlags
 	cmd := &cobra.Command{
 		Use:               "set NAME --rate N/TIME [--burst N]",
 		Short:             "Set a rate that overrides the clients' rates",
 		Args:              cli.Args("NAME"),
 		ValidArgsFunction: a.Complete(rates.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			options, err := rate.options(cmd)
+			options, err := rate.Options(cmd)
 			if err == nil && options == nil {
-				err = cli.UsageErrorf("--rate is missing: it %s", rateRule)
+				err = cli.UsageErrorf("--rate is missing: it %s", cli.RateRule)
 			}
 			if err != nil {
 				return err
@@ -170,7 +110,7 @@ func newLimitSetCommand(a *cli.App) *cobra.Command {
 			return setRate(cmd.Context(), a, args[0], options)
 		},
 	}
-	rate.add(cmd, "refill rate, such as 10/s, 100/h or 5/10m (required)")
+	rate.Define(cmd, "refill rate, such as 10/s, 100/h or 5/10m (required)")
 	return cmd
 }
 

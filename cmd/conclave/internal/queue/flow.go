@@ -1,0 +1,233 @@
+package queue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/pause"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const (
+	minJobTimeout = 100 * time.Millisecond
+	// drainInterval is how often pause --wait counts the claimed jobs.
+	drainInterval = 200 * time.Millisecond
+)
+
+func checkJobTimeout(d time.Duration) error {
+	if d != 0 && d < minJobTimeout {
+		return cli.UsageErrorf("--job-timeout %s: must be at least %s, or 0 for none", d, minJobTimeout)
+	}
+	return nil
+}
+
+type policyFlags struct {
+	maxRunning, perLane int
+	rate                cli.RateFlags
+	timeout             time.Duration
+}
+
+func newQueueSetCommand(a *cli.App) *cobra.Command {
+	var flags policyFlags
+	cmd := &cobra.Command{
+		Use:   "set QUEUE",
+		Short: "Limit the running jobs of a queue, their rate or their time",
+		Long: `Change the given limits of a queue, and keep the others. The value 0 removes a limit. The queue
+is created if necessary. Lowering a limit stops no running job.`,
+		Example: `  conclave queue set crawl --max-running 50 --max-running-per-lane 3 --rate 100/s
+  conclave queue set crawl --job-timeout 5m
+  conclave queue set crawl --rate 0`,
+		Args:              cli.Args("QUEUE"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			options, err := flags.options(cmd)
+			if err != nil {
+				return err
+			}
+			return changeFlow(cmd.Context(), a, args[0], policyText, func(ctx context.Context, q *conclave.Queue) error { return q.Set(ctx, options...) })
+		},
+	}
+	cmd.Flags().IntVar(&flags.maxRunning, "max-running", 0, "maximum number of claimed jobs, for all workers together")
+	cmd.Flags().IntVar(&flags.perLane, "max-running-per-lane", 0, "maximum number of claimed jobs in each lane")
+	flags.rate.Define(cmd, "maximum rate of claims, such as 100/s")
+	cmd.Flags().DurationVar(&flags.timeout, "job-timeout", 0, "time limit of each attempt, for jobs without their own")
+	return cmd
+}
+
+func (f *policyFlags) options(cmd *cobra.Command) (options []conclave.PolicyOption, err error) {
+	if min(f.maxRunning, f.perLane) < 0 {
+		return nil, cli.UsageErrorf("--max-running and --max-running-per-lane must be 0 (for no limit) or more")
+	}
+	if f.rate.Rate == "0" {
+		f.rate.Rate = ""
+	} else if f.rate.Rate == "" && cmd.Flags().Changed("rate") {
+		return nil, cli.UsageErrorf("--rate is empty: it %s, or 0 for no limit", cli.RateRule)
+	}
+	rate, err := f.rate.Options(cmd)
+	for flag, option := range map[string]conclave.PolicyOption{
+		"max-running": conclave.MaxRunning(f.maxRunning), "max-running-per-lane": conclave.MaxRunningPerLane(f.perLane),
+		"rate": conclave.MaxRate(rate...), "job-timeout": conclave.JobTimeout(f.timeout),
+	} {
+		if cmd.Flags().Changed(flag) {
+			options = append(options, option)
+		}
+	}
+	if err == nil && len(options) == 0 {
+		err = cli.UsageErrorf("set --max-running, --max-running-per-lane, --rate or --job-timeout")
+	}
+	return options, cmp.Or(err, checkJobTimeout(f.timeout))
+}
+
+// changeFlow changes a queue, and prints a part of its new state.
+func changeFlow(ctx context.Context, a *cli.App, queue string, text func(*conclave.QueueStats) string, change func(context.Context, *conclave.Queue) error) error {
+	return a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+		if err := change(ctx, c.Queue(queue)); err != nil {
+			return err
+		}
+		s, err := c.Queue(queue).Stats(ctx)
+		if err != nil {
+			return err
+		}
+		if s.Pause.Paused && s.Enqueued == 0 {
+			a.Notef("queue %q has never had a job; check its name", queue)
+		}
+		return a.PrintOne(statsView(s), fmt.Sprintf("queue %s: %s", queue, text(s)), []string{"QUEUE", "STATE"}, queue, text(s))
+	})
+}
+
+func policyText(s *conclave.QueueStats) string {
+	var limits []string
+	p := s.Policy
+	if p.MaxRunning > 0 {
+		limits = append(limits, fmt.Sprintf("at most %d running", p.MaxRunning))
+	}
+	if p.MaxRunningPerLane > 0 {
+		limits = append(limits, fmt.Sprintf("at most %d running per lane", p.MaxRunningPerLane))
+	}
+	if p.Rate > 0 {
+		limits = append(limits, fmt.Sprintf("%s per %s with a burst of %d", output.Count(p.Rate, "claim"), output.FormatDuration(p.RatePeriod), p.Burst))
+	}
+	if p.JobTimeout > 0 {
+		limits = append(limits, output.FormatDuration(p.JobTimeout)+" per attempt")
+	}
+	return cmp.Or(strings.Join(limits, ", "), "no limits")
+}
+
+func pauseText(s *conclave.QueueStats) string {
+	if !s.Pause.Paused {
+		return "not paused"
+	}
+	text := "paused since " + output.FormatTime(s.Pause.Since)
+	if s.Pause.ResumesIn > 0 {
+		text += ", for up to " + output.FormatDuration(s.Pause.ResumesIn) + " more"
+	}
+	if s.Pause.Reason != "" {
+		text += ": " + output.OneLine(s.Pause.Reason)
+	}
+	return text
+}
+
+func newQueuePauseCommand(a *cli.App) *cobra.Command {
+	var (
+		reason string
+		length time.Duration
+		wait   bool
+	)
+	cmd := &cobra.Command{
+		Use:   "pause QUEUE",
+		Short: "Stop handing out the jobs of a queue",
+		Long: `Stop handing out jobs until "conclave queue resume". Running jobs continue, and jobs can still be
+enqueued. The queue is created if necessary.`,
+		Example: `  conclave queue pause crawl --reason "provider outage" --for 10m
+  conclave queue pause crawl --wait && ./migrate`,
+		Args:              cli.Args("QUEUE"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("for") && length <= 0 {
+				return cli.UsageErrorf("--for %s: must be positive; omit it to pause until a resume", length)
+			}
+			err := changeFlow(cmd.Context(), a, args[0], pauseText, func(ctx context.Context, q *conclave.Queue) error { return q.Pause(ctx, reason, length) })
+			if err != nil || !wait {
+				return err
+			}
+			return awaitDrained(cmd.Context(), a, args[0])
+		},
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to show with the queue")
+	cmd.Flags().DurationVar(&length, "for", 0, "resume after this time")
+	cmd.Flags().BoolVar(&wait, "wait", false, "return only when no job is claimed")
+	return cmd
+}
+
+// awaitDrained waits until a paused queue has no claimed job.
+func awaitDrained(ctx context.Context, a *cli.App, queue string) error {
+	for last := int64(0); ; {
+		var s *conclave.QueueStats
+		err := a.Call(ctx, func(ctx context.Context, c *conclave.Client) (err error) {
+			s, err = c.Queue(queue).Stats(ctx)
+			return err
+		})
+		switch {
+		case err != nil:
+			return err
+		case !s.Pause.Paused:
+			return cli.Exit(cli.ExitFailed, fmt.Sprintf("the pause of queue %q ended before its running jobs did", queue))
+		case s.Claimed == 0:
+			return nil
+		case s.Claimed != last:
+			a.Notef("waiting for %s", output.Count(s.Claimed, "claimed job"))
+		}
+		if last = s.Claimed; !pause.For(ctx, drainInterval) {
+			return errors.Join(errors.New("the queue stays paused"), context.Cause(ctx))
+		}
+	}
+}
+
+func newQueueResumeCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:               "resume QUEUE",
+		Short:             "End the pause of a queue",
+		Args:              cli.Args("QUEUE"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return changeFlow(cmd.Context(), a, args[0], pauseText, func(ctx context.Context, q *conclave.Queue) error { return q.Resume(ctx) })
+		},
+	}
+}
+
+type laneJSON struct {
+	Lane    string `json:"lane"`
+	Ready   int64  `json:"ready"`
+	Claimed int64  `json:"claimed"`
+}
+
+func newQueueLanesCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:               "lanes QUEUE",
+		Short:             "Count the ready and claimed jobs of each lane",
+		Long:              "List the lanes that have a ready or claimed job. The jobs without a lane come first.",
+		Args:              cli.Args("QUEUE"),
+		ValidArgsFunction: a.Complete(queues.Names),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+				views, rows := []laneJSON{}, [][]string{}
+				for lane, err := range c.Queue(args[0]).Lanes(ctx) {
+					if err != nil {
+						return err
+					}
+					views = append(views, laneJSON{lane.Name, lane.Ready, lane.Claimed})
+					rows = append(rows, []string{cmp.Or(lane.Name, "-"), fmt.Sprint(lane.Ready), fmt.Sprint(lane.Claimed)})
+				}
+				return a.Print(output.Result{Data: views, Header: []string{"LANE", "READY", "CLAIMED"}, Rows: rows})
+			})
+		},
+	}
+}

@@ -1,0 +1,168 @@
+package conclave
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/conclavehq/conclave/internal/procedures"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+)
+
+// maxAcksPerClaim is how many acks fit in a transaction beside a claim.
+const maxAcksPerClaim = 127
+
+func (w *Worker) claimRequest(n int, cfg claimConfig) *conclavev1.ClaimJobsRequest {
+	return &conclavev1.ClaimJobsRequest{
+		Queue:    w.name,
+		LeaseId:  int64(w.session.id),
+		Max:      narrow(min(n, maxJobsPerCall)),
+		ClaimFor: durationpb.New(cfg.claimFor),
+		Card:     w.session.describe(cfg.purpose),
+		Confirms: true,
+	}
+}
+
+// claimOnce sends one request and waits for its response.
+func (w *Worker) claimOnce(ctx context.Context, n int, wait time.Duration, cfg claimConfig) ([]*Job, error) {
+	req := w.claimRequest(n, cfg)
+	req.Namespace, req.Wait = w.client.namespaceAddress(), optional(wait)
+	claim := standing[conclavev1.ClaimJobsRequest, conclavev1.ClaimJobsResponse]{
+		key: lineKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name}, method: procedures.ClaimJobs, req: req, slot: &req.RequestId,
+	}
+	if wait > 0 {
+		claim.withdraw = w.cancelClaim
+	}
+	return sendClaim(ctx, w, cfg, wait, claim, (*conclavev1.ClaimJobsResponse).GetJobs)
+}
+
+// ackAndClaim acks up to maxAcksPerClaim jobs, and claims as many in the same transaction. If that fails,
+// for example because one of the claims has ended, it acks each job by itself. errs has their results.
+func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, cfg claimConfig, opts []AckOption) (next []*Job, errs []error) {
+	ctx, stop := outliving(ctx)
+	defer stop()
+	req := &conclavev1.TxnRequest{Namespace: w.client.namespaceAddress()}
+	errs = make([]error, len(done))
+	var acking []*Job
+	for i, j := range done {
+		if errs[i] = j.beginFinish(); errs[i] == nil {
+			defer j.finishing()()
+			acking, req.Success = append(acking, j), append(req.Success, j.OpAck(opts...).op)
+		}
+	}
+	if len(acking) == 0 {
+		return nil, errs
+	}
+	req.Success = append(req.Success, &conclavev1.TxnOp{Op: &conclavev1.TxnOp_ClaimJobs{ClaimJobs: w.claimRequest(len(acking), cfg)}})
+	txn := standing[conclavev1.TxnRequest, conclavev1.TxnResponse]{
+		// No cancel can hit this request, so it need not wait until others are undone.
+		key:    lineKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, ask: w.session.asks.Add(1)},
+		method: procedures.Txn, req: req, slot: &req.RequestId,
+	}
+	var acked atomic.Bool
+	// If only the claim has failed, the next one reports why.
+	next, _ = sendClaim(ctx, w, cfg, 0, txn, func(res *conclavev1.TxnResponse) []*conclavev1.ClaimedJob {
+		results := res.GetResponses()
+		if len(results) <= len(acking) {
+			return nil
+		}
+		if !acked.Swap(true) {
+			for _, j := range acking {
+				j.end()
+			}
+		}
+		return results[len(acking)].GetClaimJobs().GetJobs()
+	})
+	if !acked.Load() {
+		inParallel(acking, func(j *Job) { errs[slices.Index(done, j)] = j.sendOutcome(ctx, false, j.sendAck(opts)) })
+	}
+	return next, errs
+}
+
+// sendClaim sends a request that claims jobs, and returns those that the application may start. jobsOf
+// returns the jobs of a response, which may arrive after sendClaim has returned.
+func sendClaim[Req, Res any](
+	ctx context.Context, w *Worker, cfg claimConfig, wait time.Duration, claim standing[Req, Res], jobsOf func(*Res) []*conclavev1.ClaimedJob,
+) ([]*Job, error) {
+	s := w.session
+	defer s.requesting(w.name)()
+	claim.session, claim.settled = s, s.requesting(w.name)
+	claim.giveBack = func(_ context.Context, res *Res) error {
+		s.returnClaims(s.ctx, each(jobsOf(res), func(job *conclavev1.ClaimedJob) unstarted {
+			return unstarted{w.name, JobID(job.GetJobId()), Token(job.GetReceipt())}
+		}), stoppedWaiting)
+		return nil // a claim that nobody extends expires by itself
+	}
+	defer s.awaitClaims(cfg.claimFor, wait, claim.withdraw)()
+	sent := s.deadline.now()
+	res, granted, err := claim.acquire(ctx, func(res *Res) []grantKey {
+		return each(jobsOf(res), func(job *conclavev1.ClaimedJob) grantKey {
+			return grantKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, token: Token(job.GetReceipt()), job: JobID(job.GetJobId())}
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	var jobs, unconfirmed []*Job
+	late := sent.age() > cfg.claimFor/3
+	for i, claimed := range jobsOf(res) {
+		if granted[i].err() != nil {
+			continue
+		}
+		later := cfg.confirmLater && claimed.GetMayStart()
+		job := newJob(w, claimed, i, granted[i], sent, cfg.claimFor, later && !late)
+		if jobs = append(jobs, job); late || claimed.GetUnconfirmed() && !later {
+			unconfirmed = append(unconfirmed, job)
+		}
+	}
+	return w.deliver(ctx, jobs, unconfirmed)
+}
+
+// deliver extends the unconfirmed claims of a batch, and returns the jobs that the application
+// may start. The others go back to the queue.
+func (w *Worker) deliver(ctx context.Context, jobs, unconfirmed []*Job) (ready []*Job, err error) {
+	s := w.session
+	failures := make([]error, len(jobs))
+	inParallel(unconfirmed, func(j *Job) { failures[slices.Index(jobs, j)] = s.claims.extendNow(ctx, j) })
+	var failed []*Job
+	for i, j := range jobs {
+		lost := j.ctx.Err() != nil
+		if failures[i] == nil && !lost {
+			ready = append(ready, j)
+			continue
+		}
+		failed = append(failed, j)
+		if !lost && !errors.Is(failures[i], context.DeadlineExceeded) {
+			err = failures[i] // rejected, as the next one would be
+		}
+		s.client.log.Warn("job: a claim could not be confirmed; returning the job",
+			"queue", w.name, "job", j.ID, "error", cmp.Or(failures[i], context.Cause(j.ctx)))
+	}
+	s.giveBack(failed, tooLate)
+	switch {
+	case len(ready) > 0:
+		s.delivering(w.name, ready[0].Receipt)
+		return ready, nil
+	case len(failed) > 0 && s.err() != nil:
+		return nil, s.err()
+	case len(failed) > 0 && ctx.Err() != nil:
+		return nil, interrupted(ctx, nil, false)
+	}
+	return nil, err
+}
+
+func (w *Worker) cancelClaim(ctx context.Context) error {
+	s := w.session
+	req := &conclavev1.CancelClaimRequest{
+		Namespace: s.client.namespaceAddress(),
+		Queue:     w.name,
+		LeaseId:   int64(s.id),
+	}
+	_, err := mutate(ctx, s.client, procedures.CancelClaim, req, &req.RequestId)
+	return err
+}
