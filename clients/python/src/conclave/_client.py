@@ -144,8 +144,7 @@ class Client:
         guard: Guards = None,
     ) -> Result:
         """Atomically runs `then` if all conditions in `when` hold, or else `otherwise`. See conclave.txn."""
-        request = txn._request(when, then, otherwise, self._job_headers) | {"guards": to_guards(guard)}
-        return txn._result(self._caller(api.TXN, request))
+        return txn._commit(self._caller, when, then, otherwise, guard, self._job_headers)
 
     def watch(
         self, key: str, *, prefix: bool = False, start_revision: int = 0, stop: Stop | None = None

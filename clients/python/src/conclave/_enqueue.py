@@ -16,6 +16,8 @@ class JobOptions(TypedDict, total=False):
     delay: Seconds
     priority: int
     group: str
+    lane: str
+    job_timeout: Seconds
     dedup_id: str
     max_attempts: int
     backoff: Seconds
@@ -31,6 +33,8 @@ def job_request(
     delay: Seconds = 0,
     priority: int = 0,
     group: str = "",
+    lane: str = "",
+    job_timeout: Seconds = 0,
     dedup_id: str = "",
     max_attempts: int = 10,
     backoff: Seconds = 1,
@@ -38,7 +42,7 @@ def job_request(
     retain: Seconds = 0,
     headers: Mapping[str, str] | None = None,
 ) -> api.EnqueueRequest:
-    return {
+    request: api.EnqueueRequest = {
         "queue": queue,
         "body": to_value(body),
         "delay": to_duration(delay, "delay"),
@@ -55,6 +59,12 @@ def job_request(
         "retain": to_duration(retain, "retain"),
         "headers": dict(headers or {}),
     }
+    # Nodes before 0.4.0 reject these fields.
+    if lane:
+        request["lane"] = lane
+    if check_seconds("job_timeout", job_timeout):
+        request["timeout"] = to_duration(job_timeout)
+    return request
 
 
 def check_hook(hook: JobHeaders | None) -> JobHeaders | None:

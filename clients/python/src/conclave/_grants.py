@@ -54,9 +54,8 @@ def loss_of(lost: api.Lost) -> Lost:
         why += f": {reason}"
     if "kind" not in lost:
         return SessionLost(f"the session has ended: {why}")
-    return Key.of(lost).loss(
-        why, "BROKEN" if cause in ("broken", "handed over", "canceled", "buried") else "LOST"
-    )
+    broken = cause in ("broken", "handed over", "canceled", "buried", "kicked")
+    return Key.of(lost).loss(why, "BROKEN" if broken else "LOST")
 
 
 class Expiring:

@@ -2,6 +2,7 @@
 
 import inspect
 import math
+import traceback
 from collections.abc import Callable
 from typing import Any
 
@@ -14,14 +15,27 @@ from ._log import log
 from ._method import Unary
 from ._owned import Fenced
 from ._signal import Signal, interrupted_by, wait_any
-from ._values import Data, Payload, Seconds, check_seconds, from_value, number, to_duration, to_value
+from ._values import (
+    Data,
+    Payload,
+    Seconds,
+    check_seconds,
+    from_duration,
+    from_value,
+    number,
+    to_duration,
+    to_value,
+)
 from .errors import Canceled, Closed, Error, InvalidArgument
 
 STOP_PATIENCE = 2.0
 """How long a handler may take to return after its grace period, before its job is returned anyway."""
 
 _MAX_REASON = 1024
+_MAX_STACK = 8 << 10
 _MAX_RESULT = 64 << 10
+_CONFIRM_AFTER = 0.1
+"""How long a job runs before its claim is confirmed. A shorter one saves that commit."""
 _MAX_DELAY = 366 * 86400.0
 _CLAIM_ENDED = ("STALE_RECEIPT", "JOB_NOT_FOUND", "WRONG_STATE", "QUEUE_NOT_FOUND")
 
@@ -54,6 +68,7 @@ class Job(Fenced, Payload):
         """The number of this attempt, from 1."""
         self.max_attempts = number(claimed, "maxAttempts")
         self.group = claimed.get("group", "")
+        self.lane = claimed.get("lane", "")
         self._result: Data | None = None
         self._report = report
 
@@ -77,11 +92,23 @@ def _truncate(reason: str) -> str:
     return printable.encode()[:_MAX_REASON].decode(errors="ignore")
 
 
+def _stack(error: BaseException) -> str:
+    """Returns the end of a traceback, which has the innermost frames. A long message displaces none."""
+    parts = traceback.format_exception(error)
+    text = "".join(p if len(p) <= _MAX_REASON else p[:_MAX_REASON] + "\n" for p in parts)[-_MAX_STACK:]
+    printable = "".join(c if c.isprintable() or c == "\n" else " " for c in text)
+    return printable.encode()[-_MAX_STACK:].decode(errors="ignore")
+
+
 def _describe(error: BaseException) -> str:
     try:
         return f"{type(error).__name__}: {error}"
     except Exception:
         return type(error).__name__
+
+
+AckAndClaim = Callable[[api.AckJobRequest], bool]
+"""Acks a job and claims the next one in one commit. It returns False if the job still needs its ack."""
 
 
 class Run:
@@ -95,12 +122,17 @@ class Run:
         self._grant = grant
         self._claim_for = claim_for
         self._job = Job(grant, claimed, self._send_extension)
-        self._doubtful = claimed.get("unconfirmed", False) or now() - sent > claim_for / 3
+        unconfirmed, may_start = claimed.get("unconfirmed", False), claimed.get("mayStart", False)
+        self._doubtful = (unconfirmed and not may_start) or now() - sent > claim_for / 3
+        self._confirm_at = now() + _CONFIRM_AFTER if unconfirmed else math.inf
+        self._timeout_at = now() + from_duration(claimed["timeout"]) if "timeout" in claimed else math.inf
         self._failure: BaseException | None = None
         self._settled = Signal()  # the outcome is reported or discarded
         lease.core.delay_close(self._settled)  # revoking the session would cost the job an attempt
 
-    def supervise(self, handler: Callable[[Job], object], stopping: Signal, grace_over: Signal) -> None:
+    def supervise(
+        self, handler: Callable[[Job], object], ack: AckAndClaim, stopping: Signal, grace_over: Signal
+    ) -> None:
         grant, closing = self._grant, self._lease.core.closing
         stopped = stopping.fired or closing.fired
         if stopped or (self._doubtful and not self._extend(grace_over)) or not grant.alive():
@@ -114,7 +146,7 @@ class Run:
             wait_any((finished, grace_over))  # the handler still occupies its slot
             finished.wait(STOP_PATIENCE)
         elif finished.fired:
-            self._report(stopping)
+            self._report(ack, stopping)
         else:
             why = closing.error or Canceled("the worker is stopping, and the grace period is over")
             self._job.lost._signal.fire(why)
@@ -134,12 +166,16 @@ class Run:
         """Extends the claim at half of its time. This thread does no I/O, so it signals an expiry on time."""
         grant, extension, not_before = self._grant, None, 0.0
         while grant.alive() and not any(signal.fired for signal in until):
-            due = max(grant.until + margin(self._claim_for) - self._claim_for / 2, not_before)
+            if now() >= self._timeout_at:
+                end_lost(grant, grant.key.loss("timed out", "LOST"))
+                return
+            half = grant.until + margin(self._claim_for) - self._claim_for / 2
+            due = max(min(half, self._confirm_at), not_before)
             if now() >= due:
                 if extension is None or extension.fired:
                     extension = self._lease.core.threads.spawn(self._extend)
                 due = not_before = now() + self._claim_for / 10
-            wait_any((grant.ended, *until), min(due - now(), grant.until - now(), MAX_SLEEP))
+            wait_any((grant.ended, *until), min(min(due, grant.until, self._timeout_at) - now(), MAX_SLEEP))
 
     def _extend(self, *signals: Signal) -> bool:
         try:
@@ -168,39 +204,46 @@ class Run:
                 end_lost(grant, grant.key.loss(error, error.reason))
             raise
         grant.extend(sent, self._claim_for)
+        self._confirm_at = math.inf
 
-    def _report(self, stopping: Signal) -> None:
+    def _report(self, ack: AckAndClaim, stopping: Signal) -> None:
         match self._failure:
             case None if self._job._result is not None:
-                self._finish(api.ACK_JOB, result=to_value(self._job._result))
+                self._finish(api.ACK_JOB, ack, result=to_value(self._job._result))
             case None:
-                self._finish(api.ACK_JOB)
+                self._finish(api.ACK_JOB, ack)
             case Later() as later:
                 delay = to_duration(later.delay)
                 self._finish(api.NACK_JOB, reason=_truncate(str(later.reason)), delay=delay, notFailed=True)
             case Bury() as bury:
-                self._finish(api.BURY_JOB, reason=_truncate(str(bury) or "buried by its handler"))
+                reason = _truncate(str(bury) or "buried by its handler")
+                self._finish(api.BURY_JOB, reason=reason, stack=_stack(bury))
             case Canceled() if stopping.fired:
                 self._return("the worker was stopped")
             case failure:
                 log.error("%s failed in attempt %d", self._grant.key, self._job.attempt, exc_info=failure)
-                self._finish(api.NACK_JOB, reason=_truncate(_describe(failure)))
+                self._finish(api.NACK_JOB, reason=_truncate(_describe(failure)), stack=_stack(failure))
 
     def _return(self, reason: str) -> None:
         self._finish(api.NACK_JOB, reason=reason, notFailed=True)
 
-    def _finish(self, method: Unary[Any, Any], **fields: object) -> None:
-        key, lease = self._grant.key, self._lease
+    def _finish(self, method: Unary[Any, Any], ack: AckAndClaim | None = None, **fields: object) -> None:
+        key = self._grant.key
+        request: Any = {"queue": key.name, "jobId": key.job, "receipt": key.token, **fields}
         self._grant.ended.fire(Closed(f"{key} is finished", "RELEASED"))
         try:
-            with interrupted_by(lease.ended):
-                call(
-                    lease.core,
-                    method,
-                    {"queue": key.name, "jobId": key.job, "receipt": key.token, **fields},
-                    math.inf,
-                )
+            if ack is None or not ack(request):
+                self._send_outcome(method, request)
         except Error as error:
             log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)
         finally:
             self._settled.fire()
+
+    def _send_outcome(self, method: Unary[Any, Any], request: dict[str, object]) -> None:
+        try:
+            with interrupted_by(self._lease.ended):
+                call(self._lease.core, method, request, math.inf)
+        except InvalidArgument:
+            if request.pop("stack", None) is None:
+                raise
+            self._send_outcome(method, request)  # nodes before 0.4.0 reject a stack

@@ -3,7 +3,7 @@
 import inspect
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 
 from . import api
 from ._call import Caller
@@ -12,9 +12,21 @@ from ._job import Job
 from ._kv import Guards, to_guards
 from ._lease import DEFAULT_TTL, MIN_TTL
 from ._signal import Stop, signal_of
-from ._values import Data, Payload, Seconds, check_count, check_name, check_seconds, from_value, number
+from ._values import (
+    Data,
+    Payload,
+    Seconds,
+    check_count,
+    check_name,
+    check_seconds,
+    from_value,
+    number,
+    to_duration,
+)
 from ._worker import Worker
-from .errors import NotFound
+from .errors import InvalidArgument, NotFound
+
+_STATES = ("ready", "delayed", "claimed", "blocked", "dead", "done")
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +39,18 @@ class QueueStats:
     blocked: int
     dead: int
     done: int
+    paused: bool = False
+    held_by: str = ""
+    """What holds the ready jobs back: "pause", "max_running", "max_running_per_lane", "rate" or nothing."""
+
+
+@dataclass(frozen=True, slots=True)
+class Lane:
+    """The number of jobs in a lane. The name is empty for the jobs without one."""
+
+    name: str
+    ready: int
+    claimed: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,12 +59,14 @@ class JobInfo(Payload):
 
     id: int
     state: str
-    """One of the fields of QueueStats."""
+    """One of the states that QueueStats counts."""
     body: bytes
     attempt: int
     note: str
     """What its handler has last passed to `progress`."""
     result: bytes
+    stack: str = ""
+    """The traceback of its last failed attempt."""
 
     def _payload(self) -> bytes:
         return self.body
@@ -61,6 +87,8 @@ class Queue:
         delay: Seconds = 0,
         priority: int = 0,
         group: str = "",
+        lane: str = "",
+        job_timeout: Seconds = 0,
         dedup_id: str = "",
         max_attempts: int = 10,
         backoff: Seconds = 1,
@@ -74,6 +102,8 @@ class Queue:
         Jobs of one `group` run one at a time. While a job with the same `dedup_id` is unfinished, its ID
         is returned instead. `backoff` is the delay after the first failure, and doubles after each.
         For `retain`, `get` still finds the finished job. With a `guard`, a former holder adds no job.
+        Each `lane`, such as a tenant, gets a fair share of the workers. After `job_timeout`, an attempt
+        fails, and `job.lost` is set.
         """
         request = job_request(
             self.name,
@@ -81,6 +111,8 @@ class Queue:
             delay=delay,
             priority=priority,
             group=group,
+            lane=lane,
+            job_timeout=job_timeout,
             dedup_id=dedup_id,
             max_attempts=max_attempts,
             backoff=backoff,
@@ -109,6 +141,7 @@ class Queue:
             attempt=number(job, "attempt"),
             note=job.get("note", ""),
             result=from_value(job.get("result")),
+            stack=job.get("stack", ""),
         )
 
     def stats(self) -> QueueStats:
@@ -119,7 +152,61 @@ class Queue:
             if error.reason != "QUEUE_NOT_FOUND":
                 raise
             stats = {}
-        return QueueStats(*(number(stats, field.name) for field in fields(QueueStats)))
+        ready, delayed, claimed, blocked, dead, done = (number(stats, state) for state in _STATES)
+        held_by = stats.get("heldBy", "").removeprefix("HELD_BY_").lower()
+        return QueueStats(ready, delayed, claimed, blocked, dead, done, "pause" in stats, held_by)
+
+    def set(
+        self,
+        *,
+        max_running: int | None = None,
+        max_running_per_lane: int | None = None,
+        rate: int | None = None,
+        per: Seconds = 1,
+        burst: int = 0,
+        job_timeout: Seconds | None = None,
+    ) -> None:
+        """Changes the given limits for all workers, and keeps the others. 0 removes a limit.
+
+        At most `rate` jobs are claimed `per` seconds, and `burst` at once, by default `rate`. The
+        `job_timeout` applies to jobs without their own. It ends no pause, and needs the admin permission.
+        """
+        request = api.SetQueuePolicyRequest(queue=self.name)
+        if max_running is not None:
+            request["maxRunning"] = max_running
+        if max_running_per_lane is not None:
+            request["maxRunningPerLane"] = max_running_per_lane
+        if rate:
+            request["rate"] = {"tokens": rate, "period": to_duration(per, "per"), "burst": burst}
+        elif burst:
+            raise InvalidArgument("burst requires a rate")
+        elif rate is not None:
+            request["rate"] = {}
+        if job_timeout is not None:
+            request["jobTimeout"] = to_duration(job_timeout, "job_timeout")
+        self._caller(api.SET_QUEUE_POLICY, request)
+
+    def pause(self, reason: str = "", *, duration: Seconds | None = None) -> None:
+        """Stops all claims for `duration` seconds, or until `resume`. Running jobs continue."""
+        request = api.PauseQueueRequest(queue=self.name, reason=reason)
+        if duration is not None:
+            request["duration"] = to_duration(check_seconds("duration", duration, 0.001))
+        self._caller(api.PAUSE_QUEUE, request)
+
+    def resume(self) -> None:
+        """Ends a pause."""
+        self._caller(api.RESUME_QUEUE, api.ResumeQueueRequest(queue=self.name))
+
+    def lanes(self) -> list[Lane]:
+        """Returns the lanes that have a ready or claimed job, by name."""
+        lanes, more = list[Lane](), True
+        while more:
+            request = api.ListLanesRequest(queue=self.name, after=lanes[-1].name if lanes else "", limit=1000)
+            page = self._caller(api.LIST_LANES, request)
+            for lane in page.get("lanes", []):
+                lanes.append(Lane(lane.get("lane", ""), number(lane, "ready"), number(lane, "claimed")))
+            more = page.get("more", False)
+        return lanes
 
     def work(
         self,

@@ -2,10 +2,11 @@
 
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Literal
+from typing import Literal, Unpack
 
 from . import api
 from ._call import Caller
+from ._enqueue import JobOptions, job_request
 from ._values import Data, check_name, number, to_value
 from .errors import InvalidArgument
 
@@ -46,19 +47,26 @@ class Schedule:
         missed: Literal["one", "once", "all", "none"] = "one",
         no_overlap: bool = False,
         replace: bool = False,
+        **job: Unpack[JobOptions],
     ) -> None:
         """Creates the schedule. `cron` has five fields, or is like "@hourly" or "@every 90s".
 
         The default time zone is UTC. `missed` is the number of jobs for the times missed in an outage.
-        With `no_overlap`, no job is enqueued while an earlier one is unfinished.
+        With `no_overlap`, no job is enqueued while an earlier one is unfinished. The other options
+        are those of `Queue.enqueue`, except for `delay` and `dedup_id`.
         """
         if missed not in _MISSED:
             raise InvalidArgument(f"missed must be one of {list(_MISSED)}, not {missed!r}")
+        request: api.EnqueueRequest = {"queue": queue, "body": to_value(body)}
+        if job:
+            request = job_request(queue, body, **job)
+            if not job.get("delay"):
+                del request["delay"]
         schedule: api.Schedule = {
             "name": self.name,
             "cron": cron,
             "timeZone": time_zone,
-            "job": {"queue": queue, "body": to_value(body)},
+            "job": request,
             "missed": _MISSED[missed],
             "noOverlap": no_overlap,
         }

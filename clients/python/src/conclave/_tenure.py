@@ -125,20 +125,38 @@ class Tenure(Fenced, Block):
         if not self._grant.alive():
             raise_if_fired([self._grant.ended])
 
+    def _releasable(self) -> "Tenure":
+        return self
+
     def _leave(self) -> None:
+        if self._end():
+            self._release()
+
+    def _end(self) -> bool:
+        """Ends it in this process, unless that was done before. The caller must then call `_release`.
+
+        This comes first, because the next holder may start before the response to a release arrives.
+        """
         if next(self._releases):
-            return
-        grant, ask, clean = self._grant, self._ask, False
+            return False
+        grant, ask = self._grant, self._ask
+        ask.line.leaving = True
+        if not (grant.alive() and grant.ended.fire(Closed(f"{grant.key} was released", "RELEASED"))):
+            ask.line.leave()
+            self._source.give_back(ask.lease, False)
+            raise_if_fired([grant.ended])
+        return True
+
+    def _release(self, done: bool = False) -> None:
+        """Sends the release, unless a transaction has `done` it."""
+        key, ask, clean = self._grant.key, self._ask, False
         try:
-            ask.line.leaving = True
-            # The next holder may start before the response arrives, so the hold ends here first.
-            if not (grant.alive() and grant.ended.fire(Closed(f"{grant.key} was released", "RELEASED"))):
+            if done:
                 ask.line.leave()
-                raise_if_fired([grant.ended])
-            try:
-                ask.release(*ask.release_call(grant.key), self._source.caller.deadline())
-            except Lost as error:
-                raise grant.key.loss(error, error.reason) from None
+            else:
+                ask.release(*ask.release_call(key), self._source.caller.deadline())
             clean = True
+        except Lost as error:
+            raise key.loss(error, error.reason) from None
         finally:
             self._source.give_back(ask.lease, clean)

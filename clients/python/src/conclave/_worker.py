@@ -1,16 +1,18 @@
 """The loop that claims jobs and runs their handlers."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from functools import partial
+from typing import Any
 
 from . import api
 from ._call import Caller
 from ._clock import Backoff, now
-from ._grants import Key
+from ._grants import Grant, Key
 from ._job import STOP_PATIENCE, Job, Run
 from ._lease import Lease
 from ._log import log
+from ._method import Req, Res
 from ._signal import Signal, interrupted_by, pause, raise_if_fired, wait_any
 from ._values import number, to_duration
 from ._waits import Wait
@@ -20,23 +22,42 @@ _MAX_BATCH = 1000
 _MAX_WAIT = 200.0
 
 
-class _Claim(Wait[api.ClaimJobsRequest, api.ClaimJobsResponse]):
-    method = api.CLAIM_JOBS
+class _JobWait(Wait[Req, Res]):
+    """A request that claims jobs."""
 
-    def __init__(self, lease: Lease, queue: str) -> None:
-        super().__init__(lease, f"jobs of queue {queue!r}", ("queue", queue))
+    def __init__(self, lease: Lease, queue: str, line: Hashable) -> None:
+        super().__init__(lease, f"jobs of queue {queue!r}", line)
         self.queue = queue
 
-    def keys(self, response: api.ClaimJobsResponse) -> list[Key]:
-        jobs = response.get("jobs", [])
-        return [Key("KIND_CLAIM", self.queue, number(job, "receipt"), number(job, "jobId")) for job in jobs]
+    def jobs(self, response: Res) -> list[api.ClaimedJob]:
+        raise NotImplementedError
 
-    def cancel(self) -> None:
-        self.call(api.CANCEL_CLAIM, {"queue": self.queue, "leaseId": self.lease.id})
+    def keys(self, response: Res) -> list[Key]:
+        jobs = self.jobs(response)
+        return [Key("KIND_CLAIM", self.queue, number(job, "receipt"), number(job, "jobId")) for job in jobs]
 
     def give_back(self, key: Key) -> None:
         job = {"queue": key.name, "jobId": key.job, "receipt": key.token}
         self.call(api.NACK_JOB, {**job, "notFailed": True, "reason": "the worker had stopped waiting"})
+
+
+class _Claim(_JobWait[api.ClaimJobsRequest, api.ClaimJobsResponse]):
+    method = api.CLAIM_JOBS
+
+    def jobs(self, response: api.ClaimJobsResponse) -> list[api.ClaimedJob]:
+        return response.get("jobs", [])
+
+    def cancel(self) -> None:
+        self.call(api.CANCEL_CLAIM, {"queue": self.queue, "leaseId": self.lease.id})
+
+
+class _AckAndClaim(_JobWait[api.TxnRequest, api.TxnResponse]):
+    method = api.TXN
+    acked = False
+
+    def jobs(self, response: api.TxnResponse) -> list[api.ClaimedJob]:
+        self.acked = True
+        return response["responses"][1]["claimJobs"].get("jobs", [])
 
 
 class Worker:
@@ -101,27 +122,48 @@ class Worker:
     def _claim(self, lease: Lease, free: int) -> None:
         # A claim's time counts from the request, so the request must not wait long.
         wait = min(self._claim_for / 3, _MAX_WAIT)
-        request: api.ClaimJobsRequest = {
-            "queue": self._queue,
-            "leaseId": lease.id,
-            "max": min(free, _MAX_BATCH),
-            "claimFor": to_duration(self._claim_for),
-            "wait": to_duration(wait),
-            "confirms": True,
-            "allowEmpty": True,
-        }
-        claim = _Claim(lease, self._queue)
+        request = self._request(lease, free) | {"wait": to_duration(wait), "allowEmpty": True}
+        claim = _Claim(lease, self._queue, ("queue", self._queue))
         try:
             response, grants = claim.run(request, wait, math.inf)
         except Error as error:
             if error.reason == "WAIT_TIMEOUT":
                 return
             raise
+        for run in self._runs(claim, response, grants):
+            self._running.append(lease.core.threads.spawn(partial(self._fill_slot, lease, run)))
+
+    def _request(self, lease: Lease, jobs: int) -> api.ClaimJobsRequest:
+        return {
+            "queue": self._queue,
+            "leaseId": lease.id,
+            "max": min(jobs, _MAX_BATCH),
+            "claimFor": to_duration(self._claim_for),
+            "confirms": True,
+        }
+
+    def _runs(self, claim: _JobWait[Any, Res], response: Res, grants: list[Grant]) -> list[Run]:
         claim.line.leave()
-        for grant, claimed in zip(grants, response.get("jobs", []), strict=True):
-            run = Run(lease, grant, claimed, claim.sent, self._claim_for)
-            supervise = partial(run.supervise, self._handler, self._stopping, self._grace_over)
-            self._running.append(lease.core.threads.spawn(supervise))
+        granted = zip(grants, claim.jobs(response), strict=True)
+        return [Run(claim.lease, grant, job, claim.sent, self._claim_for) for grant, job in granted]
+
+    def _fill_slot(self, lease: Lease, first: Run) -> None:
+        """Runs a job, and then each one that an ack claims."""
+        runs = [first]
+
+        def ack(request: api.AckJobRequest) -> bool:
+            if self._stopping.fired or lease.core.closing.fired:
+                return False
+            both = _AckAndClaim(lease, self._queue, object())  # no cancellation can hit it
+            ops: list[api.TxnOp] = [{"ackJob": request}, {"claimJobs": self._request(lease, 1)}]
+            try:
+                runs.extend(self._runs(both, *both.run({"success": ops}, 0, math.inf)))
+            except Error as error:  # the ack alone, or the next claim, reports it
+                log.debug("cannot claim a job of queue %r with an ack: %s", self._queue, error)
+            return both.acked
+
+        while runs:
+            runs.pop().supervise(self._handler, ack, self._stopping, self._grace_over)
 
     def _shut_down(self) -> None:
         self._stopping.fire()

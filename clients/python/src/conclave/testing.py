@@ -134,10 +134,11 @@ class Job(_job.Job):
         attempt: int = 1,
         max_attempts: int = 10,
         group: str = "",
+        lane: str = "",
         headers: Mapping[str, str] | None = None,
     ) -> None:
         claimed: api.ClaimedJob = {"body": to_value(body), "attempt": attempt, "maxAttempts": max_attempts}
-        claimed |= {"group": group, "headers": dict(headers or {})}
+        claimed |= {"group": group, "lane": lane, "headers": dict(headers or {})}
         self.notes: list[str] = []
         """What the handler has passed to `progress`."""
         super().__init__(Grant(Key("KIND_CLAIM", queue, 1, id), Expiring()), claimed, self.notes.append)

@@ -4,15 +4,20 @@ client.txn(when=[Key("color").value == "blue"], then=[Put("color", "green")], ot
 """
 
 from collections.abc import Iterable
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, Unpack
 
 from . import api
+from ._call import Caller
 from ._enqueue import JobHeaders, JobOptions, job_request, with_headers
-from ._kv import KeyValue, key_value
+from ._kv import Guards, KeyValue, key_value, to_guards
+from ._signal import uninterrupted
+from ._tenure import Tenure
 from ._values import Data, number, to_span, to_value
+from .errors import Error
 
-__all__ = ["Compare", "Delete", "Enqueue", "Get", "Key", "Op", "Put", "Result"]
+__all__ = ["Compare", "Delete", "Enqueue", "Get", "Key", "Op", "Put", "Release", "Result"]
 
 T = TypeVar("T")
 
@@ -97,6 +102,25 @@ class Enqueue(Op):
         self._message = {"enqueue": job_request(queue, body, **options)}
 
 
+class Release(Op):
+    """Releases a hold or resigns a term, so that a last write and the release are one commit.
+
+    The transaction fails unless it is current. It ends whatever the outcome: if this operation does not
+    run, it is released separately. The result is None.
+    """
+
+    def __init__(self, held: Any) -> None:
+        tenure = getattr(held, "_sync", held)
+        if not isinstance(tenure, Tenure):
+            raise TypeError(f"Release needs a hold or a term, not {type(held).__name__}")
+        key, self._held = tenure._grant.key, held
+        if key.kind == "KIND_ELECTION":
+            self._message = {"resign": {"name": key.name, "term": key.token}}
+        else:
+            hold: api.HoldRef = {"name": key.name, "slot": key.slot, "token": key.token}
+            self._message = {"releaseLocks": {"holds": [hold]}}
+
+
 @dataclass(frozen=True)
 class Result:
     """The outcome of a transaction. It is true if all conditions held."""
@@ -122,14 +146,37 @@ def _ops(items: Iterable[Op], argument: str, hook: JobHeaders | None) -> list[ap
     return [{"enqueue": with_headers(op["enqueue"], hook)} if "enqueue" in op else op for op in ops]
 
 
-def _request(
-    when: Iterable[Compare], then: Iterable[Op], otherwise: Iterable[Op], hook: JobHeaders | None
-) -> api.TxnRequest:
-    return {
+def _commit(
+    caller: Caller,
+    when: Iterable[Compare],
+    then: Iterable[Op],
+    otherwise: Iterable[Op],
+    guard: Guards,
+    hook: JobHeaders | None,
+) -> Result:
+    then, otherwise = (list(ops) if isinstance(ops, Iterable) else ops for ops in (then, otherwise))
+    request: api.TxnRequest = {
         "compares": _messages(when, Compare, "when"),
         "success": _ops(then, "then", hook),
         "failure": _ops(otherwise, "otherwise", hook),
+        "guards": to_guards(guard),
     }
+    if not (releases := [op for op in (*then, *otherwise) if isinstance(op, Release)]):
+        return _result(caller(api.TXN, request))
+    released = list[Tenure]()
+
+    def release(tenure: Tenure) -> None:
+        with suppress(Error):  # it has ended, or its release continues in the background
+            tenure._release(done=tenure in released)
+
+    # The end of a term interrupts its function, which may be the caller.
+    with uninterrupted(), ExitStack() as ending:
+        for op in releases:
+            if (tenure := op._held._releasable())._end():
+                ending.callback(release, tenure)
+        result = _result(caller(api.TXN, request))
+        released += [op._held._releasable() for op in releases if op in (then if result else otherwise)]
+    return result
 
 
 def _op_result(response: api.TxnOpResponse) -> KeyValue | int | None:
@@ -139,7 +186,7 @@ def _op_result(response: api.TxnOpResponse) -> KeyValue | int | None:
         return number(response["delete"], "deleted")
     if "enqueue" in response:
         return number(response["enqueue"], "jobId")
-    return number(response["put"], "revision")
+    return number(response["put"], "revision") if "put" in response else None
 
 
 def _result(response: api.TxnResponse) -> Result:

@@ -75,6 +75,11 @@ class Block:
     _closing = False
     """Whether the application has ended it, which cancels nothing."""
 
+    def _releasable(self) -> _owned.Block:
+        """Prepares its release by a transaction, which must not cancel the block."""
+        self._closing = True
+        return self._sync
+
     async def __aenter__(self) -> Self:
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         if task is None or self._task is not None:

@@ -25,6 +25,7 @@ class Job(Fenced[_job.Job], Payload):
         """The number of this attempt, from 1."""
         self.max_attempts = sync.max_attempts
         self.group = sync.group
+        self.lane = sync.lane
 
     async def progress(self, note: str) -> None:
         """Stores a note of up to 1,024 bytes, which the console and `Queue.get` show."""
@@ -44,6 +45,10 @@ class Queue(Bridge[_queue.Queue]):
     enqueue = bridged(_queue.Queue.enqueue)
     get = bridged(_queue.Queue.get)
     stats = bridged(_queue.Queue.stats)
+    set = bridged(_queue.Queue.set)
+    pause = bridged(_queue.Queue.pause)
+    resume = bridged(_queue.Queue.resume)
+    lanes = bridged(_queue.Queue.lanes)
 
     async def work(
         self,
