@@ -1,6 +1,7 @@
-import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { createError, messageOf } from "./errors.js";
-import { type ClaimedJob, QueueService } from "./gen/conclave/v1/queue_pb.js";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
+import { createError, hasReason, messageOf } from "./errors.js";
+import { type AckJobRequestSchema, type ClaimedJob, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { isGone } from "./lease/acquire.js";
 import { Deadline, Stamp } from "./lease/deadline.js";
 import { describeGrant, type Grant } from "./lease/grants.js";
@@ -10,11 +11,20 @@ import { type Data, toValue } from "./values.js";
 
 const { method } = QueueService;
 const maxReasonBytes = 1024;
+const maxStackBytes = 8 << 10;
+/** How long a job runs before its claim is confirmed. A shorter one saves that commit. */
+const confirmAfterMs = 100;
+
+export type AckRequest = MessageInitShape<typeof AckJobRequestSchema>;
 
 /** What becomes of a job. A job that is returned keeps its attempt. */
 export type Outcome =
-  | { type: "done" }
-  | { type: "failed" | "buried"; reason: string }
+  | {
+      type: "done";
+      /** Acks the job together with a claim. It resolves to false if the job still needs its ack. */
+      ackAndClaim?(ack: AckRequest): Promise<boolean>;
+    }
+  | { type: "failed" | "buried"; reason: string; stack?: string }
   | { type: "returned"; reason: string; delayMs?: number };
 
 /** Keeps a job claimed until its outcome is reported. */
@@ -45,7 +55,9 @@ export class Claim {
 
   /** Starts the claim's deadline, which counts from the request. The job may run once this has resolved. */
   async begin(requested: Stamp): Promise<void> {
-    const stale = this.job.unconfirmed || requested.ageMs > this.#claimMs / 3;
+    const { unconfirmed, mayStart, timeout } = this.job;
+    if (timeout) void this.#timeOut(durationMs(timeout));
+    const stale = (unconfirmed && !mayStart) || requested.ageMs > this.#claimMs / 3;
     const since = stale ? await this.#extend(this.#claimMs) : requested;
     const deadline = new Deadline(since, this.#claimMs, () =>
       this.#lose("its claim was not extended in time; the cluster was unreachable or the event loop was blocked"),
@@ -53,7 +65,7 @@ export class Claim {
     this.#deadline = deadline;
     onAbort(this.grant.lifetime, () => deadline.stop());
     if (!this.held) throw this.grant.lifetime.reason;
-    void this.#keep(deadline);
+    void this.#keep(deadline, stale || !unconfirmed);
   }
 
   async progress(note: string): Promise<void> {
@@ -80,29 +92,43 @@ export class Claim {
     const options = { timeoutMs: Math.max(this.#claimMs, lease.rpc.timeoutMs) };
     if (outcome.type === "done") {
       const result = this.result === undefined ? undefined : toValue(this.result);
-      await lease.call(method.ackJob, { ...this.#receipt, result }, options);
+      const ack = { ...this.#receipt, result };
+      if (!(await outcome.ackAndClaim?.(ack))) await lease.call(method.ackJob, ack, options);
       return;
     }
-    const request = { ...this.#receipt, reason: toReason(outcome.reason) };
+    const request = { ...this.#receipt, reason: clip(outcome.reason, maxReasonBytes) };
     if (outcome.type === "returned") {
       const delay = outcome.delayMs === undefined ? undefined : durationFromMs(outcome.delayMs);
       await lease.call(method.nackJob, { ...request, delay, notFailed: true }, options);
-    } else if (outcome.type === "buried") {
-      await lease.call(method.buryJob, request, options);
-    } else {
-      await lease.call(method.nackJob, request, options);
+      return;
     }
+    const send = (stack: string): Promise<unknown> =>
+      outcome.type === "buried"
+        ? lease.call(method.buryJob, { ...request, stack }, options)
+        : lease.call(method.nackJob, { ...request, stack }, options);
+    await send(clip(outcome.stack ?? "", maxStackBytes)).catch((error) => {
+      if (!outcome.stack || !hasReason(error, "INVALID_ARGUMENT")) throw error;
+      return send(""); // nodes before 0.4.0 may reject a stack
+    });
+  }
+
+  /** Ends the job when the server ends its attempt, even if that news is slow. */
+  async #timeOut(ms: number): Promise<void> {
+    await pause(ms, { signal: this.grant.lifetime });
+    this.#lose("timed out");
   }
 
   /** Extends the claim whenever half of its time is left. It never rejects. */
-  async #keep(deadline: Deadline): Promise<void> {
+  async #keep(deadline: Deadline, confirmed: boolean): Promise<void> {
     const signal = this.grant.lifetime;
     for (let least = 0; ; least = this.#claimMs / 10) {
-      await pause(Math.max(least, deadline.leftMs - this.#claimMs / 2), { signal });
+      const dueMs = Math.min(deadline.leftMs - this.#claimMs / 2, confirmed ? Infinity : confirmAfterMs);
+      await pause(Math.max(least, dueMs), { signal });
       if (!this.held) return;
       using _quiet = this.#lease.rpc.log.hold();
       try {
         deadline.extend(await this.#extend(Math.max(1, deadline.leftMs)));
+        confirmed = true;
       } catch (error) {
         if (!this.held) return;
         this.#lease.rpc.log.warn(`extending the claim of ${this.description} failed, retrying: ${messageOf(error)}`);
@@ -131,8 +157,8 @@ export class Claim {
   }
 }
 
-/** Shortens a reason to the server's limit, and replaces the control characters that the server rejects. */
-function toReason(text: string): string {
-  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(maxReasonBytes));
+/** Shortens a text to the server's limit, and replaces the control characters that the server rejects. */
+function clip(text: string, bytes: number): string {
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(bytes));
   return text.slice(0, read).replace(/[^\P{Cc}\n\t]/gu, " ");
 }

@@ -11,7 +11,7 @@ const maxResultBytes = 64 << 10;
 
 /** What a job needs of its claim. */
 interface JobClaim {
-  readonly job: Pick<ClaimedJob, "jobId" | "receipt" | "attempt" | "maxAttempts" | "group" | "headers">;
+  readonly job: Pick<ClaimedJob, "jobId" | "receipt" | "attempt" | "maxAttempts" | "group" | "lane" | "headers">;
   readonly grant: { readonly key: { readonly name: string }; readonly lifetime: Scope };
   readonly held: boolean;
   result: Data | undefined;
@@ -51,6 +51,7 @@ export class Job<T> implements Fence {
   readonly attempt: number;
   readonly maxAttempts: number;
   readonly group: string;
+  readonly lane: string;
   readonly headers: Record<string, string>;
   readonly #claim: JobClaim;
 
@@ -62,6 +63,7 @@ export class Job<T> implements Fence {
     this.attempt = claim.job.attempt;
     this.maxAttempts = claim.job.maxAttempts;
     this.group = claim.job.group;
+    this.lane = claim.job.lane;
     this.headers = claim.job.headers;
     this.#claim = claim;
   }

@@ -14,6 +14,10 @@ export interface JobOptions {
   delayMs?: number;
   /** The jobs of a group run one at a time, in order. */
   group?: string;
+  /** Each lane, such as a tenant, gets a fair share of the workers. */
+  lane?: string;
+  /** The time limit of each attempt, after which it fails and the job's signal aborts. Default: the queue's. */
+  jobTimeoutMs?: number;
   /** No second job is added while one with this ID is unfinished. */
   dedupId?: string;
   /** After this many failures, the job is dead-lettered. Default: 10. */
@@ -36,12 +40,14 @@ export function newJob(
   options: JobOptions,
 ): NewJob {
   checker.check("backoff", options.backoff, knownOptions.backoff);
-  const { priority, group, dedupId, maxAttempts, backoff, headers } = options;
+  const { priority, group, lane, dedupId, maxAttempts, backoff, headers } = options;
   return {
     queue,
     body: toValue(codec.encode(data)),
     priority,
     group,
+    lane,
+    timeout: optionalDuration("jobTimeoutMs", options.jobTimeoutMs || undefined),
     dedupId,
     maxAttempts,
     headers,

@@ -6,6 +6,15 @@ import { fencesOf, type WriteOptions } from "./keys.js";
 import type { Leases } from "./lease/leases.js";
 import { type JobOptions, type NewJob, newJob, withHeaders } from "./new-job.js";
 import { knownOptions } from "./options.js";
+import {
+  type Lane,
+  listLanes,
+  type PauseOptions,
+  type PolicyOptions,
+  pauseQueue,
+  resumeQueue,
+  setPolicy,
+} from "./queue-flow.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import { txn } from "./txn.js";
 import { checkName, toInt64 } from "./util/arguments.js";
@@ -36,6 +45,8 @@ export interface JobInfo<T> {
   /** What its handler has passed to `setResult`, as text and as bytes. */
   result: string;
   resultBytes: Uint8Array;
+  /** The stack trace of its last failed attempt. */
+  stack: string;
 }
 
 /** A job queue with at-least-once delivery. `T` is the type of the jobs' data, and is not validated. */
@@ -101,7 +112,27 @@ export class Queue<T> {
       note: job.note,
       result: textOf(job.result),
       resultBytes: bytesOf(job.result),
+      stack: job.stack,
     };
+  }
+
+  /** Changes the given limits for all workers, and keeps the others. It ends no pause, and needs `admin`. */
+  set(options: PolicyOptions): Promise<void> {
+    return setPolicy(this.#leases.rpc, this.name, options);
+  }
+
+  /** Stops all claims. Running jobs continue, and jobs can still be enqueued. */
+  pause(options: PauseOptions = {}): Promise<void> {
+    return pauseQueue(this.#leases.rpc, this.name, options);
+  }
+
+  resume(options: CallOptions = {}): Promise<void> {
+    return resumeQueue(this.#leases.rpc, this.name, options);
+  }
+
+  /** Returns the lanes that have a ready or claimed job, by name. */
+  lanes(options: CallOptions = {}): Promise<Lane[]> {
+    return listLanes(this.#leases.rpc, this.name, options);
   }
 
   async stats(options: CallOptions = {}): Promise<QueueStats> {

@@ -30,6 +30,14 @@ export interface TakeOptions {
   timeoutMs?: number;
 }
 
+export function toRate(rate: Rate): MessageInitShape<typeof RateSchema> {
+  return {
+    tokens: BigInt(checkCount("tokens", rate.tokens)),
+    period: optionalDuration("periodMs", rate.periodMs),
+    burst: rate.burst === undefined ? undefined : BigInt(checkCount("burst", rate.burst)),
+  };
+}
+
 /** A token bucket that all clients share. */
 export class RateLimit {
   readonly name: string;
@@ -39,11 +47,7 @@ export class RateLimit {
   constructor(leases: Leases, name: string, rate: Rate | undefined) {
     this.name = checkName("the name of a rate limit", name);
     this.#leases = leases;
-    this.#rate = rate && {
-      tokens: BigInt(checkCount("tokens", rate.tokens)),
-      period: optionalDuration("periodMs", rate.periodMs),
-      burst: rate.burst === undefined ? undefined : BigInt(checkCount("burst", rate.burst)),
-    };
+    this.#rate = rate && toRate(rate);
   }
 
   /** Takes tokens, and resolves when the caller may proceed. Waiters are served in order. */

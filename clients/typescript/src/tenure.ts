@@ -97,16 +97,24 @@ export abstract class Tenure implements Fence, AsyncDisposable {
       return;
     }
     this.#releasing = true;
-    this.#released = this.#release();
+    this.#released = this.#release(this.#init.release);
     await this.#released;
+  }
+
+  /** @internal Ends it for a transaction, and releases it unless `done` resolves to true. It never rejects. */
+  async releaseUnless(done: Promise<boolean>): Promise<void> {
+    if (this.#releasing) return;
+    this.#releasing = true;
+    this.#released = this.#release(async () => (await done) || this.#init.release());
+    await settles(this.#released, Infinity);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }
 
-  async #release(): Promise<void> {
-    const { lease, grant, line, release, done } = this.#init;
+  async #release(release: TenureInit["release"]): Promise<void> {
+    const { lease, grant, line, done } = this.#init;
     const what = describeGrant(grant.key);
     try {
       this.check();

@@ -139,7 +139,7 @@ export class Sandbox implements AsyncDisposable {
 }
 
 export type TestJobOptions = Partial<
-  Pick<Job<unknown>, "id" | "queue" | "attempt" | "maxAttempts" | "group" | "headers">
+  Pick<Job<unknown>, "id" | "queue" | "attempt" | "maxAttempts" | "group" | "lane" | "headers">
 >;
 
 /** A job for calling a handler without a server. A server would reject it as a guard. */
@@ -150,11 +150,11 @@ export class TestJob<T> extends Job<T> {
   readonly #claim: { result?: Data };
 
   constructor(data: T, options: TestJobOptions = {}) {
-    const { id = 1n, queue = "test", attempt = 1, maxAttempts = 10, group = "", headers = {} } = options;
+    const { id = 1n, queue = "test", attempt = 1, maxAttempts = 10, group = "", lane = "", headers = {} } = options;
     const lifetime = new Scope();
     const notes: string[] = [];
     const claim = {
-      job: { jobId: id, receipt: 1n, attempt, maxAttempts, group, headers },
+      job: { jobId: id, receipt: 1n, attempt, maxAttempts, group, lane, headers },
       grant: { key: { name: queue }, lifetime },
       get held(): boolean {
         return !lifetime.aborted;

@@ -8,10 +8,12 @@ import {
   type TxnOpResponse,
   type TxnOpSchema,
 } from "./gen/conclave/v1/kv_pb.js";
+import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { Entry, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
 import { type JobHeaders, type NewJob, withHeaders } from "./new-job.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
+import { Tenure } from "./tenure.js";
 import { checkName, invalid, toInt64 } from "./util/arguments.js";
 import { type Data, toValue } from "./values.js";
 
@@ -50,6 +52,11 @@ export interface Transaction extends WriteOptions {
   success?: readonly Operation[];
   /** Applied otherwise. */
   failure?: readonly Operation[];
+  /**
+   * Holds and terms that end in the same commit, with either branch. The transaction fails unless all are current.
+   * If it fails for another reason, they are released separately.
+   */
+  release?: readonly Tenure[];
 }
 
 export interface TransactionResult {
@@ -75,7 +82,7 @@ const targets = {
   leaseId: CompareTarget.LEASE,
 };
 
-const fields = ["compare", "success", "failure", "guard", "guards", "signal", "timeoutMs"];
+const fields = ["compare", "success", "failure", "release", "guard", "guards", "signal", "timeoutMs"];
 const compareFields = ["key", "is", "prefix", "end", ...Object.keys(targets)];
 const operationFields = {
   get: ["get", "prefix", "end"],
@@ -93,14 +100,49 @@ export async function txn(rpc: Rpc, transaction: Transaction): Promise<Transacti
     const [kind, known] = Object.entries(operationFields).find(([name]) => name in operation) ?? [];
     if (known) rpc.options.check(`a transaction's ${kind}`, operation, known);
   }
+  const { release = [] } = transaction;
+  const ends = release.map(toRelease);
+  const branch = (operations: readonly Operation[] = []): MessageInitShape<typeof TxnOpSchema>[] => [
+    ...operations.map((operation) => toOperation(operation, rpc.jobHeaders)),
+    ...ends,
+  ];
   const request = {
     guards: toGuards(transaction),
     compares: transaction.compare?.map(toCompare),
-    success: transaction.success?.map((operation) => toOperation(operation, rpc.jobHeaders)),
-    failure: transaction.failure?.map((operation) => toOperation(operation, rpc.jobHeaders)),
+    success: branch(transaction.success),
+    failure: branch(transaction.failure),
   };
-  const { succeeded, revision, responses } = await rpc.call(KVService.method.txn, request, callOptions(transaction));
-  return { succeeded, revision, results: responses.map(toResult) };
+  // The signals of what it releases abort before the request is sent.
+  const signal = release.some((tenure) => tenure.signal === transaction.signal) ? undefined : transaction.signal;
+  const { succeeded, revision, responses } = await releasing(release, () =>
+    rpc.call(KVService.method.txn, request, { ...callOptions(transaction), signal }),
+  );
+  return { succeeded, revision, results: responses.slice(0, responses.length - ends.length).map(toResult) };
+}
+
+/** Ends holds and terms in this process, and then commits their release. */
+async function releasing<T>(tenures: readonly Tenure[], commit: () => Promise<T>): Promise<T> {
+  let settle!: (released: boolean) => void;
+  const released = new Promise<boolean>((resolve) => {
+    settle = resolve;
+  });
+  const ends = tenures.map((tenure) => tenure.releaseUnless(released));
+  try {
+    const response = await commit();
+    settle(true);
+    return response;
+  } finally {
+    settle(false);
+    await Promise.all(ends);
+  }
+}
+
+function toRelease(tenure: Tenure): MessageInitShape<typeof TxnOpSchema> {
+  if (!(tenure instanceof Tenure)) throw invalid("release must be a list of holds and terms");
+  tenure.check();
+  const { kind, name, token, slot } = tenure.fencing.key;
+  if (kind === Lost_Kind.ELECTION) return { op: { case: "resign", value: { name, term: token } } };
+  return { op: { case: "releaseLocks", value: { holds: [{ name, slot, token }] } } };
 }
 
 function toCompare(compare: Compare): MessageInitShape<typeof CompareSchema> {

@@ -1,14 +1,16 @@
 import { isGeneratorFunction } from "node:util/types";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { Claim, type Outcome } from "./claim.js";
+import { type AckRequest, Claim, type Outcome } from "./claim.js";
 import type { Codec } from "./codecs.js";
 import { framesOf, hasReason, isTransient, messageOf } from "./errors.js";
-import { QueueService } from "./gen/conclave/v1/queue_pb.js";
+import { KVService, type TxnResponse } from "./gen/conclave/v1/kv_pb.js";
+import { type ClaimedJob, type ClaimJobsRequestSchema, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { Bury, Job, type JobHandler, Later } from "./job.js";
 import { acquire } from "./lease/acquire.js";
 import type { Stamp } from "./lease/deadline.js";
-import type { Grant } from "./lease/grants.js";
+import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { checkTtl, type Leases } from "./lease/leases.js";
 import type { SessionOptions } from "./session.js";
@@ -20,6 +22,8 @@ import { Backoff } from "./util/backoff.js";
 const { method } = QueueService;
 const maxJobsPerCall = 1000;
 const maxWaitMs = 240_000;
+/** Numbers the requests that no cancellation can hit, so that each has a wait queue of its own. */
+let acks = 0;
 const stopped = { type: "returned", reason: "the worker stopped" } as const;
 
 export interface WorkOptions extends SessionOptions {
@@ -33,6 +37,12 @@ export interface WorkOptions extends SessionOptions {
   claimMs?: number;
 }
 
+/** A slot runs one job after another, for as long as each ack claims the next. */
+interface Slot {
+  claim: Claim;
+  requested: Stamp;
+}
+
 /** The loop behind `Queue.work`. */
 export class Worker<T> {
   readonly #leases: Leases;
@@ -42,10 +52,12 @@ export class Worker<T> {
   readonly #options: Required<Omit<WorkOptions, "signal">>;
   readonly #stop: Scope;
   /** A job occupies its slot until its handler has returned, even if its claim was lost. */
-  readonly #running = new Map<Claim, Promise<void>>();
+  readonly #running = new Map<Slot, Promise<void>>();
   readonly #turns = new Turns();
   #slotFreed: (() => void) | undefined;
   #lease: Lease | undefined;
+  /** Also set if the worker ends with an error. */
+  #stopping = false;
   #warnedOfRounding = false;
 
   constructor(leases: Leases, queue: string, codec: Codec, handler: JobHandler<T>, options: WorkOptions) {
@@ -105,42 +117,79 @@ export class Worker<T> {
 
   async #claim(lease: Lease, max: number): Promise<void> {
     const queue = this.#queue;
-    const leaseId = lease.id;
     const { claimMs } = this.#options;
     // A claim counts from its request, so a long wait would use up its time.
     const waitMs = Math.floor(Math.min(Math.max(claimMs / 3, 5000), claimMs / 2, maxWaitMs));
     const { response, grants, sent } = await acquire(lease, {
       method: method.claimJobs,
-      request: {
-        queue,
-        leaseId,
-        max,
-        claimFor: durationFromMs(claimMs),
-        wait: durationFromMs(waitMs),
-        card: lease.card,
-        confirms: true,
-        allowEmpty: true,
-      },
+      request: { ...this.#request(lease, max), wait: durationFromMs(waitMs), allowEmpty: true },
       line: `queue "${queue}"`,
       signal: this.#stop.signal,
-      cancel: () => lease.call(method.cancelClaim, { queue, leaseId }),
-      keys: ({ jobs }) =>
-        jobs.map(({ jobId, receipt }) => ({ kind: Lost_Kind.CLAIM, name: queue, token: receipt, jobId })),
-      giveBack: ({ jobId, token }) =>
-        lease.call(method.nackJob, { queue, jobId, receipt: token, reason: stopped.reason, notFailed: true }),
+      cancel: () => lease.call(method.cancelClaim, { queue, leaseId: lease.id }),
+      keys: ({ jobs }) => this.#keys(jobs),
+      giveBack: (key) => giveBack(lease, key),
     });
     for (const [index, job] of response.jobs.entries()) {
-      const claim = new Claim(lease, grants[index] as Grant, job, claimMs);
-      const done = this.#process(lease, claim, sent).then(() => {
-        this.#running.delete(claim);
+      const slot = { claim: new Claim(lease, grants[index] as Grant, job, claimMs), requested: sent };
+      const done = this.#fill(lease, slot).then(() => {
+        this.#running.delete(slot);
         this.#slotFreed?.();
       });
-      this.#running.set(claim, done);
+      this.#running.set(slot, done);
     }
   }
 
-  /** Runs a job, and reports its outcome. It never rejects. */
-  async #process(lease: Lease, claim: Claim, requested: Stamp): Promise<void> {
+  #request(lease: Lease, max: number): Omit<MessageInitShape<typeof ClaimJobsRequestSchema>, "$typeName"> {
+    const claimFor = durationFromMs(this.#options.claimMs);
+    return { queue: this.#queue, leaseId: lease.id, max, claimFor, card: lease.card, confirms: true };
+  }
+
+  #keys(jobs: ClaimedJob[]): GrantKey[] {
+    return jobs.map(({ jobId, receipt }) => ({ kind: Lost_Kind.CLAIM, name: this.#queue, token: receipt, jobId }));
+  }
+
+  /** Acks a job, and puts the next one into its slot. It resolves to false if the job still needs its ack. */
+  async #ackAndClaim(lease: Lease, slot: Slot, ack: AckRequest): Promise<boolean> {
+    if (this.#stop.aborted || this.#stopping) return false;
+    let acked = false;
+    const jobsOf = ({ responses: [, claim] }: TxnResponse): ClaimedJob[] => {
+      acked = true;
+      return claim?.response.case === "claimJobs" ? claim.response.value.jobs : [];
+    };
+    try {
+      const { response, grants, sent } = await acquire(lease, {
+        method: KVService.method.txn,
+        request: {
+          success: [
+            { op: { case: "ackJob", value: ack } },
+            { op: { case: "claimJobs", value: this.#request(lease, 1) } },
+          ],
+        },
+        line: `queue "${this.#queue}" (ack ${++acks})`,
+        signal: undefined,
+        cancel: undefined,
+        keys: (response) => this.#keys(jobsOf(response)),
+        giveBack: (key) => giveBack(lease, key),
+      });
+      const [job] = jobsOf(response);
+      if (job) [slot.claim, slot.requested] = [new Claim(lease, grants[0] as Grant, job, this.#options.claimMs), sent];
+    } catch (error) {
+      // The ack alone, or the next claim, reports it.
+      this.#leases.rpc.log.debug(`claiming a job of "${this.#queue}" with an ack failed: ${messageOf(error)}`);
+    }
+    return acked;
+  }
+
+  async #fill(lease: Lease, slot: Slot): Promise<void> {
+    for (let last: Claim | undefined; slot.claim !== last; ) {
+      last = slot.claim;
+      await this.#process(lease, slot);
+    }
+  }
+
+  /** Runs a slot's job, and reports its outcome. It never rejects. */
+  async #process(lease: Lease, slot: Slot): Promise<void> {
+    const { claim, requested } = slot;
     try {
       await claim.begin(requested);
     } catch (error) {
@@ -151,7 +200,9 @@ export class Worker<T> {
     }
     await this.#turns.take(lease);
     if (!claim.held) return;
-    await claim.finish(this.#stop.aborted ? stopped : await this.#handle(claim));
+    const outcome: Outcome = this.#stop.aborted ? stopped : await this.#handle(claim);
+    if (outcome.type === "done") outcome.ackAndClaim = (ack) => this.#ackAndClaim(lease, slot, ack);
+    await claim.finish(outcome);
   }
 
   async #handle(claim: Claim): Promise<Outcome> {
@@ -169,11 +220,13 @@ export class Worker<T> {
     } catch (error) {
       const reason = messageOf(error);
       if (error instanceof Later) return { type: "returned", reason, delayMs: error.delayMs };
-      if (error instanceof Bury) return { type: "buried", reason };
+      const frames = framesOf(error);
+      const text = reason.slice(0, 1024) + frames;
+      const stack = frames && text;
+      if (error instanceof Bury) return { type: "buried", reason, stack };
       if (causedBy(error, this.#stop.signal)) return stopped;
-      const text = reason.slice(0, 1024) + framesOf(error);
       if (claim.held) log.warn(`${claim.description} failed in attempt ${claim.job.attempt}: ${text}`);
-      return { type: "failed", reason };
+      return { type: "failed", reason, stack };
     }
   }
 
@@ -187,12 +240,20 @@ export class Worker<T> {
 
   async #shutDown(): Promise<void> {
     const { rpc } = this.#leases;
+    this.#stopping = true;
     await settles(Promise.all(this.#running.values()), this.#options.graceMs, { signal: rpc.closing });
-    const reports = [...this.#running.keys()].map((claim) => claim.finish(stopped));
+    const reports = [...this.#running.keys()].map(async (slot) => {
+      await slot.claim.finish(stopped);
+      await slot.claim.finish(stopped); // an ack that was under way may have claimed another job
+    });
     const lease = this.#lease;
     if (!lease) return;
     // Revoking the lease first would cost the jobs an attempt, including those of a canceled request.
     await settles(Promise.all([...reports, ...lease.lines.values()]), rpc.timeoutMs);
     await this.#leases.discard(lease);
   }
+}
+
+function giveBack(lease: Lease, { name, jobId, token }: GrantKey): Promise<unknown> {
+  return lease.call(method.nackJob, { queue: name, jobId, receipt: token, reason: stopped.reason, notFailed: true });
 }

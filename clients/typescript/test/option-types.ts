@@ -15,7 +15,9 @@ import type {
   JobOptions,
   LockOptions,
   OutboxJobOptions,
+  PauseOptions,
   PickOptions,
+  PolicyOptions,
   PutOptions,
   QueueFormat,
   RangeOptions,
@@ -55,6 +57,8 @@ interface Types {
   enqueue: EnqueueOptions;
   outbox: SqlOutboxOptions;
   outboxJob: OutboxJobOptions;
+  policy: PolicyOptions;
+  pause: PauseOptions;
   work: WorkOptions;
   schedule: ScheduleDefinition;
   add: AddOptions;

@@ -28,7 +28,7 @@ export function lossError(lost: Lost): ConclaveError {
   const by = lost.actor ? ` by ${lost.actor}` : "";
   const why = `${lost.cause || "the session no longer holds it"}${by}${lost.reason ? `: ${lost.reason}` : ""}`;
   if (lost.kind === Lost_Kind.UNSPECIFIED) return createError("SESSION_LOST", `the session was lost (${why})`);
-  const broken = ["broken", "handed over", "canceled", "buried"].includes(lost.cause);
+  const broken = ["broken", "handed over", "canceled", "buried", "kicked"].includes(lost.cause);
   return createError(broken ? "BROKEN" : "LOST", `${describeGrant(lost)} was lost (${why})`);
 }
 

@@ -1,0 +1,75 @@
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
+import { QueueFlowService } from "./gen/conclave/v1/queueflow_pb.js";
+import { knownOptions } from "./options.js";
+import { type Rate, toRate } from "./rate.js";
+import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
+import { checkMs, optionalDuration, toInt64 } from "./util/arguments.js";
+
+const { method } = QueueFlowService;
+const pageSize = 1000;
+
+/** The limits of a queue. An absent one is kept, and 0 removes one. */
+export interface PolicyOptions extends CallOptions {
+  /** The most claimed jobs, for all workers together. */
+  maxRunning?: number;
+  /** The most claimed jobs of each lane. It does not apply to jobs without a lane. */
+  maxRunningPerLane?: number;
+  /** Each claim of a job takes one token. */
+  rate?: Rate | 0;
+  /** The time limit of each attempt, for jobs without their own. */
+  jobTimeoutMs?: number;
+}
+
+export interface PauseOptions extends CallOptions {
+  reason?: string;
+  /** Default: until `resume`. */
+  durationMs?: number;
+}
+
+/** The number of jobs in a lane. The name is empty for the jobs without one. */
+export interface Lane {
+  name: string;
+  ready: number;
+  claimed: number;
+}
+
+export async function setPolicy(rpc: Rpc, queue: string, options: PolicyOptions): Promise<void> {
+  rpc.options.check("queue.set", options, knownOptions.policy);
+  const { rate } = options;
+  if (rate) rpc.options.check("a rate", rate, knownOptions.rate);
+  const count = (name: "maxRunning" | "maxRunningPerLane"): bigint | undefined =>
+    options[name] === undefined ? undefined : toInt64(name, options[name]);
+  const request = {
+    queue,
+    maxRunning: count("maxRunning"),
+    maxRunningPerLane: count("maxRunningPerLane"),
+    rate: rate === 0 ? {} : rate && toRate(rate),
+    jobTimeout: optionalDuration("jobTimeoutMs", options.jobTimeoutMs),
+  };
+  await rpc.call(method.setQueuePolicy, request, callOptions(options));
+}
+
+export async function pauseQueue(rpc: Rpc, queue: string, options: PauseOptions): Promise<void> {
+  rpc.options.check("queue.pause", options, knownOptions.pause);
+  const { reason, durationMs } = options;
+  const duration = durationMs === undefined ? undefined : durationFromMs(checkMs("durationMs", durationMs, 1));
+  await rpc.call(method.pauseQueue, { queue, reason, duration }, callOptions(options));
+}
+
+export async function resumeQueue(rpc: Rpc, queue: string, options: CallOptions): Promise<void> {
+  rpc.options.check("queue.resume", options, knownOptions.call);
+  await rpc.call(method.resumeQueue, { queue }, callOptions(options));
+}
+
+export async function listLanes(rpc: Rpc, queue: string, options: CallOptions): Promise<Lane[]> {
+  rpc.options.check("queue.lanes", options, knownOptions.call);
+  const all: Lane[] = [];
+  for (;;) {
+    const request = { queue, after: all.at(-1)?.name, limit: pageSize };
+    const { lanes, more } = await rpc.call(method.listLanes, request, callOptions(options));
+    all.push(
+      ...lanes.map(({ lane, ready, claimed }) => ({ name: lane, ready: Number(ready), claimed: Number(claimed) })),
+    );
+    if (!more) return all;
+  }
+}
