@@ -5,6 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/conformance/proxy"
 )
@@ -14,6 +17,16 @@ const claim = 4 * time.Second
 
 func (r *rig) work(concurrency int) *operation {
 	return r.start("work", fields{"name": "q", "concurrency": concurrency, "claim_ms": claim, "grace_ms": time.Second, "ttl_ms": longTTL})
+}
+
+// idleWorker starts a worker that extends no claim by itself during a case, and returns once it waits.
+func (r *rig) idleWorker() *operation {
+	worker := r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": time.Second, "ttl_ms": longTTL})
+	r.until("the worker to wait", func() bool {
+		stats, err := r.root.Queue("q").Stats(r.brief())
+		return err == nil && stats.WaitingWorkers == 1
+	})
+	return worker
 }
 
 func (r *rig) enqueue(opts ...conclave.EnqueueOption) conclave.JobID {
@@ -149,13 +162,95 @@ var queueCases = map[string]func(*rig){
 
 	"LostClaimResponse": func(r *rig) {
 		id := r.enqueue(conclave.WithMaxAttempts(1))
-		for _, method := range []string{"ClaimJobs", "AckJob"} {
+		next := r.enqueue(conclave.WithMaxAttempts(1))
+		for _, method := range []string{"ClaimJobs", "Txn"} {
 			_, deliver := r.delay(method)
 			deliver <- false
 		}
 		worker := r.work(1)
+		for _, id := range []conclave.JobID{id, next} {
+			r.do("finish", fields{"of": worker, "job": worker.event("job").Job})
+			r.jobIn(id, conclave.JobDone)
+		}
+	},
+
+	"AckClaimsTheNextJob": func(r *rig) {
+		for range 4 {
+			r.enqueue()
+		}
+		worker := r.work(1)
+		for range 3 {
+			r.do("finish", fields{"of": worker, "job": worker.event("job").Job})
+		}
+		worker.event("job")
+		claims, acks, both := len(r.Calls("ClaimJobs")), len(r.Calls("AckJob")), len(r.Calls("Txn"))
+		r.require(claims == 1 && acks == 0 && both == 3, "%d claims, %d acks and %d transactions", claims, acks, both)
+	},
+
+	// For example, the user has lost the permission to claim.
+	"AckWithoutItsClaim": func(r *rig) {
+		r.Handle("Txn", func(c *proxy.Call) {
+			c.Reject(connect.CodePermissionDenied, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED})
+		})
+		id, worker := r.enqueue(), r.work(1)
 		r.do("finish", fields{"of": worker, "job": worker.event("job").Job})
-		r.jobIn(id, conclave.JobDone)
+		r.require(r.jobIn(id, conclave.JobDone).Attempt == 1, "the job ran again")
+	},
+
+	"ShutdownReturnsTheJobOfAnAck": func(r *rig) {
+		first, next := r.enqueue(), r.enqueue()
+		arrived, deliver := r.delay("Txn")
+		worker := r.work(1)
+		r.do("finish", fields{"of": worker, "job": worker.event("job").Job})
+		r.await("the ack", arrived)
+		worker.cancel()
+		r.elapse(200 * time.Millisecond) // a signal takes time to reach a wrapper
+		deliver <- true
+		worker.response()
+		r.jobIn(first, conclave.JobDone)
+		r.require(r.jobIn(next, conclave.JobReady).Attempt == 0, "the shutdown has used an attempt")
+	},
+
+	"JobStartsBeforeItsConfirmation": func(r *rig) {
+		arrived, deliver := r.delay("ExtendClaim")
+		worker := r.idleWorker()
+		r.enqueue()
+		worker.event("job")
+		r.await("the confirmation", arrived)
+		deliver <- true
+	},
+
+	"LastAttemptIsConfirmedFirst": func(r *rig) {
+		arrived, deliver := r.delay("ExtendClaim")
+		worker := r.idleWorker()
+		r.enqueue(conclave.WithMaxAttempts(1))
+		r.await("the confirmation", arrived)
+		r.elapse(300 * time.Millisecond)
+		worker.never("job")
+		deliver <- true
+		worker.event("job")
+	},
+
+	// Promise Q20. Neither a stream, a renewal nor an extension reports it.
+	"JobTimesOut": func(r *rig) {
+		r.Handle("WatchLease", (*proxy.Call).Hang)
+		id := r.enqueue(conclave.WithJobTimeout(2*time.Second), conclave.WithMaxAttempts(1))
+		worker := r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": time.Second, "ttl_ms": longTTL})
+		worker.event("job")
+		worker.event("lost")
+		last := r.jobIn(id, conclave.JobDead).History[0]
+		r.require(last.Outcome == "timed out", "the attempt is %+v", last)
+		next := r.enqueue()
+		r.require(worker.event("job").Job == int64(next), "the worker did not continue")
+	},
+
+	"KickedJob": func(r *rig) {
+		id, worker := r.enqueue(), r.work(1)
+		worker.event("job")
+		_, _, err := r.root.Queue("q").KickClaimedJobs(r.brief(), []conclave.JobID{id})
+		r.must(err)
+		worker.event("lost")
+		r.require(worker.event("job").Attempt == 1, "the kick has used an attempt")
 	},
 
 	"WorkerOutlivesItsSession": func(r *rig) {
