@@ -130,6 +130,41 @@ export function testActions(enter, user) {
     assert.equal((await ns.api("Queue/GetJob", { queue: "older", jobId: older.jobId })).job.state, "JOB_STATE_DEAD");
   });
 
+  test("add a job, retry a claimed one, and pause a queue", async (t) => {
+    const ns = await newNamespace();
+    const stats = async () => (await ns.api("Queue/GetQueue", { queue: "q" })).stats;
+    await ns.api("QueueFlow/SetQueuePolicy", { queue: "q", maxRunning: 1 });
+    const { jobId } = await ns.api("Queue/Enqueue", { queue: "q", lane: "<b>ada</b>" });
+    const { leaseId } = await ns.api("Lease/GrantLease", { ttl: "600s" });
+    const claim = async () => (await ns.api("Queue/ClaimJobs", { queue: "q", leaseId, claimFor: "600s" })).jobs[0];
+    await ns.api("Queue/NackJob", { queue: "q", jobId, receipt: (await claim()).receipt, delay: "0s", stack: "in <i>parse_lines</i>" });
+    await claim();
+    const page = await enter(t, `${ns.name}/queues/q?tab=claimed&job=${jobId}`, failures);
+    await page.sees("in <i>parse_lines</i>", "pre");
+    await page.sees("a handler that hangs keeps the job");
+
+    await page.button("Add job…").click();
+    await page.getByLabel("Body").last().fill("hello");
+    await check(page, "dialog-add-job");
+    await confirm(page, "was added.");
+    await page.sees("at most 1, which holds jobs back now");
+    await check(page, "queue-flow");
+
+    await page.button("Pause…").click();
+    await confirm(page, "The queue is paused.");
+    await audited('pause queue "q"', user);
+    await page.button(/^Retry…$/).click();
+    await confirm(page, `Job ${jobId} was made ready.`);
+    assert.equal((await stats()).ready, "2");
+    await page.getByRole("link", { name: "Lanes" }).click();
+    await page.sees("<b>ada</b>");
+    await page.button("Resume…").click();
+    await shell(await copyCommand(page));
+    await confirm(page, "The queue was no longer paused.");
+    await page.getByRole("link", { name: "Done" }).click();
+    await page.sees("enqueued with a retention time");
+  });
+
   test("pause, resume and run a schedule", async (t) => {
     const ns = await newNamespace();
     const create = (queue) => ns.api("Schedule/CreateSchedule", { replace: true, schedule: { name: "s", cron: "@yearly", job: { queue } } });

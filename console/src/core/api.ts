@@ -9,6 +9,7 @@ import { NamespaceService } from "@conclavehq/client/gen/namespace_pb";
 import { PlacementService } from "@conclavehq/client/gen/placement_pb";
 import { QueueService } from "@conclavehq/client/gen/queue_pb";
 import { QueueAdminService } from "@conclavehq/client/gen/queueadmin_pb";
+import { QueueFlowService } from "@conclavehq/client/gen/queueflow_pb";
 import { RegistryService } from "@conclavehq/client/gen/registry_pb";
 import { ScheduleService } from "@conclavehq/client/gen/schedule_pb";
 import { needsLogin, token } from "./token";
@@ -54,6 +55,7 @@ export const namespaces = createClient(NamespaceService, transport);
 export const placement = createClient(PlacementService, transport);
 export const queues = createClient(QueueService, transport);
 export const queueAdmin = createClient(QueueAdminService, transport);
+export const queueFlow = createClient(QueueFlowService, transport);
 export const registry = createClient(RegistryService, transport);
 export const schedules = createClient(ScheduleService, transport);
 

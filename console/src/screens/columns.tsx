@@ -37,7 +37,7 @@ export function ScheduleState({ of }: { of: Schedule }): JSX.Element {
 const unattendedMs = 30_000;
 
 export function queueColumns(brief: boolean): Column<Resource>[] {
-  const late = (r: Resource): boolean => r.details.case === "queue" && !r.workers && millis(r.details.value.oldestReady) > unattendedMs;
+  const late = (r: Resource): boolean => r.details.case === "queue" && !r.workers && !r.details.value.pause && millis(r.details.value.oldestReady) > unattendedMs;
   const more: Cell<"queue">[] = [
     ["Delayed", "number wide", (q) => <Count of={q.delayed} />],
     ["Blocked", "number wide", (q) => <Count of={q.blocked} />],
@@ -47,7 +47,7 @@ export function queueColumns(brief: boolean): Column<Resource>[] {
     ["Claimed", "number wide", (q) => <Count of={q.claimed} />],
     ...(brief ? [] : more),
     ["Dead", "number", (q) => <Count of={q.dead} tone="red" />],
-    ["Oldest", "number", (q, r) => (q.ready ? <span class={late(r) ? "amber" : "soft"}>{duration(millis(q.oldestReady))}</span> : dash)],
+    ["Oldest", "number", (q, r) => (q.pause ? <span class="amber">Paused</span> : q.ready ? <span class={late(r) ? "amber" : "soft"}>{duration(millis(q.oldestReady))}</span> : dash)],
     ["Workers", "number wide", (_, r) => (late(r) ? <span class="amber">0</span> : <Count of={r.workers} />)],
   ]);
 }

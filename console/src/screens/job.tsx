@@ -6,11 +6,11 @@ import { capitalize, duration, millis } from "../core/format";
 import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { hrefWith, route } from "../core/route";
-import { type JobAttempt, JobState } from "@conclavehq/client/gen/queue_pb";
+import { type Job, type JobAttempt, JobState } from "@conclavehq/client/gen/queue_pb";
 import { ActionButton } from "../ui/action";
 import { Icon } from "../ui/icon";
 import { Card, Command, Empty, Facts, Missing, pairs, Tag } from "../ui/parts";
-import { SessionLink, Text, ValueBlock, When } from "../ui/text";
+import { age, SessionLink, Text, ValueBlock, When } from "../ui/text";
 import { onJob, stateName } from "./jobactions";
 
 function Attempt({ of, latest }: { of: JobAttempt; latest: boolean }): JSX.Element {
@@ -28,6 +28,11 @@ function Attempt({ of, latest }: { of: JobAttempt; latest: boolean }): JSX.Eleme
       </small>
     </li>
   );
+}
+
+function timeLimit({ state, timeout, timeoutIn }: Job): string | undefined {
+  if (state !== JobState.CLAIMED) return timeout && `${duration(millis(timeout))} per attempt`;
+  return timeoutIn ? `ends within ${duration(millis(timeoutIn))}` : "None, so a handler that hangs keeps the job";
 }
 
 /** One job, with its body and attempts. */
@@ -50,7 +55,7 @@ export function JobCard({ jobId }: { jobId: bigint }): JSX.Element {
       <ActionButton needs={["admin", "queue", queue]} action={() => onJob("cancel", job)}>
         Cancel…
       </ActionButton>
-      {(state === JobState.DEAD || state === JobState.DELAYED) && (
+      {(state === JobState.DEAD || state === JobState.DELAYED || state === JobState.CLAIMED) && (
         <ActionButton needs={["admin", "queue", queue]} action={() => onJob("retry", job)}>
           <Icon name="retry" />
           Retry…
@@ -66,9 +71,12 @@ export function JobCard({ jobId }: { jobId: bigint }): JSX.Element {
           ["Attempts", `${job.attempt} of ${job.maxAttempts}`],
           ["Worker", job.worker && <SessionLink card={job.worker} leaseId={job.leaseId} />],
           ["Progress", job.note && <Text of={job.note} multiline />],
-          [state === JobState.CLAIMED ? "Claim ends" : "Ready", job.dueIn && `in ${duration(millis(job.dueIn))}`],
+          ["Running for", job.worker && age(job.worker.since)],
+          ["Time limit", timeLimit(job)],
+          ["Ready", state === JobState.DELAYED && job.dueIn && `in ${duration(millis(job.dueIn))}`],
           ["Waits for", job.behind > 0n && <a href={hrefWith({ job: String(job.behind) })}><b>Job {String(job.behind)}</b></a>],
           ["Group", job.group && <Text of={job.group} />],
+          ["Lane", job.lane && <Text of={job.lane} />],
           ["Priority", job.priority],
           ["Dedup ID", job.dedupId && <Text of={job.dedupId} />],
           ["Headers", pairs(job.headers)],
@@ -76,6 +84,14 @@ export function JobCard({ jobId }: { jobId: bigint }): JSX.Element {
       />
       <ValueBlock title="Body" value={job.body} />
       {job.result && <ValueBlock title="Result" value={job.result} />}
+      {job.stack && (
+        <div class="part">
+          <h3>Stack trace</h3>
+          <pre tabIndex={0}>
+            <Text of={job.stack} multiline />
+          </pre>
+        </div>
+      )}
       {job.history.length > 0 && (
         <div class="part">
           <h3>Attempts</h3>

@@ -39,7 +39,12 @@ async function change(verb: Verb, steps: Steps, target: Target, jobIds: bigint[]
 export function onJob(verb: Verb, { jobId, state }: Job): Action {
   const [target, word] = [targetOf(state), words[verb]];
   const effect = {
-    retry: state === JobState.DEAD ? "The job becomes ready, with all its attempts." : "The job becomes ready now.",
+    retry:
+      state === JobState.CLAIMED
+        ? "Its worker is told to stop, and the job becomes ready without losing an attempt. Another worker may start it before the first has stopped."
+        : state === JobState.DEAD
+          ? "The job becomes ready, with all its attempts."
+          : "The job becomes ready now.",
     cancel: state === JobState.CLAIMED ? "The job is removed, and its worker is told to stop." : "The job is removed. This cannot be undone.",
   };
   return {
@@ -48,7 +53,7 @@ export function onJob(verb: Verb, { jobId, state }: Job): Action {
     confirm: `${word.confirm} job`,
     destructive: verb === "cancel",
     reason: word.reason,
-    command: (reason) => commandLine(target.namespace, word.command, [target.queue, String(jobId)], { reason }),
+    command: (reason) => commandLine(target.namespace, word.command, [target.queue, String(jobId)], { reason, state: verb === "retry" && state === JobState.CLAIMED ? "claimed" : undefined }),
     run: async (steps, reason) =>
       (await change(verb, steps, target, [jobId], reason)) ? `Job ${jobId} was ${word.done}.` : `Job ${jobId} is no longer ${stateName(state)}, so nothing was changed.`,
   };

@@ -89,6 +89,12 @@ function BulkActions({ state, count, stats, dead }: BulkProps): JSX.Element | nu
   );
 }
 
+/** Scrolls to a card that a narrow screen shows below the list. */
+function reveal(card: HTMLElement | null): void {
+  const list = card?.previousElementSibling;
+  if (card && list && card.getBoundingClientRect().top >= list.getBoundingClientRect().bottom) card.scrollIntoView();
+}
+
 /** The jobs in one state, and the chosen one beside them. */
 export function Jobs({ state, count, stats }: Omit<BulkProps, "dead">): JSX.Element {
   const { namespace, name: queue, params } = route.value;
@@ -117,15 +123,23 @@ export function Jobs({ state, count, stats }: Omit<BulkProps, "dead">): JSX.Elem
       <BulkActions state={state} count={count} stats={stats} dead={dead} />
     </>
   );
-  const empty = <Empty icon={filtered ? "search" : "queue"} title={filtered ? `No ${data?.next ? "match so far" : "job matches the filter"}` : `No ${stateName(state)} jobs`} />;
-  const title = isDead ? "Grouped by last error" : `${capitalize(stateName(state))} jobs, ${state === JobState.READY ? "next" : "newest"} first`;
+  const empty = (
+    <Empty icon={filtered ? "search" : "queue"} title={filtered ? `No ${data?.next ? "match so far" : "job matches the filter"}` : `No ${stateName(state)} jobs`}>
+      {state === JobState.DONE && !filtered && `${plural(stats.ackedTotal, "job has", "jobs have")} completed. A job is kept only if it has a result, or was enqueued with a retention time (--retain).`}
+    </Empty>
+  );
+  const title = isDead ? "Grouped by last error" : `${capitalize(stateName(state))} jobs, ${state !== JobState.READY ? "newest" : "most urgent"} first`;
   return (
     <div class={chosen ? "split" : "stack"}>
       <Card title={title} aside={<Filter label="Filter by ID, body or error" resets={Object.keys(firstPage)} />} footer={footer}>
         {dead && <Groups dead={dead} />}
         {data ? <Table columns={columnsOf(state)} rows={data.jobs} id={(job) => String(job.jobId)} chosen={(job) => job.jobId === chosen} empty={empty} /> : <Missing of={found} />}
       </Card>
-      {chosen > 0n && <JobCard key={String(chosen)} jobId={chosen} />}
+      {chosen > 0n && (
+        <div key={String(chosen)} class="stack" ref={reveal}>
+          <JobCard jobId={chosen} />
+        </div>
+      )}
     </div>
   );
 }

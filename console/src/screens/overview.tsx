@@ -34,10 +34,13 @@ function health(data: GetOverviewResponse | undefined): string {
   return `${state} ${found ? plural(found, "thing") : "Nothing"} in ${route.value.namespace} ${found > 1n ? "need" : "needs"} attention.`;
 }
 
+/** The tab of its resource that explains a finding. */
+const tabs: Partial<Record<Finding_Kind, string>> = { [Finding_Kind.DEAD_JOBS]: "dead", [Finding_Kind.STALLED_QUEUE]: "claimed" };
+
 function FindingRow({ finding }: { finding: Finding }): JSX.Element {
   const icon = finding.kind === Finding_Kind.NO_WORKER ? "wait" : (sectionFor(finding.resource?.kind)?.icon ?? "alert");
   return (
-    <a class="finding" href={hrefOf(finding.resource, finding.kind === Finding_Kind.DEAD_JOBS ? { tab: "dead" } : {})}>
+    <a class="finding" href={hrefOf(finding.resource, { tab: tabs[finding.kind] })}>
       <Badge tone={finding.critical ? "red" : "amber"} icon={icon} />
       <div>
         <b>

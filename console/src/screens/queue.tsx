@@ -11,6 +11,7 @@ import { Card, Count, Empty, Missing, MissingPage, Tag, Title } from "../ui/part
 import { type Column, Table } from "../ui/table";
 import { age, optional, SessionLink } from "../ui/text";
 import { Jobs } from "./jobs";
+import { Flow, Lanes, QueueActions } from "./queueflow";
 
 const tabs = [
   ["ready", JobState.READY],
@@ -51,17 +52,20 @@ export function QueueScreen(): JSX.Element {
   if (!stats) return <MissingPage name={queue} of={polled} />;
   const count = workers.data?.workers.length;
   const [tab, state] = tabs.find(([id]) => id === params.tab) ?? tabs[0];
-  const current = params.tab === "workers" ? "workers" : tab;
+  const current = params.tab === "workers" || params.tab === "lanes" ? params.tab : tab;
   const tag = count !== undefined && <Tag tone={count ? "green" : stats.ready ? "amber" : "soft"}>{count ? plural(count, "worker") : "No workers"}</Tag>;
   return (
     <>
-      <Title name={queue} tags={tag} />
+      <Title name={queue} tags={<>{stats.pause && <Tag tone="amber">Paused</Tag>}{tag}</>}>
+        <QueueActions stats={stats} />
+      </Title>
       <div class="card stats low">
         <Stat title="Enqueued" series={series} name="enqueued_per_second" format={rate} unit="per second" />
         <Stat title="Completed" series={series} name="acked_per_second" format={rate} unit="per second" />
         <Stat title="Failed attempts" series={series} name="failed_per_second" format={rate} unit="per second" tone={stats.nackedTotal + stats.expiredTotal ? "red" : "blue"} />
         <Stat title="Oldest ready job" series={series} name="oldest_ready_seconds" format={(s) => duration(s * 1000)} />
       </div>
+      <Flow stats={stats} />
       <nav class="tabs" aria-label="Job states">
         {tabs.map(([id]) => (
           <a href={href("queues", queue, { tab: id })} aria-current={id === current ? "page" : undefined}>
@@ -72,8 +76,11 @@ export function QueueScreen(): JSX.Element {
         <a href={href("queues", queue, { tab: "workers" })} aria-current={current === "workers" ? "page" : undefined}>
           Workers<small>{count !== undefined && number(count)}</small>
         </a>
+        <a href={href("queues", queue, { tab: "lanes" })} aria-current={current === "lanes" ? "page" : undefined}>
+          Lanes
+        </a>
       </nav>
-      {current === "workers" ? <Workers of={workers} /> : <Jobs key={tab} state={state} count={stats[tab]} stats={stats} />}
+      {current === "workers" ? <Workers of={workers} /> : current === "lanes" ? <Lanes /> : <Jobs key={tab} state={state} count={stats[tab]} stats={stats} />}
     </>
   );
 }

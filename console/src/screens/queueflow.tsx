@@ -1,0 +1,130 @@
+// The limits, the pause and the lanes of a queue, and its actions.
+import { signal } from "@preact/signals";
+import type { JSX } from "preact";
+import { queueFlow, queues } from "../core/api";
+import { duration, millis, number } from "../core/format";
+import { usePoll } from "../core/poll";
+import { commandLine } from "../core/quote";
+import { href, route } from "../core/route";
+import { HeldBy, type QueueStats } from "@conclavehq/client/gen/queue_pb";
+import type { Lane } from "@conclavehq/client/gen/queueflow_pb";
+import { type Action, ActionButton } from "../ui/action";
+import { Icon } from "../ui/icon";
+import { Card, Count, Empty, Facts, Missing } from "../ui/parts";
+import { type Column, Table } from "../ui/table";
+import { Text, When } from "../ui/text";
+
+const pageSize = 100;
+
+function pause(namespace: string, queue: string): Action {
+  return {
+    title: <>Pause <Text of={queue} chip /></>,
+    body: "Workers get no more jobs until the queue is resumed. Running jobs continue, and jobs can still be enqueued.",
+    confirm: "Pause queue",
+    reason: "optional",
+    command: (reason) => commandLine(namespace, "queue pause", [queue], { reason }),
+    run: async (steps, reason) => {
+      await steps.run((requestId) => queueFlow.pauseQueue({ namespace, requestId, queue, reason }));
+      return "The queue is paused.";
+    },
+  };
+}
+
+function resume(namespace: string, queue: string): Action {
+  return {
+    title: <>Resume <Text of={queue} chip /></>,
+    body: "Workers get the ready jobs again.",
+    confirm: "Resume queue",
+    command: () => commandLine(namespace, "queue resume", [queue]),
+    run: async (steps) => {
+      const { wasPaused } = await steps.run((requestId) => queueFlow.resumeQueue({ namespace, requestId, queue }));
+      return wasPaused ? "The queue is resumed." : "The queue was no longer paused.";
+    },
+  };
+}
+
+function addJob(namespace: string, queue: string): Action {
+  const text = signal("");
+  return {
+    title: <>Add a job to <Text of={queue} chip /></>,
+    body: (
+      <label class="field">
+        Body
+        <textarea
+          required
+          rows={5}
+          onInput={(event) => {
+            text.value = event.currentTarget.value;
+          }}
+        />
+      </label>
+    ),
+    confirm: "Add job",
+    command: () => commandLine(namespace, "queue put", [queue, text.value || "BODY"]),
+    run: async (steps) => {
+      const body = { kind: { case: "text", value: text.value } } as const;
+      const { jobId } = await steps.run((requestId) => queues.enqueue({ namespace, requestId, queue, body }));
+      return `Job ${jobId} was added.`;
+    },
+  };
+}
+
+export function QueueActions({ stats }: { stats: QueueStats }): JSX.Element {
+  const { namespace, name } = route.value;
+  return (
+    <>
+      <ActionButton needs={["write", "queue", name]} action={() => addJob(namespace, name)}>
+        Add job…
+      </ActionButton>
+      <ActionButton needs={["admin", "queue", name]} action={() => (stats.pause ? resume : pause)(namespace, name)}>
+        <Icon name={stats.pause ? "play" : "pause"} />
+        {stats.pause ? "Resume…" : "Pause…"}
+      </ActionButton>
+    </>
+  );
+}
+
+export function Flow({ stats: { policy, pause, heldBy } }: { stats: QueueStats }): JSX.Element | null {
+  if (!policy && !pause) return null;
+  const limit = (by: HeldBy, text: string): string => (heldBy === by ? `${text}, which holds jobs back now` : text);
+  const rate = policy?.rate;
+  return (
+    <Card title="Flow control">
+      <Facts
+        of={[
+          ["Paused", pause && <When at={pause.since} />],
+          ["Reason", pause?.reason && <Text of={pause.reason} multiline />],
+          ["Resumes", pause?.resumesIn && `within ${duration(millis(pause.resumesIn))}`],
+          ["Running", policy?.maxRunning ? limit(HeldBy.MAX_RUNNING, `at most ${number(policy.maxRunning)}`) : undefined],
+          ["Per lane", policy?.maxRunningPerLane ? limit(HeldBy.MAX_RUNNING_PER_LANE, `at most ${number(policy.maxRunningPerLane)}`) : undefined],
+          ["Rate", rate && limit(HeldBy.RATE, `${number(rate.tokens)} in ${duration(millis(rate.period))}`)],
+          ["Time limit", policy?.jobTimeout && `${duration(millis(policy.jobTimeout))} per attempt`],
+        ]}
+      />
+    </Card>
+  );
+}
+
+const laneColumns: Column<Lane>[] = [
+  { title: "Lane", class: "text main", cell: ({ lane }) => (lane ? <Text of={lane} /> : <span class="soft">Without a lane</span>) },
+  { title: "Ready", class: "number", cell: (lane) => <Count of={lane.ready} /> },
+  { title: "Claimed", class: "number", cell: (lane) => <Count of={lane.claimed} /> },
+];
+
+export function Lanes(): JSX.Element {
+  const { namespace, name: queue, params } = route.value;
+  const { after } = params;
+  const polled = usePoll([namespace, queue, after], (options) => queueFlow.listLanes({ namespace, queue, after, limit: pageSize }, options), { everyMs: 2000 });
+  const { data } = polled;
+  const next = data?.more && (
+    <a class="button quiet" href={href("queues", queue, { tab: "lanes", after: data.lanes.at(-1)?.lane })}>
+      Next page
+    </a>
+  );
+  const empty = <Empty icon="queue" title="No lane has a ready or claimed job" />;
+  return (
+    <Card title="Lanes" footer={next}>
+      {data ? <Table columns={laneColumns} rows={data.lanes} id={({ lane }) => lane} empty={empty} /> : <Missing of={polled} />}
+    </Card>
+  );
+}
