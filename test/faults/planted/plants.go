@@ -385,6 +385,36 @@ var All = []Plant{
 		Package: "./recipes", Test: "TestTakeOverInstance",
 	},
 	{
+		Name: "mutant_95", Bug: "one job more than the limit runs",
+		Fault: "F01", Workloads: "Queues", Checker: "too many claimed jobs",
+		Package: "./recipes", Test: "TestQueueFlowKeepsItsLimits",
+	},
+	{
+		Name: "mutant_96", Bug: "one job more than a lane's limit runs",
+		Fault: "F01", Workloads: "Queues", Checker: "too many claimed jobs in a lane",
+		Package: "./recipes", Test: "TestQueueFlowKeepsItsLimits",
+	},
+	{
+		Name: "mutant_97", Bug: "a pause with an end stops no claim",
+		Fault: "F01", Workloads: "Queues", Checker: "a claim during a pause",
+		Package: "./recipes", Test: "TestQueueFlowKeepsItsLimits",
+	},
+	{
+		Name: "mutant_98", Bug: "a grant after a wait takes no token",
+		Fault: "F01", Workloads: "Queues", Checker: "more claims than the rate allows",
+		Package: "./recipes", Test: "TestQueueFlowKeepsItsLimits",
+	},
+	{
+		Name: "mutant_99", Bug: "an extension ignores the time limit",
+		Fault: "F01", Workloads: "Queues", Checker: "a claim that outlasts its limit",
+		Package: "./recipes", Test: "TestQueueFlowKeepsItsLimits",
+	},
+	{
+		Name: "mutant_100", Bug: "an expired claim keeps its lane's slot",
+		Fault: "F01", Workloads: "Queues", Checker: "the queue cannot be drained",
+		Package: "./recipes", Test: "TestQueueFlowKeepsItsLimits",
+	},
+	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
 		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,

@@ -48,7 +48,8 @@ func queues(l *Load) finish {
 			}
 		})
 	}
-	return rig.drain(l)
+	drain, drainLimited := rig.drain(l), limitedQueue(l)
+	return func(ctx context.Context) error { return errors.Join(drain(ctx), drainLimited(ctx)) }
 }
 
 // queueRig is what producers and workers share.
