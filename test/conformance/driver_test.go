@@ -3,6 +3,7 @@ package conformance
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -50,6 +51,8 @@ func startDriver(t *testing.T, start command, env []string) *driver {
 	t.Helper()
 	d := &driver{cmd: start(), exited: make(chan struct{}), messages: make(map[int][]message), changed: make(chan struct{})}
 	d.cmd.Env, d.cmd.Stderr, d.cmd.WaitDelay = env, d, time.Second
+	// A driver is killed with its process group, because a forked child that hangs keeps the output open.
+	d.cmd.SysProcAttr = cmp.Or(d.cmd.SysProcAttr, &syscall.SysProcAttr{Setpgid: true})
 	output, err := d.cmd.StdoutPipe()
 	must(t, err)
 	d.input, err = d.cmd.StdinPipe()
@@ -64,10 +67,7 @@ func startDriver(t *testing.T, start command, env []string) *driver {
 		d.note("exit", fmt.Append(nil, d.cmd.Wait()))
 	}()
 	t.Cleanup(func() {
-		if d.cmd.SysProcAttr != nil && d.cmd.SysProcAttr.Setsid {
-			_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL) // the processes that it has started
-		}
-		_ = d.cmd.Process.Kill() // it may have exited
+		_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL) // it may have exited
 		<-d.exited
 	})
 	return d
