@@ -53,6 +53,9 @@ func Draw(seed uint64, duration time.Duration) Spec {
 	if strings.Contains(s.Fault, "F22") || strings.Contains(s.Fault, "F33") {
 		s.Flags = nil // they set the snapshot interval
 	}
+	if strings.Contains(s.Fault, "F34") { // a killed process keeps its memory, and this fault fills it
+		s.Duration = min(s.Duration, time.Minute)
+	}
 	// Short intervals inject the next fault while clients and nodes still recover.
 	s.Every, s.Hold = oneOf(r, 0, 0, 100*ms, 500*ms), oneOf(r, 0, 0, 0, 800*ms)
 	return s
