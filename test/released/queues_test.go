@@ -1,0 +1,52 @@
+package released
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/test/launch"
+)
+
+// Promises Q16, Q18 and Q20.
+func TestReleasedWorkersObeyFlowControl(t *testing.T) {
+	eachRelease(t, func(t *testing.T, release string) {
+		old, current := launch.Release(t, release), launch.Conclave.Path(t)
+		c := startCluster(t, 1, current)
+		c.must(current, "queue", "pause", "q")
+		for _, job := range []string{"a1", "a2", "a3", "b1"} {
+			c.must(current, "queue", "put", "q", job, "--lane", job[:1])
+		}
+		if out, _ := c.command(old, "queue", "take", "q", "--wait", "0").CombinedOutput(); strings.Contains(string(out), "a1") || len(out) == 0 {
+			t.Errorf("during a pause, the worker printed %q", out)
+		}
+		c.must(current, "queue", "resume", "q")
+		c.must(current, "queue", "set", "q", "--max-running-per-lane", "1")
+		if out := c.must(old, "queue", "take", "q", "--count", "4", "--claim-for", "5m"); strings.Contains(out, "a2") || !strings.Contains(out, "b1") {
+			t.Errorf("at a limit of one job per lane, the worker got %q", out)
+		}
+
+		c.must(current, "queue", "put", "hung", "job", "--job-timeout", "1s", "--max-attempts", "1")
+		if out, err := c.command(old, "queue", "take", "hung", "--once", "--", "sleep", "100").CombinedOutput(); err == nil {
+			t.Errorf("the command outlasted its time limit: %s", out)
+		}
+		if out := c.must(current, "queue", "peek", "hung", "1"); !strings.Contains(out, "timed out") {
+			t.Errorf("after its time limit, the job is %s", out)
+		}
+	})
+}
+
+func TestAckClaimsOnAReleasedServer(t *testing.T) {
+	eachRelease(t, func(t *testing.T, release string) {
+		old := launch.Release(t, release)
+		c := startCluster(t, 1, old)
+		for _, job := range []string{"a", "b", "c"} {
+			c.must(old, "queue", "put", "q", job)
+		}
+		if got := c.must(launch.Conclave.Path(t), "queue", "take", "q", "--wait", "0", "--", "cat"); got != "abc" {
+			t.Errorf("the worker got %q", got)
+		}
+		if stats := c.must(old, "queue", "stats", "q"); !strings.Contains(stats, "3 acked, 0 nacked") {
+			t.Errorf("the queue is %s", stats)
+		}
+	})
+}
