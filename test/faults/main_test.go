@@ -151,7 +151,7 @@ func TestSelections(t *testing.T) {
 	if specs, err := specsOf(spec.Spec{Fault: "network"}, nil, true); err != nil || len(specs) != 7 {
 		t.Errorf("%d runs for the network: %v", len(specs), err)
 	}
-	if plants, err := chosen([]string{"mutant_01", "mutant_99"}); err == nil || !strings.Contains(err.Error(), "mutant_99") {
+	if plants, err := chosen([]string{"mutant_01", "mutant_none"}); err == nil || !strings.Contains(err.Error(), "mutant_none") {
 		t.Errorf("a bug that nobody planted is looked for: %v, %v", plants, err)
 	}
 	if plants, err := chosen([]string{"mutant_03"}); err != nil || len(plants) != 1 || plants[0].Name != "mutant_03" {
