@@ -167,6 +167,19 @@ hunts:
       moves: 1696
       operations: 1711210
       waits: {drain: 12.95s, health: 798ms, moves: 2ms, restart: 7.273s}
+    - commit: 5a583c5f94
+      first_seed: 1001201
+      duration: 2m0s
+      runs: 110
+      failed: [1001261]
+      repeated: 5
+      simulated: 4h13m4.706s
+      cpu: 56m19.133s
+      wall: 1h23m12s
+      by_fault: {F01: 125, F02: 136, F03: 150, F04: 123, F05: 75, F06: 245, F07: 121, F08: 121, F09: 98, F10: 159, F11: 111, F12: 158, F13: 157, F14: 211, F15: 151, F16: 66, F17: 152, F18: 67, F19: 81, F20: 62, F21: 138, F22: 85, F28: 252, F29: 46, F31: 76, F32: 62, F33: 86, F34: 80, F35: 108, F36: 76, F37: 70}
+      moves: 1724
+      operations: 3205073
+      waits: {drain: 21.911s, health: 752ms, moves: 1.381s, restart: 8.087s}
 planted:
     - tag: mutant_01
       name: acknowledge before the log is synced
@@ -278,6 +291,17 @@ planted:
       runs: 1
       by: [registers, watches]
       proof: 'linear: the acknowledged write at 1053 is lost: the log has nothing there'
+    - tag: mutant_100
+      name: an expired claim keeps its lane's slot
+      fault: F01
+      simulated: true
+      commit: da2bfa5c75
+      expected: Queues
+      took: 3s
+      seed: 1
+      runs: 1
+      by: [queues]
+      proof: 'complaint: some node: "queue/limited" cannot be had 20s after everybody left it: context deadline exceeded'
     - tag: mutant_12
       name: a compaction takes the deletes of its revision along
       fault: F22
@@ -927,6 +951,61 @@ planted:
       runs: 1
       by: [the run itself]
       proof: 'the simulator ended with exit status 2: panic: recipes: lease 1330531014340590 owns instance "ve" of "service-1", which lease 1099511627796 registered [recovered, repanicked]'
+    - tag: mutant_95
+      name: one job more than the limit runs
+      fault: F01
+      simulated: true
+      commit: da2bfa5c75
+      expected: Queues
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [queues]
+      proof: 'complaint: some node: 5 jobs are claimed at a limit of 4'
+    - tag: mutant_96
+      name: one job more than a lane's limit runs
+      fault: F01
+      simulated: true
+      commit: da2bfa5c75
+      expected: Queues
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [queues]
+      proof: 'complaint: some node: lane "b" counts 3 claimed jobs, not at most 2'
+    - tag: mutant_97
+      name: a pause with an end stops no claim
+      fault: F01
+      simulated: true
+      commit: da2bfa5c75
+      expected: Queues
+      took: 17s
+      seed: 3
+      runs: 3
+      by: [queues]
+      proof: 'complaint: some node: 2 jobs were claimed during a pause'
+    - tag: mutant_98
+      name: a grant after a wait takes no token
+      fault: F01
+      simulated: true
+      commit: da2bfa5c75
+      expected: Queues
+      took: 7s
+      seed: 2
+      runs: 2
+      by: [queues]
+      proof: 'complaint: some node: 121 jobs were claimed in 13.338230297s at a rate of 8 per second'
+    - tag: mutant_99
+      name: an extension ignores the time limit
+      fault: F01
+      simulated: true
+      commit: da2bfa5c75
+      expected: Queues
+      took: 3s
+      seed: 1
+      runs: 1
+      by: [queues]
+      proof: 'complaint: some node: job 8 is claimed for 186ms, and reaches its time limit of 1s in 1ms'
     - tag: mutant_nosync
       name: 'control: nothing is ever synced'
       fault: F15
