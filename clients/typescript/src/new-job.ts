@@ -1,12 +1,19 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Codec } from "./codecs.js";
-import type { EnqueueRequestSchema } from "./gen/conclave/v1/queue_pb.js";
+import type { EnqueueRequest, EnqueueRequestSchema } from "./gen/conclave/v1/queue_pb.js";
 import { knownOptions, type OptionChecker } from "./options.js";
 import { checkFunction, optionalDuration } from "./util/arguments.js";
 import { toValue } from "./values.js";
 
-/** A job that has not been enqueued yet, for a transaction or a schedule. */
-export type NewJob = MessageInitShape<typeof EnqueueRequestSchema>;
+type JobRequest = MessageInitShape<typeof EnqueueRequestSchema>;
+
+/** A job that has not been enqueued yet, for a transaction or a schedule. A message of 0.3.0 has no lane. */
+export type NewJob = JobRequest | Omit<EnqueueRequest, "lane">;
+
+/** Returns a job as plain fields, so that the missing ones get their defaults. */
+export function toRequest({ $typeName: _, ...fields }: NewJob): JobRequest {
+  return fields;
+}
 
 export interface JobOptions {
   /** The highest is claimed first; from -1000 to 1000. Default: 0. */
@@ -38,7 +45,7 @@ export function newJob(
   codec: Codec,
   data: unknown,
   options: JobOptions,
-): NewJob {
+): JobRequest {
   checker.check("backoff", options.backoff, knownOptions.backoff);
   const { priority, group, lane, dedupId, maxAttempts, backoff, headers } = options;
   return {
@@ -66,9 +73,9 @@ export function checkHook(hook: JobHeaders | undefined): JobHeaders | undefined 
 }
 
 /** Returns a job with the hook's headers. The job's own take precedence. */
-export function withHeaders(job: NewJob, hook: JobHeaders | undefined): NewJob {
-  if (!hook) return job;
+export function withHeaders(job: NewJob, hook: JobHeaders | undefined): JobRequest {
+  if (!hook) return toRequest(job);
   const headers: Record<string, string> = {};
   hook(headers);
-  return { ...job, headers: { ...headers, ...job.headers } };
+  return toRequest({ ...job, headers: { ...headers, ...job.headers } });
 }

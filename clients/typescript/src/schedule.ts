@@ -1,7 +1,7 @@
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { hasReason } from "./errors.js";
 import { Missed, ScheduleService } from "./gen/conclave/v1/schedule_pb.js";
-import type { NewJob } from "./new-job.js";
+import { type NewJob, toRequest } from "./new-job.js";
 import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
 import { checkName, invalid } from "./util/arguments.js";
@@ -52,7 +52,14 @@ export class Schedule {
     const missed = policies[definition.missed ?? "one"];
     if (missed === undefined) throw invalid('missed must be "one", "all" or "none"');
     if (!job?.queue) throw invalid("job must be the result of queue.job(data)");
-    const schedule = { name: this.name, cron: checkName("cron", cron), timeZone, job, missed, noOverlap };
+    const schedule = {
+      name: this.name,
+      cron: checkName("cron", cron),
+      timeZone,
+      job: toRequest(job),
+      missed,
+      noOverlap,
+    };
     const { next } = await this.#rpc.call(method.createSchedule, { schedule, replace: true }, callOptions(definition));
     return next.map(timestampDate);
   }
