@@ -34,7 +34,7 @@ export type {
 export type { Hold, LockCallback, LockOptions } from "./lock.js";
 export type { JobHeaders, JobOptions, NewJob } from "./new-job.js";
 export type { Enqueued, EnqueueOptions, JobInfo, Queue, QueueStats } from "./queue.js";
-export type { Lane, PauseOptions, PolicyOptions } from "./queue-flow.js";
+export type { Lane, PauseOptions, PolicyOptions, QueueFlow } from "./queue-flow.js";
 export type { Rate, RateLimit, TakeOptions } from "./rate.js";
 export type { InstanceUpdate, RegisterOptions, Registration } from "./registration.js";
 export type { CallOptions } from "./rpc/rpc.js";

@@ -1,4 +1,5 @@
-import { durationFromMs } from "@bufbuild/protobuf/wkt";
+import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
+import { HeldBy, type QueueStats } from "./gen/conclave/v1/queue_pb.js";
 import { QueueFlowService } from "./gen/conclave/v1/queueflow_pb.js";
 import { knownOptions } from "./options.js";
 import { type Rate, toRate } from "./rate.js";
@@ -33,6 +34,41 @@ export interface Lane {
   claimed: number;
 }
 
+/** The limits and the pause of a queue. 0 is no limit. */
+export interface QueueFlow extends Required<Omit<PolicyOptions, keyof CallOptions>> {
+  /** Absent unless the queue is paused. A pause until `resume` has no `resumesInMs`. */
+  pause?: { reason: string; resumesInMs?: number };
+  /** What holds the ready jobs back, if anything does. */
+  heldBy?: "pause" | "maxRunning" | "maxRunningPerLane" | "rate";
+}
+
+const heldBy: Record<HeldBy, QueueFlow["heldBy"]> = {
+  [HeldBy.UNSPECIFIED]: undefined,
+  [HeldBy.PAUSE]: "pause",
+  [HeldBy.MAX_RUNNING]: "maxRunning",
+  [HeldBy.MAX_RUNNING_PER_LANE]: "maxRunningPerLane",
+  [HeldBy.RATE]: "rate",
+};
+
+export function toFlow(stats: QueueStats | undefined): QueueFlow {
+  const { policy, pause } = stats ?? {};
+  const rate = policy?.rate;
+  return {
+    maxRunning: Number(policy?.maxRunning ?? 0),
+    maxRunningPerLane: Number(policy?.maxRunningPerLane ?? 0),
+    rate: rate?.tokens
+      ? {
+          tokens: Number(rate.tokens),
+          periodMs: rate.period && durationMs(rate.period),
+          burst: Number(rate.burst || rate.tokens),
+        }
+      : 0,
+    jobTimeoutMs: policy?.jobTimeout ? durationMs(policy.jobTimeout) : 0,
+    pause: pause && { reason: pause.reason, resumesInMs: pause.resumesIn && durationMs(pause.resumesIn) },
+    heldBy: stats && heldBy[stats.heldBy],
+  };
+}
+
 export async function setPolicy(rpc: Rpc, queue: string, options: PolicyOptions): Promise<void> {
   rpc.options.check("queue.set", options, knownOptions.policy);
   const { rate } = options;
@@ -51,8 +87,8 @@ export async function setPolicy(rpc: Rpc, queue: string, options: PolicyOptions)
 
 export async function pauseQueue(rpc: Rpc, queue: string, options: PauseOptions): Promise<void> {
   rpc.options.check("queue.pause", options, knownOptions.pause);
-  const { reason, durationMs } = options;
-  const duration = durationMs === undefined ? undefined : durationFromMs(checkMs("durationMs", durationMs, 1));
+  const { reason, durationMs: ms } = options;
+  const duration = ms === undefined ? undefined : durationFromMs(checkMs("durationMs", ms, 1));
   await rpc.call(method.pauseQueue, { queue, reason, duration }, callOptions(options));
 }
 

@@ -1,6 +1,6 @@
 import { type Codec, codecFor, type QueueFormat } from "./codecs.js";
 import { hasReason } from "./errors.js";
-import { JobState, QueueService } from "./gen/conclave/v1/queue_pb.js";
+import { JobState, QueueService, type QueueStats as StatsMessage } from "./gen/conclave/v1/queue_pb.js";
 import type { JobHandler } from "./job.js";
 import { fencesOf, type WriteOptions } from "./keys.js";
 import type { Leases } from "./lease/leases.js";
@@ -12,8 +12,10 @@ import {
   type PauseOptions,
   type PolicyOptions,
   pauseQueue,
+  type QueueFlow,
   resumeQueue,
   setPolicy,
+  toFlow,
 } from "./queue-flow.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import { txn } from "./txn.js";
@@ -135,14 +137,15 @@ export class Queue<T> {
     return listLanes(this.#leases.rpc, this.name, options);
   }
 
+  /** Returns the limits and the pause. */
+  async flow(options: CallOptions = {}): Promise<QueueFlow> {
+    this.#leases.rpc.options.check("queue.flow", options, knownOptions.call);
+    return toFlow(await this.#read(options));
+  }
+
   async stats(options: CallOptions = {}): Promise<QueueStats> {
     this.#leases.rpc.options.check("stats", options, knownOptions.call);
-    const { stats } = await this.#leases.rpc
-      .call(QueueService.method.getQueue, { queue: this.name }, callOptions(options))
-      .catch((error) => {
-        if (hasReason(error, "QUEUE_NOT_FOUND")) return { stats: undefined };
-        throw error;
-      });
+    const stats = await this.#read(options);
     const count = (state: keyof QueueStats): number => Number(stats?.[state] ?? 0);
     return {
       ready: count("ready"),
@@ -151,5 +154,15 @@ export class Queue<T> {
       claimed: count("claimed"),
       dead: count("dead"),
     };
+  }
+
+  async #read(options: CallOptions): Promise<StatsMessage | undefined> {
+    const { stats } = await this.#leases.rpc
+      .call(QueueService.method.getQueue, { queue: this.name }, callOptions(options))
+      .catch((error) => {
+        if (hasReason(error, "QUEUE_NOT_FOUND")) return { stats: undefined };
+        throw error;
+      });
+    return stats;
   }
 }

@@ -7,7 +7,11 @@ const node = TestNode.forFile();
 test("a queue has limits, lanes and a pause", async () => {
   await using c = node.connect();
   const queue = c.queue("flow");
-  await queue.set({ maxRunning: 1, rate: { tokens: 1000 } });
+  const none = { maxRunning: 0, maxRunningPerLane: 0, rate: 0, jobTimeoutMs: 0, pause: undefined, heldBy: undefined };
+  assert.deepEqual(await queue.flow(), none);
+  const limits = { maxRunning: 1, rate: { tokens: 1000, periodMs: 2000, burst: 5 }, jobTimeoutMs: 60_000 };
+  await queue.set(limits);
+  assert.deepEqual(await queue.flow(), { ...none, ...limits });
   await queue.set({ rate: 0 });
   await queue.pause({ reason: "outage", durationMs: 600_000 });
   for (const lane of ["big", "big", "big", "small"]) await queue.enqueue(0, { lane });
@@ -18,6 +22,9 @@ test("a queue has limits, lanes and a pause", async () => {
     { name: "big", ready: 3, claimed: 0 },
     { name: "small", ready: 1, claimed: 0 },
   ]);
+  const { rate, pause, heldBy } = await queue.flow();
+  assert.deepEqual([rate, pause?.reason, heldBy], [0, "outage", "pause"]);
+  assert.ok(pause?.resumesInMs && pause.resumesInMs > 500_000);
   await queue.resume();
   await until(async () => (await queue.lanes()).length === 0);
   stop.abort();

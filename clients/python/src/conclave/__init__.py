@@ -19,7 +19,7 @@ from ._job import Bury, Job, Later
 from ._kv import Event, KeyValue, Snapshot
 from ._lock import Hold, Lock
 from ._owned import Loss
-from ._queue import JobInfo, Lane, Queue, QueueStats
+from ._queue import JobInfo, Lane, Queue, QueuePolicy, QueueStats
 from ._rate import RateLimit
 from ._registration import Registration
 from ._schedule import Schedule, ScheduleInfo
@@ -102,6 +102,7 @@ __all__ = [
     "OutcomeUnknown",
     "PermissionDenied",
     "Queue",
+    "QueuePolicy",
     "QueueStats",
     "RateLimit",
     "RateLimited",

@@ -3,7 +3,7 @@
 import inspect
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from . import api
 from ._call import Caller
@@ -19,6 +19,7 @@ from ._values import (
     check_count,
     check_name,
     check_seconds,
+    from_duration,
     from_value,
     number,
     to_duration,
@@ -27,6 +28,30 @@ from ._worker import Worker
 from .errors import InvalidArgument, NotFound
 
 _STATES = ("ready", "delayed", "claimed", "blocked", "dead", "done")
+
+
+@dataclass(frozen=True, slots=True)
+class QueuePolicy:
+    """The limits of a queue, named as in `Queue.set`. 0 is no limit."""
+
+    max_running: int = 0
+    max_running_per_lane: int = 0
+    rate: int = 0
+    per: float = 1
+    burst: int = 0
+    job_timeout: float = 0
+
+
+def _policy(policy: api.QueuePolicy) -> QueuePolicy:
+    rate = policy.get("rate", {})
+    return QueuePolicy(
+        max_running=number(policy, "maxRunning"),
+        max_running_per_lane=number(policy, "maxRunningPerLane"),
+        rate=number(rate, "tokens"),
+        per=from_duration(rate.get("period", "1s")),
+        burst=number(rate, "burst"),
+        job_timeout=from_duration(policy.get("jobTimeout", "0s")),
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +67,7 @@ class QueueStats:
     paused: bool = False
     held_by: str = ""
     """What holds the ready jobs back: "pause", "max_running", "max_running_per_lane", "rate" or nothing."""
+    policy: QueuePolicy = field(default_factory=QueuePolicy)
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,7 +180,8 @@ class Queue:
             stats = {}
         ready, delayed, claimed, blocked, dead, done = (number(stats, state) for state in _STATES)
         held_by = stats.get("heldBy", "").removeprefix("HELD_BY_").lower()
-        return QueueStats(ready, delayed, claimed, blocked, dead, done, "pause" in stats, held_by)
+        policy = _policy(stats.get("policy", {}))
+        return QueueStats(ready, delayed, claimed, blocked, dead, done, "pause" in stats, held_by, policy)
 
     def set(
         self,
