@@ -1,6 +1,15 @@
 package conformance
 
-import "time"
+import (
+	"errors"
+	"time"
+
+	"connectrpc.com/connect"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/conformance/proxy"
+)
 
 // enter begins a block of the driver's shared object for the mutex "m".
 func (r *rig) enter(with fields) *operation {
@@ -14,6 +23,20 @@ func (r *rig) enter(with fields) *operation {
 func (o *operation) stillHolds() {
 	o.require(o.held(), "the hold of a running block has ended")
 	o.do("put", fields{"key": "k", "value": "v", "guard": o})
+}
+
+// lockInSession makes the driver hold the mutex "m" in a session that outlasts the hold.
+func (r *rig) lockInSession(session *operation) *operation {
+	hold := r.start("lock", fields{"name": "m", "session": session})
+	hold.ok()
+	return hold
+}
+
+// committed reports whether the key of a commit request exists.
+func (r *rig) committed() bool {
+	_, err := r.root.Get(r.brief(), "k")
+	r.require(err == nil || errors.Is(err, conclave.ErrKeyNotFound), "%v", err)
+	return err == nil
 }
 
 // holdCases are about changing and releasing holds.
@@ -52,6 +75,58 @@ var holdCases = map[string]func(*rig){
 			r.start("release", fields{"of": successor}).response() // it may report the other block's loss
 			r.require(r.mutex("m").Hold == nil, "the mutex is held after both blocks have ended")
 		}
+	},
+
+	"CommitReleases": func(r *rig) {
+		session := r.session(longTTL)
+		hold := r.lockInSession(session)
+		arrived, deliver := r.delay("Txn")
+		commit := r.start("commit", fields{"of": hold, "key": "k"})
+		r.await("the transaction", arrived)
+		r.require(r.committed() && r.mutex("m").Hold == nil, "the transaction did not both write and release")
+		r.require(!hold.held(), "the hold passes its check, although another client can have the mutex")
+		deliver <- true
+		commit.ok()
+		r.do("release", fields{"of": hold})
+		hold.never("lost")
+		r.require(len(r.Calls("ReleaseMutex"))+len(r.Calls("ReleaseLocks")) == 0, "the client sent a second release")
+		r.relock(session)
+	},
+
+	"CommitWithAFalseComparisonReleases": func(r *rig) {
+		r.do("put", fields{"key": "k", "value": "v"})
+		session := r.session(longTTL)
+		r.do("commit", fields{"of": r.lockInSession(session), "key": "k"})
+		r.relock(session)
+	},
+
+	"RejectedCommitReleases": func(r *rig) {
+		r.Handle("Txn", func(c *proxy.Call) {
+			c.Reject(connect.CodeResourceExhausted, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED})
+		})
+		session := r.session(longTTL)
+		r.start("commit", fields{"of": r.lockInSession(session), "key": "k"}).fails("QUOTA_EXCEEDED")
+		r.relock(session)
+	},
+
+	"UnknownCommitReleases": func(r *rig) {
+		session := r.session(longTTL)
+		hold := r.lockInSession(session)
+		r.Handle("Txn", (*proxy.Call).Abort)
+		r.start("commit", fields{"of": hold, "key": "k", "timeout_ms": time.Second}).fails("OUTCOME_UNKNOWN")
+		r.require(!hold.held(), "the hold passes its check, although it may have been released")
+		r.Handle("Txn", (*proxy.Call).Pass)
+		r.relock(session)
+	},
+
+	"BrokenHoldCommitsNothing": func(r *rig) {
+		r.Handle("WatchLease", (*proxy.Call).Hang)
+		hold := r.lock(longTTL)
+		r.breakHold("m")
+		successor := r.take("m")
+		r.start("commit", fields{"of": hold, "key": "k"}).fails()
+		r.require(!r.committed(), "a former holder has written")
+		r.must(successor.Unlock(r.brief()))
 	},
 
 	// Readers may have the mutex, so the writer must not continue.

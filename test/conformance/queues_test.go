@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -258,6 +259,36 @@ var queueCases = map[string]func(*rig){
 		r.require(last.Outcome == "timed out", "the attempt is %+v", last)
 		next := r.enqueue()
 		r.require(worker.event("job").Job == int64(next), "the worker did not continue")
+	},
+
+	// Promises Q16 to Q18.
+	"WorkerObeysFlowControl": func(r *rig) {
+		queue := r.root.Queue("q")
+		r.must(queue.Set(r.brief(), conclave.MaxRunning(2), conclave.MaxRunningPerLane(1)))
+		r.must(queue.Pause(r.brief(), "outage", 0))
+		var jobs []int64
+		for _, lane := range []string{"a", "a", "b", "c"} {
+			jobs = append(jobs, int64(r.enqueue(conclave.WithLane(lane))))
+		}
+		worker := r.start("work", fields{"name": "q", "concurrency": 4, "claim_ms": longTTL, "grace_ms": time.Second, "ttl_ms": longTTL})
+		heldBy := func(limit conclave.HeldBy) {
+			r.until(fmt.Sprint("the worker to wait for ", limit), func() bool {
+				stats, err := queue.Stats(r.brief())
+				return err == nil && stats.HeldBy == limit && stats.WaitingWorkers > 0
+			})
+			worker.never("job")
+		}
+		heldBy(conclave.HeldByPause)
+		r.must(queue.Resume(r.brief()))
+		first := []int64{worker.event("job").Job, worker.event("job").Job}
+		r.require(slices.Contains(first, jobs[0]) && slices.Contains(first, jobs[2]), "the first jobs are %v", first)
+		heldBy(conclave.HeldByMaxRunning)
+		r.do("finish", fields{"of": worker, "job": jobs[2]})
+		r.require(worker.event("job").Job == jobs[3], "the lane without a running job was not next")
+		r.do("finish", fields{"of": worker, "job": jobs[3]})
+		heldBy(conclave.HeldByMaxRunningPerLane)
+		r.do("finish", fields{"of": worker, "job": jobs[0]})
+		r.require(worker.event("job").Job == jobs[1], "the lane did not continue")
 	},
 
 	"KickedJob": func(r *rig) {

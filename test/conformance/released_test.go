@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,6 +47,14 @@ func TestReleasedClients(t *testing.T) {
 			old, current := language.install(t, release, release), language.install(t, checkout, release)
 			t.Run("released package", func(t *testing.T) { runExamples(t, c, old) })
 			t.Run("current package", func(t *testing.T) { runExamples(t, c, current) })
+			t.Run("flow control", func(t *testing.T) {
+				like := clients[slices.IndexFunc(clients, func(c *client) bool { return c.name == name })]
+				released := &client{dir: filepath.Join(release, "clients", name), build: like.build, run: like.run}
+				r := newRig(t, c, newNamespace(t, c), released.driver(t))
+				if failure := r.play(cases["WorkerObeysFlowControl"]); failure != "" {
+					t.Errorf("%s\n%s", failure, r.report())
+				}
+			})
 			t.Run("public names", func(t *testing.T) {
 				if found := language.incompatibilities(t, old, current); found != "" {
 					t.Errorf("programs for release %s would break:\n%s", clientsRelease, found)

@@ -36,6 +36,7 @@ const (
 	oneSession   = "a wrapper has one session for one request, and ends it when that fails"
 	noBalancer   = "the CLI sends no requests to instances"
 	noLockObject = "wrappers share no lock object"
+	noCommit     = "only the wrapper releases its hold, after its child has ended"
 )
 
 // notForWrapper has the cases that cannot apply to the CLI, with the reasons.
@@ -55,6 +56,11 @@ var notForWrapper = map[string]string{
 	"BlockReleasesItsOwnSlot":               noLockObject,
 	"LostBlockSparesItsSuccessor":           noLockObject,
 	"UnidentifiedBlocksKeepTheirSlots":      noLockObject,
+	"CommitReleases":                        noCommit,
+	"CommitWithAFalseComparisonReleases":    noCommit,
+	"RejectedCommitReleases":                noCommit,
+	"UnknownCommitReleases":                 noCommit,
+	"BrokenHoldCommitsNothing":              noCommit,
 	"BalancerUsesTheBestInstances":          noBalancer,
 	"BalancerSkipsAClosedPort":              noBalancer,
 	"BalancerResendsOnlyIdempotentRequests": noBalancer,

@@ -60,7 +60,10 @@ class Operation(Request):
         return {"revision": client.put(self.key, self.value, guard=guard and guard.hold)}
 
     def do_add(self):
-        client.with_timeout(self.seconds(timeout="timeout_ms").get("timeout", 10)).counter(self.name).add()
+        self.limited(client).counter(self.name).add()
+
+    def do_commit(self):
+        self.commit(client, self.earlier().hold)
 
     def do_enqueue(self):
         return self.job_of(self.enqueue(client))

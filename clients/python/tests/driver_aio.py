@@ -76,8 +76,10 @@ class Operation(Request):
         return {"revision": await client.put(self.key, self.value, guard=guard and guard.hold)}
 
     async def do_add(self):
-        timeout = self.seconds(timeout="timeout_ms").get("timeout", 10)
-        await client.with_timeout(timeout).counter(self.name).add()
+        await self.limited(client).counter(self.name).add()
+
+    async def do_commit(self):
+        await self.commit(client, self.earlier().hold)
 
     async def do_enqueue(self):
         return self.job_of(await self.enqueue(client))

@@ -66,6 +66,14 @@ class Request:
     def seconds(self, **fields):
         return {name: self.fields[field] / 1000 for name, field in fields.items() if field in self.fields}
 
+    def limited(self, client):
+        return client.with_timeout(self.seconds(timeout="timeout_ms").get("timeout", 10))
+
+    def commit(self, client, hold):
+        """Returns the result of either client's call."""
+        then = [conclave.txn.Put(self.key, ""), conclave.txn.Release(hold)]
+        return self.limited(client).txn(when=[conclave.txn.Key(self.key).version == 0], then=then)
+
     def enqueue(self, client):
         """Returns the result of either client's call."""
         trace.set(self.fields.get("trace"))

@@ -122,6 +122,11 @@ const operations: Record<string, Operation> = {
     await client.counter(name).add(1, { timeoutMs: timeout_ms });
     return {};
   },
+  async commit({ of, key, timeout_ms: timeoutMs }) {
+    const release = [states.get(of)?.hold as Hold];
+    await client.txn({ compare: [{ key, version: 0 }], success: [{ put: key, value: "" }], release, timeoutMs });
+    return {};
+  },
   async enqueue({ name, value = "", key, trace, txn }) {
     const queue = client.queue(name, { format: "text" });
     const headers = key ? { traceparent: key } : undefined;

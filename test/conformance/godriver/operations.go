@@ -26,13 +26,14 @@ func (o *operation) run() (fields, error) {
 		revision, err := client.Put(o.ctx, o.Key, o.Value)
 		return fields{"revision": revision}, err
 	case "add":
-		ctx := o.ctx
-		if o.Timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, millis(o.Timeout))
-			defer cancel()
-		}
+		ctx, cancel := o.limited()
+		defer cancel()
 		_, err := client.Counter(o.Name).Add(ctx, 1)
+		return nil, err
+	case "commit":
+		ctx, cancel := o.limited()
+		defer cancel()
+		_, err := client.Txn().If(conclave.Version(o.Key).Equal(0)).Then(conclave.OpPut(o.Key, ""), earlier(o.Of).hold.OpUnlock()).Commit(ctx)
 		return nil, err
 	case "enqueue":
 		return o.enqueue()
@@ -50,7 +51,7 @@ func (o *operation) run() (fields, error) {
 	case "skip":
 		return fields{"held": earlier(o.Of).session.Remaining() > millis(o.Skip)}, nil
 	case "downgrade":
-		ctx, cancel := context.WithTimeout(o.ctx, millis(o.Timeout))
+		ctx, cancel := o.limited()
 		defer cancel()
 		return nil, earlier(o.Of).hold.Downgrade(ctx)
 	case "block_log":
@@ -90,6 +91,14 @@ func (o *operation) run() (fields, error) {
 		return nil, o.discover()
 	}
 	return nil, fmt.Errorf("unknown op %q", o.Op)
+}
+
+// limited returns a context with the request's timeout, if it has one.
+func (o *operation) limited() (context.Context, context.CancelFunc) {
+	if o.Timeout == 0 {
+		return context.WithCancel(o.ctx)
+	}
+	return context.WithTimeout(o.ctx, millis(o.Timeout))
 }
 
 // stall stops the process, and returns once it has continued.
