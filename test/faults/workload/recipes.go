@@ -37,6 +37,7 @@ type grant struct {
 	guard   conclave.Condition          // nil for a barrier, and if hold has it
 	hold    *conclave.Hold              // only of a single mutex
 	finish  func(context.Context) error // only of a job
+	end     func() conclave.Op          // releases it in a transaction; only of a single mutex or a term
 }
 
 // target is a hold as an administrator sees it.
@@ -65,7 +66,7 @@ func grantOf(hold *conclave.Hold, err error) (*grant, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &grant{token: hold.Token(), ctx: hold.Context(), release: hold.Unlock, hold: hold}, nil
+	return &grant{token: hold.Token(), ctx: hold.Context(), release: hold.Unlock, hold: hold, end: hold.OpUnlock}, nil
 }
 
 func lockMutex(ctx context.Context, s *conclave.Session, name string) (*grant, error) {
@@ -106,7 +107,11 @@ func campaign(ctx context.Context, s *conclave.Session, name string) (*grant, er
 	if err != nil {
 		return nil, err
 	}
-	return &grant{token: term.Number(), guard: term.Guard(), ctx: term.Context(), release: func(ctx context.Context) error { return term.Resign(ctx) }}, nil
+	return &grant{
+		token: term.Number(), guard: term.Guard(), ctx: term.Context(),
+		release: func(ctx context.Context) error { return term.Resign(ctx) },
+		end:     func() conclave.Op { return term.OpResign() },
+	}, nil
 }
 
 func findTerm(ctx context.Context, admin *conclave.Client, name string) (*target, error) {

@@ -107,6 +107,11 @@ func (w *sdkWorker) turn(ctx, wait context.Context) error {
 	if w.last && g.finish != nil {
 		return cmp.Or(lost, g.finish(ctx))
 	}
+	// The session stays open, so a grant that outlives a failed transaction blocks the other workers (K6).
+	if g.end != nil && w.chance(3) {
+		_, err := w.sdk.Txn().Then(conclave.OpPut("committed", ""), g.end()).Commit(ctx)
+		return cmp.Or(lost, err)
+	}
 	// Only an interrupted release continues in the background. That of a block, such as Lead's, ignores ctx.
 	if err = g.release(ctx); err != nil && lost == nil && (ctx.Err() == nil || errors.Is(err, conclave.ErrPermissionDenied)) {
 		_ = w.session.Close(ctx) // the session expires otherwise
