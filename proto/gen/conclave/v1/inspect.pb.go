@@ -2320,7 +2320,7 @@ type SearchJobsRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Queue     string                 `protobuf:"bytes,2,opt,name=queue,proto3" json:"queue,omitempty"`
-	// If unspecified, ready jobs. Those are listed in claim order, all others newest first.
+	// If unspecified, ready jobs. Those are listed by priority and ID, all others newest first.
 	State JobState `protobuf:"varint,3,opt,name=state,proto3,enum=conclave.v1.JobState" json:"state,omitempty"`
 	// Text in the ID, group, last error or body, ignoring case.
 	Contains string `protobuf:"bytes,4,opt,name=contains,proto3" json:"contains,omitempty"`

@@ -441,7 +441,7 @@ func (x *GetJobResult) GetJob() *JobInfo {
 	return nil
 }
 
-// PeekJobs is a query for the jobs of a queue in one state, in claim order
+// PeekJobs is a query for the jobs of a queue in one state, by priority and ID
 // for ready ones, by id for the others.
 type PeekJobs struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -1165,7 +1165,7 @@ func (x *ListQueuesResult) GetMore() bool {
 	return false
 }
 
-// SearchJobs is a query for the jobs in one state that match a filter: ready ones in claim order,
+// SearchJobs is a query for the jobs in one state that match a filter: ready ones by priority and ID,
 // others newest first. It examines a limited number of jobs.
 type SearchJobs struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
