@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -120,7 +121,46 @@ var examples = map[string]func(*rig) bool{
 func TestPackages(t *testing.T) {
 	c, _ := productionCluster(t)
 	for name, install := range installers {
-		t.Run(name, func(t *testing.T) { runExamples(t, c, install(t, checkout, checkout)) })
+		t.Run(name, func(t *testing.T) {
+			installed := install(t, checkout, checkout)
+			runExamples(t, c, installed)
+			t.Run("README", func(t *testing.T) { runReadme(t, c, installed, name == "npm") })
+		})
+	}
+}
+
+// inNamespace returns the command of an example that uses a namespace.
+func (i installation) inNamespace(c *cluster, namespace, example string) *exec.Cmd {
+	cmd := commandIn(i.dir, i.command(example)...)()
+	cmd.Env = slices.Concat(launch.Environment(), c.env, i.env,
+		[]string{"CONCLAVE_ENDPOINTS=" + strings.Join(c.urls, ","), "CONCLAVE_NAMESPACE=" + namespace})
+	return cmd
+}
+
+// runReadme runs the Python or the TypeScript program in the repository's README.
+func runReadme(t *testing.T, c *cluster, installed installation, typeScript bool) {
+	readme, err := os.ReadFile(filepath.Join(checkout, "README.md"))
+	must(t, err)
+	language, file := "python", "readme.py"
+	if typeScript {
+		language, file = "ts", "examples/readme.ts"
+	}
+	blocks := regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllSubmatch(readme, -1)
+	if len(blocks) != 1 {
+		t.Fatalf("the README has %d blocks of %s, and the test runs one", len(blocks), language)
+	}
+	must(t, os.WriteFile(filepath.Join(installed.dir, file), blocks[0][1], 0o600))
+	if typeScript {
+		must(t, compile(t, installed.dir, file))
+	}
+	namespace := newNamespace(t, c)
+	p, err := launch.Start(installed.inNamespace(c, namespace, "readme"))
+	must(t, err)
+	if code, err := p.Wait(); err != nil || code != 0 {
+		t.Fatalf("exit code %d: %v\n%s", code, err, p.Output())
+	}
+	if kv, err := c.dial(t, namespace).Get(t.Context(), "invoice/42/state"); err != nil || kv.String() != "sent" {
+		t.Errorf("the key is %v: %v", kv, err)
 	}
 }
 
@@ -128,10 +168,7 @@ func runExamples(t *testing.T, c *cluster, installed installation) {
 	for example, done := range examples {
 		t.Run(example, func(t *testing.T) {
 			namespace := newNamespace(t, c)
-			cmd := commandIn(installed.dir, installed.command(example)...)()
-			cmd.Env = slices.Concat(launch.Environment(), c.env, installed.env,
-				[]string{"CONCLAVE_ENDPOINTS=" + strings.Join(c.urls, ","), "CONCLAVE_NAMESPACE=" + namespace})
-			p, err := launch.Start(cmd)
+			p, err := launch.Start(installed.inNamespace(c, namespace, example))
 			must(t, err)
 			defer p.Kill()
 			r := &rig{t: t, ctx: t.Context(), root: c.dial(t, namespace)}
