@@ -244,17 +244,17 @@ lint-windows: ## Vet the SDK and the CLI for Windows
 	GOOS=windows go vet ./sdk/... ./cmd/conclave/...
 
 check-generated: generate console ## Check that the generated code and pages are committed
-	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go docs/configuration.md docs/errors.md console/dist); \
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md docs/regressions.md console/dist); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
 
 check-breaking: $(BUF) ## Check that the protos are compatible with every release
 	.ci/breaking
 
-generate: $(BUF) ## Generate the Go code from proto/conclave, docs/configuration.md and docs/errors.md
+generate: $(BUF) ## Generate the Go code from proto/conclave, and the references in docs
 	$(BUF) generate --template proto/buf.gen.yaml
 	$(BUF) generate --template proto/buf.gen.query.yaml
 	go run ./internal/generate
-	go test -vet=off -count=1 ./internal/config ./sdk/servertest -run='^Test(Error)?Reference$$' -update
+	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave ./test/monitoring ./internal/lint -run='^Test(Error|Alert)?Reference$$' -update
 
 # CI cannot reach the databases of these tools.
 vuln: ## Look for known vulnerabilities in the dependencies; run it before a release

@@ -9,7 +9,7 @@ func registerMemory(registry *prometheus.Registry, n *Node) {
 	}, []string{"source"})
 	limit.WithLabelValues(string(n.buffers.budget.Limit.Source)).Set(float64(n.buffers.budget.Limit.Bytes))
 	parts := prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "conclave_memory_budget_bytes", Help: "Maximum size of each part of the memory budget.",
+		Name: "conclave_memory_budget_bytes", Help: "Maximum size of each part of the memory budget. Per node: tables (block cache and memtables), recent_records, state (0 without a limit) and gc_headroom. The others are per instance.",
 	}, []string{"part"})
 	for part, bytes := range n.buffers.parts() {
 		parts.WithLabelValues(part).Set(float64(bytes))

@@ -23,7 +23,7 @@ var (
 	moveBlockedDesc = prometheus.NewDesc("conclave_shard_move_blocked",
 		"1 if a necessary move of one of the shard's replicas cannot begin.", []string{"shard"}, nil)
 	zoneAtRiskDesc = prometheus.NewDesc("conclave_shard_zone_at_risk",
-		"1 if the shard loses its quorum when one zone fails.", []string{"shard"}, nil)
+		"1 if the shard loses its quorum when one zone fails; 0 if all nodes share a zone.", []string{"shard"}, nil)
 	irreplaceableDesc = prometheus.NewDesc("conclave_member_irreplaceable",
 		"1 if the other members have no room for the member's replicas.", []string{"member"}, nil)
 	drainedDesc  = prometheus.NewDesc("conclave_member_drained", "1 if the member is drained or being removed.", []string{"member"}, nil)

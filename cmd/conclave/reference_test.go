@@ -1,8 +1,9 @@
 package main
 
 import (
-	"os"
-	"regexp"
+	"cmp"
+	"flag"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -10,31 +11,54 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/test/manual"
 )
 
-// The CLI reference mentions every command and every global flag.
-func TestReferenceIsComplete(t *testing.T) {
-	const path = "../../docs/cli.md"
-	page, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
+var update = flag.Bool("update", false, "write docs/commands.md instead of checking it")
+
+// eachCommand visits a command and all that are below it.
+func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
+	visit(cmd)
+	for _, sub := range cmd.Commands() {
+		eachCommand(sub, visit)
 	}
-	require := func(text string) {
-		if !regexp.MustCompile(regexp.QuoteMeta(text) + `[^\w-]`).Match(page) {
-			t.Errorf("%s does not mention %q", path, text)
-		}
-	}
-	var visit func(*cobra.Command)
-	visit = func(cmd *cobra.Command) {
-		if !cmd.IsAvailableCommand() || strings.HasPrefix(cmd.CommandPath(), "conclave completion ") {
+}
+
+// TestReference checks that docs/commands.md has the current help. `make generate` runs it with -update.
+func TestReference(t *testing.T) {
+	root := newRootCommand(cli.New(nil, nil, nil, nil))
+	var page strings.Builder
+	page.WriteString("This page has the help of each command. [The CLI](cli.md) describes what they have in common.\n\n")
+	fmt.Fprintf(&page, "## Global flags\n\n```text\n%s```\n\n", root.PersistentFlags().FlagUsages())
+	eachCommand(root, func(cmd *cobra.Command) {
+		if cmd == root || !cmd.IsAvailableCommand() || cmd.Parent().Name() == "completion" {
 			return
 		}
-		require(cmd.CommandPath())
-		for _, sub := range cmd.Commands() {
-			visit(sub)
+		level := strings.Count(cmd.CommandPath(), " ") + 1
+		fmt.Fprintf(&page, "%s %s\n\n```text\n%s\n", strings.Repeat("#", level), cmd.CommandPath(), strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)))
+		if !cmd.HasAvailableSubCommands() {
+			fmt.Fprintf(&page, "\nUsage:\n  %s\n", cmd.UseLine())
 		}
+		if cmd.HasExample() {
+			fmt.Fprintf(&page, "\nExamples:\n%s\n", cmd.Example)
+		}
+		isServer := cmd.Parent() == root && (cmd.Name() == "server" || cmd.Name() == "etcd")
+		if flags := cmd.LocalFlags(); flags.HasAvailableFlags() && !isServer {
+			fmt.Fprintf(&page, "\nFlags:\n%s", usages(flags))
+		}
+		page.WriteString("```\n\n")
+		if isServer {
+			page.WriteString("[Configuration](configuration.md) lists its flags.\n\n")
+		}
+	})
+	manual.Generated(t, *update, "commands.md", "Commands", "make generate", "the commands' help", page.String())
+}
+
+// usages returns the help of flags, without trailing spaces.
+func usages(flags *pflag.FlagSet) string {
+	var out strings.Builder
+	for line := range strings.Lines(flags.FlagUsages()) {
+		out.WriteString(strings.TrimRight(line, " \n") + "\n")
 	}
-	root := newRootCommand(cli.New(nil, nil, nil, nil))
-	visit(root)
-	root.PersistentFlags().VisitAll(func(f *pflag.Flag) { require("--" + f.Name) })
+	return out.String()
 }

@@ -38,7 +38,8 @@ Exit codes:
   0    success
   1    the operation failed or was rejected
   2    invalid command line
-  3    the cluster is unreachable, has no quorum, is overloaded or is low on disk
+  3    the cluster is unreachable, has no quorum, is overloaded, or is at a limit of disk space,
+       memory or size
   4    a lock, leadership, registration, job or lease was lost while it was held
   5    server: the node was removed from its cluster (0 in etcd mode)
   127  the child command cannot be started

@@ -1,4 +1,4 @@
-# Prometheus alert rules for Conclave. docs/monitoring.md says what to do about each alert.
+# Prometheus alert rules for Conclave. `make generate` writes docs/alerts.md from them.
 # They expect one scrape job per cluster, with "conclave" in its name. Adjust the thresholds to your workload.
 groups:
   - name: conclave-cluster
@@ -9,12 +9,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not respond."
+          description: "Restart the node, or replace it."
+          manual: docs/operations.md#replacing-a-node
       - alert: ConclaveNoLeader
         expr: conclave_shard_has_leader == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} knows no leader of shard {{ $labels.shard }}."
+          description: "If one node reports it, check its network. Otherwise start the other nodes, or recover from quorum loss."
+          manual: docs/operations.md#recovering-from-quorum-loss
       - alert: ConclaveShardUnderReplicated
         # A partitioned node reaches no replicas, so all nodes must agree.
         expr: min by (job, shard) (conclave_shard_under_replicated) == 1
@@ -22,131 +26,165 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Shard {{ $labels.shard }} has too few reachable replicas."
+          description: "Restart the failed node, or add one. `conclave shard list` shows why the shard is not repaired."
       - alert: ConclaveShardMoveStuck
         expr: max by (job, shard) (conclave_shard_move_seconds > bool 20 * 60) + max by (job, shard) (conclave_shard_move_blocked) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "A move of a replica of shard {{ $labels.shard }} cannot begin, or does not finish."
+          description: "`conclave shard list` shows the move, or what blocks it. Start or add a node, or raise the limit that it names."
       - alert: ConclaveZoneToleranceLost
         expr: min by (job, shard) (conclave_shard_zone_at_risk) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Shard {{ $labels.shard }} would not survive the loss of a zone."
+          description: "Add or undrain a node in a third zone, or correct a `--zone`."
       - alert: ConclaveNoRepairCapacity
         expr: min by (job, member) (conclave_member_irreplaceable) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The other nodes could not absorb the loss of {{ $labels.member }}."
+          description: "Add a node, or raise the limit that `conclave status` names."
       - alert: ConclaveNodeDrained
         expr: max by (job, member) (conclave_member_drained) == 1
         for: 6h
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} is still drained."
+          description: "Remove the member, or run `conclave member drain NAME --undo`."
       - alert: ConclaveMixedVersions
         expr: max by (job) (conclave_member_versions) > 1
         for: 6h
         labels: {severity: warning}
         annotations:
           summary: "The members run {{ $value }} different versions."
+          description: "Finish the upgrade, or roll it back."
+          manual: docs/operations.md#upgrading-and-rolling-back
       - alert: ConclaveNamespaceNearQuota
         expr: max by (job, ns) (conclave_namespace_used_bytes / conclave_namespace_max_bytes) > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Namespace {{ $labels.ns }} uses {{ $value | humanizePercentage }} of its size quota."
+          description: "Look for a growing queue or key history, or raise the quota."
+          manual: docs/tenants.md#quotas
       - alert: ConclaveNamespaceOverQuota
         expr: max by (job, ns) (conclave_namespace_used_bytes / conclave_namespace_max_bytes) > 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Writes are rejected, because namespace {{ $labels.ns }} is over its size quota."
+          description: "Start workers, or delete keys and compact, or raise `--max-size`."
       - alert: ConclaveNamespaceThrottled
         expr: sum by (job, ns) (increase(conclave_namespace_rejected_total{quota="writes"}[5m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Namespace {{ $labels.ns }} keeps exceeding its write quota."
+          description: "Find the busy client, or raise `--max-writes`."
       - alert: ConclaveFrequentElections
         expr: max by (job, shard) (max_over_time(conclave_shard_term[15m]) - min_over_time(conclave_shard_term[15m])) > 6
         labels: {severity: warning}
         annotations:
           summary: "Shard {{ $labels.shard }} had {{ $value }} elections in 15 minutes."
+          description: "Check disk and network latency, and CPU throttling."
       - alert: ConclaveDiskSpaceLow
         expr: conclave_disk_free_bytes < 2 * conclave_disk_least_bytes
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk space left."
+          description: "Enlarge the disk, or compact the history."
+          manual: docs/operations.md#history-compaction-and-defragmentation
       - alert: ConclaveNearQuota
         expr: etcd_mvcc_db_total_size_in_bytes{job=~".*conclave.*"} / (etcd_server_quota_backend_bytes > 0) > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The state of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its quota."
+          description: "Compact and defragment, or raise `--quota-backend-bytes`."
       - alert: ConclaveNoSpace
         expr: max by (job, member) (conclave_no_space) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Writes are rejected, because {{ $labels.member }} is low on disk space or over its quota."
+          description: "Enlarge the disk, or delete keys and compact."
+          manual: docs/operations.md#recovering-from-low-disk-space
       - alert: ConclaveMemoryLow
         expr: conclave_memory_state_bytes / ignoring (part) (conclave_memory_budget_bytes{part="state"} > 0) > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The state of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its memory budget."
+          description: "Look for a growing queue, or raise the memory limit."
+          manual: docs/operations.md#memory
       - alert: ConclaveNoMemory
         expr: max by (job, member) (conclave_no_memory) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "New jobs and locks are rejected, because {{ $labels.member }} is at its memory limit."
+          description: "Finish or purge jobs, close sessions, or raise the memory limit."
+          manual: docs/operations.md#recovering-from-the-memory-limit
       - alert: ConclaveConnectionsRejected
         expr: increase(conclave_client_connections_refused_total[5m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has reached its connection limit."
+          description: "Find the client that opens too many, or raise the descriptor limit."
+          manual: docs/limits.md#overload-and-backpressure
       - alert: ConclaveReplicasDiffer
         expr: sum by (job) (increase(conclave_corruptions_total[6h])) > 0
         labels: {severity: critical}
         annotations:
           summary: "A comparison found that the replicas differ."
+          description: "Check the hardware of the node that `conclave status` names, or report a bug."
       - alert: ConclaveReplicaDamaged
         expr: max by (job) (conclave_damaged_replicas) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "A damaged replica has not been rebuilt."
+          description: "`conclave status` shows why the rebuild is blocked."
+          manual: docs/damage.md#when-a-rebuild-is-blocked
       - alert: ConclaveReplicaRebuilt
         expr: conclave_recent_rebuilds > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has rebuilt damaged data in the last 24 hours."
+          description: "Check the node's disk and memory."
       - alert: ConclaveSplitBrain
         expr: conclave_has_successor == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} belongs to a cluster that --force-new-cluster has replaced."
+          description: "Stop the old cluster."
       - alert: ConclavePeerConflict
         expr: conclave_peer_conflicts > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A peer of {{ $labels.instance }} has the wrong data, or rejects it."
+          description: "`conclave endpoint status` names the peer with the wrong data."
+          manual: docs/operations.md#wrong-or-missing-data-directory
       - alert: ConclaveCertificateExpires
         expr: conclave_certificate_expires_seconds < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
+          description: "Renew the certificate."
+          manual: docs/security.md#certificate-runbooks
       - alert: ConclaveCAExpires
         expr: min by (job, port) (conclave_ca_expires_seconds) < 30 * 86400
         labels: {severity: warning}
         annotations:
           summary: "The CA for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
+          description: "Rotate the CA."
+          manual: docs/security.md#rotating-the-ca
       - alert: ConclaveBackupOverdue
         # The range covers a node that is down or replaced. Without any backup, the age is counted from
         # the earliest start of a node, which a restart does not reset.
@@ -160,6 +198,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No cluster backup was stored for {{ $value | humanizeDuration }}."
+          description: "Check the job that runs `conclave snapshot save --all`, or create one."
+          manual: docs/backup.md#scheduled-backups-and-retention
 
   # Every replica reports the same values for these, so the rules take the maximum.
   - name: conclave-recipes
@@ -170,66 +210,80 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A job of queue {{ $labels.name }} has waited for {{ $value | humanizeDuration }}."
+          description: "Add workers, raise the queue's limits, or find out why the workers are slow."
       - alert: ConclaveQueueStalled
         expr: max by (job, ns, name) (conclave_queue_stalled_seconds) > 5 * 60
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Queue {{ $labels.name }} has started no job for {{ $value | humanizeDuration }}."
+          description: "Retry the job that `conclave why QUEUE` shows, and set a time limit."
+          manual: docs/recipes/queue.md#jobs-that-hang
       - alert: ConclaveQueuePaused
         expr: max by (job, ns, name) (conclave_queue_paused) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "Queue {{ $labels.name }} has been paused for an hour."
+          description: "Resume the queue once the reason for its pause is gone."
       - alert: ConclaveQueueUnattended
         expr: max by (job, ns, name) (conclave_queue_unattended) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Queue {{ $labels.name }} has ready jobs and no worker."
+          description: "Start the workers."
       - alert: ConclaveDeadJobs
         expr: max by (job, ns, name) (conclave_queue_jobs{state="dead"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Queue {{ $labels.name }} has {{ $value }} dead jobs."
+          description: "Fix the cause that `conclave why QUEUE JOB` shows, then retry or cancel the jobs."
+          manual: docs/recipes/queue.md#dead-letter-jobs
       - alert: ConclaveLockStuck
         expr: max by (job, ns) (conclave_lock_longest_blocking_hold_seconds) > 15 * 60
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A lock with waiters has been held for {{ $value | humanizeDuration }}."
+          description: "Find the lock with `conclave mutex list`, and its holder with `conclave why NAME`. A standby that always waits for a lock also fires this."
       - alert: ConclaveHoldsLost
         expr: max by (job, ns, kind) (increase(conclave_holds_lost_total{cause="expired"}[15m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "A grant of kind {{ $labels.kind }} expired while it was held."
+          description: "A holder crashed, paused or was disconnected, or a job took longer than its claim. Check its log."
       - alert: ConclaveSessionsExpire
         expr: max by (job, ns) (increase(conclave_sessions_expired_total[15m])) > 10
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanize }} sessions expired in 15 minutes."
+          description: "Check the clients' network and pauses, and whether they close their sessions."
       - alert: ConclaveElectionLeaderless
         expr: max by (job, ns, name) (conclave_election_leaderless) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Election {{ $labels.name }} has no leader and no candidate."
+          description: "Start a candidate. Exclude elections that end on purpose."
       - alert: ConclaveServiceUnavailable
         expr: max by (job, ns, name) (conclave_service_unavailable) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Service {{ $labels.name }} has no serving instance."
+          description: "Start or undrain an instance. Exclude services that end on purpose."
       - alert: ConclaveScheduleMissed
         expr: time() - max by (job, ns, name) (conclave_schedule_last_missed_timestamp_seconds) < 86400
         labels: {severity: warning}
         annotations:
           summary: "Schedule {{ $labels.name }} missed a run {{ $value | humanizeDuration }} ago."
+          description: "If the work is still needed, run `conclave schedule run NAME`."
       - alert: ConclaveScheduleFailing
         expr: max by (job, ns, name) (conclave_schedule_failing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Schedule {{ $labels.name }} cannot add its job."
+          description: "`conclave why NAME` shows the reason."

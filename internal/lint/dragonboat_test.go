@@ -10,6 +10,12 @@ import (
 const workaroundsPage = "docs/dragonboat.md"
 
 var (
+	// ofPackage captures a package and its tests in a row of that page: "`cluster` TestOne, TestTwo".
+	ofPackage = regexp.MustCompile("`([a-z/]+)` (Test[^`;|]*)")
+	tests     = regexp.MustCompile(`(?m)^func (Test[A-Z]\w+)\(`)
+)
+
+var (
 	// linked matches a go:linkname directive, and the name of its target.
 	linked = regexp.MustCompile(`(?m)^\s*//go:linkname \w+ \S+\.(\w+)$`)
 	// assumption matches the tests of Dragonboat's own behavior.

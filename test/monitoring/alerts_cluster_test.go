@@ -26,17 +26,11 @@ import (
 	"github.com/conclavehq/conclave/test/profile"
 )
 
-// Every alert has a test that fires it, and a row in the manual.
-func TestAlertsAreTestedAndDocumented(t *testing.T) {
+func TestAlertsAreTested(t *testing.T) {
 	shipped := submatches(`alert: (\w+)`, readFile(t, alertsFile))
-	tests := readFile(t, "alerts_cluster_test.go") + readFile(t, "alerts_recipes_test.go")
-	for where, names := range map[string][]string{
-		"the tests":  submatches(`p\.fires\("(\w+)"`, tests),
-		"the manual": submatches("(?m)^\\| `(Conclave\\w+)`", readFile(t, "../../docs/monitoring.md")),
-	} {
-		if !slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(shipped))) {
-			t.Errorf("%s have the alerts %v, want %v", where, names, shipped)
-		}
+	tested := submatches(`p\.fires\("(\w+)"`, readFile(t, "alerts_cluster_test.go")+readFile(t, "alerts_recipes_test.go"))
+	if !slices.Equal(slices.Sorted(slices.Values(tested)), slices.Sorted(slices.Values(shipped))) {
+		t.Errorf("the tests fire the alerts %v, want %v", tested, shipped)
 	}
 }
 

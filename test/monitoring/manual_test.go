@@ -1,26 +1,60 @@
 package monitoring
 
 import (
+	"flag"
+	"fmt"
 	"io"
-	"maps"
 	"net/http"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/manual"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
-// docs/monitoring.md names exactly the metrics that a node exports.
-func TestManualListsAllMetrics(t *testing.T) {
+var update = flag.Bool("update", false, "write docs/alerts.md and docs/metrics.md instead of checking them")
+
+// TestAlertReference checks that docs/alerts.md is current, and that each alert says what to do.
+func TestAlertReference(t *testing.T) {
+	var file struct {
+		Groups []struct {
+			Rules []struct {
+				Alert, For          string
+				Labels, Annotations map[string]string
+			}
+		}
+	}
+	must(t, yaml.Unmarshal([]byte(readFile(t, alertsFile)), &file))
+	var page strings.Builder
+	page.WriteString("[Monitoring](monitoring.md#alerts-and-dashboard) shows how to install these rules.\n\n")
+	page.WriteString("| Alert | Severity | After | What to do |\n|---|---|---|---|\n")
+	for _, group := range file.Groups {
+		for _, rule := range group.Rules {
+			action := rule.Annotations["description"]
+			if action == "" {
+				t.Errorf("%s has no description", rule.Alert)
+			}
+			if link := strings.TrimPrefix(rule.Annotations["manual"], "docs/"); link != "" {
+				action += " [More](" + link + ")"
+			}
+			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", rule.Alert, rule.Labels["severity"], rule.For, action)
+		}
+	}
+	manual.Generated(t, *update, "alerts.md", "Alerts", "make generate", "deploy/monitoring/alerts.yaml", page.String())
+}
+
+// TestMetricReference checks that docs/metrics.md has exactly the metrics that a node exports.
+func TestMetricReference(t *testing.T) {
 	t.Parallel()
 	withDNS := func(int) []string { return []string{"--listen-dns-urls", "udp://" + launch.Addresses(1)[0]} }
 	c, ctx := profile.ForTest(t, profile.Config{NodeFlags: withDNS}), t.Context()
@@ -40,43 +74,52 @@ func TestManualListsAllMetrics(t *testing.T) {
 	}
 	await(t, c, n, 1, "conclave_queue_jobs")
 	await(t, c, n, 1, "etcd_debugging_mvcc_keys_total")
-	samples := awaitNativeCalls(t, c, n)
-	req := result(http.NewRequest(http.MethodGet, n.URL(profile.ClientPort)+"/metrics", nil))(t)
+	text := awaitNativeCalls(t, c, n)
+	req := metricsRequest(t, n)
 	req.SetBasicAuth(profile.Root().Name, profile.Root().Password)
-	for began := time.Now(); samples.value("conclave_namespace_used_bytes") == 0 && time.Since(began) < launch.Patience; {
-		maps.Copy(samples, scrapeWith(t, c, req))
+	for began := time.Now(); !strings.Contains(text, "conclave_namespace_used_bytes") && time.Since(began) < launch.Patience; {
+		text += fetch(t, c, req)
 		pause.For(ctx, 50*time.Millisecond) // the size is measured in the background
 	}
-	var exported []string
-	for series := range samples {
-		name, _, _ := strings.Cut(series, "{")
-		exported = append(exported, histogramParts.ReplaceAllString(name, "_seconds"))
-	}
-	manual, err := os.ReadFile("../../docs/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	const name = `((?:conclave|etcd|grpc_server)_\w*[a-z])`
-	var listed []string
-	for _, cell := range submatches(`(?m)^\| (.*?) \|`, string(manual)) { // first columns
-		listed = append(listed, submatches("`"+name+"`", cell)...)
-	}
-	for _, metric := range submatches(`(?m)^`+name+`$`, strings.Join(exported, "\n")) {
-		if !slices.Contains(listed, metric) {
-			t.Errorf("the manual has no row for %s", metric)
-		}
-	}
-	for _, metric := range submatches(`\b`+name+`\b`, string(manual)) {
-		if !slices.Contains(exported, metric) {
+	manual.Generated(t, *update, "metrics.md", "Metrics", "go test ./test/monitoring -run TestMetricReference -update", "a node's metrics",
+		"[Monitoring](monitoring.md#metrics) explains how to scrape and aggregate these.\n\n"+metricTable(t, text))
+	for _, metric := range submatches(`\b(`+ownMetric+`)\b`, readFile(t, "../../docs/monitoring.md")) {
+		if !strings.Contains(text, "# HELP "+metric+" ") {
 			t.Errorf("the manual names %s, which the node does not export", metric)
 		}
 	}
 }
 
-var histogramParts = regexp.MustCompile(`_seconds_(bucket|count|sum)$`)
+const ownMetric = `(?:conclave|etcd|grpc_server)_\w*[a-z]`
+
+var (
+	description    = regexp.MustCompile(`(?m)^# HELP (` + ownMetric + `) (.*)\n# TYPE \S+ (\w+)$`)
+	histogramParts = regexp.MustCompile(`_seconds_(bucket|count|sum)$`)
+)
+
+// metricTable describes the metrics in the text of some scrapes.
+func metricTable(t *testing.T, text string) string {
+	labels := make(map[string][]string)
+	for series := range parse(t, text) {
+		name, rest, _ := strings.Cut(series, "{")
+		name = histogramParts.ReplaceAllString(name, "_seconds")
+		for _, label := range submatches(`(\w+)="`, rest) {
+			if label != "le" {
+				labels[name] = append(labels[name], "`"+label+"`")
+			}
+		}
+	}
+	var rows []string
+	for _, m := range description.FindAllStringSubmatch(text, -1) {
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", m[1], m[3], strings.Join(sortedSet(labels[m[1]]), ", "), m[2]))
+	}
+	return "| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n" + strings.Join(sortedSet(rows), "")
+}
+
+func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
 // awaitNativeCalls makes a native call and opens a native stream at a node, and returns a later scrape.
-func awaitNativeCalls(t *testing.T, c *profile.Cluster, n *profile.Node) page {
+func awaitNativeCalls(t *testing.T, c *profile.Cluster, n *profile.Node) string {
 	user, err := c.User(t.Context(), profile.ReadKeys)
 	if err != nil {
 		t.Fatal(err)
@@ -96,7 +139,8 @@ func awaitNativeCalls(t *testing.T, c *profile.Cluster, n *profile.Node) page {
 		t.Fatal("the watch did not start:", err)
 	}
 	defer stream.Close()
-	return await(t, c, n, 1, "conclave_rpc_open_streams")
+	await(t, c, n, 1, "conclave_rpc_open_streams")
+	return fetch(t, c, metricsRequest(t, n))
 }
 
 // submatches returns the first group of each match.

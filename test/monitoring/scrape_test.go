@@ -21,10 +21,19 @@ type page map[string]float64
 // scrape reads a node's metrics without a login.
 func scrape(t *testing.T, c *profile.Cluster, n *profile.Node) page {
 	t.Helper()
-	return scrapeWith(t, c, result(http.NewRequest(http.MethodGet, n.URL(profile.ClientPort)+"/metrics", nil))(t))
+	return scrapeWith(t, c, metricsRequest(t, n))
+}
+
+func metricsRequest(t *testing.T, n *profile.Node) *http.Request {
+	return result(http.NewRequest(http.MethodGet, n.URL(profile.ClientPort)+"/metrics", nil))(t)
 }
 
 func scrapeWith(t *testing.T, c *profile.Cluster, req *http.Request) page {
+	t.Helper()
+	return parse(t, fetch(t, c, req))
+}
+
+func fetch(t *testing.T, c *profile.Cluster, req *http.Request) string {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: c.TLS()}, Timeout: launch.Patience}
 	defer client.CloseIdleConnections()
@@ -37,15 +46,18 @@ func scrapeWith(t *testing.T, c *profile.Cluster, req *http.Request) page {
 	if err != nil || res.StatusCode != http.StatusOK {
 		t.Fatalf("%s, %v: %s", res.Status, err, body)
 	}
+	return string(body)
+}
+
+func parse(t *testing.T, body string) page {
+	t.Helper()
 	samples := make(page)
-	for line := range strings.Lines(string(body)) {
+	for line := range strings.Lines(body) {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
 		i := strings.LastIndexByte(line, ' ')
-		if samples[line[:i]], err = strconv.ParseFloat(strings.TrimSpace(line[i:]), 64); err != nil {
-			t.Fatal(err)
-		}
+		samples[line[:i]] = result(strconv.ParseFloat(strings.TrimSpace(line[i:]), 64))(t)
 	}
 	return samples
 }
