@@ -29,6 +29,7 @@ token is reused and watches from a skipped revision must restart. A bump below t
 is applied exactly, so restoring the file twice then reuses tokens.
 
 A file from "save --format keys" or etcdctl requires an existing namespace without keys.
+Its keys are visible at once, and stay if the restore fails; then repeat it.
 
 ` + importAuthHelp + `
 If the source had authentication enabled and the file has no users, the destination must
