@@ -1,9 +1,13 @@
 package released
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
+	"time"
 
+	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/launch"
 )
 
@@ -48,5 +52,48 @@ func TestAckClaimsOnAReleasedServer(t *testing.T) {
 		if stats := c.must(old, "queue", "stats", "q"); !strings.Contains(stats, "3 acked, 0 nacked") {
 			t.Errorf("the queue is %s", stats)
 		}
+	})
+}
+
+// workOffJobs runs a job that a waiting worker gets, one that an ack claims, and one that panics.
+func workOffJobs(t *testing.T, c *conclave.Client) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), launch.Patience)
+	defer cancel()
+	queue := c.Queue("jobs")
+	id, err := queue.Enqueue(ctx, []byte("first"), conclave.WithDelay(100*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	work, stop := context.WithCancel(ctx)
+	defer stop()
+	err = c.WithSession(work, func(work context.Context, s *conclave.Session) error {
+		return s.Worker("jobs").Work(work, 1, func(ctx context.Context, job *conclave.Job) error {
+			if job.ID != id {
+				stop()
+				panic("a failure with a stack")
+			}
+			_, err := queue.Enqueue(ctx, []byte("second"), conclave.WithMaxAttempts(1))
+			return err
+		})
+	})
+	if job, getErr := queue.Get(ctx, id+1); getErr != nil || job.State != conclave.JobDead || err != nil && !errors.Is(err, context.Canceled) {
+		t.Fatalf("the worker ended with %v, and its last job is %+v (%v)", err, job, getErr)
+	}
+}
+
+// releaseInTransaction returns the result of a transaction that releases a hold, which must be free afterwards.
+func releaseInTransaction(t *testing.T, c *conclave.Client) error {
+	t.Helper()
+	return c.WithSession(t.Context(), func(ctx context.Context, s *conclave.Session) error {
+		hold, err := s.Mutex("committed").Lock(ctx)
+		if err != nil {
+			return err
+		}
+		_, err = c.Txn().Then(hold.OpUnlock()).Commit(ctx)
+		if info, getErr := c.GetMutex(ctx, "committed"); getErr != nil || info.Hold != nil {
+			t.Errorf("after the transaction, the mutex is %+v (%v)", info, getErr)
+		}
+		return err
 	})
 }

@@ -58,16 +58,17 @@ func TestRollback(t *testing.T) {
 		}
 	}
 	// Format 14 changes what these commands store.
-	recreate := func() {
+	useChangedCommands := func() {
 		t.Helper()
 		_, err := c.Root.CreateNamespace(ctx, "blue")
 		check(errors.Join(err, c.Root.DeleteNamespace(ctx, "blue")))
+		workOffJobs(t, c.Root)
 	}
 
 	for _, n := range c.Nodes {
 		n.Binary = now
 		check(n.Restart())
-		recreate()
+		useChangedCommands()
 		equalHashes(n.Name + " is upgraded")
 	}
 	if state, err := c.Root.Upgrade(ctx); err != nil || state.Finalized || state.ActiveFormat != 13 || state.FinalizeIn == nil || *state.FinalizeIn < 23*time.Hour {
@@ -75,6 +76,15 @@ func TestRollback(t *testing.T) {
 	}
 	if _, err := c.Root.ProtectNamespace(ctx, "default", true); !errors.Is(err, conclave.ErrNotUpgraded) {
 		t.Fatalf("protection before the upgrade is finalized: %v", err)
+	}
+	queue := c.Root.Queue("jobs")
+	_, laned := queue.Enqueue(ctx, nil, conclave.WithLane("a"))
+	_, limited := queue.Enqueue(ctx, nil, conclave.WithJobTimeout(time.Minute))
+	_, _, kicked := queue.KickClaimedJobs(ctx, []conclave.JobID{1})
+	for i, err := range []error{laned, limited, kicked, queue.Set(ctx, conclave.MaxRunning(1)), queue.Pause(ctx, "", 0), releaseInTransaction(t, c.Root)} {
+		if !errors.Is(err, conclave.ErrNotUpgraded) {
+			t.Fatalf("new request %d before the upgrade is finalized: %v", i, err)
+		}
 	}
 	if _, err := app.FinalizeUpgrade(ctx); !errors.Is(err, conclave.ErrPermissionDenied) {
 		t.Fatalf("an application finalizes the upgrade: %v", err)
@@ -91,7 +101,7 @@ func TestRollback(t *testing.T) {
 		}
 		n.Binary = old
 		check(n.Restart())
-		recreate()
+		useChangedCommands()
 		equalHashes(n.Name + " is rolled back")
 	}
 
