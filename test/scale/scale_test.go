@@ -105,18 +105,23 @@ func TestLostShardRunbook(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.run("endpoint", "hash") // all replicas have the write
-	kept, killed := onlyLosing(t, lost, shards)
-	survivor := r.node(kept)
+	killed := onlyLosing(t, lost, shards)
 	for _, name := range killed {
 		r.node(name).Kill()
 	}
-	r.ask(survivor)
-	r.await(func(p *conclavev1.GetPlacementResponse) error {
-		if s := p.GetShards()[len(shards)-1]; s.GetLeader() != "" || !s.GetUnderReplicated() {
-			return fmt.Errorf("not lost yet: %v", s)
+	// Each node notices the loss by itself, and the CLI may call any of them.
+	for _, n := range r.Nodes {
+		if !n.Runs() {
+			continue
 		}
-		return nil
-	})
+		r.ask(n)
+		r.await(func(p *conclavev1.GetPlacementResponse) error {
+			if s := p.GetShards()[len(shards)-1]; s.GetLeader() != "" || !s.GetUnderReplicated() {
+				return fmt.Errorf("not lost yet at %s: %v", n.Name, s)
+			}
+			return nil
+		})
+	}
 
 	session, err := r.Root.NewSession(t.Context())
 	if err != nil {
@@ -144,9 +149,8 @@ func TestLostShardRunbook(t *testing.T) {
 	}
 }
 
-// onlyLosing splits the nodes of a shard into one survivor and the nodes to kill, such that the other
-// shards keep their quorum.
-func onlyLosing(t *testing.T, lost *conclavev1.PlacedShard, shards []*conclavev1.PlacedShard) (survivor string, killed []string) {
+// onlyLosing returns all but one of a shard's nodes, such that the other shards keep their quorum without them.
+func onlyLosing(t *testing.T, lost *conclavev1.PlacedShard, shards []*conclavev1.PlacedShard) (killed []string) {
 	t.Helper()
 	without := func(s *conclavev1.PlacedShard, down ...string) (nodes []string) {
 		for _, r := range s.GetReplicas() {
@@ -159,9 +163,9 @@ func onlyLosing(t *testing.T, lost *conclavev1.PlacedShard, shards []*conclavev1
 	for _, survivor := range without(lost) {
 		killed := without(lost, survivor)
 		if !slices.ContainsFunc(shards, func(s *conclavev1.PlacedShard) bool { return s != lost && len(without(s, killed...)) < 2 }) {
-			return survivor, killed
+			return killed
 		}
 	}
 	t.Fatalf("shard %d cannot lose its quorum alone: %v", lost.GetShardId(), shards)
-	return "", nil
+	return nil
 }
