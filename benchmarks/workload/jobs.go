@@ -21,6 +21,8 @@ import (
 
 var (
 	timePerJob     = extra("job_us", "time per job", "µs")
+	jobsPerSecond  = Figure{"throughput", "/s", func(r measure.Result) float64 { return 1e6 / timePerJob.Of(r) }}
+	mostRunning    = extra("running", "most jobs running at once", "")
 	timePerEnqueue = Figure{"time per job", "µs", func(r measure.Result) float64 { return 1e6 / r.Rate }}
 )
 
@@ -34,7 +36,7 @@ func jobQueues() []Workload {
 	queue, outbox := (*system.Cluster).OpenQueue, (*system.Cluster).OpenOutbox
 	all = append(all, Workload{
 		Name: "bullmq-backlog-16", Title: "TypeScript: a backlog, 16 handlers, against BullMQ", Peer: "redis",
-		Goals: []Goal{shown(timePerJob)}, Run: workInNode(10_000, 16),
+		Goals: []Goal{shown(timePerJob)}, Run: workInNode(10_000, 16, 0, 0),
 		Note: "Redis" + unreplicated + "Redis syncs each write. The client's CPU time excludes Node.js.",
 	}, Workload{
 		Name: "river-backlog-256", Title: "a backlog, 256 handlers, against River", Peer: "postgres",
@@ -49,6 +51,7 @@ func jobQueues() []Workload {
 		Goals: []Goal{atMost(P50, 100)}, Run: withQueue(outbox, wake(100*time.Millisecond)),
 		Note: "The relay polls every 100 ms, whereas PostgreSQL notifies River.",
 	})
+	all = append(all, flowControl()...)
 	for i := range all {
 		all[i].Mode, all[i].Nodes, all[i].Counted = "queues", 3, "job"
 	}
@@ -181,17 +184,19 @@ func wake(rest time.Duration) queueRun {
 	}
 }
 
-// workInNode is drainBacklog for the workers in TypeScript.
-func workInNode(jobs, handlers int) func(context.Context, *Bench) error {
+// workInNode is drainBacklog for the workers in TypeScript. A limit of 0 on running jobs is none.
+func workInNode(jobs, handlers, limit int, job time.Duration) func(context.Context, *Bench) error {
 	return func(ctx context.Context, b *Bench) error {
 		cmd := exec.CommandContext(ctx, "node", "contenders/worker.js", b.Cluster.System(), strings.Join(b.Cluster.Endpoints(), ","),
-			strconv.Itoa(jobs), strconv.Itoa(handlers))
+			strconv.Itoa(jobs), strconv.Itoa(handlers), strconv.Itoa(limit), fmt.Sprint(job.Milliseconds()))
 		cmd.Stderr = os.Stderr
 		out, err := cmd.Output()
 		if err != nil {
 			return fmt.Errorf("the worker has failed (see README.md for what it needs): %w", err)
 		}
-		b.Extra["job_us"], err = strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
+		var perJob, running float64
+		_, err = fmt.Sscan(string(out), &perJob, &running)
+		b.Extra["job_us"], b.Extra["running"] = perJob, running
 		return err
 	}
 }
