@@ -12,10 +12,10 @@ outage:
     p99: 0
     max: 0
 control:
-    lost: 38
-    updates: 2722
+    lost: 30
+    updates: 2968
     guarded_lost: 0
-    guarded_updates: 2686
+    guarded_updates: 2938
 rows:
     - fault: F05
       profile: production
@@ -23,163 +23,121 @@ rows:
       runs: 1
       passed: 1
       injections: 3
-      recovery: 122ms
-      commits: [adf226ab16]
+      recovery: 147ms
+      commits: [325221c1b3]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
-      operations: {breaks: 200, compactions: 347, counters: 486, elections: 1262, guarded: 797, leases: 1873, lists: 569, locks: 875, meetings: 177, mutexes: 687, namespaces: 1191, numbers: 366, partitions: 433, permissions: 18, queues: 826, rates: 253, registers: 2015, registry: 875, schedules: 164, shutdowns: 19, watches: 12461}
+      operations: {breaks: 241, compactions: 309, counters: 498, elections: 1338, guarded: 821, leases: 2083, lists: 591, locks: 891, meetings: 267, mutexes: 605, namespaces: 1419, numbers: 386, partitions: 534, permissions: 21, queues: 843, rates: 239, registers: 2003, registry: 848, schedules: 161, shutdowns: 18, watches: 14820}
     - fault: F20
       profile: production
       workloads: 21
       runs: 1
       passed: 1
-      injections: 2
-      recovery: 137ms
-      commits: [adf226ab16]
+      injections: 3
+      recovery: 91ms
+      commits: [325221c1b3]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
-      operations: {breaks: 197, compactions: 415, counters: 646, elections: 1277, guarded: 874, leases: 1980, lists: 718, locks: 765, meetings: 248, mutexes: 587, namespaces: 1269, numbers: 390, partitions: 547, permissions: 14, queues: 1059, rates: 279, registers: 2676, registry: 744, schedules: 149, shutdowns: 15, watches: 14830}
+      operations: {breaks: 292, compactions: 490, counters: 788, elections: 1659, guarded: 1124, leases: 2607, lists: 884, locks: 978, meetings: 450, mutexes: 693, namespaces: 1479, numbers: 605, partitions: 739, permissions: 19, queues: 1662, rates: 437, registers: 3197, registry: 957, schedules: 190, shutdowns: 18, watches: 23983}
     - fault: F21
       profile: production
       workloads: 21
       runs: 1
       passed: 1
-      injections: 4
-      recovery: 96ms
-      commits: [adf226ab16]
+      injections: 5
+      recovery: 86ms
+      commits: [325221c1b3]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
-      operations: {breaks: 211, compactions: 251, counters: 427, elections: 943, guarded: 651, leases: 2153, lists: 454, locks: 561, meetings: 143, mutexes: 416, namespaces: 1009, numbers: 235, partitions: 341, permissions: 13, queues: 613, rates: 159, registers: 1387, registry: 647, schedules: 126, shutdowns: 18, watches: 11476}
+      operations: {breaks: 269, compactions: 366, counters: 561, elections: 1388, guarded: 862, leases: 2219, lists: 756, locks: 853, meetings: 216, mutexes: 749, namespaces: 1754, numbers: 381, partitions: 559, permissions: 17, queues: 992, rates: 244, registers: 2222, registry: 823, schedules: 167, shutdowns: 21, watches: 16378}
     - fault: all
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 33
-      recovery: 529ms
-      commits: [adf226ab16]
+      recovery: 309ms
+      commits: [325221c1b3]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
-      operations: {breaks: 1204, compactions: 2475, counters: 3751, elections: 6549, guarded: 4140, leases: 5673, lists: 4391, locks: 4056, meetings: 1173, mutexes: 3237, namespaces: 5699, numbers: 2484, partitions: 2345, permissions: 119, queues: 6482, rates: 1703, registers: 15488, registry: 5374, schedules: 1045, shutdowns: 115, watches: 91277}
+      operations: {breaks: 1179, compactions: 2308, counters: 3496, elections: 6342, guarded: 3971, leases: 5273, lists: 3959, locks: 4235, meetings: 1376, mutexes: 3056, namespaces: 5530, numbers: 2528, partitions: 2379, permissions: 111, queues: 6328, rates: 1656, registers: 14456, registry: 5156, schedules: 1025, shutdowns: 108, watches: 91392}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 18
-      recovery: 838ms
-      commits: [adf226ab16]
+      recovery: 209ms
+      commits: [325221c1b3]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
-      operations: {breaks: 536, compactions: 741, counters: 1273, elections: 2749, guarded: 1696, leases: 2683, lists: 1416, locks: 1990, meetings: 672, mutexes: 1416, namespaces: 2059, numbers: 958, partitions: 984, permissions: 49, queues: 2507, rates: 650, registers: 5253, registry: 2192, schedules: 415, shutdowns: 45, watches: 38812}
+      operations: {breaks: 481, compactions: 896, counters: 1432, elections: 2832, guarded: 1834, leases: 2790, lists: 1659, locks: 1912, meetings: 528, mutexes: 1599, namespaces: 2272, numbers: 1003, partitions: 1076, permissions: 43, queues: 2507, rates: 708, registers: 6016, registry: 2054, schedules: 376, shutdowns: 41, watches: 35287}
     - fault: mistakes
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 14
-      recovery: 129ms
-      commits: [adf226ab16]
+      recovery: 286ms
+      commits: [325221c1b3]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
-      operations: {breaks: 577, compactions: 965, counters: 1491, elections: 2941, guarded: 2147, leases: 3374, lists: 1778, locks: 2248, meetings: 706, mutexes: 1730, namespaces: 2788, numbers: 1056, partitions: 1176, permissions: 46, queues: 2669, rates: 750, registers: 5903, registry: 2198, schedules: 398, shutdowns: 46, watches: 34871}
+      operations: {breaks: 739, compactions: 1155, counters: 1730, elections: 4071, guarded: 2519, leases: 3363, lists: 2138, locks: 2669, meetings: 800, mutexes: 2117, namespaces: 3640, numbers: 1342, partitions: 1467, permissions: 67, queues: 3300, rates: 913, registers: 6852, registry: 2969, schedules: 571, shutdowns: 57, watches: 47867}
 hunts:
-    - commit: 42068ba686
-      first_seed: 1000101
-      duration: 2m0s
-      runs: 25
-      failed: [1000118]
-      repeated: 4
-      simulated: 56m27.83s
-      cpu: 24m32.732s
-      wall: 21m1s
-      by_fault: {F01: 9, F02: 29, F03: 36, F04: 20, F05: 26, F06: 13, F07: 25, F08: 56, F09: 48, F10: 28, F11: 33, F12: 54, F13: 48, F14: 60, F15: 29, F16: 6, F17: 7, F18: 19, F19: 4, F20: 30, F21: 7, F22: 32, F31: 29, F32: 18, F33: 3, F34: 30, F35: 34, F36: 48, F37: 105}
-      moves: 1796
-      operations: 260345
-      waits: {drain: 7.55s, health: 421ms, moves: 1.481s, restart: 6.226s}
-    - commit: 02df198dab
-      first_seed: 1000201
-      duration: 2m0s
-      runs: 95
-      failed: [1000291]
-      repeated: 15
-      simulated: 3h38m23.912s
-      cpu: 1h13m30.017s
-      wall: 50m23s
-      by_fault: {F01: 111, F02: 106, F03: 178, F04: 102, F05: 160, F06: 148, F07: 143, F08: 127, F09: 116, F10: 167, F11: 56, F12: 62, F13: 105, F14: 60, F15: 145, F16: 120, F17: 33, F18: 108, F19: 82, F20: 83, F21: 91, F22: 72, F28: 236, F29: 55, F31: 82, F32: 69, F33: 88, F34: 41, F35: 139, F36: 83, F37: 117}
-      moves: 3028
-      operations: 2670676
-      waits: {drain: 13.813s, health: 1.121s, moves: 761ms, restart: 7.651s}
-    - commit: 29d13cac39
-      first_seed: 1000301
+    - commit: da2bfa5c75
+      first_seed: 1001401
       duration: 2m0s
       runs: 41
-      failed: [1000319, 1000329]
-      repeated: 7
-      simulated: 1h34m37.67s
-      cpu: 32m29.416s
-      wall: 23m46s
-      by_fault: {F01: 65, F02: 52, F03: 25, F04: 65, F05: 13, F06: 39, F07: 102, F08: 68, F09: 68, F10: 31, F11: 25, F12: 53, F13: 104, F14: 33, F15: 37, F16: 48, F17: 50, F18: 66, F19: 33, F20: 32, F21: 32, F22: 31, F28: 168, F29: 22, F31: 27, F32: 29, F33: 40, F34: 26, F35: 91, F36: 25, F37: 34}
-      moves: 1342
-      operations: 391810
-      waits: {drain: 6.68s, health: 347ms, moves: 601ms, restart: 6.357s}
-    - commit: 23e2b4b320
-      first_seed: 1000401
+      repeated: 4
+      simulated: 1h28m30.312s
+      cpu: 22m57.555s
+      wall: 53m28s
+      by_fault: {F01: 24, F02: 63, F03: 63, F04: 92, F05: 41, F06: 103, F07: 75, F08: 18, F09: 43, F10: 36, F11: 52, F12: 17, F13: 57, F14: 81, F15: 104, F16: 4, F17: 55, F18: 56, F19: 19, F20: 53, F21: 42, F22: 15, F28: 92, F29: 10, F31: 11, F32: 23, F33: 20, F34: 13, F35: 20, F36: 35, F37: 25}
+      moves: 3763
+      operations: 651851
+      waits: {drain: 16.401s, health: 394ms, moves: 0s, restart: 3.586s}
+    - commit: 58748fbe4b
+      first_seed: 1001501
       duration: 2m0s
-      runs: 294
-      failed: [1000688, 1000690]
-      repeated: 49
-      simulated: 11h17m16.769s
-      cpu: 3h52m44.743s
-      wall: 2h30m33s
-      by_fault: {F01: 343, F02: 348, F03: 319, F04: 448, F05: 322, F06: 345, F07: 287, F08: 303, F09: 291, F10: 319, F11: 381, F12: 213, F13: 315, F14: 356, F15: 246, F16: 337, F17: 262, F18: 300, F19: 236, F20: 218, F21: 357, F22: 255, F28: 754, F29: 226, F31: 222, F32: 197, F33: 268, F34: 272, F35: 393, F36: 281, F37: 302}
-      moves: 7866
-      operations: 6887588
-      waits: {drain: 23.264s, health: 1.012s, moves: 665ms, restart: 8.143s}
-    - commit: bba4cd0d1c
-      first_seed: 1000801
+      runs: 15
+      repeated: 0
+      simulated: 33m4.874s
+      cpu: 6m54.072s
+      wall: 29m3s
+      by_fault: {F02: 11, F03: 9, F04: 31, F05: 11, F06: 57, F07: 8, F09: 21, F10: 10, F11: 11, F12: 15, F14: 23, F15: 26, F16: 36, F17: 16, F18: 27, F19: 16, F20: 16, F22: 21, F28: 62, F29: 11, F32: 3, F33: 32, F34: 3, F35: 5, F36: 7, F37: 9}
+      moves: 249
+      operations: 319583
+      waits: {drain: 12.639s, health: 249ms, moves: 1ms, restart: 5.861s}
+    - commit: 36fa80037e
+      first_seed: 1001601
       duration: 2m0s
-      runs: 59
-      repeated: 9
-      simulated: 2h15m35.032s
-      cpu: 56m24.473s
-      wall: 39m5s
-      by_fault: {F01: 108, F02: 87, F03: 69, F04: 33, F05: 90, F06: 33, F07: 89, F08: 52, F09: 61, F10: 119, F11: 23, F12: 64, F13: 124, F14: 142, F15: 22, F16: 78, F17: 28, F18: 124, F19: 25, F20: 118, F21: 36, F22: 8, F28: 115, F29: 51, F31: 29, F32: 34, F33: 73, F34: 82, F35: 38, F36: 97, F37: 21}
-      moves: 3074
-      operations: 458919
-      waits: {drain: 11.57s, health: 524ms, moves: 520ms, restart: 7.697s}
-    - commit: 8d36791867
-      first_seed: 1000901
+      runs: 32
+      repeated: 0
+      simulated: 1h13m13.313s
+      cpu: 17m50.872s
+      wall: 26m17s
+      by_fault: {F01: 39, F02: 63, F03: 45, F04: 22, F05: 56, F06: 41, F07: 24, F08: 45, F09: 18, F10: 6, F11: 31, F12: 30, F13: 33, F14: 13, F15: 20, F16: 49, F17: 15, F18: 27, F19: 16, F20: 34, F21: 26, F22: 32, F28: 38, F29: 26, F31: 25, F32: 23, F33: 40, F34: 2, F35: 17, F36: 56, F37: 36}
+      moves: 679
+      operations: 453835
+      waits: {drain: 12.482s, health: 418ms, moves: 4ms, restart: 8.336s}
+    - commit: 36fa80037e
+      first_seed: 1001701
       duration: 2m0s
-      runs: 113
-      failed: [1000982]
-      repeated: 19
-      simulated: 4h24m17.042s
-      cpu: 1h52m30.317s
-      wall: 1h13m56s
-      by_fault: {F01: 144, F02: 97, F03: 133, F04: 72, F05: 121, F06: 158, F07: 133, F08: 50, F09: 100, F10: 149, F11: 65, F12: 203, F13: 129, F14: 130, F15: 106, F16: 178, F17: 116, F18: 276, F19: 137, F20: 117, F21: 64, F22: 144, F28: 244, F29: 75, F31: 71, F32: 66, F33: 158, F34: 84, F35: 105, F36: 63, F37: 72}
-      moves: 5348
-      operations: 2477529
-      waits: {drain: 15.209s, health: 842ms, moves: 2.001s, restart: 6.249s}
-    - commit: adf226ab16
-      first_seed: 1001101
+      runs: 50
+      repeated: 0
+      simulated: 1h49m44.067s
+      cpu: 24m11.708s
+      wall: 29m20s
+      by_fault: {F01: 45, F02: 45, F03: 84, F04: 111, F05: 42, F06: 95, F07: 38, F08: 59, F09: 18, F10: 49, F11: 92, F12: 46, F13: 56, F14: 72, F15: 136, F16: 23, F17: 28, F18: 85, F19: 90, F20: 31, F21: 46, F22: 84, F28: 107, F29: 6, F31: 23, F32: 30, F33: 36, F34: 26, F35: 62, F36: 23, F37: 33}
+      moves: 1023
+      operations: 513749
+      waits: {drain: 11.139s, health: 406ms, moves: 2ms, restart: 3.631s}
+    - commit: 36fa80037e
+      first_seed: 1001801
       duration: 2m0s
-      runs: 57
-      repeated: 2
-      simulated: 2h11m38.094s
-      cpu: 31m55.348s
-      wall: 45m10s
-      by_fault: {F01: 29, F02: 70, F03: 44, F04: 119, F05: 104, F06: 68, F07: 53, F08: 30, F09: 39, F10: 42, F11: 25, F12: 84, F13: 113, F14: 102, F15: 114, F16: 44, F17: 59, F18: 32, F19: 31, F20: 59, F21: 62, F22: 45, F28: 266, F29: 33, F31: 31, F32: 28, F33: 29, F34: 47, F35: 89, F36: 59, F37: 122}
-      moves: 1696
-      operations: 1711210
-      waits: {drain: 12.95s, health: 798ms, moves: 2ms, restart: 7.273s}
-    - commit: 5a583c5f94
-      first_seed: 1001201
-      duration: 2m0s
-      runs: 110
-      failed: [1001261]
-      repeated: 5
-      simulated: 4h13m4.706s
-      cpu: 56m19.133s
-      wall: 1h23m12s
-      by_fault: {F01: 125, F02: 136, F03: 150, F04: 123, F05: 75, F06: 245, F07: 121, F08: 121, F09: 98, F10: 159, F11: 111, F12: 158, F13: 157, F14: 211, F15: 151, F16: 66, F17: 152, F18: 67, F19: 81, F20: 62, F21: 138, F22: 85, F28: 252, F29: 46, F31: 76, F32: 62, F33: 86, F34: 80, F35: 108, F36: 76, F37: 70}
-      moves: 1724
-      operations: 3205073
-      waits: {drain: 21.911s, health: 752ms, moves: 1.381s, restart: 8.087s}
+      runs: 3
+      repeated: 0
+      simulated: 7m25.255s
+      cpu: 1m22.904s
+      wall: 1m40s
+      by_fault: {F03: 3, F05: 11, F10: 4, F12: 7, F17: 7, F20: 7, F22: 9, F29: 9, F32: 4, F33: 4}
+      moves: 0
+      operations: 25235
+      waits: {drain: 11.524s, health: 257ms, restart: 2.383s}
 planted:
     - tag: mutant_01
       name: acknowledge before the log is synced
