@@ -129,15 +129,15 @@ hunts:
     - commit: 36fa80037e
       first_seed: 1001801
       duration: 2m0s
-      runs: 3
+      runs: 42
       repeated: 0
-      simulated: 7m25.255s
-      cpu: 1m22.904s
-      wall: 1m40s
-      by_fault: {F03: 3, F05: 11, F10: 4, F12: 7, F17: 7, F20: 7, F22: 9, F29: 9, F32: 4, F33: 4}
-      moves: 0
-      operations: 25235
-      waits: {drain: 11.524s, health: 257ms, restart: 2.383s}
+      simulated: 1h30m9.241s
+      cpu: 27m11.526s
+      wall: 15m5s
+      by_fault: {F01: 20, F02: 83, F03: 38, F04: 53, F05: 37, F06: 33, F07: 33, F08: 44, F09: 32, F10: 70, F11: 60, F12: 39, F13: 38, F14: 113, F15: 21, F16: 58, F17: 46, F18: 47, F19: 19, F20: 25, F21: 10, F22: 47, F28: 89, F29: 29, F31: 21, F32: 22, F33: 63, F34: 19, F35: 34, F36: 59, F37: 32}
+      moves: 4083
+      operations: 1619620
+      waits: {drain: 12.317s, health: 942ms, moves: 1ms, restart: 7.416s}
 planted:
     - tag: mutant_01
       name: acknowledge before the log is synced
