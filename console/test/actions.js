@@ -165,6 +165,19 @@ export function testActions(enter, user) {
     await page.sees("enqueued with a retention time");
   });
 
+  test("on a phone, a job's card scrolls into view", async (t) => {
+    const ns = await newNamespace();
+    for (let i = 0; i < 25; i++) await ns.api("Queue/Enqueue", { queue: "q", headers: { marker: "tapped" } });
+    const page = await enter(t, `${ns.name}/queues/q?tab=ready`, failures);
+    await page.setViewportSize({ width: 390, height: 700 });
+    await page.locator("tbody a").first().click();
+    await page.button(/^Cancel…$/).waitFor();
+    await page.waitForFunction(() => {
+      const card = [...document.querySelectorAll(".card")].findLast((one) => one.textContent.includes("marker"));
+      return card && scrollY > 0 && card.getBoundingClientRect().top < innerHeight / 2;
+    });
+  });
+
   test("pause, resume and run a schedule", async (t) => {
     const ns = await newNamespace();
     const create = (queue) => ns.api("Schedule/CreateSchedule", { replace: true, schedule: { name: "s", cron: "@yearly", job: { queue } } });

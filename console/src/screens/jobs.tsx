@@ -136,7 +136,7 @@ export function Jobs({ state, count, stats }: Omit<BulkProps, "dead">): JSX.Elem
         {data ? <Table columns={columnsOf(state)} rows={data.jobs} id={(job) => String(job.jobId)} chosen={(job) => job.jobId === chosen} empty={empty} /> : <Missing of={found} />}
       </Card>
       {chosen > 0n && (
-        <div key={String(chosen)} class="stack" ref={reveal}>
+        <div key={String(chosen)} class="stack revealed" ref={reveal}>
           <JobCard jobId={chosen} />
         </div>
       )}
