@@ -43,6 +43,11 @@ func TestMemoryLimit(t *testing.T) {
 	grant := func(id int64) *logv1.Command {
 		return &logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: id, TtlMs: 600_000}}}
 	}
+	maxRunning := func(n int64) *logv1.Command {
+		return &logv1.Command{Body: &logv1.Command_SetQueuePolicy{SetQueuePolicy: &logv1.SetQueuePolicy{Queue: "q", MaxRunning: &n}}}
+	}
+	pause := &logv1.Command{Body: &logv1.Command_PauseQueue{PauseQueue: &logv1.PauseQueue{Queue: "q"}}}
+	resume := &logv1.Command{Body: &logv1.Command_ResumeQueue{ResumeQueue: &logv1.ResumeQueue{Queue: "q"}}}
 	must(grant(7))
 	must(grant(9))
 	leased := &logv1.Txn{}
@@ -54,13 +59,13 @@ func TestMemoryLimit(t *testing.T) {
 	wantFull("b")
 
 	for _, n := range r.nodes {
-		for _, cmd := range []*logv1.Command{grant(10), {Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{}}}} {
+		for _, cmd := range []*logv1.Command{grant(10), {Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{}}}, maxRunning(1)} {
 			err := propose(n, cmd)
 			if full, ok := errors.AsType[*cluster.MemoryError](err); !ok || full.Node != "b" || !errors.Is(err, cluster.ErrNoSpace) {
 				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
 			}
 		}
-		for _, cmd := range append(harmless(), putCommand("k", "cold")) {
+		for _, cmd := range append(harmless(), putCommand("k", "cold"), pause, resume, maxRunning(0)) {
 			if err := propose(n, cmd); err != nil {
 				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
 			}

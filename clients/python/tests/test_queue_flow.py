@@ -9,6 +9,8 @@ def test_limits_lanes_and_pause(client, background):
     queue, stop, lanes = client.queue("q"), conclave.Stop(), []
     queue.set(max_running=1, rate=1000, per=2, burst=5, job_timeout=60)
     assert queue.stats().policy == conclave.QueuePolicy(1, 0, 1000, 2, 5, 60)
+    queue.set(rate=7)
+    assert queue.stats().policy == conclave.QueuePolicy(1, 0, 7, 1, 7, 60)
     queue.set(rate=0, job_timeout=0)
     assert queue.stats().policy == conclave.QueuePolicy(max_running=1)
     queue.pause("outage", duration=600)
