@@ -138,6 +138,54 @@ hunts:
       moves: 4083
       operations: 1619620
       waits: {drain: 12.317s, health: 942ms, moves: 1ms, restart: 7.416s}
+    - commit: 20bbd0799e
+      first_seed: 1003501
+      duration: 30s
+      runs: 30
+      repeated: 0
+      simulated: 21m22.093s
+      cpu: 4m3.691s
+      wall: 2m15s
+      by_fault: {F01: 21, F02: 3, F03: 5, F04: 5, F05: 11, F06: 12, F07: 5, F08: 28, F09: 6, F10: 14, F11: 2, F12: 1, F13: 20, F14: 8, F15: 8, F16: 14, F17: 15, F18: 2, F19: 7, F20: 12, F21: 5, F22: 7, F28: 6, F29: 4, F31: 13, F32: 3, F33: 7, F34: 4, F35: 5, F36: 13, F37: 9}
+      moves: 319
+      operations: 89461
+      waits: {drain: 11.328s, health: 884ms, moves: 4ms, restart: 7.841s}
+    - commit: 20bbd0799e
+      first_seed: 1001901
+      duration: 2m0s
+      runs: 139
+      repeated: 1
+      simulated: 5h10m14.265s
+      cpu: 1h11m54.513s
+      wall: 1h28m16s
+      by_fault: {F01: 214, F02: 158, F03: 258, F04: 125, F05: 209, F06: 210, F07: 197, F08: 100, F09: 183, F10: 108, F11: 195, F12: 116, F13: 257, F14: 188, F15: 134, F16: 130, F17: 85, F18: 197, F19: 79, F20: 186, F21: 185, F22: 101, F28: 176, F29: 95, F31: 91, F32: 81, F33: 158, F34: 30, F35: 167, F36: 138, F37: 131}
+      moves: 4695
+      operations: 4005731
+      waits: {drain: 23.778s, health: 940ms, moves: 221ms, restart: 7.317s}
+    - commit: 20bbd0799e
+      first_seed: 1002101
+      duration: 1m0s
+      runs: 121
+      repeated: 1
+      simulated: 2h30m54.948s
+      cpu: 33m21.634s
+      wall: 17m59s
+      by_fault: {F01: 116, F02: 84, F03: 78, F04: 68, F05: 69, F06: 63, F07: 67, F08: 107, F09: 85, F10: 78, F11: 85, F12: 50, F13: 81, F14: 74, F15: 77, F16: 57, F17: 87, F18: 73, F19: 36, F20: 83, F21: 28, F22: 65, F28: 123, F29: 40, F31: 26, F32: 41, F33: 49, F34: 54, F35: 68, F36: 59, F37: 102}
+      moves: 3493
+      operations: 1807391
+      waits: {drain: 15.217s, health: 369ms, moves: 5ms, restart: 5.582s}
+    - commit: 20bbd0799e
+      first_seed: 1002301
+      duration: 30s
+      runs: 771
+      repeated: 7
+      simulated: 9h23m18.1s
+      cpu: 2h1m43.922s
+      wall: 1h5m52s
+      by_fault: {F01: 245, F02: 214, F03: 193, F04: 231, F05: 236, F06: 264, F07: 252, F08: 267, F09: 220, F10: 243, F11: 192, F12: 253, F13: 272, F14: 232, F15: 219, F16: 236, F17: 264, F18: 249, F19: 168, F20: 161, F21: 177, F22: 188, F28: 410, F29: 141, F31: 124, F32: 128, F33: 183, F34: 182, F35: 226, F36: 230, F37: 278}
+      moves: 10431
+      operations: 3615611
+      waits: {drain: 23.685s, health: 887ms, moves: 2.62s, restart: 7.535s}
 planted:
     - tag: mutant_01
       name: acknowledge before the log is synced
