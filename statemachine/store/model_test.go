@@ -42,7 +42,7 @@ func (m model) deleteRange(from, to string) {
 	maps.DeleteFunc(m, func(key, _ string) bool { return key >= from && key < to })
 }
 
-var testTables = []keys.Table{keys.Meta, keys.Lease, keys.Timer, keys.DerivedTimer, keys.Latest, keys.Revisions, keys.JobState}
+var testTables = []keys.Table{keys.Meta, keys.Lease, keys.Timer, keys.DerivedTimer, keys.Latest, keys.Revisions, keys.Job, keys.JobState}
 
 // randomKey returns one of a few keys, so that operations affect each other.
 func randomKey(rng *rand.Rand) []byte {

@@ -56,7 +56,13 @@ func newRecent(bytes int) *recent {
 // one by one, or are in memory anyway.
 func keptInRecent(key string) bool {
 	table := keys.Table(key[keys.HeaderLen-1])
-	return table == keys.Latest || table == keys.Meta
+	return table == keys.Latest || table == keys.Meta || ofJob(key)
+}
+
+// ofJob reports whether a key is that of a job or its body. Most are read twice, and then deleted for good.
+func ofJob(key string) bool {
+	table := keys.Table(key[keys.HeaderLen-1])
+	return table == keys.Job || table == keys.JobBody
 }
 
 // shard returns the shard of a key, and the key's hash within it.
@@ -84,6 +90,10 @@ func (r *recent) put(key string, value []byte, commit uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written = commit
+	if value == nil && ofJob(key) {
+		s.records.remove(hash) // as an absent record, it would count as used, and displace others
+		return
+	}
 	s.records.set(hash, key, value, commit)
 }
 

@@ -121,8 +121,7 @@ func (r *ring) set(hash uint32, key string, value []byte, since uint64) {
 			s.setValue(value, since, slotUsed)
 			return
 		}
-		s[slotFlags] = slotDead
-		r.drop(s)
+		r.remove(hash)
 	}
 	size = (size + 7) &^ 7 // leaves space for a slightly longer version
 	if size+indexBytes > r.segmentBytes {
@@ -137,6 +136,14 @@ func (r *ring) set(hash uint32, key string, value []byte, since uint64) {
 	s.setField(slotKeyLen, len(key))
 	copy(s[slotKey:], key)
 	s.setValue(value, since, 0)
+}
+
+// remove removes the record with a hash, if there is one.
+func (r *ring) remove(hash uint32) {
+	if s := r.find(hash); s != nil {
+		s[slotFlags] = slotDead
+		r.drop(s)
+	}
 }
 
 // allocate adds a slot to the head and to the index.
