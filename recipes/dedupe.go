@@ -51,10 +51,9 @@ func Once(tx Tx, cmd *logv1.Command, apply func() *logv1.Result) *logv1.Result {
 			asked = fingerprintOf(cmd) // before a rule can change the command
 		}
 		result = apply()
-		kept := withoutJobs(cmd, result)
-		kept.Fingerprint = asked
-		c.keep(id.GetSequence(), kept)
-		kept.Fingerprint = 0
+		result.Fingerprint = asked
+		withoutJobs(cmd, result, func() { c.keep(id.GetSequence(), result) })
+		result.Fingerprint = 0
 	}
 	c.save()
 	return result

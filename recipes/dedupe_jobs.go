@@ -10,22 +10,21 @@ import (
 // jobs, and a replay reads them from the queue. It omits claims that have ended,
 // because their worker must not start.
 
-// withoutJobs returns the result to keep.
-func withoutJobs(cmd *logv1.Command, result *logv1.Result) *logv1.Result {
-	claimed := false
+// withoutJobs calls keep while the claims of a result have only IDs and receipts.
+func withoutJobs(cmd *logv1.Command, result *logv1.Result, keep func()) {
+	var whole [][]*logv1.ClaimedJob
 	eachClaim(cmd, result, func(_ string, claim *logv1.ClaimJobsResult) {
-		claimed = claimed || len(claim.GetJobs()) > 0
-	})
-	if !claimed {
-		return result
-	}
-	kept := result.CloneVT()
-	eachClaim(cmd, kept, func(_ string, claim *logv1.ClaimJobsResult) {
-		for i, job := range claim.GetJobs() {
-			claim.Jobs[i] = &logv1.ClaimedJob{JobId: job.GetJobId(), Receipt: job.GetReceipt()}
+		whole = append(whole, claim.Jobs)
+		brief := make([]*logv1.ClaimedJob, len(claim.Jobs))
+		for i, job := range claim.Jobs {
+			brief[i] = &logv1.ClaimedJob{JobId: job.GetJobId(), Receipt: job.GetReceipt()}
 		}
+		claim.Jobs = brief
 	})
-	return kept
+	keep()
+	eachClaim(cmd, result, func(_ string, claim *logv1.ClaimJobsResult) {
+		claim.Jobs, whole = whole[0], whole[1:]
+	})
 }
 
 // replay decodes a kept result and fills in the jobs whose claims are current.

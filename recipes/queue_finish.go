@@ -26,16 +26,17 @@ func AckJob(tx Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal) {
 	}
 	q := open(tx, cmd.GetQueue())
 	q.rec.AckedTotal++
-	j.remember(tx, attemptAcked, "")
-	j.rec.Stack = ""
-	q.clearState(j)
-	q.finish(j)
 	retain := j.rec.RetainMs
 	if retain == 0 && len(cmd.GetResult()) > 0 {
 		retain = defaultRetainMS
 	}
 	if retain > 0 {
-		j.rec.Result = cmd.GetResult()
+		j.remember(tx, attemptAcked, "")
+	}
+	q.clearState(j)
+	q.finish(j)
+	if retain > 0 {
+		j.rec.Result, j.rec.Stack = cmd.GetResult(), ""
 		q.setState(j, logv1.JobState_JOB_STATE_DONE, later(tx, retain))
 	} else {
 		q.erase(j)

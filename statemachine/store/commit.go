@@ -3,6 +3,8 @@ package store
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -80,6 +82,8 @@ func (b *Batch) write(c *commitment) error {
 			return err
 		}
 	}
+	// Pebble finds a key's position faster if it is next to the previous one.
+	slices.SortFunc(b.dirty, func(x, y *hotRecord) int { return strings.Compare(x.key, y.key) })
 	for _, record := range b.dirty {
 		b.db.remember(record.key, record.value, commit)
 		gaps.write(record.key, record.value)
