@@ -168,9 +168,9 @@ var bans = []ban{
 	{
 		in: everywhere,
 		except: []string{"rpc/...", "sdk/...", "cluster/...", "console/...", "node/...", "embed/...", "conclavetest/...",
-			"cmd/...", "examples/...", "benchmarks/...", "test/faults/workload", "test/conformance/proxy"},
+			"cmd/...", "examples/...", "benchmarks/...", "internal/wire", "test/faults/workload", "test/conformance/proxy"},
 		not: connect,
-		why: "Connect stays at the edges, so that the next version of it is a change of the edges (test/faults/workload is a client that must not repeat calls, as the SDK does, and test/conformance/proxy responds as a node)",
+		why: "Connect stays at the edges, so that the next version of it is a change of the edges (internal/wire has what they share, test/faults/workload is a client that must not repeat calls, as the SDK does, and test/conformance/proxy responds as a node)",
 	},
 	{
 		in:     everywhere,
