@@ -13,7 +13,8 @@ SHELL       := bash
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again. The binary is stripped, so the compiler need not write DWARF.
-BUILDFLAGS         := -trimpath -gcflags=all=-dwarf=false -ldflags=-w
+# gRPC's trace pages execute templates, which would make the linker keep every exported method.
+BUILDFLAGS         := -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false -ldflags=-w
 export CGO_ENABLED := 0
 export GOFLAGS     := $(filter-out $(BUILDFLAGS),$(GOFLAGS)) $(BUILDFLAGS)
 
@@ -71,7 +72,7 @@ BINARY := "$(CONCLAVE_TEST_BINARY)"
 
 build: ## Build the static binary bin/conclave
 	go build -o $(PROGRAM) \
-		-ldflags='-s -w -X $(INFO).Version=$(VERSION) -X $(INFO).built=$(COMMIT)' ./cmd/conclave
+		-ldflags='-s -w -funcalign=16 -X $(INFO).Version=$(VERSION) -X $(INFO).built=$(COMMIT)' ./cmd/conclave
 
 packages: build ## Build release archives, .deb and .rpm in dist/
 	VERSION=$(VERSION) PLATFORMS='$(PLATFORMS)' deploy/package/build

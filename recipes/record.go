@@ -10,7 +10,8 @@ import (
 
 // record is a storage message with the fast codec.
 type record interface {
-	MarshalVT() ([]byte, error)
+	SizeVT() int
+	MarshalToSizedBufferVT([]byte) (int, error)
 	UnmarshalVT([]byte) error
 }
 
@@ -34,12 +35,9 @@ func decode(key, value []byte, rec record) {
 
 // save encodes and writes a record.
 func save(tx Tx, key []byte, rec record) {
-	value, err := rec.MarshalVT()
-	if err != nil {
+	value := make([]byte, rec.SizeVT())
+	if _, err := rec.MarshalToSizedBufferVT(value); err != nil {
 		panic(fmt.Sprintf("recipes: record for key %x does not encode: %v", key, err))
-	}
-	if value == nil {
-		value = []byte{}
 	}
 	tx.Set(key, value)
 }

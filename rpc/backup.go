@@ -28,7 +28,7 @@ var errStalled = apierror.New(conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT,
 	"timed out: no data was transferred for %s; start again, and use a file if the other end of the pipe is slow", backupPatience)
 
 // Backup streams the state of the whole cluster.
-func (h clusterHandler) Backup(ctx context.Context, req *conclavev1.BackupRequest, stream *connect.ServerStream[conclavev1.BackupResponse]) error {
+func (h clusterHandler) Backup(ctx context.Context, req *conclavev1.BackupRequest, stream sender[*conclavev1.BackupResponse]) error {
 	err := pump(ctx, func(out io.Writer) error { return h.cluster.Backup(ctx, out) }, backupSender(h.cluster.BackupBytes(""), func(data []byte, remaining int64) error {
 		return stream.Send(&conclavev1.BackupResponse{Data: data, Remaining: remaining})
 	}))
@@ -39,7 +39,7 @@ func (h clusterHandler) Backup(ctx context.Context, req *conclavev1.BackupReques
 }
 
 // BackupNamespace streams what a namespace has.
-func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.BackupNamespaceRequest, stream *connect.ServerStream[conclavev1.BackupNamespaceResponse]) error {
+func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.BackupNamespaceRequest, stream sender[*conclavev1.BackupNamespaceResponse]) error {
 	if err := asked(req, func(c *check) { c.revision("from_revision", req.GetFromRevision()) }); err != nil {
 		return err
 	}

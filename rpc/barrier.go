@@ -23,7 +23,7 @@ func barrierCalls() []*procedure {
 	}
 }
 
-func planEnterBarrier(req *conclavev1.EnterBarrierRequest) (out change[conclavev1.EnterBarrierResponse], err error) {
+func planEnterBarrier(req *conclavev1.EnterBarrierRequest) (out change[*conclavev1.EnterBarrierResponse], err error) {
 	wait := translate.WaitMillis(req.GetWait(), req.GetWaitForever())
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
@@ -52,7 +52,7 @@ func planEnterBarrier(req *conclavev1.EnterBarrierRequest) (out change[conclavev
 	return out, err
 }
 
-func planLeaveBarrier(req *conclavev1.LeaveBarrierRequest) (out change[conclavev1.LeaveBarrierResponse], err error) {
+func planLeaveBarrier(req *conclavev1.LeaveBarrierRequest) (out change[*conclavev1.LeaveBarrierResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.lease("lease_id", req.GetLeaseId())
@@ -70,7 +70,7 @@ func planLeaveBarrier(req *conclavev1.LeaveBarrierRequest) (out change[conclavev
 	return out, err
 }
 
-func planCancelBarrier(req *conclavev1.CancelBarrierRequest) (out change[conclavev1.CancelBarrierResponse], err error) {
+func planCancelBarrier(req *conclavev1.CancelBarrierRequest) (out change[*conclavev1.CancelBarrierResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.lease("lease_id", req.GetLeaseId())
@@ -81,7 +81,7 @@ func planCancelBarrier(req *conclavev1.CancelBarrierRequest) (out change[conclav
 	return out, err
 }
 
-func planBreakBarrier(req *conclavev1.BreakBarrierRequest) (out change[conclavev1.BreakBarrierResponse], err error) {
+func planBreakBarrier(req *conclavev1.BreakBarrierRequest) (out change[*conclavev1.BreakBarrierResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.reason("reason", req.GetReason())
@@ -95,7 +95,7 @@ func planBreakBarrier(req *conclavev1.BreakBarrierRequest) (out change[conclavev
 	return out, err
 }
 
-func planGetBarrier(req *conclavev1.GetBarrierRequest) (out question[conclavev1.GetBarrierResponse], err error) {
+func planGetBarrier(req *conclavev1.GetBarrierRequest) (out question[*conclavev1.GetBarrierResponse], err error) {
 	err = asked(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.page("parties", req.GetParties())
@@ -110,7 +110,7 @@ func planGetBarrier(req *conclavev1.GetBarrierRequest) (out question[conclavev1.
 	return out, err
 }
 
-func planListBarriers(req *conclavev1.ListBarriersRequest) (out question[conclavev1.ListBarriersResponse], err error) {
+func planListBarriers(req *conclavev1.ListBarriersRequest) (out question[*conclavev1.ListBarriersResponse], err error) {
 	err = asked(req, func(c *check) { c.listing(req) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_ListBarriers{

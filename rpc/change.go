@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/procedures"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -16,12 +17,12 @@ import (
 
 // change is a mutating call in two halves: the command to propose, and the response
 // to its result. In between, calls that arrived together are proposed together.
-type change[Res any] struct {
+type change[Res procedures.Message] struct {
 	// of is the request, for its namespace and request id.
 	of      mutation
 	command *logv1.Command
 	// respond is not called for refused commands.
-	respond func(*logv1.Result) *Res
+	respond func(*logv1.Result) Res
 	// followUp, if set, replaces respond: the response comes from a read of this node's state,
 	// once that includes the command.
 	followUp func(*logv1.Result) question[Res]
@@ -29,9 +30,10 @@ type change[Res any] struct {
 	// Set for calls that may wait in line: the ticket in a result, 0 for none, and the
 	// response once it is granted.
 	ticket  func(*logv1.Result) int64
-	granted func(*logv1.Result, *queryv1.TicketEvent) *Res
-	// allowEmpty makes the timeout of a wait an empty response.
+	granted func(*logv1.Result, *queryv1.TicketEvent) Res
+	// allowEmpty makes empty the response to the timeout of a wait.
 	allowEmpty bool
+	empty      Res
 }
 
 // endsEmpty reports whether a wait that ended with an error has an empty response instead.
@@ -40,24 +42,24 @@ func (c change[Res]) endsEmpty(err error) bool {
 }
 
 // mutate proposes one change and, if it has to wait in line, waits.
-func mutate[Req, Res any](ctx context.Context, s *core, req *Req, plan func(*Req) (change[Res], error)) (*Res, error) {
+func mutate[Req, Res procedures.Message](ctx context.Context, s *core, req Req, plan func(Req) (change[Res], error)) (none Res, _ error) {
 	c, err := plan(req)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	result, where, err := s.propose(ctx, c.of, c.command)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	if c.followUp != nil {
 		q := c.followUp(result)
 		answer, err := s.ask(ctx, where, cluster.ReadOptions{Serializable: true, MinIndex: result.GetIndex()}, q.query)
 		if err != nil {
-			return nil, err
+			return none, err
 		}
 		return q.respond(answer), nil
 	}
-	ticket := c.Place(result)
+	ticket := anyChange{ticket: c.ticket}.Place(result)
 	if ticket == 0 {
 		return c.respond(result), nil
 	}
@@ -66,31 +68,31 @@ func mutate[Req, Res any](ctx context.Context, s *core, req *Req, plan func(*Req
 	case err == nil:
 		return c.granted(result, grant), nil
 	case c.endsEmpty(err):
-		return new(Res), nil
+		return c.empty, nil
 	}
-	return nil, err
+	return none, err
 }
 
 // question is a read in two halves, like change.
-type question[Res any] struct {
+type question[Res procedures.Message] struct {
 	namespace string
 	query     *queryv1.Query
 	// serializable allows an answer from this node's own state. minRevision is the
 	// lowest revision of any answer.
 	serializable bool
 	minRevision  int64
-	respond      func(*queryv1.Answer) *Res
+	respond      func(*queryv1.Answer) Res
 }
 
 // inquire runs one query.
-func inquire[Req, Res any](ctx context.Context, s *core, req *Req, plan func(*Req) (question[Res], error)) (*Res, error) {
+func inquire[Req, Res procedures.Message](ctx context.Context, s *core, req Req, plan func(Req) (question[Res], error)) (none Res, _ error) {
 	q, err := plan(req)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	where, err := s.cluster.Namespace(ctx, q.namespace)
 	if err != nil {
-		return nil, apierror.Unanswered(ctx, err)
+		return none, apierror.Unanswered(ctx, err)
 	}
 	if q.serializable {
 		answer, err := s.ask(ctx, where, local, q.query)
@@ -105,63 +107,86 @@ func inquire[Req, Res any](ctx context.Context, s *core, req *Req, plan func(*Re
 		err = notBefore(answer, q.minRevision)
 	}
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	return q.respond(answer), nil
 }
 
-// The methods make changes and questions those of a pipeline, whatever their
-// responses are.
+// anyChange and anyQuestion are those of a pipeline, whatever their responses are. On the generic types,
+// their methods would be in the binary once for each procedure.
+type (
+	anyChange   change[procedures.Message]
+	anyQuestion question[procedures.Message]
+)
 
-func (c change[Res]) Namespace() string { return c.of.GetNamespace() }
+func (c change[Res]) untyped() anyChange {
+	respond, followUp, granted := c.respond, c.followUp, c.granted
+	out := anyChange{of: c.of, command: c.command, ticket: c.ticket, allowEmpty: c.allowEmpty, empty: c.empty}
+	out.respond = func(result *logv1.Result) procedures.Message { return respond(result) }
+	if followUp != nil {
+		out.followUp = func(result *logv1.Result) question[procedures.Message] { return followUp(result).untyped() }
+	}
+	if granted != nil {
+		out.granted = func(result *logv1.Result, end *queryv1.TicketEvent) procedures.Message { return granted(result, end) }
+	}
+	return out
+}
 
-func (c change[Res]) Proposal(where cluster.Namespace) *logv1.Command {
+func (q question[Res]) untyped() question[procedures.Message] {
+	respond := q.respond
+	return question[procedures.Message]{q.namespace, q.query, q.serializable, q.minRevision,
+		func(answer *queryv1.Answer) procedures.Message { return respond(answer) }}
+}
+
+func (c anyChange) Namespace() string { return c.of.GetNamespace() }
+
+func (c anyChange) Proposal(where cluster.Namespace) *logv1.Command {
 	c.command.NamespaceId = where.ID
 	c.command.RequestId = translate.RequestID(c.of.GetRequestId())
 	return c.command
 }
 
-func (c change[Res]) Place(result *logv1.Result) int64 {
+func (c anyChange) Place(result *logv1.Result) int64 {
 	if c.ticket == nil {
 		return 0
 	}
 	return c.ticket(result)
 }
 
-func (c change[Res]) FollowUp(result *logv1.Result) pipeline.Question {
+func (c anyChange) FollowUp(result *logv1.Result) pipeline.Question {
 	if c.followUp == nil {
 		return nil
 	}
-	return c.followUp(result)
+	return anyQuestion(c.followUp(result))
 }
 
-func (c change[Res]) Response(result *logv1.Result) proto.Message {
-	return any(c.respond(result)).(proto.Message)
+func (c anyChange) Response(result *logv1.Result) proto.Message {
+	return c.respond(result)
 }
 
-func (c change[Res]) Granted(result *logv1.Result, end *queryv1.TicketEvent) proto.Message {
-	return any(c.granted(result, end)).(proto.Message)
+func (c anyChange) Granted(result *logv1.Result, end *queryv1.TicketEvent) proto.Message {
+	return c.granted(result, end)
 }
 
-func (c change[Res]) Ungranted(err error) proto.Message {
-	if !c.endsEmpty(err) {
+func (c anyChange) Ungranted(err error) proto.Message {
+	if !change[procedures.Message](c).endsEmpty(err) {
 		return nil
 	}
-	return any(new(Res)).(proto.Message)
+	return c.empty
 }
 
-func (q question[Res]) Namespace() string { return q.namespace }
+func (q anyQuestion) Namespace() string { return q.namespace }
 
-func (q question[Res]) Query(where cluster.Namespace) *queryv1.Query {
+func (q anyQuestion) Query(where cluster.Namespace) *queryv1.Query {
 	q.query.NamespaceId = where.ID
 	return q.query
 }
 
-func (q question[Res]) Local() bool { return q.serializable }
+func (q anyQuestion) Local() bool { return q.serializable }
 
-func (q question[Res]) Response(answer *queryv1.Answer) (proto.Message, error) {
+func (q anyQuestion) Response(answer *queryv1.Answer) (proto.Message, error) {
 	if err := notBefore(answer, q.minRevision); err != nil {
 		return nil, err
 	}
-	return any(q.respond(answer)).(proto.Message), nil
+	return q.respond(answer), nil
 }

@@ -26,7 +26,7 @@ func counterCalls() []*procedure {
 	}
 }
 
-func planAddCounter(req *conclavev1.AddCounterRequest) (out change[conclavev1.AddCounterResponse], err error) {
+func planAddCounter(req *conclavev1.AddCounterRequest) (out change[*conclavev1.AddCounterResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		if req.Min != nil && req.Max != nil && req.GetMin() > req.GetMax() {
@@ -41,7 +41,7 @@ func planAddCounter(req *conclavev1.AddCounterRequest) (out change[conclavev1.Ad
 	return out, err
 }
 
-func planSetCounter(req *conclavev1.SetCounterRequest) (out change[conclavev1.SetCounterResponse], err error) {
+func planSetCounter(req *conclavev1.SetCounterRequest) (out change[*conclavev1.SetCounterResponse], err error) {
 	err = validated(req, func(c *check) { c.name("name", req.GetName()) })
 	set := &logv1.SetCounter{Name: req.GetName(), Value: req.GetValue(), IfValue: req.IfValue, Given: req.GetGiven()}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_SetCounter{SetCounter: set}}
@@ -51,7 +51,7 @@ func planSetCounter(req *conclavev1.SetCounterRequest) (out change[conclavev1.Se
 	return out, err
 }
 
-func planTakeIds(req *conclavev1.TakeIdsRequest) (out change[conclavev1.TakeIdsResponse], err error) {
+func planTakeIds(req *conclavev1.TakeIdsRequest) (out change[*conclavev1.TakeIdsResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		between(c, "count", req.GetCount(), 0, maxIDs)
@@ -65,7 +65,7 @@ func planTakeIds(req *conclavev1.TakeIdsRequest) (out change[conclavev1.TakeIdsR
 	return out, err
 }
 
-func planAwaitCounter(req *conclavev1.AwaitCounterRequest) (out change[conclavev1.AwaitCounterResponse], err error) {
+func planAwaitCounter(req *conclavev1.AwaitCounterRequest) (out change[*conclavev1.AwaitCounterResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.lease("lease_id", req.GetLeaseId())
@@ -87,7 +87,7 @@ func planAwaitCounter(req *conclavev1.AwaitCounterRequest) (out change[conclavev
 	return out, err
 }
 
-func planCancelAwait(req *conclavev1.CancelAwaitRequest) (out change[conclavev1.CancelAwaitResponse], err error) {
+func planCancelAwait(req *conclavev1.CancelAwaitRequest) (out change[*conclavev1.CancelAwaitResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.lease("lease_id", req.GetLeaseId())
@@ -98,7 +98,7 @@ func planCancelAwait(req *conclavev1.CancelAwaitRequest) (out change[conclavev1.
 	return out, err
 }
 
-func planGetCounter(req *conclavev1.GetCounterRequest) (out question[conclavev1.GetCounterResponse], err error) {
+func planGetCounter(req *conclavev1.GetCounterRequest) (out question[*conclavev1.GetCounterResponse], err error) {
 	err = asked(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.page("waiters", req.GetWaiters())
@@ -113,7 +113,7 @@ func planGetCounter(req *conclavev1.GetCounterRequest) (out question[conclavev1.
 	return out, err
 }
 
-func planListCounters(req *conclavev1.ListCountersRequest) (out question[conclavev1.ListCountersResponse], err error) {
+func planListCounters(req *conclavev1.ListCountersRequest) (out question[*conclavev1.ListCountersResponse], err error) {
 	err = asked(req, func(c *check) { c.listing(req) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_ListCounters{

@@ -201,7 +201,7 @@ func (h *inspectHandler) Explain(ctx context.Context, req *conclavev1.ExplainReq
 	})
 }
 
-func (h *inspectHandler) planListHolds(req *conclavev1.ListHoldsRequest) (out question[conclavev1.ListHoldsResponse], err error) {
+func (h *inspectHandler) planListHolds(req *conclavev1.ListHoldsRequest) (out question[*conclavev1.ListHoldsResponse], err error) {
 	err = asked(req, func(c *check) { c.name("name", req.GetName()) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_ListHolds{ListHolds: &queryv1.ListHolds{Name: req.GetName()}}}
@@ -213,7 +213,7 @@ func (h *inspectHandler) planListHolds(req *conclavev1.ListHoldsRequest) (out qu
 	return out, err
 }
 
-func planListPossessions(req *conclavev1.ListPossessionsRequest) (out question[conclavev1.ListPossessionsResponse], err error) {
+func planListPossessions(req *conclavev1.ListPossessionsRequest) (out question[*conclavev1.ListPossessionsResponse], err error) {
 	err = asked(req, func(c *check) {
 		if req.GetLeaseId() == 0 { // etcd's API accepts negative IDs
 			c.lease("lease_id", 0)

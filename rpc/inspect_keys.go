@@ -41,7 +41,7 @@ func (h *inspectHandler) ListKeys(ctx context.Context, req *conclavev1.ListKeysR
 	})
 }
 
-func planGetKeyHistory(req *conclavev1.GetKeyHistoryRequest) (out question[conclavev1.GetKeyHistoryResponse], err error) {
+func planGetKeyHistory(req *conclavev1.GetKeyHistoryRequest) (out question[*conclavev1.GetKeyHistoryResponse], err error) {
 	q := &queryv1.GetKeyHistory{BeforeRevision: req.GetBeforeRevision(), Limit: pageSize(req.GetLimit()), ValueLimit: req.GetValueLimit()}
 	err = asked(req, func(c *check) {
 		if q.Key = c.keyOrBytes("key", req.GetKey(), req.GetKeyBytes()); len(q.Key) == 0 {

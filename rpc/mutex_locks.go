@@ -9,7 +9,7 @@ import (
 
 // The calls of MutexService for mutexes that are shared, or taken several at once.
 
-func planAcquireLocks(req *conclavev1.AcquireLocksRequest) (out change[conclavev1.AcquireLocksResponse], err error) {
+func planAcquireLocks(req *conclavev1.AcquireLocksRequest) (out change[*conclavev1.AcquireLocksResponse], err error) {
 	if err := validated(req, func(c *check) { c.acquireLocks(req) }); err != nil {
 		return out, err
 	}
@@ -36,7 +36,7 @@ func planAcquireLocks(req *conclavev1.AcquireLocksRequest) (out change[conclavev
 	return out, nil
 }
 
-func planReleaseLocks(req *conclavev1.ReleaseLocksRequest) (out change[conclavev1.ReleaseLocksResponse], err error) {
+func planReleaseLocks(req *conclavev1.ReleaseLocksRequest) (out change[*conclavev1.ReleaseLocksResponse], err error) {
 	if err := validated(req, func(c *check) { c.holds("holds", req.GetHolds()) }); err != nil {
 		return out, err
 	}
@@ -47,7 +47,7 @@ func planReleaseLocks(req *conclavev1.ReleaseLocksRequest) (out change[conclavev
 	return out, nil
 }
 
-func planCancelLocks(req *conclavev1.CancelLocksRequest) (out change[conclavev1.CancelLocksResponse], err error) {
+func planCancelLocks(req *conclavev1.CancelLocksRequest) (out change[*conclavev1.CancelLocksResponse], err error) {
 	if err := validated(req, func(c *check) { c.cancelLocks(req) }); err != nil {
 		return out, err
 	}
@@ -62,7 +62,7 @@ func planCancelLocks(req *conclavev1.CancelLocksRequest) (out change[conclavev1.
 	return out, nil
 }
 
-func planChangeLock(req *conclavev1.ChangeLockRequest) (out change[conclavev1.ChangeLockResponse], err error) {
+func planChangeLock(req *conclavev1.ChangeLockRequest) (out change[*conclavev1.ChangeLockResponse], err error) {
 	if err := validated(req, func(c *check) { c.changeLock(req) }); err != nil {
 		return out, err
 	}
@@ -84,7 +84,7 @@ func planChangeLock(req *conclavev1.ChangeLockRequest) (out change[conclavev1.Ch
 	return out, nil
 }
 
-func planSetMutexLimit(req *conclavev1.SetMutexLimitRequest) (out change[conclavev1.SetMutexLimitResponse], err error) {
+func planSetMutexLimit(req *conclavev1.SetMutexLimitRequest) (out change[*conclavev1.SetMutexLimitResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		between(c, "limit", req.GetLimit(), 0, maxUnits)

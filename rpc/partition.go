@@ -27,7 +27,7 @@ func partitionCalls() []*procedure {
 	}
 }
 
-func planJoinGroup(req *conclavev1.JoinGroupRequest) (out change[conclavev1.JoinGroupResponse], err error) {
+func planJoinGroup(req *conclavev1.JoinGroupRequest) (out change[*conclavev1.JoinGroupResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		between(c, "of", req.GetOf(), 1, maxPartitions)
@@ -43,7 +43,7 @@ func planJoinGroup(req *conclavev1.JoinGroupRequest) (out change[conclavev1.Join
 	return out, err
 }
 
-func planLeaveGroup(req *conclavev1.LeaveGroupRequest) (out change[conclavev1.LeaveGroupResponse], err error) {
+func planLeaveGroup(req *conclavev1.LeaveGroupRequest) (out change[*conclavev1.LeaveGroupResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.lease("lease_id", req.GetLeaseId())
@@ -54,7 +54,7 @@ func planLeaveGroup(req *conclavev1.LeaveGroupRequest) (out change[conclavev1.Le
 	return out, err
 }
 
-func planYieldPartitions(req *conclavev1.YieldPartitionsRequest) (out change[conclavev1.YieldPartitionsResponse], err error) {
+func planYieldPartitions(req *conclavev1.YieldPartitionsRequest) (out change[*conclavev1.YieldPartitionsResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.lease("lease_id", req.GetLeaseId())
@@ -70,7 +70,7 @@ func planYieldPartitions(req *conclavev1.YieldPartitionsRequest) (out change[con
 	return out, err
 }
 
-func planBreakMembership(req *conclavev1.BreakMembershipRequest) (out change[conclavev1.BreakMembershipResponse], err error) {
+func planBreakMembership(req *conclavev1.BreakMembershipRequest) (out change[*conclavev1.BreakMembershipResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.lease("lease_id", req.GetLeaseId())
@@ -83,7 +83,7 @@ func planBreakMembership(req *conclavev1.BreakMembershipRequest) (out change[con
 	return out, err
 }
 
-func planGetGroup(req *conclavev1.GetGroupRequest) (out question[conclavev1.GetGroupResponse], err error) {
+func planGetGroup(req *conclavev1.GetGroupRequest) (out question[*conclavev1.GetGroupResponse], err error) {
 	err = asked(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.optionalLease("lease_id", req.GetLeaseId())
@@ -96,7 +96,7 @@ func planGetGroup(req *conclavev1.GetGroupRequest) (out question[conclavev1.GetG
 	return out, err
 }
 
-func planListGroups(req *conclavev1.ListGroupsRequest) (out question[conclavev1.ListGroupsResponse], err error) {
+func planListGroups(req *conclavev1.ListGroupsRequest) (out question[*conclavev1.ListGroupsResponse], err error) {
 	err = asked(req, func(c *check) { c.listing(req) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_ListGroups{

@@ -2,11 +2,8 @@ package rpc
 
 import (
 	"context"
-	"net/http"
 	"slices"
 
-	"connectrpc.com/connect"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/procedures"
@@ -19,55 +16,58 @@ import (
 // procedure is a unary call of the API, over Connect or over a pipeline.
 type procedure struct {
 	pipeline.Procedure
-	// handler answers the unary call of Connect.
-	handler func(s *core, options ...connect.HandlerOption) http.Handler
+	// request is the prototype of its requests.
+	request proto.Message
+	// serve answers the unary call of Connect.
+	serve func(ctx context.Context, s *core, req proto.Message) (proto.Message, error)
 	// readBytes bounds its request; 0 means maxReadBytes.
 	readBytes int
 }
 
-// request is a request message that decodes without reflection.
-type request[Req any] interface {
-	*Req
-	wire.Message
+func newProcedure[Req, Res procedures.Message](of procedures.Procedure[Req, Res], serve func(context.Context, *core, Req) (Res, error)) *procedure {
+	p := &procedure{Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path}, request: *new(Req)}
+	p.serve = func(ctx context.Context, s *core, req proto.Message) (proto.Message, error) {
+		return serve(ctx, s, req.(Req))
+	}
+	if field := p.request.ProtoReflect().Descriptor().Fields().ByName("namespace"); field != nil {
+		p.NamespaceField = field.Number()
+	}
+	return p
 }
 
 // changing returns a mutation that never waits.
-func changing[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], plan func(*Req) (change[Res], error)) *procedure {
-	return &procedure{
-		Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, NamespaceField: namespaceField[Req](), Change: func(data []byte) (pipeline.Change, error) {
-			req, err := decode[Req, P](data)
-			if err != nil {
-				return nil, err
-			}
-			return plan(req)
-		}},
-		handler: func(s *core, options ...connect.HandlerOption) http.Handler {
-			return unary(of.Path, func(ctx context.Context, req *Req) (*Res, error) { return mutate(ctx, s, req, plan) }, options)
-		},
+func changing[Req, Res procedures.Message](of procedures.Procedure[Req, Res], plan func(Req) (change[Res], error)) *procedure {
+	p := newProcedure(of, func(ctx context.Context, s *core, req Req) (Res, error) { return mutate(ctx, s, req, plan) })
+	p.Change = func(data []byte) (pipeline.Change, error) {
+		req, err := decode[Req](data)
+		if err != nil {
+			return nil, err
+		}
+		c, err := plan(req)
+		return c.untyped(), err
 	}
+	return p
 }
 
 // standing returns a mutation that may wait in line.
-func standing[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], plan func(*Req) (change[Res], error)) *procedure {
-	p := changing[Req, Res, P](of, plan)
+func standing[Req, Res procedures.Message](of procedures.Procedure[Req, Res], plan func(Req) (change[Res], error)) *procedure {
+	p := changing(of, plan)
 	p.Waits = true
 	return p
 }
 
 // asking returns a read.
-func asking[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], plan func(*Req) (question[Res], error)) *procedure {
-	return &procedure{
-		Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, NamespaceField: namespaceField[Req](), Question: func(data []byte) (pipeline.Question, error) {
-			req, err := decode[Req, P](data)
-			if err != nil {
-				return nil, err
-			}
-			return plan(req)
-		}},
-		handler: func(s *core, options ...connect.HandlerOption) http.Handler {
-			return unary(of.Path, func(ctx context.Context, req *Req) (*Res, error) { return inquire(ctx, s, req, plan) }, options)
-		},
+func asking[Req, Res procedures.Message](of procedures.Procedure[Req, Res], plan func(Req) (question[Res], error)) *procedure {
+	p := newProcedure(of, func(ctx context.Context, s *core, req Req) (Res, error) { return inquire(ctx, s, req, plan) })
+	p.Question = func(data []byte) (pipeline.Question, error) {
+		req, err := decode[Req](data)
+		if err != nil {
+			return nil, err
+		}
+		q, err := plan(req)
+		return anyQuestion(q.untyped()), err
 	}
+	return p
 }
 
 // brief marks a read that takes hardly any time.
@@ -77,46 +77,35 @@ func brief(p *procedure) *procedure {
 }
 
 // calling returns any other call.
-func calling[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], handle func(context.Context, *Req) (*Res, error)) *procedure {
-	return &procedure{
-		Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, NamespaceField: namespaceField[Req](), Call: func(ctx context.Context, data []byte) (proto.Message, error) {
-			req, err := decode[Req, P](data)
-			if err != nil {
-				return nil, err
-			}
-			res, err := handle(ctx, req)
-			if err != nil {
-				return nil, err
-			}
-			return any(res).(proto.Message), nil
-		}},
-		handler: func(_ *core, options ...connect.HandlerOption) http.Handler {
-			return unary(of.Path, handle, options)
-		},
+func calling[Req, Res procedures.Message](of procedures.Procedure[Req, Res], handle func(context.Context, Req) (Res, error)) *procedure {
+	p := newProcedure(of, func(ctx context.Context, _ *core, req Req) (Res, error) { return handle(ctx, req) })
+	p.Call = func(ctx context.Context, data []byte) (proto.Message, error) {
+		req, err := decode[Req](data)
+		if err != nil {
+			return nil, err
+		}
+		res, err := handle(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		return res, nil
 	}
+	return p
 }
 
 // polling returns a read that may wait for a change.
-func polling[Req, Res any, P request[Req]](of procedures.Procedure[Req, Res], handle func(context.Context, *Req) (*Res, error)) *procedure {
-	p := calling[Req, Res, P](of, handle)
+func polling[Req, Res procedures.Message](of procedures.Procedure[Req, Res], handle func(context.Context, Req) (Res, error)) *procedure {
+	p := calling(of, handle)
 	p.Waits = true
 	return p
 }
 
-// namespaceField returns the number of a request's namespace field, 0 if it has none.
-func namespaceField[Req any]() protowire.Number {
-	if field := any(new(Req)).(proto.Message).ProtoReflect().Descriptor().Fields().ByName("namespace"); field != nil {
-		return field.Number()
-	}
-	return 0
-}
-
-// decode decodes a request. Its strings share the memory of data.
-func decode[Req any, P request[Req]](data []byte) (*Req, error) {
-	req := new(Req)
-	if err := P(req).UnmarshalVTUnsafe(data); err != nil {
-		return nil, apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT,
-			"the request is not a %s", any(req).(proto.Message).ProtoReflect().Descriptor().Name())
+// decode decodes a request. It may share the memory of data.
+func decode[Req procedures.Message](data []byte) (none Req, _ error) {
+	req := wire.New(none)
+	if err := wire.Decode(data, req); err != nil {
+		return none, apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT,
+			"the request is not a %s", req.ProtoReflect().Descriptor().Name())
 	}
 	return req, nil
 }

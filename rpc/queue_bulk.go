@@ -8,7 +8,7 @@ import (
 	"github.com/conclavehq/conclave/rpc/translate"
 )
 
-func planKickSelectedJobs(req *conclavev1.KickSelectedJobsRequest) (out change[conclavev1.KickSelectedJobsResponse], err error) {
+func planKickSelectedJobs(req *conclavev1.KickSelectedJobsRequest) (out change[*conclavev1.KickSelectedJobsResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("queue", req.GetQueue())
 		state := req.GetState()
@@ -52,7 +52,7 @@ func planKickSelectedJobs(req *conclavev1.KickSelectedJobsRequest) (out change[c
 	return out, nil
 }
 
-func planCancelJobs(req *conclavev1.CancelJobsRequest) (out change[conclavev1.CancelJobsResponse], err error) {
+func planCancelJobs(req *conclavev1.CancelJobsRequest) (out change[*conclavev1.CancelJobsResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("queue", req.GetQueue())
 		c.jobIDs(req.GetJobIds())
@@ -76,7 +76,7 @@ func planCancelJobs(req *conclavev1.CancelJobsRequest) (out change[conclavev1.Ca
 	return out, nil
 }
 
-func planPurgeQueue(req *conclavev1.PurgeQueueRequest) (out change[conclavev1.PurgeQueueResponse], err error) {
+func planPurgeQueue(req *conclavev1.PurgeQueueRequest) (out change[*conclavev1.PurgeQueueResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("queue", req.GetQueue())
 		known(c, "state", req.GetState(), conclavev1.JobState_name)
@@ -104,7 +104,7 @@ func planPurgeQueue(req *conclavev1.PurgeQueueRequest) (out change[conclavev1.Pu
 	return out, nil
 }
 
-func planDeleteQueue(req *conclavev1.DeleteQueueRequest) (out change[conclavev1.DeleteQueueResponse], err error) {
+func planDeleteQueue(req *conclavev1.DeleteQueueRequest) (out change[*conclavev1.DeleteQueueResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("queue", req.GetQueue())
 		c.text("reason", req.GetReason(), maxTextBytes)

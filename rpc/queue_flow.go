@@ -12,7 +12,7 @@ import (
 // maxRunningLimit is the most jobs that a queue holds.
 const maxRunningLimit = 10_000_000
 
-func planSetQueuePolicy(req *conclavev1.SetQueuePolicyRequest) (out change[conclavev1.SetQueuePolicyResponse], err error) {
+func planSetQueuePolicy(req *conclavev1.SetQueuePolicyRequest) (out change[*conclavev1.SetQueuePolicyResponse], err error) {
 	limitsRate := req.GetRate().SizeVT() > 0
 	err = validated(req, func(c *check) {
 		c.name("queue", req.GetQueue())
@@ -49,7 +49,7 @@ func (c *check) timeLimit(field string, d *durationpb.Duration) {
 	}
 }
 
-func planPauseQueue(req *conclavev1.PauseQueueRequest) (out change[conclavev1.PauseQueueResponse], err error) {
+func planPauseQueue(req *conclavev1.PauseQueueRequest) (out change[*conclavev1.PauseQueueResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("queue", req.GetQueue())
 		c.text("reason", req.GetReason(), maxTextBytes)
@@ -66,7 +66,7 @@ func planPauseQueue(req *conclavev1.PauseQueueRequest) (out change[conclavev1.Pa
 	return out, nil
 }
 
-func planResumeQueue(req *conclavev1.ResumeQueueRequest) (out change[conclavev1.ResumeQueueResponse], err error) {
+func planResumeQueue(req *conclavev1.ResumeQueueRequest) (out change[*conclavev1.ResumeQueueResponse], err error) {
 	if err := validated(req, func(c *check) { c.name("queue", req.GetQueue()) }); err != nil {
 		return out, err
 	}
@@ -77,7 +77,7 @@ func planResumeQueue(req *conclavev1.ResumeQueueRequest) (out change[conclavev1.
 	return out, nil
 }
 
-func planListLanes(req *conclavev1.ListLanesRequest) (out question[conclavev1.ListLanesResponse], err error) {
+func planListLanes(req *conclavev1.ListLanesRequest) (out question[*conclavev1.ListLanesResponse], err error) {
 	err = asked(req, func(c *check) {
 		c.name("queue", req.GetQueue())
 		c.optionalName("after", req.GetAfter())

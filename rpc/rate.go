@@ -32,7 +32,7 @@ func rateCalls() []*procedure {
 	}
 }
 
-func planTakeRate(req *conclavev1.TakeRateRequest) (out change[conclavev1.TakeRateResponse], err error) {
+func planTakeRate(req *conclavev1.TakeRateRequest) (out change[*conclavev1.TakeRateResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		between(c, "tokens", req.GetTokens(), 0, maxRateTokens)
@@ -53,7 +53,7 @@ func planTakeRate(req *conclavev1.TakeRateRequest) (out change[conclavev1.TakeRa
 	return out, err
 }
 
-func planCancelRate(req *conclavev1.CancelRateRequest) (out change[conclavev1.CancelRateResponse], err error) {
+func planCancelRate(req *conclavev1.CancelRateRequest) (out change[*conclavev1.CancelRateResponse], err error) {
 	reservation := parseReservation(req.GetReservation())
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
@@ -87,7 +87,7 @@ func parseReservation(text string) *logv1.RateReservation {
 	return &logv1.RateReservation{DueMs: due, Serial: serial}
 }
 
-func planSetRate(req *conclavev1.SetRateRequest) (out change[conclavev1.SetRateResponse], err error) {
+func planSetRate(req *conclavev1.SetRateRequest) (out change[*conclavev1.SetRateResponse], err error) {
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.rate(req.GetRate())
@@ -98,7 +98,7 @@ func planSetRate(req *conclavev1.SetRateRequest) (out change[conclavev1.SetRateR
 	return out, err
 }
 
-func planGetRate(req *conclavev1.GetRateRequest) (out question[conclavev1.GetRateResponse], err error) {
+func planGetRate(req *conclavev1.GetRateRequest) (out question[*conclavev1.GetRateResponse], err error) {
 	err = asked(req, func(c *check) { c.name("name", req.GetName()) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_GetRate{GetRate: &queryv1.GetRate{Name: req.GetName()}}}
@@ -108,7 +108,7 @@ func planGetRate(req *conclavev1.GetRateRequest) (out question[conclavev1.GetRat
 	return out, err
 }
 
-func planListRates(req *conclavev1.ListRatesRequest) (out question[conclavev1.ListRatesResponse], err error) {
+func planListRates(req *conclavev1.ListRatesRequest) (out question[*conclavev1.ListRatesResponse], err error) {
 	err = asked(req, func(c *check) { c.listing(req) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_ListRates{ListRates: &queryv1.ListRates{

@@ -1,42 +1,56 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"slices"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
 
-// readable returns a request, or the API's error if its body could not be decoded.
-func readable[Req any](received *wire.Received[Req]) (*Req, error) {
+// unreadable returns the API's error if the body of a request could not be decoded.
+func unreadable(received *wire.Received) error {
 	if received.Err != nil {
-		return nil, apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "%v", received.Err)
+		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "%v", received.Err)
 	}
-	return &received.Request, nil
+	return nil
 }
 
-// unary returns the handler of a unary call.
-func unary[Req, Res any](path string, handle func(context.Context, *Req) (*Res, error), options []connect.HandlerOption) http.Handler {
-	return connect.NewUnaryHandlerSimple(path, func(ctx context.Context, received *wire.Received[Req]) (*Res, error) {
-		req, err := readable(received)
+// handler returns the handler of a unary call.
+func (p *procedure) handler(s *core, options []connect.HandlerOption) http.Handler {
+	return connect.NewUnaryHandlerSimple(p.Path, func(ctx context.Context, received *wire.Received) (*wire.Any, error) {
+		if err := unreadable(received); err != nil {
+			return nil, err
+		}
+		res, err := p.serve(ctx, s, received.Request)
 		if err != nil {
 			return nil, err
 		}
-		return handle(ctx, req)
-	}, options...)
+		return &wire.Any{Message: res}, nil
+	}, slices.Concat(described(p.Path), options, []connect.HandlerOption{
+		wire.Requests(p.request), connect.WithReadMaxBytes(cmp.Or(p.readBytes, maxReadBytes)),
+	})...)
 }
 
 // streaming returns the path and the handler of a streaming call.
-func streaming[Req, Res any](path string, handle func(context.Context, *Req, *connect.ServerStream[Res]) error, options []connect.HandlerOption) (string, http.Handler) {
-	return path, connect.NewServerStreamHandlerSimple(path, func(ctx context.Context, received *wire.Received[Req], stream *connect.ServerStream[Res]) error {
-		req, err := readable(received)
-		if err != nil {
+func streaming[Req, Res proto.Message](path string, handle func(context.Context, Req, sender[Res]) error, options []connect.HandlerOption) (string, http.Handler) {
+	return path, connect.NewServerStreamHandlerSimple(path, func(ctx context.Context, received *wire.Received, stream *connect.ServerStream[wire.Any]) error {
+		if err := unreadable(received); err != nil {
 			return err
 		}
-		return handle(ctx, req, stream)
-	}, append(described(path), options...)...)
+		return handle(ctx, received.Request.(Req), sender[Res]{stream})
+	}, append(append(described(path), options...), wire.Requests(*new(Req)))...)
 }
+
+// sender is the server's side of a server stream.
+type sender[Res proto.Message] struct {
+	stream *connect.ServerStream[wire.Any]
+}
+
+func (s sender[Res]) Send(res Res) error { return s.stream.Send(&wire.Any{Message: res}) }

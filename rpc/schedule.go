@@ -30,7 +30,7 @@ func (h scheduleHandler) calls() []*procedure {
 	}
 }
 
-func (h scheduleHandler) planCreateSchedule(req *conclavev1.CreateScheduleRequest) (out change[conclavev1.CreateScheduleResponse], err error) {
+func (h scheduleHandler) planCreateSchedule(req *conclavev1.CreateScheduleRequest) (out change[*conclavev1.CreateScheduleResponse], err error) {
 	var times *schedules.Times
 	err = validated(req, func(c *check) { times = c.schedule(req.GetSchedule()) })
 	if err != nil {
@@ -90,7 +90,7 @@ func (c *check) schedule(s *conclavev1.Schedule) *schedules.Times {
 	return times
 }
 
-func planDeleteSchedule(req *conclavev1.DeleteScheduleRequest) (out change[conclavev1.DeleteScheduleResponse], err error) {
+func planDeleteSchedule(req *conclavev1.DeleteScheduleRequest) (out change[*conclavev1.DeleteScheduleResponse], err error) {
 	err = validated(req, func(c *check) { c.name("name", req.GetName()) })
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_DeleteSchedule{DeleteSchedule: &logv1.DeleteSchedule{Name: req.GetName()}}}
 	out.respond = func(result *logv1.Result) *conclavev1.DeleteScheduleResponse {
@@ -99,7 +99,7 @@ func planDeleteSchedule(req *conclavev1.DeleteScheduleRequest) (out change[concl
 	return out, err
 }
 
-func planRunSchedule(req *conclavev1.RunScheduleRequest) (out change[conclavev1.RunScheduleResponse], err error) {
+func planRunSchedule(req *conclavev1.RunScheduleRequest) (out change[*conclavev1.RunScheduleResponse], err error) {
 	err = validated(req, func(c *check) { c.name("name", req.GetName()) })
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_RunSchedule{RunSchedule: &logv1.RunSchedule{
 		Name: req.GetName(), OnlyVersion: req.GetVersion(),
@@ -112,7 +112,7 @@ func planRunSchedule(req *conclavev1.RunScheduleRequest) (out change[conclavev1.
 
 // planPauseSchedule also lets a schedule go on. The leader, who has its expression, works out the
 // next time.
-func (h scheduleHandler) planPauseSchedule(req *conclavev1.PauseScheduleRequest) (out change[conclavev1.PauseScheduleResponse], err error) {
+func (h scheduleHandler) planPauseSchedule(req *conclavev1.PauseScheduleRequest) (out change[*conclavev1.PauseScheduleResponse], err error) {
 	err = validated(req, func(c *check) { c.name("name", req.GetName()) })
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_PauseSchedule{PauseSchedule: &logv1.PauseSchedule{
 		Name: req.GetName(), Paused: !req.GetResume(), DueMs: h.clock.Now().UnixMilli(), OnlyVersion: req.GetVersion(),
@@ -123,7 +123,7 @@ func (h scheduleHandler) planPauseSchedule(req *conclavev1.PauseScheduleRequest)
 	return out, err
 }
 
-func (h scheduleHandler) planGetSchedule(req *conclavev1.GetScheduleRequest) (out question[conclavev1.GetScheduleResponse], err error) {
+func (h scheduleHandler) planGetSchedule(req *conclavev1.GetScheduleRequest) (out question[*conclavev1.GetScheduleResponse], err error) {
 	err = asked(req, func(c *check) { c.name("name", req.GetName()) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_GetSchedule{GetSchedule: &queryv1.GetSchedule{Name: req.GetName()}}}
@@ -133,7 +133,7 @@ func (h scheduleHandler) planGetSchedule(req *conclavev1.GetScheduleRequest) (ou
 	return out, err
 }
 
-func (h scheduleHandler) planListSchedules(req *conclavev1.ListSchedulesRequest) (out question[conclavev1.ListSchedulesResponse], err error) {
+func (h scheduleHandler) planListSchedules(req *conclavev1.ListSchedulesRequest) (out question[*conclavev1.ListSchedulesResponse], err error) {
 	err = asked(req, func(c *check) { c.listing(req) })
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_ListSchedules{ListSchedules: &queryv1.ListSchedules{

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"io"
 
-	"connectrpc.com/connect"
-
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -34,8 +32,7 @@ func backup[Req, Res any, P interface {
 	*Res
 	GetData() []byte
 	GetRemaining() int64
-}](ctx context.Context, c *Client,
-	method func(*services, context.Context, *Req) (*connect.ServerStreamForClient[Res], error),
+}, S incoming[Res]](ctx context.Context, c *Client, method func(*services, context.Context, *Req) (S, error),
 	req *Req, out io.Writer, progress func(done, remaining int64),
 ) (*node, error) {
 	var (

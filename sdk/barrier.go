@@ -65,7 +65,7 @@ func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 		Namespace: s.client.namespaceAddress(), Name: b.name, Parties: narrow(b.parties), OnLoss: conclavev1.OnLoss(b.onLoss),
 		LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
 	}
-	enter := standing[conclavev1.EnterBarrierRequest, conclavev1.EnterBarrierResponse]{
+	enter := standing[*conclavev1.EnterBarrierRequest, *conclavev1.EnterBarrierResponse]{
 		session: s, key: b.line(), method: procedures.EnterBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
 		giveBack: func(ctx context.Context, res *conclavev1.EnterBarrierResponse) error {
 			req := b.leaving(Token(res.GetRound()))
@@ -121,7 +121,7 @@ func (r *Round) Leave(ctx context.Context) error {
 		defer s.grants.intend(r.grant, finishing)()
 		req := b.leaving(r.number)
 		req.WaitForever = true
-		leave := standing[conclavev1.LeaveBarrierRequest, conclavev1.LeaveBarrierResponse]{
+		leave := standing[*conclavev1.LeaveBarrierRequest, *conclavev1.LeaveBarrierResponse]{
 			session: s, key: b.line(), method: procedures.LeaveBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
 			giveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) error { return nil },
 		}

@@ -32,7 +32,7 @@ func (w *Worker) claimRequest(n int, cfg claimConfig) *conclavev1.ClaimJobsReque
 func (w *Worker) claimOnce(ctx context.Context, n int, wait time.Duration, cfg claimConfig) ([]*Job, error) {
 	req := w.claimRequest(n, cfg)
 	req.Namespace, req.Wait = w.client.namespaceAddress(), optional(wait)
-	claim := standing[conclavev1.ClaimJobsRequest, conclavev1.ClaimJobsResponse]{
+	claim := standing[*conclavev1.ClaimJobsRequest, *conclavev1.ClaimJobsResponse]{
 		key: lineKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name}, method: procedures.ClaimJobs, req: req, slot: &req.RequestId,
 	}
 	if wait > 0 {
@@ -59,7 +59,7 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, cfg claimConfig, 
 		return nil, errs
 	}
 	req.Success = append(req.Success, &conclavev1.TxnOp{Op: &conclavev1.TxnOp_ClaimJobs{ClaimJobs: w.claimRequest(len(acking), cfg)}})
-	txn := standing[conclavev1.TxnRequest, conclavev1.TxnResponse]{
+	txn := standing[*conclavev1.TxnRequest, *conclavev1.TxnResponse]{
 		// No cancel can hit this request, so it need not wait until others are undone.
 		key:    lineKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, ask: w.session.asks.Add(1)},
 		method: procedures.Txn, req: req, slot: &req.RequestId,
@@ -86,13 +86,13 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, cfg claimConfig, 
 
 // sendClaim sends a request that claims jobs, and returns those that the application may start. jobsOf
 // returns the jobs of a response, which may arrive after sendClaim has returned.
-func sendClaim[Req, Res any](
-	ctx context.Context, w *Worker, cfg claimConfig, wait time.Duration, claim standing[Req, Res], jobsOf func(*Res) []*conclavev1.ClaimedJob,
+func sendClaim[Req, Res procedures.Message](
+	ctx context.Context, w *Worker, cfg claimConfig, wait time.Duration, claim standing[Req, Res], jobsOf func(Res) []*conclavev1.ClaimedJob,
 ) ([]*Job, error) {
 	s := w.session
 	defer s.requesting(w.name)()
 	claim.session, claim.settled = s, s.requesting(w.name)
-	claim.giveBack = func(_ context.Context, res *Res) error {
+	claim.giveBack = func(_ context.Context, res Res) error {
 		s.returnClaims(s.ctx, each(jobsOf(res), func(job *conclavev1.ClaimedJob) unstarted {
 			return unstarted{w.name, JobID(job.GetJobId()), Token(job.GetReceipt())}
 		}), stoppedWaiting)
@@ -100,7 +100,7 @@ func sendClaim[Req, Res any](
 	}
 	defer s.awaitClaims(cfg.claimFor, wait, claim.withdraw)()
 	sent := s.deadline.now()
-	res, granted, err := claim.acquire(ctx, func(res *Res) []grantKey {
+	res, granted, err := claim.acquire(ctx, func(res Res) []grantKey {
 		return each(jobsOf(res), func(job *conclavev1.ClaimedJob) grantKey {
 			return grantKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, token: Token(job.GetReceipt()), job: JobID(job.GetJobId())}
 		})

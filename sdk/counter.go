@@ -109,7 +109,7 @@ func (s *Session) WaitForCounter(ctx context.Context, name string, n int64) (int
 	req := &conclavev1.AwaitCounterRequest{
 		Namespace: s.client.namespaceAddress(), Name: name, AtLeast: n, LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
 	}
-	wait := standing[conclavev1.AwaitCounterRequest, conclavev1.AwaitCounterResponse]{
+	wait := standing[*conclavev1.AwaitCounterRequest, *conclavev1.AwaitCounterResponse]{
 		session: s, key: lineKey{name: fmt.Sprintf("counter %q at %d", name, n)}, method: procedures.AwaitCounter,
 		req: req, slot: &req.RequestId,
 		withdraw: func(ctx context.Context) error {

@@ -3,8 +3,6 @@ package conclave
 import (
 	"context"
 
-	"connectrpc.com/connect"
-
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -14,8 +12,6 @@ type incoming[Res any] interface {
 	Msg() *Res
 	Err() error
 }
-
-var _ incoming[int] = (*connect.ServerStreamForClient[int])(nil)
 
 // follow reads a stream. It passes each message to next, and opens the stream
 // again at another node when it breaks, until ctx is done, the service refuses,

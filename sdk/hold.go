@@ -123,7 +123,7 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 	if alone {
 		settled = s.grants.intend(h.grant, upgrading)
 	}
-	change := standing[conclavev1.ChangeLockRequest, conclavev1.ChangeLockResponse]{
+	change := standing[*conclavev1.ChangeLockRequest, *conclavev1.ChangeLockResponse]{
 		session: s,
 		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: h.mutex.name, hold: h},
 		blocks:  []lineKey{mutexLine(h.mutex.name)},

@@ -181,7 +181,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 		}
 	}
 	req.LockDelay, req.Card = optional(delay), s.describe(purpose)
-	acquire := standing[conclavev1.AcquireLocksRequest, conclavev1.AcquireLocksResponse]{
+	acquire := standing[*conclavev1.AcquireLocksRequest, *conclavev1.AcquireLocksResponse]{
 		session: s,
 		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: l.mutexes[0].name, ask: req.Ask},
 		blocks:  each(l.mutexes, func(m *Mutex) lineKey { return mutexLine(m.name) }),

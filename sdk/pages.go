@@ -12,10 +12,10 @@ const pageSize = 1000
 
 // pages iterates over a listing, page by page. request returns the request for what follows
 // an item, which is nil for the first page.
-func pages[Req, Res, Item, T any, Page interface {
-	*Res
+func pages[Req procedures.Message, Page interface {
+	procedures.Message
 	GetMore() bool
-}](ctx context.Context, c *Client, m procedures.Procedure[Req, Res], request func(last *Item) *Req,
+}, Item, T any](ctx context.Context, c *Client, m procedures.Procedure[Req, Page], request func(last *Item) Req,
 	items func(Page) []*Item, translate func(*Item) T, op string, args ...any) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var last *Item
@@ -31,7 +31,7 @@ func pages[Req, Res, Item, T any, Page interface {
 					return
 				}
 			}
-			if !Page(res).GetMore() {
+			if !res.GetMore() {
 				return
 			}
 		}

@@ -177,7 +177,7 @@ func (g *Group) join(ctx context.Context) error {
 	req := &conclavev1.JoinGroupRequest{
 		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(narrow(g.of)), Weight: uint32(narrow(g.weight)), LeaseId: int64(s.id), Card: s.describe(""),
 	}
-	_, err := standing[conclavev1.JoinGroupRequest, conclavev1.JoinGroupResponse]{
+	_, err := standing[*conclavev1.JoinGroupRequest, *conclavev1.JoinGroupResponse]{
 		session: s, key: g.line(), method: procedures.JoinGroup, req: req, slot: &req.RequestId,
 		giveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) error {
 			return s.leave(ctx, g.leave, g.line())

@@ -32,7 +32,7 @@ func (d stepTimeout) applyBulk(cfg *bulkConfig) { cfg.stepTimeout = time.Duratio
 func WithStepTimeout(d time.Duration) BulkOption { return stepTimeout(d) }
 
 // bulkStep sends one step of a bulk operation.
-func bulkStep[Req, Res any](ctx context.Context, c *Client, opts []BulkOption, m procedures.Procedure[Req, Res], req *Req, slot **conclavev1.RequestId) (*Res, error) {
+func bulkStep[Req, Res procedures.Message](ctx context.Context, c *Client, opts []BulkOption, m procedures.Procedure[Req, Res], req Req, slot **conclavev1.RequestId) (Res, error) {
 	ctx, cancel := stepContext(ctx, opts)
 	defer cancel()
 	return mutate(ctx, c, m, req, slot)

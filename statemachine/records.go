@@ -69,7 +69,8 @@ func scanNamespaces(from scanner, visit func(ns keys.Namespace, rec *storagev1.N
 
 // record is a storage message with the fast codec.
 type record interface {
-	MarshalVT() ([]byte, error)
+	SizeVT() int
+	MarshalToSizedBufferVT([]byte) (int, error)
 	UnmarshalVT([]byte) error
 }
 
@@ -82,8 +83,8 @@ func mustDecode(key, value []byte, rec record) {
 }
 
 func mustEncode(rec record) []byte {
-	value, err := rec.MarshalVT()
-	if err != nil {
+	value := make([]byte, rec.SizeVT())
+	if _, err := rec.MarshalToSizedBufferVT(value); err != nil {
 		panic(fmt.Sprintf("statemachine: cannot encode a %T: %v", rec, err))
 	}
 	return value

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// Build compiles both servers and etcd's tools into a directory, the same way. module is the
+// Build compiles both servers and etcd's tools into a directory, all with the flags of `make build`. module is the
 // directory of this Go module.
 func Build(ctx context.Context, module, dir string) (map[string]string, error) {
 	programs := make(map[string]string)
@@ -19,7 +19,7 @@ func Build(ctx context.Context, module, dir string) (map[string]string, error) {
 		{Conclave{}.Name(), filepath.Dir(module), "./cmd/conclave"},
 	} {
 		program := filepath.Join(dir, target.name)
-		cmd := exec.CommandContext(ctx, "go", "build", "-C", target.from, "-trimpath", "-ldflags=-s -w", "-o", program, target.pkg)
+		cmd := exec.CommandContext(ctx, "go", "build", "-C", target.from, "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w -funcalign=16", "-o", program, target.pkg)
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("cannot build %s: %w\n%s", target.name, err, out)

@@ -6,6 +6,8 @@ import (
 	"io"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/internal/keys"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/statemachine/snapshot"
@@ -100,8 +102,8 @@ func transform(out io.Writer, in io.Reader, convert func(*snapshot.Reader, *snap
 	return w.Finish()
 }
 
-func addRecord(w *snapshot.Writer, key []byte, record interface{ MarshalVT() ([]byte, error) }) error {
-	value, err := record.MarshalVT()
+func addRecord(w *snapshot.Writer, key []byte, record proto.Message) error {
+	value, err := proto.Marshal(record)
 	if err != nil {
 		return err
 	}

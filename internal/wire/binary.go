@@ -36,8 +36,8 @@ func (Binary) MarshalStable(message any) ([]byte, error) { return Codec{}.Marsha
 
 // Unmarshal decodes a message.
 func (c Binary) Unmarshal(data []byte, message any) error {
-	if r, ok := message.(receiver); ok {
-		r.fail(c.Unmarshal(data, r.Message()))
+	if r, ok := message.(*Received); ok {
+		r.Err = c.Unmarshal(data, r.Request)
 		return nil
 	}
 	m, ok := message.(proto.Message)

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/proto"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
 // Codec is a codec for Connect with the name of its own one, "proto". It uses the
@@ -19,7 +21,7 @@ type Codec struct{}
 type Message interface {
 	SizeVT() int
 	MarshalToSizedBufferVT([]byte) (int, error)
-	UnmarshalVTUnsafe([]byte) error
+	UnmarshalVT([]byte) error
 }
 
 // Name returns the codec's name in the content type.
@@ -57,11 +59,35 @@ func (Codec) MarshalStable(message any) ([]byte, error) {
 func (Codec) Unmarshal(data []byte, message any) error {
 	switch m := message.(type) {
 	case Message:
-		return m.UnmarshalVTUnsafe(bytes.Clone(data))
+		return Decode(bytes.Clone(data), m)
 	case proto.Message:
 		return proto.Unmarshal(data, m)
 	}
 	return fmt.Errorf("wire: %T is not a message", message)
+}
+
+// Decode decodes a message, which may share the memory of data. Only frequent and large messages do:
+// calling UnmarshalVTUnsafe through an interface would link that of every message, which is 2 MB.
+func Decode(data []byte, m Message) error {
+	switch m := m.(type) {
+	case *conclavev1.PipelineRequest:
+		return m.UnmarshalVTUnsafe(data)
+	case *conclavev1.PipelineResponse:
+		return m.UnmarshalVTUnsafe(data)
+	case *conclavev1.WatchManyRequest:
+		return m.UnmarshalVTUnsafe(data)
+	case *conclavev1.WatchManyResponse:
+		return m.UnmarshalVTUnsafe(data)
+	case *conclavev1.PutRequest:
+		return m.UnmarshalVTUnsafe(data)
+	case *conclavev1.GetRequest:
+		return m.UnmarshalVTUnsafe(data)
+	case *conclavev1.TxnRequest:
+		return m.UnmarshalVTUnsafe(data)
+	case *conclavev1.EnqueueRequest:
+		return m.UnmarshalVTUnsafe(data)
+	}
+	return m.UnmarshalVT(data)
 }
 
 // Append appends an encoded message to dst.

@@ -190,7 +190,7 @@ func (c *Conn) receive(m Message, extend func() error) error {
 	}
 	data := c.data
 	c.size, c.data = 0, nil
-	return m.UnmarshalVTUnsafe(data)
+	return Decode(data, m)
 }
 
 // Leave closes the sending side, and discards what still arrives until the other side

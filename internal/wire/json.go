@@ -44,8 +44,8 @@ func (c JSON) MarshalAppend(dst []byte, message any) ([]byte, error) {
 
 // Unmarshal decodes a message.
 func (c JSON) Unmarshal(data []byte, message any) error {
-	if r, ok := message.(receiver); ok {
-		r.fail(c.Unmarshal(data, r.Message()))
+	if r, ok := message.(*Received); ok {
+		r.Err = c.Unmarshal(data, r.Request)
 		return nil
 	}
 	m, ok := message.(proto.Message)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/budget"
+	"github.com/conclavehq/conclave/internal/wire"
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
 
@@ -55,8 +56,8 @@ func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			e.Answered(procedure, began, codeName(err))
 		}()
 		message, _ := req.Any().(proto.Message)
-		if received, ok := req.Any().(interface{ Message() proto.Message }); ok { // a wire.Received
-			message = received.Message()
+		if received, ok := req.Any().(*wire.Received); ok {
+			message = received.Request
 		}
 		claim, ok := cmp.Or(e.separate[procedure], e.unary).ReserveFor(proto.Size(message), func() string { return namespaceOf(message) })
 		if !ok {

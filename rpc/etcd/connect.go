@@ -50,9 +50,15 @@ func (s *Server) Services() []string {
 }
 
 // call serves a unary call.
-func call[Req, Res any](mux *http.ServeMux, options []connect.HandlerOption, path string,
-	answer func(context.Context, *Req) (*Res, error)) {
-	mux.Handle(path, connect.NewUnaryHandlerSimple(path, answer, options...))
+func call[Req, Res proto.Message](mux *http.ServeMux, options []connect.HandlerOption, path string,
+	answer func(context.Context, Req) (Res, error)) {
+	mux.Handle(path, connect.NewUnaryHandlerSimple(path, func(ctx context.Context, req *wire.Any) (*wire.Any, error) {
+		res, err := answer(ctx, req.Message.(Req))
+		if err != nil {
+			return nil, err
+		}
+		return &wire.Any{Message: res}, nil
+	}, connect.WithHandlerOptions(options...), wire.Requests(*new(Req))))
 }
 
 // converse serves a bidirectional stream.

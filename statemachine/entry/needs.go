@@ -49,8 +49,13 @@ func NeedsOfQuery(query *queryv1.Query, found func(Need)) {
 
 // encode encodes a message without reflection, if it can.
 func encode(m proto.Message) ([]byte, error) {
-	if fast, ok := m.(interface{ MarshalVT() ([]byte, error) }); ok {
-		return fast.MarshalVT()
+	if fast, ok := m.(interface {
+		SizeVT() int
+		MarshalToSizedBufferVT([]byte) (int, error)
+	}); ok {
+		encoded := make([]byte, fast.SizeVT())
+		_, err := fast.MarshalToSizedBufferVT(encoded)
+		return encoded, err
 	}
 	return proto.Marshal(m)
 }

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
@@ -71,17 +69,17 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // service returns a client for the PeerService at a URL.
 func (c *Client) service(url string) peerv1connect.PeerServiceClient {
-	return peerv1connect.NewPeerServiceClient(c.http, url, callOptions...)
+	return services{c.http, url}
 }
 
 // Replicas returns a client for the ReplicaService at a URL.
 func (c *Client) Replicas(url string) peerv1connect.ReplicaServiceClient {
-	return peerv1connect.NewReplicaServiceClient(c.http, url, callOptions...)
+	return services{c.http, url}
 }
 
 // Repairs returns a client for the RepairService at a URL.
 func (c *Client) Repairs(url string) peerv1connect.RepairServiceClient {
-	return peerv1connect.NewRepairServiceClient(c.http, url, callOptions...)
+	return services{c.http, url}
 }
 
 // SnapshotBytes returns the approximate size of a shard's snapshot on the node at a URL.
@@ -91,5 +89,3 @@ func (c *Client) SnapshotBytes(ctx context.Context, url string, shard uint64) (i
 	status, err := c.service(url).Status(ctx, &peerv1.StatusRequest{SnapshotShardId: shard})
 	return status.GetSnapshotBytes(), err
 }
-
-var callOptions = []connect.ClientOption{connect.WithReadMaxBytes(MaxMessage), connect.WithAcceptCompression("gzip", nil, nil)}

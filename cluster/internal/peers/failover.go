@@ -8,17 +8,13 @@ import (
 	"net"
 	"net/http"
 
-	"connectrpc.com/connect"
-
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
-	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )
 
 // Poll asks the node whether it has lost another one. Versions without FailoverService return an error.
 func (p *Peer) Poll(ctx context.Context, leader string) (*peerv1.PollResponse, error) {
-	client := peerv1connect.NewFailoverServiceClient(p.client.http, p.URL(), connect.WithReadMaxBytes(MaxMessage))
-	return client.Poll(ctx, &peerv1.PollRequest{Leader: leader})
+	return services{p.client.http, p.URL()}.Poll(ctx, &peerv1.PollRequest{Leader: leader})
 }
 
 // Gone reports whether a new connection to the node is refused or closed, or a proxy responds that it

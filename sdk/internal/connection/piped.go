@@ -59,14 +59,9 @@ func (p *pipeline) release(c *pipedCall) {
 	p.free.Put(c)
 }
 
-// response is a message that decodes without reflection.
-type response interface {
-	UnmarshalVT([]byte) error
-}
-
 // call makes a call, which repeats its effect if it is sent again, or does not. errAlone means
 // that it was not sent and must be a separate request.
-func (p *pipeline) call(ctx context.Context, procedure conclavev1.Procedure, repeats bool, req wire.Message, res response) error {
+func (p *pipeline) call(ctx context.Context, procedure conclavev1.Procedure, repeats bool, req, res wire.Message) error {
 	if req.SizeVT() > maxPipedRequest {
 		return errAlone
 	}
@@ -144,7 +139,7 @@ func (p *pipeline) forget(c *pipedCall) callState {
 }
 
 // outcome returns the result of a call that has ended.
-func (c *pipedCall) outcome(res response) error {
+func (c *pipedCall) outcome(res wire.Message) error {
 	switch {
 	case c.err != nil:
 		return c.err

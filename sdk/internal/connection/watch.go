@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"connectrpc.com/connect"
-
+	"github.com/conclavehq/conclave/internal/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -16,8 +15,8 @@ type Watch[News any] struct {
 	services *Services
 	decode   func(*conclavev1.WatchResponse) *News
 	req      *conclavev1.WatchRequest
-	shared   *sharedWatch[News]                                       // either this
-	own      *connect.ServerStreamForClient[conclavev1.WatchResponse] // or this is set
+	shared   *sharedWatch[News]                     // either this
+	own      wire.Stream[*conclavev1.WatchResponse] // or this is set
 
 	news *News
 	err  error

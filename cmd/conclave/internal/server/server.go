@@ -7,7 +7,6 @@ import (
 	"log"
 	"os"
 	"runtime"
-	"strings"
 	"syscall"
 
 	"github.com/rs/zerolog"
@@ -60,9 +59,7 @@ func newServerCommand() *cobra.Command {
 
 // addRun adds the server's flags to cmd, with the given defaults, and makes it run a node.
 func addRun(cmd *cobra.Command, defaults config.Server) *cobra.Command {
-	// The global flags apply only to client commands.
-	cmd.SetHelpTemplate(withoutGlobalFlags(cmd.HelpTemplate()))
-	cmd.SetUsageTemplate(withoutGlobalFlags(cmd.UsageTemplate()))
+	cmd.SetUsageFunc(usageWithoutGlobalFlags)
 	cmd.PersistentPreRunE = rejectClientFlags
 	config.Flags(cmd.Flags(), defaults)
 	cmd.Flags().Bool("version", false, "print the version and exit")
@@ -161,13 +158,13 @@ func rejectClientFlags(cmd *cobra.Command, _ []string) error {
 	return err
 }
 
-// withoutGlobalFlags cuts the section of inherited flags from a cobra template.
-func withoutGlobalFlags(template string) string {
-	const begin, end = "{{if .HasAvailableInheritedFlags}}", "{{end}}"
-	before, rest, ok := strings.Cut(template, begin)
-	if !ok {
-		return template
+// usageWithoutGlobalFlags omits the flags that apply only to client commands. It is not a template, because
+// a program that can execute one keeps the exported methods of all its types.
+func usageWithoutGlobalFlags(cmd *cobra.Command) error {
+	usage := "Usage:\n  " + cmd.UseLine()
+	if cmd.HasExample() {
+		usage += "\n\nExamples:\n" + cmd.Example
 	}
-	_, after, _ := strings.Cut(rest, end)
-	return before + after
+	_, err := fmt.Fprintf(cmd.OutOrStderr(), "%s\n\nFlags:\n%s", usage, cmd.LocalFlags().FlagUsages())
+	return err
 }
