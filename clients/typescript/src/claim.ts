@@ -32,6 +32,8 @@ export class Claim {
   readonly job: ClaimedJob;
   readonly grant: Grant;
   readonly description: string;
+  /** What was left of the attempt's time limit when the job was claimed. */
+  readonly limitMs: number;
   result: Data | undefined;
   readonly #lease: Lease;
   readonly #claimMs: number;
@@ -46,6 +48,8 @@ export class Claim {
     this.#lease = lease;
     this.#claimMs = claimMs;
     this.#receipt = { queue: grant.key.name, jobId: job.jobId, receipt: job.receipt };
+    this.limitMs = job.timeout ? durationMs(job.timeout) : Infinity;
+    if (job.timeout) void this.#timeOut(this.limitMs);
   }
 
   get held(): boolean {
@@ -55,8 +59,7 @@ export class Claim {
 
   /** Starts the claim's deadline, which counts from the request. The job may run once this has resolved. */
   async begin(requested: Stamp): Promise<void> {
-    const { unconfirmed, mayStart, timeout } = this.job;
-    if (timeout) void this.#timeOut(durationMs(timeout));
+    const { unconfirmed, mayStart } = this.job;
     const stale = (unconfirmed && !mayStart) || requested.ageMs > this.#claimMs / 3;
     const since = stale ? await this.#extend(this.#claimMs) : requested;
     const deadline = new Deadline(since, this.#claimMs, () =>

@@ -121,14 +121,16 @@ export function messageOf(error: unknown): string {
   }
 }
 
-/** Returns up to 20 lines of a thrown value's stack trace, each after a line break. It never throws. */
-export function framesOf(error: unknown): string {
+/** Returns up to 20 lines of a thrown value's stack trace, each after a line break, and its causes. It never throws. */
+export function framesOf(error: unknown, depth = 0): string {
   try {
-    const { stack, message } = Object(error);
+    const { stack, message, cause } = Object(error);
     const frames = String(stack)
       .replace(message, "")
       .match(/\n +at .{1,300}/g);
-    return frames?.slice(0, 20).join("") ?? "";
+    const own = frames?.slice(0, 20).join("") ?? "";
+    if (cause === undefined || depth === 3) return own;
+    return `${own}\ncaused by: ${messageOf(cause).slice(0, 1024)}${framesOf(cause, depth + 1)}`;
   } catch {
     return "";
   }

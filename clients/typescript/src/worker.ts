@@ -9,7 +9,7 @@ import { type ClaimedJob, type ClaimJobsRequestSchema, QueueService } from "./ge
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { Bury, Job, type JobHandler, Later } from "./job.js";
 import { acquire } from "./lease/acquire.js";
-import type { Stamp } from "./lease/deadline.js";
+import { Stamp } from "./lease/deadline.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { checkTtl, type Leases } from "./lease/leases.js";
@@ -21,6 +21,10 @@ import { Backoff } from "./util/backoff.js";
 
 const { method } = QueueService;
 const maxJobsPerCall = 1000;
+/** How many acks fit in a transaction beside a claim. */
+const maxAcksPerClaim = 127;
+/** A job that waits for its turn for this part of its time limit is returned. */
+const maxTurnPart = 0.1;
 const maxWaitMs = 240_000;
 /** Numbers the requests that no cancellation can hit, so that each has a wait queue of its own. */
 let acks = 0;
@@ -43,6 +47,13 @@ interface Slot {
   requested: Stamp;
 }
 
+/** The acks of handlers that have finished together. They share a request. */
+interface AckBatch {
+  lease: Lease;
+  done: { slot: Slot; ack: AckRequest }[];
+  acked: Promise<boolean>;
+}
+
 /** The loop behind `Queue.work`. */
 export class Worker<T> {
   readonly #leases: Leases;
@@ -54,6 +65,8 @@ export class Worker<T> {
   /** A job occupies its slot until its handler has returned, even if its claim was lost. */
   readonly #running = new Map<Slot, Promise<void>>();
   readonly #turns = new Turns();
+  /** The batch that has not been sent yet. */
+  #batch: AckBatch | undefined;
   #slotFreed: (() => void) | undefined;
   #lease: Lease | undefined;
   /** Also set if the worker ends with an error. */
@@ -149,11 +162,25 @@ export class Worker<T> {
   }
 
   /** Acks a job, and puts the next one into its slot. It resolves to false if the job still needs its ack. */
-  async #ackAndClaim(lease: Lease, slot: Slot, ack: AckRequest): Promise<boolean> {
+  #ackAndClaim(lease: Lease, slot: Slot, ack: AckRequest): Promise<boolean> {
+    // The next handler may block for longer than a time limit, and results may exceed the size of a request.
+    if (slot.claim.job.timeout || ack.result) return this.#sendAcks(lease, [{ slot, ack }]);
+    if (this.#batch?.lease !== lease || this.#batch.done.length === maxAcksPerClaim) {
+      const done: AckBatch["done"] = [];
+      this.#batch = { lease, done, acked: this.#turns.lull().then(() => this.#sendAcks(lease, done)) };
+    }
+    this.#batch.done.push({ slot, ack });
+    return this.#batch.acked;
+  }
+
+  /** Acks the jobs of a batch, and claims as many. If one ack is rejected, none takes effect. */
+  async #sendAcks(lease: Lease, done: AckBatch["done"]): Promise<boolean> {
+    if (this.#batch?.done === done) this.#batch = undefined;
     if (this.#stop.aborted || this.#stopping) return false;
     let acked = false;
-    const jobsOf = ({ responses: [, claim] }: TxnResponse): ClaimedJob[] => {
+    const jobsOf = ({ responses }: TxnResponse): ClaimedJob[] => {
       acked = true;
+      const claim = responses[done.length];
       return claim?.response.case === "claimJobs" ? claim.response.value.jobs : [];
     };
     try {
@@ -161,8 +188,8 @@ export class Worker<T> {
         method: KVService.method.txn,
         request: {
           success: [
-            { op: { case: "ackJob", value: ack } },
-            { op: { case: "claimJobs", value: this.#request(lease, 1) } },
+            ...done.map(({ ack }) => ({ op: { case: "ackJob" as const, value: ack } })),
+            { op: { case: "claimJobs", value: this.#request(lease, done.length) } },
           ],
         },
         line: `queue "${this.#queue}" (ack ${++acks})`,
@@ -171,8 +198,13 @@ export class Worker<T> {
         keys: (response) => this.#keys(jobsOf(response)),
         giveBack: (key) => giveBack(lease, key),
       });
-      const [job] = jobsOf(response);
-      if (job) [slot.claim, slot.requested] = [new Claim(lease, grants[0] as Grant, job, this.#options.claimMs), sent];
+      const jobs = jobsOf(response);
+      for (const [index, { slot }] of done.entries()) {
+        const job = jobs[index];
+        if (!job) break;
+        slot.claim = new Claim(lease, grants[index] as Grant, job, this.#options.claimMs);
+        slot.requested = sent;
+      }
     } catch (error) {
       // The ack alone, or the next claim, reports it.
       this.#leases.rpc.log.debug(`claiming a job of "${this.#queue}" with an ack failed: ${messageOf(error)}`);
@@ -189,20 +221,35 @@ export class Worker<T> {
 
   /** Runs a slot's job, and reports its outcome. It never rejects. */
   async #process(lease: Lease, slot: Slot): Promise<void> {
-    const { claim, requested } = slot;
+    const { claim } = slot;
+    let inTime: boolean;
     try {
-      await claim.begin(requested);
+      inTime = await this.#awaitTurn(lease, slot);
     } catch (error) {
       if (!claim.held) return;
       this.#leases.rpc.log.warn(`returning ${claim.description}, whose claim was not confirmed: ${messageOf(error)}`);
       await claim.finish({ type: "returned", reason: "the claim was not confirmed" });
       return pause(1000, { signal: this.#stop.signal }); // the next claim may fail in the same way
     }
-    await this.#turns.take(lease);
     if (!claim.held) return;
+    if (!inTime) return claim.finish({ type: "returned", reason: "another handler blocked the worker", delayMs: 0 });
     const outcome: Outcome = this.#stop.aborted ? stopped : await this.#handle(claim);
     if (outcome.type === "done") outcome.ackAndClaim = (ack) => this.#ackAndClaim(lease, slot, ack);
     await claim.finish(outcome);
+  }
+
+  /** Begins a claim, and waits until its handler may start. It resolves to false if that took too long. */
+  async #awaitTurn(lease: Lease, { claim, requested }: Slot): Promise<boolean> {
+    // Earlier attempts may have ended because another job crashed the worker before this one had its turn.
+    const { unconfirmed, mayStart, attempt } = claim.job;
+    const confirmInTurn = unconfirmed && !mayStart && attempt > 1;
+    if (!confirmInTurn) await claim.begin(requested);
+    const queued = new Stamp();
+    return this.#turns.take(lease, async () => {
+      if (queued.ageMs > claim.limitMs * maxTurnPart) return false;
+      if (confirmInTurn) await claim.begin(requested);
+      return true;
+    });
   }
 
   async #handle(claim: Claim): Promise<Outcome> {

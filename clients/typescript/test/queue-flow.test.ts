@@ -39,13 +39,13 @@ test("a failed job keeps its stack, and a long time limit does not fire early", 
   const stop = new AbortController();
   async function parseLines() {
     await queue.stats();
-    throw new TypeError("no lines");
+    throw new TypeError("no lines", { cause: new Error("empty file") });
   }
   const working = queue.work(parseLines, { signal: stop.signal });
   await until(async () => (await queue.stats()).dead === 1);
   stop.abort();
   await working;
-  assert.match((await queue.get(id))?.stack ?? "", /no lines\n +at .*parseLines/);
+  assert.match((await queue.get(id))?.stack ?? "", /no lines\n +at .*parseLines.*\ncaused by: empty file\n +at /s);
 });
 
 for (const applies of [true, false]) {

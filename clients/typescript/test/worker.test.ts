@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { codecs } from "../src/codecs.js";
 import { toValue } from "../src/values.js";
@@ -74,4 +75,90 @@ test("synchronous jobs that together outlast the TTL keep the session", async ()
   const block = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
   const { data } = await workOff("blocking", ["1", "2", "3", "4", "5", "6"], block, { concurrency: 6, ttlMs: 5000 });
   assert.deepEqual(data.sort(), [1, 2, 3, 4, 5, 6]);
+});
+
+/** Works off jobs in rounds, whose handlers all return together after `last` has run. It returns their tokens. */
+async function inRounds(name: string, concurrency: number, rounds: number, last = () => {}) {
+  await using c = node.connect();
+  const queue = c.queue(name);
+  await Promise.all(Array.from({ length: concurrency * rounds }, (_, i) => queue.enqueue(i)));
+  const tokens: bigint[] = [];
+  const waiting: (() => void)[] = [];
+  const stop = new AbortController();
+  const working = queue.work(
+    (job) =>
+      new Promise<void>((resolve) => {
+        tokens.push(job.token);
+        if (waiting.push(resolve) < concurrency) return;
+        last();
+        for (const finish of waiting.splice(0)) finish();
+      }),
+    { concurrency, signal: stop.signal },
+  );
+  await until(async () => {
+    const { ready, claimed, delayed, dead } = await queue.stats();
+    return ready + claimed + delayed + dead === 0;
+  });
+  stop.abort();
+  await working;
+  assert.equal(tokens.length, concurrency * rounds);
+  return tokens;
+}
+
+test("handlers that finish together share transactions of up to 127 acks", async () => {
+  const tokens = await inRounds("together", 300, 2);
+  assert.equal(new Set(tokens).size, 1 + 3); // the jobs of one commit have the same token
+});
+
+test("a job that was canceled does not prevent the acks of the others", async () => {
+  const args = ["--endpoints", node.url, "queue", "cancel", "canceled", "2"];
+  await inRounds("canceled", 5, 1, () => execFileSync(process.env.CONCLAVE_TEST_BINARY as string, args));
+});
+
+const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+test("a synchronous handler does not use up the time limits of other jobs", async () => {
+  await using c = node.connect();
+  const queue = c.queue<string>("limits");
+  // Open connections, so that no request waits for a handshake.
+  await Promise.all(Array.from({ length: 5 }, () => queue.stats()));
+  for (const [data, jobTimeoutMs] of Object.entries({ before: 2000, blocks: 60_000, after: 10_000 })) {
+    await queue.enqueue(data, { jobTimeoutMs });
+  }
+  const started: string[] = [];
+  const tokens = new Set<bigint>();
+  const stop = new AbortController();
+  const working = queue.work(
+    ({ data, attempt, token }) => {
+      started.push(`${data} ${attempt}`);
+      tokens.add(token);
+      if (data === "blocks") block(2500);
+    },
+    { concurrency: 3, signal: stop.signal },
+  );
+  await until(async () => {
+    const { ready, claimed, delayed } = await queue.stats();
+    return ready + claimed + delayed === 0;
+  });
+  stop.abort();
+  await working;
+  assert.deepEqual(started, ["before 1", "blocks 1", "after 1"]);
+  assert.equal(tokens.size, 2, "the last job was not claimed again");
+});
+
+test("a job that crashes its workers does not dead-letter those behind it", async () => {
+  await using c = node.connect();
+  const queue = c.queue("poison");
+  for (let i = 0; i < 5; i++) await queue.enqueue(i, { maxAttempts: 2 });
+  const program = `
+    const { Conclave } = await import(${JSON.stringify(new URL("../src/index.js", import.meta.url))});
+    const queue = new Conclave({ endpoints: ${JSON.stringify(node.url)} }).queue("poison");
+    await queue.work(() => process.kill(process.pid, "SIGKILL"), { concurrency: 5, ttlMs: 2000 });`;
+  for (let crashes = 0; crashes < 2; crashes++) {
+    const { signal, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", program], { timeout: 30_000 });
+    assert.equal(signal, "SIGKILL", String(stderr));
+    await until(async () => (await queue.stats()).claimed === 0);
+  }
+  const { dead, ready } = await queue.stats();
+  assert.deepEqual([dead, ready], [1, 4]);
 });
