@@ -43,9 +43,7 @@ func TestMemoryLimit(t *testing.T) {
 	grant := func(id int64) *logv1.Command {
 		return &logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: id, TtlMs: 600_000}}}
 	}
-	maxRunning := func(n int64) *logv1.Command {
-		return &logv1.Command{Body: &logv1.Command_SetQueuePolicy{SetQueuePolicy: &logv1.SetQueuePolicy{Queue: "q", MaxRunning: &n}}}
-	}
+	limited := &logv1.Command{Body: &logv1.Command_SetQueuePolicy{SetQueuePolicy: &logv1.SetQueuePolicy{Queue: "q", MaxRunning: new(int64(1))}}}
 	pause := &logv1.Command{Body: &logv1.Command_PauseQueue{PauseQueue: &logv1.PauseQueue{Queue: "q"}}}
 	resume := &logv1.Command{Body: &logv1.Command_ResumeQueue{ResumeQueue: &logv1.ResumeQueue{Queue: "q"}}}
 	must(grant(7))
@@ -59,13 +57,13 @@ func TestMemoryLimit(t *testing.T) {
 	wantFull("b")
 
 	for _, n := range r.nodes {
-		for _, cmd := range []*logv1.Command{grant(10), {Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{}}}, maxRunning(1)} {
+		for _, cmd := range []*logv1.Command{grant(10), {Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{}}}} {
 			err := propose(n, cmd)
 			if full, ok := errors.AsType[*cluster.MemoryError](err); !ok || full.Node != "b" || !errors.Is(err, cluster.ErrNoSpace) {
 				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
 			}
 		}
-		for _, cmd := range append(harmless(), putCommand("k", "cold"), pause, resume, maxRunning(0)) {
+		for _, cmd := range append(harmless(), putCommand("k", "cold"), pause, resume, limited) {
 			if err := propose(n, cmd); err != nil {
 				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
 			}

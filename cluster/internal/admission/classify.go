@@ -58,10 +58,6 @@ func classify(command *logv1.Command) limits {
 		if body.SetMutexLimit.GetRemove() {
 			return 0
 		}
-	case *logv1.Command_SetQueuePolicy:
-		if p := body.SetQueuePolicy; max(p.GetMaxRunning(), p.GetMaxRunningPerLane(), p.GetRate().GetTokens(), p.GetJobTimeoutMs()) == 0 {
-			return 0 // it only removes limits, which may keep a backlog from draining
-		}
 	case *logv1.Command_RestoreNamespace:
 		if body.RestoreNamespace.GetAbandon() {
 			return 0

@@ -36,9 +36,7 @@ var variants = []string{
 	`set_counter{given:true}`,
 	`set_rate{rate{}}`,
 	`set_mutex_limit{remove:true}`,
-	`set_queue_policy{max_running:0 rate{}}`,
 	`set_queue_policy{max_running:1}`,
-	`set_queue_policy{rate{tokens:1}}`,
 	`restore_namespace{abandon:true}`,
 	`create_namespace{name:"default"}`,
 }
