@@ -120,7 +120,12 @@ func (e *Explainer) job(depth int, queue string, j *queryv1.JobInfo) {
 	switch state := j.GetState(); {
 	case state == logv1.JobState_JOB_STATE_READY:
 		e.say(depth, "job {} is ready and waits for a worker; it was enqueued at {}", id, sentence.Time(j.GetEnqueuedMs()))
-		e.heldBack(depth+1, e.getQueue(queue))
+		s := e.getQueue(queue)
+		e.heldBack(depth+1, s)
+		if limit := s.GetPolicy().GetMaxRunningPerLane(); limit > 0 && j.GetLane() != "" && s.GetHeldBy() == queryv1.HeldBy_HELD_BY_UNSPECIFIED {
+			e.say(depth+1, "its lane {} runs at most {} at a time; to see the lanes: {}",
+				strconv.Quote(j.GetLane()), sentence.Count(limit, "job"), sentence.Command("queue lanes", "", queue))
+		}
 	case state == logv1.JobState_JOB_STATE_DELAYED && j.GetAttempt() == 0:
 		e.say(depth, "job {} will be ready in {}; to run it now: {}", id, due, kick)
 	case state == logv1.JobState_JOB_STATE_DELAYED:

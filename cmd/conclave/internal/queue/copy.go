@@ -20,7 +20,7 @@ import (
 )
 
 const queueCopyHelp = `Copy the unfinished jobs of a queue from another namespace, such as a restored backup.
-The source is not changed, and must have no workers.
+The source is not changed, and must have no workers. Its limits and its pause are not copied.
 
 Jobs keep their order, settings and remaining delay, and get new IDs and all their attempts.
 Dead-lettered jobs are copied only with --state dead or all, and then run again.

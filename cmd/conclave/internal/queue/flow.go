@@ -3,7 +3,6 @@ package queue
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -145,7 +144,7 @@ func newQueuePauseCommand(a *cli.App) *cobra.Command {
 		Use:   "pause QUEUE",
 		Short: "Stop handing out the jobs of a queue",
 		Long: `Stop handing out jobs until "conclave queue resume". Running jobs continue, and jobs can still be
-enqueued. The queue is created if necessary.`,
+enqueued. The queue is created if necessary. A pause replaces an earlier one, including its end.`,
 		Example: `  conclave queue pause crawl --reason "provider outage" --for 10m
   conclave queue pause crawl --wait && ./migrate`,
 		Args:              cli.Args("QUEUE"),
@@ -158,7 +157,10 @@ enqueued. The queue is created if necessary.`,
 			if err != nil || !wait {
 				return err
 			}
-			return awaitDrained(cmd.Context(), a, args[0])
+			if err = awaitDrained(cmd.Context(), a, args[0]); err != nil && cmd.Context().Err() != nil {
+				a.Logf("queue %q stays paused", args[0])
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason to show with the queue")
@@ -186,7 +188,7 @@ func awaitDrained(ctx context.Context, a *cli.App, queue string) error {
 			a.Notef("waiting for %s", output.Count(s.Claimed, "claimed job"))
 		}
 		if last = s.Claimed; !pause.For(ctx, drainInterval) {
-			return errors.Join(errors.New("the queue stays paused"), context.Cause(ctx))
+			return context.Cause(ctx)
 		}
 	}
 }

@@ -54,7 +54,7 @@ progress" extends. Before it expires, run "conclave queue ack QUEUE JOB RECEIPT"
 queue nack QUEUE JOB RECEIPT". The exit code is 1 if no job is ready within --wait.`
 
 const queueTakeExample = `  conclave queue take emails -- ./send-email
-  conclave queue take emails --wait 0 -- ./send-email     # until the queue is empty
+  conclave queue take emails --wait 0 -- ./send-email     # until no job can be claimed
   conclave queue take emails --once --wait 10s -- ./send-email
   conclave queue take emails --claim-for 5m               # claim one job, and ack it later`
 
@@ -141,11 +141,12 @@ func takeManually(ctx context.Context, a *cli.App, queue string, flags takeFlags
 	if err != nil {
 		return err
 	}
-	jobs, err := flags.claim(ctx, s.Worker(queue, conclave.WithClaimFor(flags.claimFor)), max(flags.count, 1))
+	worker := s.Worker(queue, conclave.WithClaimFor(flags.claimFor))
+	jobs, err := flags.claim(ctx, worker, max(flags.count, 1))
 	if err != nil || len(jobs) == 0 {
 		runner.CloseSession(ctx, a, s)
 		if err == nil {
-			err = noJob(queue, flags.wait.BusyExitCode())
+			err = noJob(ctx, a, &worker.Queue, flags.wait.BusyExitCode())
 		}
 		return err
 	}
@@ -188,6 +189,17 @@ func printClaims(a *cli.App, queue string, jobs []*conclave.Job, single bool) er
 	return err
 }
 
-func noJob(queue string, code int) error {
-	return cli.Exit(code, fmt.Sprintf("queue %q has no ready job", queue))
+func noJob(ctx context.Context, a *cli.App, queue *conclave.Queue, code int) error {
+	return cli.Exit(code, cmp.Or(heldBack(ctx, a, queue), fmt.Sprintf("queue %q has no ready job", queue.Name())))
+}
+
+// heldBack describes the pause or limit that keeps ready jobs from being claimed. It returns "" if it finds none.
+func heldBack(ctx context.Context, a *cli.App, queue *conclave.Queue) string {
+	ctx, cancel := a.WithTimeout(ctx)
+	defer cancel()
+	s, err := queue.Stats(ctx)
+	if err != nil || s.HeldBy == "" {
+		return ""
+	}
+	return fmt.Sprintf("queue %q has %s, held back by its %s", queue.Name(), output.Count(s.Ready, "ready job"), s.HeldBy)
 }

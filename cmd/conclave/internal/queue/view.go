@@ -226,9 +226,13 @@ func getStats(c *conclave.Client, ctx context.Context, queue string) (*conclave.
 }
 
 func statsRow(s *conclave.QueueStats) []string {
+	last := oldest(s)
+	if s.Pause.Paused {
+		last += " (paused)"
+	}
 	return []string{
 		s.Queue, fmt.Sprint(s.Ready), fmt.Sprint(s.Delayed), fmt.Sprint(s.Claimed), fmt.Sprint(s.Blocked),
-		fmt.Sprint(s.Dead), fmt.Sprint(s.Done), fmt.Sprint(s.WaitingWorkers), oldest(s),
+		fmt.Sprint(s.Dead), fmt.Sprint(s.Done), fmt.Sprint(s.WaitingWorkers), last,
 	}
 }
 

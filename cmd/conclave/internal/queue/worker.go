@@ -73,8 +73,11 @@ func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 		case err != nil:
 			return err
 		case len(jobs) == 0 && done == 0 && flags.wait.BusyExitCode() != cli.ExitOK:
-			return noJob(w.queue.Name(), flags.wait.BusyExitCode())
+			return noJob(ctx, w.app, &w.queue.Queue, flags.wait.BusyExitCode())
 		case len(jobs) == 0:
+			if held := heldBack(ctx, w.app, &w.queue.Queue); held != "" {
+				w.app.Logf("stopping, although %s", held)
+			}
 			return nil
 		}
 		code, err := w.work(ctx, jobs[0], done+1 != flags.count)
