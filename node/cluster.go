@@ -2,7 +2,6 @@ package node
 
 import (
 	"slices"
-	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
@@ -73,14 +72,10 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 	return cfg, nil
 }
 
-// setRaftTime sets the ticks. A node that starts alone ticks slowly, because each tick wakes
-// up every shard. It keeps the same times, since other nodes may join it.
+// setRaftTime sets one tick per heartbeat interval. Each tick wakes up every shard, and the shards' heartbeats
+// then share a packet.
 func setRaftTime(cfg *cluster.Config, settings config.Server) {
-	cfg.HeartbeatTicks = 5
-	if len(cfg.InitialCluster) == 1 {
-		cfg.HeartbeatTicks = 1
-	}
-	cfg.Tick = settings.Heartbeat() / time.Duration(cfg.HeartbeatTicks)
+	cfg.Tick, cfg.HeartbeatTicks = settings.Heartbeat(), 1
 	cfg.ElectionTicks = uint64(settings.Election() / cfg.Tick)
 }
 
