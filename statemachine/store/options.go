@@ -141,6 +141,8 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 	// Pebble would compact the tables that scans pass. It counts large values that a scan skips, so
 	// a few counts would rewrite all blob files.
 	opts.Experimental.ReadSamplingMultiplier = -1
+	// The default scheduler wakes up ten times a second to look for a change of CompactionConcurrencyRange.
+	opts.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	opts.TargetFileSizes[0] = level0FileBytes
 	return opts, logger, checks
 }

@@ -12,8 +12,13 @@ import (
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
-// checkPause is how often a node measures its in-memory state.
-const checkPause = 100 * time.Millisecond
+const (
+	// checkPause is how often a node measures its in-memory state.
+	checkPause = 100 * time.Millisecond
+	// slowPause replaces it while the state is farBytes below its limit. It cannot grow by that in the meantime.
+	slowPause = time.Second
+	farBytes  = 64 << 20
+)
 
 const (
 	none     = peerv1.MemoryPressure_MEMORY_PRESSURE_UNSPECIFIED
@@ -101,7 +106,7 @@ func (g *Gate) Pressure() peerv1.MemoryPressure { return peerv1.MemoryPressure(g
 // Run measures this node's in-memory state, frees the reserve and logs the alarms of other nodes, until ctx is done.
 func (g *Gate) Run(ctx context.Context) {
 	var hadNoSpace, hadNoMemory []string
-	for ok := true; ok; ok = pause.For(ctx, checkPause) {
+	for ok := true; ok; ok = pause.For(ctx, g.nextCheck()) {
 		g.measureMemory()
 		g.sessions.sweep(ctx, g.atLimit, time.Now())
 		noSpace, noMemory := g.Alarms()
@@ -109,6 +114,13 @@ func (g *Gate) Run(ctx context.Context) {
 		g.logChanges(hadNoMemory, noMemory, "is at its memory limit")
 		hadNoSpace, hadNoMemory = noSpace, noMemory
 	}
+}
+
+func (g *Gate) nextCheck() time.Duration {
+	if limit := g.opts.MemoryLimit; limit > 0 && g.opts.MemoryUsed() > limit-farBytes {
+		return checkPause
+	}
+	return slowPause
 }
 
 // measureMemory updates the pressure. A level ends a little below where it begins, so that it does not

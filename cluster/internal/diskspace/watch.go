@@ -5,14 +5,16 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/pause"
 )
 
 const (
 	// checkPause is how often a node checks its disk. The space that must stay free has
 	// to hold most of what is written in between.
 	checkPause = 100 * time.Millisecond
-	// checksPerState is the number of disk checks per check of the state's size.
-	checksPerState = 10
+	// slowPause is how often it checks the state's size, and a disk that cannot fill up in that time.
+	slowPause = time.Second
 	// mostPending is more than all replicas together can have in memory to be written.
 	mostPending = 4 << 30
 )
@@ -27,11 +29,10 @@ func (m *Monitor) watchDisk(ctx context.Context) {
 		defer measuring.Wait()
 		measuring.Go(func() { m.watchQuota(ctx) })
 	}
-	ticker := time.NewTicker(checkPause)
-	defer ticker.Stop()
 	silent := false
-	for checks := 0; ; checks++ {
-		if checks%checksPerState == 0 {
+	for measured := (time.Time{}); ; {
+		if time.Since(measured) >= slowPause {
+			measured = time.Now()
 			m.state.Store(m.StateBytes() + m.pending())
 		}
 		err := m.checkDisk(ctx)
@@ -39,12 +40,18 @@ func (m *Monitor) watchDisk(ctx context.Context) {
 			m.log.Warn().Err(err).Msg("cannot read the free disk space; the disk is not watched until that succeeds")
 		}
 		silent = err != nil
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !pause.For(ctx, m.nextCheck()) {
 			return
 		}
 	}
+}
+
+// nextCheck returns the time until the next check of the disk.
+func (m *Monitor) nextCheck() time.Duration {
+	if last := m.Last(); last.Free > last.Least+2*mostPending && m.opts.Quota <= 0 && m.opts.WALDir == "" {
+		return slowPause
+	}
+	return checkPause
 }
 
 // checkDisk checks this node's disk once, and starts reclaiming space if little is

@@ -15,6 +15,10 @@ const (
 	minFreeEntries  = 2
 )
 
+// batchCapacity is the capacity of the two buffers that each apply worker replaces every 40 seconds. With the
+// default of 512, those of all workers have 5 MB. A larger batch gets temporary ones.
+const batchCapacity = 32
+
 // Dragonboat reads these settings only from a file in the working directory, when the program
 // starts. They apply to the whole process. TestEntryLimits checks that they still exist.
 var (
@@ -26,6 +30,8 @@ var (
 	entrySliceSize uint64
 	//go:linkname minEntrySliceSize github.com/lni/dragonboat/v4/internal/raft.minEntrySliceSize
 	minEntrySliceSize uint64
+	//go:linkname taskBatchSize github.com/lni/dragonboat/v4.taskBatchSize
+	taskBatchSize uint64
 )
 
 // entryLimits has each variable, the value that it gets, and the one that Dragonboat gave it.
@@ -35,6 +41,7 @@ var entryLimits = []struct {
 }{
 	{variable: &maxReplicateBytes, value: maxEntriesBytes}, {variable: &maxApplyBytes, value: maxEntriesBytes},
 	{variable: &entrySliceSize, value: entriesCapacity}, {variable: &minEntrySliceSize, value: minFreeEntries},
+	{variable: &taskBatchSize, value: batchCapacity},
 }
 
 func init() {

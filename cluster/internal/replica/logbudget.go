@@ -14,6 +14,8 @@ import (
 const (
 	// budgetPause is the time between two checks of the log budget.
 	budgetPause = 250 * time.Millisecond
+	// exemptPause replaces it while the node has too few replicas for the budget to apply.
+	exemptPause = 2 * time.Second
 	// budgetCutTimeout is how long the other logs wait for one that cannot be compacted now.
 	budgetCutTimeout = 5 * time.Second
 	// budgetSteps is the number of parts of the budget in which the size of a log is recorded.
@@ -38,8 +40,10 @@ type logCut struct {
 // keepLogBudget compacts logs while they exceed the node's budget, until ctx is done.
 func (h *Host) keepLogBudget(ctx context.Context) {
 	budget := h.opts.LogBudget
-	for budget.Bytes > 0 && pause.For(ctx, budgetPause) {
+	for next := budgetPause; budget.Bytes > 0 && pause.For(ctx, next); {
+		next = exemptPause
 		if all := h.All(); len(all) > budget.ExemptReplicas {
+			next = budgetPause
 			cutLongestLogs(ctx, all, budget.Bytes)
 		}
 	}
