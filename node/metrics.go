@@ -60,17 +60,17 @@ var (
 	leadsDesc = prometheus.NewDesc("conclave_shard_is_leader",
 		"1 if this node is the leader of the shard.", []string{"shard"}, nil)
 	hasLeaderDesc = prometheus.NewDesc("conclave_shard_has_leader",
-		"1 if the shard has a leader known to this node.", []string{"shard"}, nil)
+		"1 if the shard has a leader known to this node, even without a replica of it.", []string{"shard"}, nil)
 	diskFreeDesc = prometheus.NewDesc("conclave_disk_free_bytes",
 		"Free bytes on the data directory's disk, minus buffered writes. Absent with --min-free-space 0.", nil, nil)
 	diskLeastDesc = prometheus.NewDesc("conclave_disk_least_bytes",
-		"Minimum free disk space in bytes (--min-free-space).", nil, nil)
+		"Minimum free disk space in bytes (--min-free-space). Absent if 0.", nil, nil)
 	noSpaceDesc = prometheus.NewDesc("conclave_no_space",
 		"1 for each node that is low on disk space or over its quota; the cluster rejects writes that grow its state.", []string{"member"}, nil)
 	noMemoryDesc = prometheus.NewDesc("conclave_no_memory",
 		"1 for each node whose in-memory state is at its limit; the cluster rejects writes that add to it.", []string{"member"}, nil)
 	keysDesc = prometheus.NewDesc("conclave_keys_bytes",
-		"Size of all keys on this node's disk.", nil, nil)
+		"Size of all keys on this node's disk, without their history.", nil, nil)
 	historyDesc = prometheus.NewDesc("conclave_history_bytes",
 		"On-disk size of the key history on this node (--auto-compaction-retention).", nil, nil)
 	successorDesc = prometheus.NewDesc("conclave_has_successor",

@@ -25,7 +25,7 @@ var (
 	zoneAtRiskDesc = prometheus.NewDesc("conclave_shard_zone_at_risk",
 		"1 if the shard loses its quorum when one zone fails; 0 if all nodes share a zone.", []string{"shard"}, nil)
 	irreplaceableDesc = prometheus.NewDesc("conclave_member_irreplaceable",
-		"1 if the other members have no room for the member's replicas.", []string{"member"}, nil)
+		"1 if the other members cannot take over the member's replicas.", []string{"member"}, nil)
 	drainedDesc  = prometheus.NewDesc("conclave_member_drained", "1 if the member is drained or being removed.", []string{"member"}, nil)
 	versionsDesc = prometheus.NewDesc("conclave_member_versions", "Number of different versions among the members.", nil, nil)
 )

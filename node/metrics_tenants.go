@@ -10,7 +10,7 @@ var (
 	usedBytesDesc = namespaceDesc("namespace_used_bytes", "Estimated size of the namespace on this node.")
 	maxBytesDesc  = namespaceDesc("namespace_max_bytes", "The size quota (--max-size).")
 	maxWritesDesc = namespaceDesc("namespace_max_writes_per_second", "The write quota (--max-writes).")
-	overQuotaDesc = namespaceDesc("namespace_rejected_total", "Writes that this node rejected as the leader, by quota.", "quota")
+	overQuotaDesc = namespaceDesc("namespace_rejected_total", "Writes that this node rejected as the leader, by quota: size or writes.", "quota")
 )
 
 // tenantMetrics exports the namespaces that have a limit or their own shard, and that the caller sees.

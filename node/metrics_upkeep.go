@@ -18,9 +18,9 @@ type upkeepMetrics struct {
 
 var (
 	certificateDesc = prometheus.NewDesc("conclave_certificate_expires_seconds",
-		"Seconds until the node's certificate expires, by type of port.", []string{"port"}, nil)
+		"Seconds until the node's certificate expires, by port: clients or peers.", []string{"port"}, nil)
 	caDesc = prometheus.NewDesc("conclave_ca_expires_seconds",
-		"Seconds until the CA of the node's certificate expires, by type of port. If the trusted file lacks that CA, until its last one expires.", []string{"port"}, nil)
+		"Seconds until the CA of the node's certificate expires, by port: clients or peers. If the trusted file lacks that CA, until its last one expires.", []string{"port"}, nil)
 	backupDesc = prometheus.NewDesc("conclave_backup_last_success_timestamp_seconds",
 		"When the newest backup that a client confirmed to this node was taken, by scope: cluster or namespace. Absent if there is none.", []string{"scope"}, nil)
 )
