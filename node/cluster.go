@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
@@ -72,10 +73,14 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 	return cfg, nil
 }
 
-// setRaftTime sets one tick per heartbeat interval. Each tick wakes up every shard, and the shards' heartbeats
-// then share a packet.
+// maxTick keeps Raft's unit of time well below the timeouts of reads and membership changes, which Dragonboat
+// rounds down to ticks.
+const maxTick = 100 * time.Millisecond
+
+// setRaftTime sets as few ticks per heartbeat interval as possible, because each one wakes up every shard.
 func setRaftTime(cfg *cluster.Config, settings config.Server) {
-	cfg.Tick, cfg.HeartbeatTicks = settings.Heartbeat(), 1
+	ticks := (settings.Heartbeat() + maxTick - 1) / maxTick
+	cfg.Tick, cfg.HeartbeatTicks = settings.Heartbeat()/ticks, uint64(ticks)
 	cfg.ElectionTicks = uint64(settings.Election() / cfg.Tick)
 }
 
