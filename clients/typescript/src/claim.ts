@@ -52,6 +52,10 @@ export class Claim {
     if (job.timeout) void this.#timeOut(this.limitMs);
   }
 
+  get isLast(): boolean {
+    return this.job.attempt >= this.job.maxAttempts;
+  }
+
   get held(): boolean {
     this.#deadline?.poll();
     return this.#lease.alive && !this.grant.lifetime.aborted;

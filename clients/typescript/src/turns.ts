@@ -17,12 +17,11 @@ export class Turns {
   /** When the current turn began. */
   #began: Stamp | undefined;
 
-  /** Calls `prepare` when it is the caller's turn. The caller may start a handler once that has resolved. */
-  take<T>(lease: Lease, prepare: () => Promise<T>): Promise<T> {
-    const turn = this.#free.then(prepare);
-    const end = (): Promise<void> => this.#endTurn(lease);
+  /** Resolves when the caller may start a handler. */
+  take(lease: Lease): Promise<void> {
+    const turn = this.#free;
     this.#taken++;
-    this.#free = turn.then(end, end);
+    this.#free = turn.then(() => this.#endTurn(lease));
     return turn;
   }
 

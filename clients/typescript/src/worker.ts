@@ -67,6 +67,8 @@ export class Worker<T> {
   readonly #turns = new Turns();
   /** The batch that has not been sent yet. */
   #batch: AckBatch | undefined;
+  /** Settles when the most recent of the retries that are last attempts has its turn. */
+  #lastAttempt: Promise<unknown> = Promise.resolve();
   #slotFreed: (() => void) | undefined;
   #lease: Lease | undefined;
   /** Also set if the worker ends with an error. */
@@ -163,8 +165,8 @@ export class Worker<T> {
 
   /** Acks a job, and puts the next one into its slot. It resolves to false if the job still needs its ack. */
   #ackAndClaim(lease: Lease, slot: Slot, ack: AckRequest): Promise<boolean> {
-    // The next handler may block for longer than a time limit, and results may exceed the size of a request.
-    if (slot.claim.job.timeout || ack.result) return this.#sendAcks(lease, [{ slot, ack }]);
+    // The next handler may crash or outlast a time limit, and results may exceed the size of a request.
+    if (slot.claim.isLast || slot.claim.job.timeout || ack.result) return this.#sendAcks(lease, [{ slot, ack }]);
     if (this.#batch?.lease !== lease || this.#batch.done.length === maxAcksPerClaim) {
       const done: AckBatch["done"] = [];
       this.#batch = { lease, done, acked: this.#turns.lull().then(() => this.#sendAcks(lease, done)) };
@@ -232,24 +234,32 @@ export class Worker<T> {
       return pause(1000, { signal: this.#stop.signal }); // the next claim may fail in the same way
     }
     if (!claim.held) return;
-    if (!inTime) return claim.finish({ type: "returned", reason: "another handler blocked the worker", delayMs: 0 });
+    if (!inTime) {
+      const reason = "another handler blocked the worker";
+      this.#leases.rpc.log.warn(`returning ${claim.description}: ${reason}; lower the concurrency`);
+      return claim.finish({ type: "returned", reason, delayMs: 0 });
+    }
     const outcome: Outcome = this.#stop.aborted ? stopped : await this.#handle(claim);
     if (outcome.type === "done") outcome.ackAndClaim = (ack) => this.#ackAndClaim(lease, slot, ack);
     await claim.finish(outcome);
   }
 
   /** Begins a claim, and waits until its handler may start. It resolves to false if that took too long. */
-  async #awaitTurn(lease: Lease, { claim, requested }: Slot): Promise<boolean> {
-    // Earlier attempts may have ended because another job crashed the worker before this one had its turn.
-    const { unconfirmed, mayStart, attempt } = claim.job;
-    const confirmInTurn = unconfirmed && !mayStart && attempt > 1;
-    if (!confirmInTurn) await claim.begin(requested);
-    const queued = new Stamp();
-    return this.#turns.take(lease, async () => {
-      if (queued.ageMs > claim.limitMs * maxTurnPart) return false;
-      if (confirmInTurn) await claim.begin(requested);
-      return true;
-    });
+  #awaitTurn(lease: Lease, { claim, requested }: Slot): Promise<boolean> {
+    const patienceMs = claim.limitMs * maxTurnPart;
+    const start = async (): Promise<boolean> => {
+      await claim.begin(requested);
+      const queued = new Stamp();
+      await this.#turns.take(lease);
+      return queued.ageMs <= patienceMs;
+    };
+    if (claim.job.attempt === 1 || !claim.isLast) return start();
+    // Another job may have crashed the earlier workers before this one had its turn. So last attempts count
+    // only once the previous one has started.
+    const waitMs = Math.min(patienceMs, this.#options.claimMs / 6);
+    const started = settles(this.#lastAttempt, waitMs, { signal: this.#stop.signal }).then(start);
+    this.#lastAttempt = started;
+    return started;
   }
 
   async #handle(claim: Claim): Promise<Outcome> {
