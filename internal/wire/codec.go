@@ -84,6 +84,8 @@ func Decode(data []byte, m Message) error {
 		return m.UnmarshalVTUnsafe(data)
 	case *conclavev1.TxnRequest:
 		return m.UnmarshalVTUnsafe(data)
+	case *conclavev1.ImportKeysRequest:
+		return m.UnmarshalVTUnsafe(data)
 	case *conclavev1.EnqueueRequest:
 		return m.UnmarshalVTUnsafe(data)
 	}

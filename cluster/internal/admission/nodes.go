@@ -15,7 +15,7 @@ import (
 const (
 	// checkPause is how often a node measures its in-memory state.
 	checkPause = 100 * time.Millisecond
-	// slowPause replaces it while the state is farBytes below its limit. It cannot grow by that in the meantime.
+	// slowPause replaces it while the state is far below its limit: by farBytes, and by half.
 	slowPause = time.Second
 	farBytes  = 64 << 20
 )
@@ -117,7 +117,7 @@ func (g *Gate) Run(ctx context.Context) {
 }
 
 func (g *Gate) nextCheck() time.Duration {
-	if limit := g.opts.MemoryLimit; limit > 0 && g.opts.MemoryUsed() > limit-farBytes {
+	if limit := g.opts.MemoryLimit; limit > 0 && g.opts.MemoryUsed() > min(limit-farBytes, limit/2) {
 		return checkPause
 	}
 	return slowPause
