@@ -31,7 +31,7 @@ type change[Res procedures.Message] struct {
 	// response once it is granted.
 	ticket  func(*logv1.Result) int64
 	granted func(*logv1.Result, *queryv1.TicketEvent) Res
-	// allowEmpty makes empty the response to the timeout of a wait.
+	// If allowEmpty is set, a wait that times out returns the response in empty instead of an error.
 	allowEmpty bool
 	empty      Res
 }

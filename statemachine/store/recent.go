@@ -59,7 +59,7 @@ func keptInRecent(key string) bool {
 	return table == keys.Latest || table == keys.Meta || ofJob(key)
 }
 
-// ofJob reports whether a key is that of a job or its body. Most are read twice, and then deleted for good.
+// ofJob reports whether a key is that of a job or its body. Such a key is never reused after its deletion.
 func ofJob(key string) bool {
 	table := keys.Table(key[keys.HeaderLen-1])
 	return table == keys.Job || table == keys.JobBody
