@@ -109,7 +109,9 @@ func (k *claimKeeper) jobs() []*Job {
 // extendAll extends claims, and logs the failures.
 func (k *claimKeeper) extendAll(jobs []*Job) {
 	inParallel(jobs, func(j *Job) {
-		if err := k.extendNow(k.session.ctx, j); err != nil && !j.isFinished() && k.session.err() == nil && !errors.Is(err, ErrReleased) {
+		err := k.extendNow(k.session.ctx, j)
+		overtaken := j.isFinished() || errors.Is(err, ErrReleased) || isGone(err) && !errors.Is(j.grant.err(), ErrLost) // by its own outcome
+		if err != nil && !overtaken && k.session.err() == nil {
 			k.session.client.warnOfJob("job: extending a claim failed", j.worker.name, j.ID, err)
 		}
 	})

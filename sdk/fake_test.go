@@ -35,6 +35,8 @@ type fakeNode struct {
 	release func(*conclavev1.ReleaseMutexRequest) (*conclavev1.ReleaseMutexResponse, error)
 	watch   func(*conclavev1.WatchRequest, *connect.ServerStream[conclavev1.WatchResponse]) error
 	renewed func() error
+	claim   func() (*conclavev1.ClaimJobsResponse, error)
+	extend  func() error
 }
 
 func (f *fakeNode) handler() *http.ServeMux {
@@ -43,6 +45,7 @@ func (f *fakeNode) handler() *http.ServeMux {
 	mux.Handle(conclavev1connect.NewLeaseServiceHandler(f))
 	mux.Handle(conclavev1connect.NewMutexServiceHandler(f))
 	mux.Handle(conclavev1connect.NewNamespaceServiceHandler(f))
+	mux.Handle(conclavev1connect.NewQueueServiceHandler(f))
 	mux.Handle(conclavev1connect.NewWatchServiceHandler(f))
 	return mux
 }
@@ -140,6 +143,14 @@ func (f *fakeNode) CancelAcquire(_ context.Context, req *conclavev1.CancelAcquir
 
 func (f *fakeNode) ReleaseMutex(_ context.Context, req *conclavev1.ReleaseMutexRequest) (*conclavev1.ReleaseMutexResponse, error) {
 	return f.release(req)
+}
+
+func (f *fakeNode) ClaimJobs(context.Context, *conclavev1.ClaimJobsRequest) (*conclavev1.ClaimJobsResponse, error) {
+	return f.claim()
+}
+
+func (f *fakeNode) ExtendClaim(context.Context, *conclavev1.ExtendClaimRequest) (*conclavev1.ExtendClaimResponse, error) {
+	return &conclavev1.ExtendClaimResponse{}, f.extend()
 }
 
 func (f *fakeNode) Watch(_ context.Context, req *conclavev1.WatchRequest, stream *connect.ServerStream[conclavev1.WatchResponse]) error {
