@@ -188,7 +188,7 @@ hunts:
       waits: {drain: 23.685s, health: 887ms, moves: 2.62s, restart: 7.535s}
 planted:
     - tag: mutant_01
-      name: acknowledge before the log is synced
+      name: a write is acknowledged before the log is synced
       fault: F15
       simulated: true
       commit: e8d63a02c7
@@ -199,7 +199,7 @@ planted:
       by: [harness, queues]
       proof: 'complaint: restart: took 1m0s after the faults, and the bound is 15s'
     - tag: mutant_02
-      name: the applied index is a commit of its own
+      name: the applied index is committed separately
       fault: F02
       simulated: true
       commit: e8d63a02c7
@@ -210,7 +210,7 @@ planted:
       by: [harness]
       proof: 'hashes: shard 1 at index 288 is 175211e4159077b2 on n2 and 5e3550db9740a665 on n1'
     - tag: mutant_03
-      name: a follower answers linearizable reads by itself
+      name: a follower serves linearizable reads locally
       fault: F06
       simulated: true
       commit: e8d63a02c7
@@ -221,7 +221,7 @@ planted:
       by: [registers, lists]
       proof: 'linear: answered at revision 472, although 482 was known before it was called'
     - tag: mutant_04
-      name: a leader reads without asking a majority
+      name: a leader reads without confirming its quorum
       fault: F03
       simulated: true
       commit: e8d63a02c7
@@ -243,7 +243,7 @@ planted:
       by: [harness, mutexes, guarded]
       proof: 'complaint: drain: took 40.175s after the faults, and the bound is 30s'
     - tag: mutant_06
-      name: what a deposed leader proposed counts
+      name: a deposed leader's proposals take effect
       fault: F03
       simulated: true
       commit: e8d63a02c7
@@ -254,7 +254,7 @@ planted:
       by: [watches, leases]
       proof: 'lease: the lease 4836987952611213 was gone 11.421456ms before its time'
     - tag: mutant_07
-      name: leases live by the wall clock
+      name: leases expire by the wall clock
       fault: F13
       simulated: true
       commit: e8d63a02c7
@@ -276,7 +276,7 @@ planted:
       by: [leases]
       proof: 'lease: the lease 1099511627788 is there 1.196391902s after its time, outages not counted'
     - tag: mutant_09
-      name: tokens are counted by each mutex, and begin again
+      name: tokens are counted per mutex, and restart
       fault: F28
       simulated: true
       commit: e8d63a02c7
@@ -309,7 +309,7 @@ planted:
       by: [queues]
       proof: 'complaint: some node: "queue/limited" cannot be had 20s after everybody left it: context deadline exceeded'
     - tag: mutant_12
-      name: a compaction takes the deletes of its revision along
+      name: a compaction removes the deletes at its revision
       fault: F22
       simulated: true
       commit: e8d63a02c7
@@ -342,7 +342,7 @@ planted:
       by: [registers, lists]
       proof: 'linear: a refused write is in the log at 2519'
     - tag: mutant_15
-      name: the SDK sends a transaction again without its id
+      name: the SDK retries a transaction without its request ID
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -353,7 +353,7 @@ planted:
       by: [counters]
       proof: 'linear: a write that was answered with another revision or outcome is in the log at 1849'
     - tag: mutant_16
-      name: the service ignores request ids
+      name: the service ignores request IDs
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -364,7 +364,7 @@ planted:
       by: [registers]
       proof: 'linear: a write that was answered with another revision or outcome is in the log at 3884'
     - tag: mutant_17
-      name: a snapshot leaves the leases out
+      name: a snapshot omits the leases
       fault: F22
       simulated: true
       commit: e8d63a02c7
@@ -375,7 +375,7 @@ planted:
       by: [watches, leases, mutexes, registry]
       proof: 'linear: a write that was answered with another revision or outcome is in the log at 1988'
     - tag: mutant_18
-      name: watches are not told of a replaced state
+      name: watches miss the installation of a snapshot
       fault: F22
       simulated: true
       commit: e8d63a02c7
@@ -386,7 +386,7 @@ planted:
       by: [watches]
       proof: 'watch: watcher 20 was not told 382, but what came after it'
     - tag: mutant_19
-      name: an ack is taken with any receipt
+      name: an ack is accepted with any receipt
       fault: F10
       simulated: true
       commit: e8d63a02c7
@@ -397,7 +397,7 @@ planted:
       by: [queues]
       proof: 'locks: no order of 3 calls of "queue/0" (job 371) from 15.13675806s on explains them'
     - tag: mutant_20
-      name: a lost holder is followed by two
+      name: a lost holder has two successors
       fault: F10
       simulated: true
       commit: e8d63a02c7
@@ -452,7 +452,7 @@ planted:
       by: [registry]
       proof: 'registry: "vc" is gone from "service-0", and still seen'
     - tag: mutant_25
-      name: a job is gone with the worker that had it
+      name: a job is lost with its worker
       fault: F10
       simulated: true
       commit: e8d63a02c7
@@ -463,7 +463,7 @@ planted:
       by: [queues]
       proof: 'queue: job 30 was enqueued, and neither acknowledged nor found in the end'
     - tag: mutant_26
-      name: a local read goes back behind what its caller has seen
+      name: a local read is older than its caller's last revision
       fault: F06
       simulated: true
       commit: e8d63a02c7
@@ -507,7 +507,7 @@ planted:
       by: [rates]
       proof: 'rate: 3 tokens of "own/6" were refused, and 3 were left'
     - tag: mutant_54
-      name: a guard asks for a token and not for its slot
+      name: a guard checks the token but not its slot
       fault: F10
       simulated: true
       commit: e8d63a02c7
@@ -518,7 +518,7 @@ planted:
       by: [locks]
       proof: 'holds: a write was taken under the guard of slot 0 of "locks/slots" with the token 284, which was over'
     - tag: mutant_55
-      name: a place that is left lets nobody in
+      name: a freed slot admits no waiter
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -529,7 +529,7 @@ planted:
       by: [locks]
       proof: 'holds: the first in line of "locks/b" waited although there was room'
     - tag: mutant_56
-      name: readers pass a writer that waits
+      name: readers overtake a waiting writer
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -540,7 +540,7 @@ planted:
       by: [locks]
       proof: 'holds: somebody who came later got "locks/b" before the token 495'
     - tag: mutant_57
-      name: small takes of a semaphore pass a large one
+      name: small requests to a semaphore overtake a large one
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -551,7 +551,7 @@ planted:
       by: [locks]
       proof: 'holds: somebody who came later got "locks/slots" before the token 572'
     - tag: mutant_58
-      name: a slot is given twice
+      name: a slot is granted twice
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -562,7 +562,7 @@ planted:
       by: [the run itself]
       proof: 'the simulator ended with exit status 2: panic: recipes: lease 6982232853823888 owns slot 1 of mutex "locks/c", which lease 0 holds [recovered, repanicked]'
     - tag: mutant_59
-      name: IDs are given twice after a set
+      name: IDs repeat after a set
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -573,7 +573,7 @@ planted:
       by: [numbers]
       proof: 'number: the counter was at 0 after IDs up to 206 had been given'
     - tag: mutant_60
-      name: who waits for a value that a counter passes waits for ever
+      name: a wait for a value that a counter skips never ends
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -584,7 +584,7 @@ planted:
       by: [numbers]
       proof: 'number: somebody waits for 602, and "numbers/ids/0" is at 604'
     - tag: mutant_61
-      name: a clamped add answers what was asked for
+      name: a clamped add returns the requested delta
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -606,7 +606,7 @@ planted:
       by: [numbers]
       proof: 'number: an add of 4 took "numbers/seats/0" from 10 to 14, beyond its bounds'
     - tag: mutant_63
-      name: a new leader makes the last job again
+      name: a new leader repeats a schedule's last job
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -617,7 +617,7 @@ planted:
       by: [schedules]
       proof: 'schedule: "schedules/alone" has the jobs 2 and 3 for one time'
     - tag: mutant_64
-      name: times without a leader get one job together
+      name: runs that were missed without a leader are merged
       fault: F02
       simulated: true
       commit: e8d63a02c7
@@ -628,7 +628,7 @@ planted:
       by: [schedules]
       proof: 'schedule: 15 times of "schedules/serial" have no job, and 14 were skipped'
     - tag: mutant_65
-      name: a schedule that is paused goes on
+      name: a paused schedule keeps running
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -639,7 +639,7 @@ planted:
       by: [schedules]
       proof: 'schedule: "schedules/paused" has made jobs while it was paused'
     - tag: mutant_66
-      name: a job that nobody has taken yet counts as finished
+      name: an unclaimed job counts as finished
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -661,7 +661,7 @@ planted:
       by: [meetings]
       proof: 'meeting: round 4 of "meetings/b" began when 2 had asked to enter'
     - tag: mutant_68
-      name: who leaves a round does not wait for the others
+      name: a party leaves a round without waiting for the others
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -672,7 +672,7 @@ planted:
       by: [meetings]
       proof: 'meeting: all had left, it was said, while somebody was in the round'
     - tag: mutant_69
-      name: a round that is to break waits for the lost party
+      name: a round that should break waits for the lost party
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -683,7 +683,7 @@ planted:
       by: [meetings]
       proof: 'meeting: 4 parties were in round 12 of "meetings/b", which is for 3'
     - tag: mutant_70
-      name: a partition is given away before its owner lets go of it
+      name: a partition is reassigned before its owner releases it
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -694,7 +694,7 @@ planted:
       by: [partitions]
       proof: 'partition: two members worked on partition 12 of "partitions/b" for 101.61109ms'
     - tag: mutant_71
-      name: the guard of a partition takes older tokens
+      name: a partition's guard accepts older tokens
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -705,7 +705,7 @@ planted:
       by: [partitions]
       proof: 'partition: a write was taken at 171 under the token 144 of partition 12 of "partitions/b", which had 169 by then'
     - tag: mutant_72
-      name: what a lost member had is given to nobody
+      name: a lost member's partitions are not reassigned
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -716,7 +716,7 @@ planted:
       by: [partitions]
       proof: 'partition: a member of "partitions/a" has 6 of 16 partitions, with weight 4 of 9'
     - tag: mutant_73
-      name: a member lets go of partitions that it still works on
+      name: a member releases partitions that it still works on
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -727,7 +727,7 @@ planted:
       by: [partitions]
       proof: 'partition: two members worked on partition 12 of "partitions/b" for 164.800525ms'
     - tag: mutant_74
-      name: the weights of members count for nothing
+      name: members' weights are ignored
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -738,7 +738,7 @@ planted:
       by: [partitions]
       proof: 'partition: a member of "partitions/a" has 4 of 16 partitions, with weight 1 of 10'
     - tag: mutant_75
-      name: an urgent job does not wait for the one of its group that runs
+      name: an urgent job does not wait for the running job of its group
       fault: F01
       simulated: true
       commit: e8d63a02c7
@@ -804,7 +804,7 @@ planted:
       by: [registers, counters]
       proof: 'linear: a write that was answered with another revision or outcome is in the log at 5805'
     - tag: mutant_81
-      name: a read is answered by a ReadIndex that began before it
+      name: a read uses a ReadIndex that began before it
       fault: F11
       simulated: true
       commit: e8d63a02c7
@@ -826,7 +826,7 @@ planted:
       by: [permissions]
       proof: 'complaint: some node: a watch at https://127.0.0.6:7400 returned "secrets/v2", which was written after the permission was revoked'
     - tag: mutant_83
-      name: a remote source may be behind what was passed on
+      name: a remote watch source may lag behind the delivered events
       fault: F07
       simulated: true
       commit: e8d63a02c7

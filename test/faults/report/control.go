@@ -43,9 +43,9 @@ func (c *Control) write(w *strings.Builder) {
 	if c.Updates == 0 {
 		return
 	}
-	_, _ = fmt.Fprintf(w, "\nControl: %d of %d updates were lost of a register that does not ask for tokens", c.Lost, c.Updates)
+	_, _ = fmt.Fprintf(w, "\nControl: a register that ignores fencing tokens lost %d of %d updates", c.Lost, c.Updates)
 	if c.GuardedUpdates > 0 {
-		_, _ = fmt.Fprintf(w, "; %d of %d of the one beside it, which does", c.GuardedLost, c.GuardedUpdates)
+		_, _ = fmt.Fprintf(w, "; one that checks them lost %d of %d", c.GuardedLost, c.GuardedUpdates)
 	}
 	w.WriteString(".\n")
 }

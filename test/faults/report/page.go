@@ -23,10 +23,8 @@ A release needs 24 simulated hours with 15,000 injections, and a real run of eve
 `
 
 const legend = `
-Each cell is how many operations a checker decided about: calls and events, each counted
-once. What was wrong or could not be decided is in bold. *Recovery* is the time from the end
-of an injection to the next acknowledged write, the greatest p99 of the runs. In a row of
-several faults, they took turns. ` + "`go run ./test/faults list`" + ` describes each fault.
+An operation is a call or an event. *Recovery* is the time from the end of an injection to the next acknowledged
+write, as the highest p99 of the runs. The faults of one row took turns; ` + "`go run ./test/faults list`" + ` describes each fault.
 
 `
 
@@ -39,7 +37,8 @@ func (c *Card) Page(w io.Writer) error {
 	text.WriteString(preface)
 	c.totals(&text)
 	text.WriteString(legend)
-	c.matrix(&text)
+	c.byFault(&text)
+	c.byWorkload(&text)
 	hunts(&text, c.Hunts)
 	searches(&text, c.Planted)
 	_, err := io.WriteString(w, text.String())
@@ -53,14 +52,14 @@ func (c *Card) totals(w *strings.Builder) {
 		operations, injections = operations+sum(r.Operations), injections+r.Injections
 		violations, inconclusive = violations+sum(r.Violations), inconclusive+sum(r.Inconclusive)
 	}
-	w.WriteString("| runs | passed | hours | faults | injections | operations checked | violations | inconclusive | kills of one node | of all | power losses of one node | of all |\n")
+	w.WriteString("| runs | passed | hours | faults | injections | operations checked | violations | inconclusive | node kills | cluster kills | node power losses | cluster power losses |\n")
 	w.WriteString("|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n")
 	_, _ = fmt.Fprintf(w, "| %d | %d | %.1f | %d of %d | %s | %s | %d | %d | %d | %d | %d | %d |\n",
 		c.Runs, c.Passed, c.Hours, len(c.Faults), len(fault.All), thousands(int64(injections)), thousands(operations), violations, inconclusive,
 		c.KillsOfOne, c.KillsOfAll, c.PowerLossesOfOne, c.PowerLossesOfAll)
 	c.production(w)
 	if o := c.Outage; o.Times > 0 {
-		_, _ = fmt.Fprintf(w, "\nFrom SIGKILL of the leader to the next write, %d times: p50 %s, p99 %s, max %s; %d times none until the end.\n",
+		_, _ = fmt.Fprintf(w, "\nFrom SIGKILL of the leader to the next write, %d times: p50 %s, p99 %s, max %s; %d times no write followed.\n",
 			o.Times, outage(o.P50), outage(o.P99), outage(o.Max), o.Never)
 	}
 	c.Control.write(w)
@@ -78,28 +77,30 @@ func (c *Card) production(w *strings.Builder) {
 		len(realWorkloads), runs, thousands(injections), thousands(operations))
 }
 
-// matrix writes a row for each fault and a column for each workload.
-func (c *Card) matrix(w *strings.Builder) {
-	columns := realWorkloads
+// byFault writes a row for each fault.
+func (c *Card) byFault(w *strings.Builder) {
+	w.WriteString("| commit | fault | profile | workloads | runs | injections | recovery | operations checked |\n|---|---|---|---:|---:|---:|---:|---:|\n")
 	for _, r := range c.Rows {
-		if _, ok := r.Operations[history.Harness.String()]; ok {
-			// It has a cell only where replicas differ or a node complained.
-			columns = append([]history.Workload{history.Harness}, realWorkloads...)
-			break
-		}
+		_, _ = fmt.Fprintf(w, "| %s | %s | %s | %d | %s | %d | %s | %s |\n", strings.Join(r.Commits, ", "), title(r.Fault), r.Profile,
+			r.Workloads, r.runs(), r.Injections, r.recovered(), checked(sum(r.Operations), sum(r.Violations), sum(r.Inconclusive)))
 	}
-	w.WriteString("| commit | fault | profile | workloads | runs | injections | recovery |")
-	for _, workload := range columns {
-		_, _ = fmt.Fprintf(w, " %s |", workload)
-	}
-	w.WriteString("\n|---|---|---|---:|---:|---:|---:|" + strings.Repeat("---:|", len(columns)) + "\n")
-	for _, r := range c.Rows {
-		_, _ = fmt.Fprintf(w, "| %s | %s | %s | %d | %s | %d | %s |",
-			strings.Join(r.Commits, ", "), title(r.Fault), r.Profile, r.Workloads, r.runs(), r.Injections, r.recovered())
-		for _, workload := range columns {
-			_, _ = fmt.Fprintf(w, " %s |", r.cell(workload.String()))
+}
+
+// byWorkload writes a row for each workload that ran. The harness has one only if replicas differed or a node
+// reported an error.
+func (c *Card) byWorkload(w *strings.Builder) {
+	w.WriteString("\n| workload | operations checked |\n|---|---:|\n")
+	for _, workload := range append([]history.Workload{history.Harness}, realWorkloads...) {
+		var operations int64
+		name, ran, violations, inconclusive := workload.String(), false, 0, 0
+		for _, r := range c.Rows {
+			n, ok := r.Operations[name]
+			ran, operations = ran || ok, operations+n
+			violations, inconclusive = violations+r.Violations[name], inconclusive+r.Inconclusive[name]
 		}
-		w.WriteByte('\n')
+		if ran {
+			_, _ = fmt.Fprintf(w, "| %s | %s |\n", name, checked(operations, violations, inconclusive))
+		}
 	}
 }
 
@@ -119,17 +120,13 @@ func (r *Row) recovered() string {
 	return r.Recovery.String()
 }
 
-func (r *Row) cell(workload string) string {
-	operations, ok := r.Operations[workload]
-	if !ok {
-		return "–"
+func checked(operations int64, violations, inconclusive int) string {
+	text := thousands(operations)
+	if violations > 0 {
+		text += fmt.Sprintf(", **%d violations**", violations)
 	}
-	text := short(operations)
-	if n := r.Violations[workload]; n > 0 {
-		text += fmt.Sprintf(", **%d wrong**", n)
-	}
-	if n := r.Inconclusive[workload]; n > 0 {
-		text += fmt.Sprintf(", **%d undecided**", n)
+	if inconclusive > 0 {
+		text += fmt.Sprintf(", **%d inconclusive**", inconclusive)
 	}
 	return text
 }
@@ -155,14 +152,6 @@ func sum[N int | int64](of map[string]N) (n N) {
 		n += one
 	}
 	return n
-}
-
-// short rounds a number above a thousand to thousands.
-func short(n int64) string {
-	if n < 1000 {
-		return fmt.Sprint(n)
-	}
-	return thousands((n+500)/1000) + "k"
 }
 
 // thousands writes a number with commas.

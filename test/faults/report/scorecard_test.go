@@ -79,17 +79,15 @@ func TestScorecard(t *testing.T) {
 	}
 	text := page(t, card)
 	for _, want := range []string{
-		"| abc | F01 kill-one | open | 2 | 2, **0 passed** | 40 | 80ms | 2,469k, **4 wrong** | – |",
+		"| abc | F01 kill-one | open | 2 | 2, **0 passed** | 40 | 80ms | 2,469,144, **4 violations** |",
+		"| registers | 2,469,134, **4 violations** |\n| queues | 10 |\n",
 		"| 2 | 0 | 0.0 | 2 of 32 | 40 | 2,469,144 | 4 | 0 | 40 | 14 | 0 | 0 |",
-		"8 times: p50 1100 ms, p99 never, max never; 2 times none until the end",
-		"6 of 800 updates were lost",
+		"8 times: p50 1100 ms, p99 never, max never; 2 times no write followed",
+		"lost 6 of 800 updates",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("there is no %q in\n%s", want, text)
 		}
-	}
-	if !strings.Contains(text, "| registers | lists | watches |") {
-		t.Error("workloads are not in their order")
 	}
 }
 
@@ -150,9 +148,9 @@ func TestControl(t *testing.T) {
 		notes []string
 		want  string
 	}{
-		{r.Notes, "Control: 1 of 2 updates were lost of a register that does not ask for tokens; 1 of 2 of the one beside it, which does.\n"},
+		{r.Notes, "Control: a register that ignores fencing tokens lost 1 of 2 updates; one that checks them lost 1 of 2.\n"},
 		{[]string{"token: outside register: 9 writes with the token (2 stale ones refused), 400 without, of which 3 lost an update"},
-			"Control: 3 of 400 updates were lost of a register that does not ask for tokens.\n"},
+			"Control: a register that ignores fencing tokens lost 3 of 400 updates.\n"},
 		{nil, ""},
 	} {
 		var at Control

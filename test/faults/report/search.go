@@ -164,8 +164,8 @@ func searches(w *strings.Builder, all []*Search) {
 	if len(took) > 0 {
 		median = took[len(took)/2]
 	}
-	_, _ = fmt.Fprintf(w, "\n## Mutants\n\nEach mutant runs under its fault until a checker finds something. In simulation, only the workloads that it\n"+
-		"concerns run, and the time is CPU time. %d of %d were found, %d of them in other workloads than expected, the median after %v.\n\n"+
+	_, _ = fmt.Fprintf(w, "\n## Mutants\n\nEach mutant runs under its fault until a checker detects it. In simulation, only the workloads that it\n"+
+		"concerns run, and the time is CPU time. %d of %d were found, %d of them in other workloads than expected. The median time was %v.\n\n"+
 		"| commit | name | bug | run | fault | found after | by |\n|---|---|---|---|---|---:|---|\n%s",
 		found, bugs, elsewhere, median, rows)
 }

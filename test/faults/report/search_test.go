@@ -24,7 +24,7 @@ func TestSearches(t *testing.T) {
 		{Plant: "mutant_nosync", Bug: "control", Fault: "F15", Control: true, Took: time.Minute},
 	}))
 	for _, want := range []string{
-		"2 of 4 were found, 1 of them in other workloads than expected, the median after 5m0s",
+		"2 of 4 were found, 1 of them in other workloads than expected. The median time was 5m0s",
 		"| F02 | **not found** |", "| F02 | **not found**; 4 of 5 runs were broken |", "| 3m0s | queues, lists |",
 		"| queues, watches (**elsewhere**; expected: Leases, Mutexes) |",
 	} {
