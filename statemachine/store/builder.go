@@ -1,24 +1,37 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
 )
 
-// buildBatchBytes is how much a Builder collects before it hands it to Pebble.
-const buildBatchBytes = 4 << 20
+const (
+	// buildBatchBytes is how much a Builder collects before it writes.
+	buildBatchBytes = 4 << 20
+	// buildTableBytes is the size at which it ends a table.
+	buildTableBytes = 32 << 20
+)
 
 // Builder creates a new store from the records of a snapshot. The directory must not be
 // used before Finish has returned.
+//
+// It writes full batches directly to tables of the lowest level, so that they need no memtable and no
+// compaction. Batches with large values are committed instead, because only Pebble writes blob files.
 type Builder struct {
 	dir   string
 	opts  *pebble.Options
 	db    *pebble.DB
 	disk  io.Closer
 	batch *pebble.Batch
+	large bool // whether batch has a large value
+
+	table   *sstable.Writer // nil between tables
+	inTable int             // bytes
 }
 
 // NewBuilder begins a store in dir, which must not have one.
@@ -29,24 +42,30 @@ func NewBuilder(dir string, opts Options) (*Builder, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("store: build %s: %w", dir, err), disk.Close())
 	}
+	po.EnsureDefaults()
 	return &Builder{dir: dir, opts: po, db: db, disk: disk, batch: db.NewBatch()}, nil
 }
 
-// Add writes one record. It copies both slices. Adding records in key order is most
-// efficient.
+// Add writes one record, and copies both slices. Keys must ascend.
 func (b *Builder) Add(key, value []byte) error {
-	if err := b.batch.Set(key, value, nil); err != nil {
+	err := b.batch.Set(key, value, nil)
+	b.large = b.large || len(value) >= separateBytes
+	switch {
+	case err != nil, b.batch.Len() < buildBatchBytes:
+	case b.large:
+		err = b.commit()
+	default:
+		err = b.extendTable()
+	}
+	if err != nil {
 		return fmt.Errorf("store: build: %w", err)
 	}
-	if b.batch.Len() < buildBatchBytes {
-		return nil
-	}
-	return b.flush()
+	return nil
 }
 
 // Finish makes the store durable, its directory entry included, and closes it.
 func (b *Builder) Finish() error {
-	err := b.flush()
+	err := b.commit()
 	if err == nil {
 		err = b.db.Flush()
 	}
@@ -69,12 +88,60 @@ func (b *Builder) syncEntry() error {
 }
 
 // Abort closes the files; the caller removes the directory.
-func (b *Builder) Abort() error { return errors.Join(b.batch.Close(), b.db.Close(), b.disk.Close()) }
+func (b *Builder) Abort() (err error) {
+	if b.table != nil {
+		err = b.table.Close()
+	}
+	return errors.Join(err, b.batch.Close(), b.db.Close(), b.disk.Close())
+}
 
-func (b *Builder) flush() error {
+// commit passes the batch to Pebble, after the table with the keys before it.
+func (b *Builder) commit() error {
+	if err := b.endTable(); err != nil {
+		return err
+	}
 	if err := b.batch.Commit(pebble.NoSync); err != nil {
-		return fmt.Errorf("store: build: %w", err)
+		return err
 	}
 	b.batch.Reset()
+	b.large = false
 	return nil
+}
+
+func (b *Builder) tablePath() string { return b.opts.FS.PathJoin(b.dir, ingestFile) }
+
+// extendTable moves the batch's records to the current table.
+func (b *Builder) extendTable() (err error) {
+	if b.table == nil {
+		if b.table, err = createTable(b.opts.FS, b.tablePath(), b.opts.MakeWriterOptions(0, b.db.TableFormat())); err != nil {
+			return err
+		}
+	}
+	for records := b.batch.Reader(); len(records) > 0; {
+		_, key, value, _, err := records.Next()
+		if err == nil {
+			err = b.table.Set(key, value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	b.inTable += b.batch.Len()
+	if b.batch.Reset(); b.inTable < buildTableBytes {
+		return nil
+	}
+	return b.endTable()
+}
+
+// endTable syncs the current table, if there is one, and adds it to the DB.
+func (b *Builder) endTable() error {
+	table := b.table
+	if table == nil {
+		return nil
+	}
+	b.table, b.inTable = nil, 0
+	if err := table.Close(); err != nil {
+		return err
+	}
+	return b.db.Ingest(context.Background(), []string{b.tablePath()})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ingestFile is next to Pebble's files while a commit with copies is written.
+// ingestFile is next to Pebble's files while a table is written for Pebble to ingest.
 const ingestFile = "INGEST"
 
 // ingest commits a batch with copies. A Pebble batch would have to be in memory as a whole, so ingest
@@ -25,11 +25,10 @@ func (b *Batch) ingest(copies []*rangeCopy, commit uint64) error {
 		return err
 	}
 	path := d.witness.fs.PathJoin(d.witness.dir, ingestFile)
-	file, err := d.witness.fs.Create(path, vfs.WriteCategoryUnspecified)
+	table, err := createTable(d.witness.fs, path, d.tables)
 	if err != nil {
 		return err
 	}
-	table := sstable.NewWriter(objstorageprovider.NewFileWritable(file), d.tables)
 	if err := errors.Join(b.writeTable(table, copies, commit), table.Close()); err != nil {
 		return err
 	}
@@ -41,6 +40,15 @@ func (b *Batch) ingest(copies []*rangeCopy, commit uint64) error {
 	}
 	d.log.manifestMoved.Store(true)
 	return d.publish(commit)
+}
+
+// createTable creates an SSTable, which Close syncs.
+func createTable(disk vfs.FS, path string, opts sstable.WriterOptions) (*sstable.Writer, error) {
+	file, err := disk.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, err
+	}
+	return sstable.NewWriter(objstorageprovider.NewFileWritable(file), opts), nil
 }
 
 // removeIngestFile removes the table of a commit that a crash interrupted.
