@@ -105,6 +105,7 @@ type Reader struct {
 	in     io.Reader // what is read from it is in the sum
 	plain  io.Reader
 	sum    hash.Hash
+	stored []byte // the checksum at the end, once verified
 	header Header
 	next   int
 	state  *state
@@ -180,8 +181,13 @@ func (r *Reader) checkSum() error {
 	if !errors.Is(err, io.ErrUnexpectedEOF) || !bytes.Equal(got[:n], want) {
 		return fmt.Errorf("%w: checksum mismatch", ErrDamaged)
 	}
+	r.stored = want
+	_, _ = r.sum.Write(want) // it never fails
 	return io.EOF
 }
+
+// Digest returns the SHA-256 of the whole file, after Next has returned io.EOF.
+func (r *Reader) Digest() []byte { return r.sum.Sum(nil) }
 
 func cutOff(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"flag"
@@ -122,5 +123,17 @@ func TestDamage(t *testing.T) {
 	}
 	if _, _, err := read(append(data, 0)); !errors.Is(err, ErrDamaged) {
 		t.Errorf("something follows: %v", err)
+	}
+}
+
+// Founders of any version compare this digest.
+func TestDigestIsThatOfTheFile(t *testing.T) {
+	data := written(t)
+	r, err := NewReader(bytes.NewReader(data))
+	for err == nil {
+		_, _, err = r.Next()
+	}
+	if want := sha256.Sum256(data); !errors.Is(err, io.EOF) || !bytes.Equal(r.Digest(), want[:]) {
+		t.Errorf("got %x, %v; want %x", r.Digest(), err, want)
 	}
 }

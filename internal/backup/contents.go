@@ -44,7 +44,7 @@ func (r *Reader) Count() (Contents, error) {
 		shard, in, err := r.Next()
 		switch {
 		case errors.Is(err, io.EOF):
-			c.Sum = binary.BigEndian.Uint64(r.sum.Sum(nil))
+			c.Sum = binary.BigEndian.Uint64(r.stored)
 			return c.Contents, nil
 		case err != nil:
 		case ns == nil && shard == shards[0]:

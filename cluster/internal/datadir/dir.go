@@ -39,6 +39,9 @@ func (d Dir) Lock() (release func(), err error) {
 	return func() { _ = file.Close() }, nil
 }
 
+// Remove removes a directory that has nothing but its lock, which the caller holds.
+func (d Dir) Remove() error { return errors.Join(os.Remove(d.File(lockName)), os.Remove(string(d))) }
+
 // File returns the path of a file in the directory.
 func (d Dir) File(name string) string { return filepath.Join(string(d), name) }
 

@@ -56,6 +56,8 @@ func preparedShard(dir datadir.Dir, shard uint64) string {
 // prepare has fill make the states in Dir.Prepared, and then records the source that fill returns.
 // check runs first, with the directory locked. A failure leaves nothing of the attempt.
 func prepare(opts *Options, check func() error, fill func() (founders.Source, string, error)) error {
+	_, err := os.Stat(string(opts.Dir))
+	created := errors.Is(err, fs.ErrNotExist)
 	release, err := opts.Dir.Lock()
 	if err != nil {
 		return err
@@ -78,10 +80,13 @@ func prepare(opts *Options, check func() error, fill func() (founders.Source, st
 		record := founders.Record{Source: source, Name: opts.Name, Incarnation: max(1, rand.Uint64())}
 		err = founderRecord{Record: record, Token: opts.ClusterToken, Mark: mark}.save(opts.Dir)
 	}
-	if err != nil {
-		return errors.Join(err, discard())
+	if err == nil {
+		return nil
 	}
-	return nil
+	if err = errors.Join(err, discard()); created {
+		_ = opts.Dir.Remove() // Windows cannot; an empty directory does no harm
+	}
+	return err
 }
 
 // Holdings is what a data directory has.
