@@ -41,6 +41,8 @@ BUF  := tools/buf/node_modules/.bin/buf
 VITE := console/node_modules/.bin/vite
 TSC  := clients/typescript/node_modules/.bin/tsc
 
+CONTENDERS := benchmarks/contenders/node_modules/bullmq
+
 # A prefix for commands that need Python and its tools.
 PYTHON = PATH="$$($(CURDIR)/.ci/python):$$PATH"
 
@@ -266,8 +268,9 @@ vuln: ## Look for known vulnerabilities in the dependencies; run it before a rel
 console: $(VITE) ## Build console/dist, which the binary embeds, from console/src
 	cd console && npm run --silent generate && npm run --silent build
 
-bench: ## Measure against etcd on this machine; takes long (benchmarks/README.md)
-	go -C benchmarks run . $(ARGS)
+bench: $(BUF) $(TSC) $(CONTENDERS) ## Measure against etcd and other peers; takes over an hour (benchmarks/README.md)
+	cd clients/typescript && npm run --silent generate && npm run --silent build
+	coredns=$$(.ci/conda coredns coredns) && PATH="$$coredns:$$PATH" go -C benchmarks run . $(ARGS)
 
 bench-database: build ## Measure the cost of the SQL fence on PostgreSQL; takes about a minute
 	CONCLAVE_TEST_BINARY=$(BINARY) go -C test/database test -vet=off -run='^$$' -bench=. -benchtime=1x
@@ -292,4 +295,8 @@ $(VITE): console/package-lock.json
 
 $(TSC): clients/typescript/package-lock.json
 	npm ci --prefix clients/typescript --ignore-scripts --no-audit --no-fund
+	touch $@
+
+$(CONTENDERS): benchmarks/contenders/package-lock.json
+	npm ci --prefix benchmarks/contenders --ignore-scripts --no-audit --no-fund
 	touch $@

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,17 +16,17 @@ import (
 
 // A run may take so much longer than it measures: to start, load and settle.
 const (
-	slack     = 3 * time.Minute
+	slack     = 10 * time.Minute
 	longSlack = 2 * time.Hour
 )
 
 // once runs one workload on one system, in a cluster of its own.
 func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System) (r measure.Result, err error) {
-	extra := slack
-	if w.Mode != "" {
+	duration, extra := cmp.Or(s.duration, w.Duration, defaultDuration), slack
+	if w.Size > 0 {
 		extra = longSlack
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.warmup+s.duration+extra)
+	ctx, cancel := context.WithTimeout(ctx, s.warmup+duration+extra)
 	defer cancel()
 
 	dir, err := os.MkdirTemp(s.dir, w.Name+"-"+sys.Name()+"-")
@@ -61,13 +62,13 @@ func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System
 		return r, err
 	}
 	defer func() { err = errors.Join(err, cluster.Stop()) }()
-	if loader, ok := sys.(system.Loader); ok {
-		return loader.Load(ctx, cluster.Endpoints(), w.Recipe, w.Callers, 5*s.warmup, s.duration) // Java compiles meanwhile
+	if loader, ok := sys.(system.Loader); ok && w.Recipe != "" {
+		return loader.Load(ctx, cluster.Endpoints(), w.Recipe, workload.RecipeCallers, 10*s.warmup, duration) // Java compiles meanwhile
 	}
 
 	b := &workload.Bench{
-		Window:  &measure.Window{Warmup: s.warmup, Duration: s.duration},
-		Cluster: cluster, Dir: dir, Size: s.count, Extra: make(map[string]float64),
+		Window:  &measure.Window{Warmup: s.warmup, Duration: duration},
+		Cluster: cluster, Dir: dir, Size: cmp.Or(s.count, w.Size), Extra: make(map[string]float64),
 		Say: func(format string, args ...any) {
 			fmt.Printf("  "+w.Name+" "+sys.Name()+": "+format+"\n", args...)
 		},

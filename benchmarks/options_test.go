@@ -3,32 +3,15 @@ package main
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
-func TestModesHaveTheirDefaults(t *testing.T) {
-	for _, c := range []struct {
-		args     string
-		pairs    int
-		duration time.Duration
-		count    int
-		out      string
-	}{
-		{"", 5, 5 * time.Second, 0, "."},
-		{"-quick", 1, time.Second, 0, ""},
-		{"-quick -pairs 3 -out x", 3, time.Second, 0, "x"},
-		{"-tls", 5, 5 * time.Second, 0, ""},
-		{"-sessions", 1, 5 * time.Minute, 100_000, "."},
-		{"-growth", 1, 5 * time.Second, 10_000_000, "."},
-		{"-backup", 3, 5 * time.Second, 1_000_000, "."},
-		{"-growth -count 200000", 1, 5 * time.Second, 200_000, ""},
+func TestOnlyAFullRunWritesThePage(t *testing.T) {
+	for args, out := range map[string]string{
+		"": ".", "-pairs 5 -dir /x -out y": "y", "-render": ".",
+		"-pairs 2": "", "-quick": "", "-tls": "", "-sessions": "", "-workloads put-1": "", "-conclave x": "", "-duration 1s -out y": "",
 	} {
-		o, err := parse(strings.Fields(c.args))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if o.pairs != c.pairs || o.duration != c.duration || o.count != c.count || o.out != c.out {
-			t.Errorf("%q: got %d pairs of %s, count %d, out %q", c.args, o.pairs, o.duration, o.count, o.out)
+		if o, err := parse(strings.Fields(args)); err != nil || o.out != out {
+			t.Errorf("%q: got %q, %v; want %q", args, o.out, err, out)
 		}
 	}
 }
@@ -41,7 +24,9 @@ func TestChosen(t *testing.T) {
 		"-growth":                            "growth",
 		"-backup":                            "backup",
 		"-workloads nothing":                 "",
-		"-workloads sessions":                "",
+		"-workloads sessions":                "sessions",
+		"-sessions -workloads put-1":         "",
+		"-backup -growth":                    "growth backup",
 	} {
 		o, err := parse(strings.Fields(args))
 		if err != nil {
@@ -59,7 +44,7 @@ func TestChosen(t *testing.T) {
 }
 
 func TestMistakes(t *testing.T) {
-	for _, args := range []string{"-pairs 0", "-duration 0s", "-sessions -growth", "put", "-clients 0"} {
+	for _, args := range []string{"-pairs 0", "-duration -1s", "-render -quick", "put", "-clients 0"} {
 		if _, err := parse(strings.Fields(args)); err == nil {
 			t.Errorf("%q is taken", args)
 		}

@@ -5,45 +5,55 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/benchmarks/measure"
 	"github.com/conclavehq/conclave/benchmarks/report"
 	"github.com/conclavehq/conclave/benchmarks/system"
 	"github.com/conclavehq/conclave/benchmarks/workload"
 )
 
 func run(ctx context.Context, args []string) error {
-	o, err := parse(args)
-	if err != nil {
-		return err
+	if len(args) == 3 && args[0] == system.InstancesCommand {
+		return holdInstances(ctx, args[1], args[2])
 	}
+	o, err := parse(args)
 	switch {
+	case err != nil:
+		return err
 	case o.list:
 		for _, w := range workload.All() {
-			fmt.Printf("%-18s %s\n", w.Name, w.Title)
+			fmt.Printf("%-30s %-9s %s\n", w.Name, w.Group, w.Title)
 		}
 		return nil
 	case o.render:
-		book, err := report.Open(o.out)
+		stored, err := report.Open(o.out)
 		if err != nil {
 			return err
 		}
-		return book.Write(o.out)
+		if missing := stored.Missing(); len(missing) > 0 {
+			return fmt.Errorf("the stored run lacks %s; run make bench", missing[0].Name)
+		}
+		return stored.Write(o.out)
+	case o.out != "":
+		return writePage(ctx, o)
 	}
+	return printTable(ctx, o)
+}
+
+// printTable measures the chosen workloads, and stores nothing.
+func printTable(ctx context.Context, o options) error {
 	workloads, err := o.chosen()
 	if err != nil {
 		return err
 	}
-	s, err := newStage(ctx, o)
+	s, err := newStage(ctx, o, workloads)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	measured, failure := s.all(ctx, workloads)
+	measured := make(report.Measured)
+	failure := s.all(ctx, workloads, measured, func() error { return nil })
 	if len(measured) == 0 {
 		return failure
 	}
@@ -51,170 +61,56 @@ func run(ctx context.Context, args []string) error {
 	if v := o.variant(s.dir); v != nil {
 		return errors.Join(failure, v.compare(workloads, measured))
 	}
-	if err := report.Text(os.Stdout, workloads, measured); err != nil {
-		return err
-	}
-	return errors.Join(failure, o.store(ctx, s, args, measured))
+	return errors.Join(failure, report.Text(os.Stdout, workloads, measured))
 }
 
-// store adds what was measured to what was measured before.
-func (o *options) store(ctx context.Context, s *stage, args []string, measured report.Measured) error {
-	if o.out == "" {
-		return nil
-	}
-	book, err := report.Open(o.out)
+// writePage measures the workloads of RESULTS.md. It continues an incomplete run of the same commit.
+func writePage(ctx context.Context, o options) error {
+	commit, err := report.Commit(ctx)
 	if err != nil {
 		return err
 	}
-	// What is complete is kept also after an interrupt.
-	about := report.About(context.WithoutCancel(ctx), s.dir)
-	about.Command = strings.Join(append([]string{"go -C benchmarks run ."}, args...), " ")
-	for _, sys := range system.All() {
-		for _, results := range measured {
-			if peer, ok := sys.(system.Installed); ok && results[sys.Name()] != nil {
-				about.Versions[sys.Name()] = peer.Version()
+	r, err := report.Open(o.out)
+	if err != nil {
+		return err
+	}
+	s, err := newStage(ctx, o, report.PageWorkloads())
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	if r.Commit != commit || r.Pairs != o.pairs || len(r.Missing()) == 0 {
+		r = &report.Run{
+			Commit: commit, Date: time.Now().UTC().Format(time.DateOnly), Machine: report.Machine(ctx, s.dir), Pairs: o.pairs,
+			Versions: make(map[string]string), Measured: make(report.Measured),
+		}
+		for _, sys := range s.list {
+			if peer, ok := sys.(interface{ Version() string }); ok {
+				r.Versions[sys.Name()] = peer.Version()
 			}
 		}
 	}
-	about.Pairs, about.Warmup, about.Duration = o.pairs, o.warmup.String(), o.duration.String()
-	book.Add(about, measured)
-	return book.Write(o.out)
-}
-
-// stage is where the systems take turns.
-type stage struct {
-	options
-	list     []system.System
-	binaries map[string]string
-	dir      string
-}
-
-func newStage(ctx context.Context, o options) (*stage, error) {
-	s := &stage{options: o}
-	var names []string
-	for _, known := range system.All() {
-		names = append(names, known.Name())
-		if o.systems == "" || slices.Contains(strings.Split(o.systems, ","), known.Name()) {
-			s.list = append(s.list, known)
-		}
-	}
-	if len(s.list) == 0 {
-		return nil, fmt.Errorf("-systems %q: give some of %s", o.systems, strings.Join(names, ", "))
-	}
-	dir, err := os.MkdirTemp(o.dir, "conclave-benchmarks-")
-	if err != nil {
-		return nil, err
-	}
-	s.dir = dir
-	if measure.InMemory(dir) {
-		fmt.Fprintf(os.Stderr, "benchmarks: %s is in memory, where nothing waits for a disk; give -dir\n", dir)
-	}
-	if err := s.build(ctx); err != nil {
-		return nil, errors.Join(err, s.close())
-	}
-	if v := o.variant(dir); v != nil {
-		if err := s.double(v); err != nil {
-			return nil, errors.Join(err, s.close())
-		}
-	}
-	return s, nil
-}
-
-func (s *stage) build(ctx context.Context) error {
-	s.binaries = map[string]string{"etcd": s.programs.etcd, "conclave": s.programs.conclave}
-	for name, program := range s.binaries {
-		if program == "" {
-			continue
-		}
-		absolute, err := filepath.Abs(program)
-		if err != nil {
-			return err
-		}
-		s.binaries[name] = absolute
-	}
-	if s.programs.etcd != "" && s.programs.conclave != "" {
-		return nil
-	}
-	module, err := filepath.Abs(".")
-	if err != nil {
-		return err
-	}
-	built, err := system.Build(ctx, module, s.dir)
-	for name, program := range built {
-		if s.binaries[name] == "" {
-			s.binaries[name] = program
-		}
-	}
-	return err
-}
-
-func (s *stage) close() error {
-	if s.keep {
-		fmt.Fprintln(os.Stderr, "benchmarks: data and logs are in", s.dir)
-		return nil
-	}
-	return os.RemoveAll(s.dir)
-}
-
-// all runs the workloads one after the other. Within a pair the systems take
-// turns in going first. What is complete is returned also with an error.
-func (s *stage) all(ctx context.Context, workloads []workload.Workload) (report.Measured, error) {
-	measured := make(report.Measured)
-	var failures []error
-	for _, w := range workloads {
-		results := make(map[string][]measure.Result)
-		var failure error
-		for pair := 0; pair < s.pairs && failure == nil; pair++ {
-			failure = s.pair(ctx, w, pair, results)
-		}
-		if ctx.Err() != nil { // the last result was cut short
-			return measured, ctx.Err()
-		}
-		if failure == nil {
-			measured[w.Name] = results
-		}
-		failures = append(failures, failure)
-	}
-	for _, w := range workloads {
-		for name, results := range measured[w.Name] {
-			for _, r := range results {
-				if r.Errors > 0 {
-					failures = append(failures, fmt.Errorf("%s with %s: %d errors, the first: %s", w.Name, name, r.Errors, r.FirstError))
-				}
-			}
-		}
-	}
-	return measured, errors.Join(failures...)
-}
-
-// takesPart reports whether a workload is for a system.
-func (s *stage) takesPart(w workload.Workload, sys system.System) bool {
-	for _, other := range system.All() {
-		if sys == other {
-			return sys.Name() == w.Beside() || sys == system.System(system.Conclave{})
-		}
-	}
-	return true // a variant
-}
-
-func (s *stage) pair(ctx context.Context, w workload.Workload, pair int, results map[string][]measure.Result) error {
-	var order []system.System
-	for _, sys := range s.list {
-		if s.takesPart(w, sys) {
-			order = append(order, sys)
-		}
-	}
-	if pair%2 == 1 {
-		slices.Reverse(order)
-	}
-	for _, sys := range order {
-		began := time.Now()
-		r, err := s.once(ctx, w, sys)
-		if err != nil {
-			return fmt.Errorf("%s with %s: %w", w.Name, sys.Name(), err)
-		}
-		results[sys.Name()] = append(results[sys.Name()], r)
-		fmt.Printf("%-16s %d/%d  %-8s %s  (%s)\n", w.Name, pair+1, s.pairs, sys.Name(), report.Line(r), time.Since(began).Round(time.Second))
+	if err := s.all(ctx, r.Missing(), r.Measured, func() error { return r.Write(o.out) }); err != nil {
+		return fmt.Errorf("%w\nRESULTS.md is unchanged; repeat the command to measure the %d missing workloads", err, len(r.Missing()))
 	}
 	return nil
+}
+
+// holdInstances is the child process of the workload that times the removal of instances.
+func holdInstances(ctx context.Context, name, endpoint string) error {
+	all := system.All()
+	i := slices.IndexFunc(all, func(s system.System) bool { return s.Name() == name })
+	if i < 0 {
+		return fmt.Errorf("unknown system %q", name)
+	}
+	client, err := all[i].Dial(ctx, []string{endpoint})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	registry, ok := client.(system.Registry)
+	if !ok {
+		return fmt.Errorf("%s has no registry", name)
+	}
+	return workload.HoldInstances(ctx, registry)
 }

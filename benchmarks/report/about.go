@@ -10,12 +10,10 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/benchmarks/measure"
-	"github.com/conclavehq/conclave/benchmarks/system"
 )
 
-// About describes this machine and the programs. dir is where the data was. What
-// cannot be found out is left out.
-func About(ctx context.Context, dir string) Run {
+// Machine describes this machine, whose data is in dir. It omits what it cannot determine.
+func Machine(ctx context.Context, dir string) string {
 	machine := []string{fmt.Sprintf("%d cores of %s", runtime.NumCPU(), processor())}
 	if kib := field("/proc/meminfo", "MemTotal"); kib != "" {
 		var n float64
@@ -24,7 +22,8 @@ func About(ctx context.Context, dir string) Run {
 		}
 	}
 	if release, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
-		machine = append(machine, runtime.GOOS+" "+strings.TrimSpace(string(release)))
+		version, _, _ := strings.Cut(strings.TrimSpace(string(release)), "-")
+		machine = append(machine, "Linux "+version)
 	}
 	if out, err := exec.CommandContext(ctx, "df", "--output=fstype", dir).Output(); err == nil {
 		if lines := strings.Fields(string(out)); len(lines) > 0 {
@@ -34,24 +33,20 @@ func About(ctx context.Context, dir string) Run {
 	if syncs, err := measure.DiskSyncs(ctx, dir, time.Second); err == nil {
 		machine = append(machine, fmt.Sprintf("%.0f fdatasync/s", syncs))
 	}
-	return Run{
-		Date:    time.Now().UTC().Format("2006-01-02 15:04 UTC"),
-		Machine: strings.Join(machine, ", "),
-		Versions: map[string]string{
-			system.Etcd{}.Name():     system.Etcd{}.Version(),
-			system.Conclave{}.Name(): commit(ctx),
-			"Go":                     strings.TrimPrefix(runtime.Version(), "go"),
-		},
-	}
+	return strings.Join(machine, ", ")
 }
 
-// commit names the revision of this repository that was built.
-func commit(ctx context.Context) string {
-	out, err := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty", "--tags").Output()
+// Commit returns the commit that is checked out. It fails if anything but the results differs from it.
+func Commit(ctx context.Context) (string, error) {
+	changes, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":/", ":!"+runFile, ":!"+pageFile, ":!"+plotFile).Output()
 	if err != nil {
-		return "unknown"
+		return "", fmt.Errorf("git status: %w", err)
 	}
-	return strings.TrimSpace(string(out))
+	if len(changes) > 0 {
+		return "", fmt.Errorf("%s describes one commit; commit these changes, or pass -out '' to keep nothing:\n%s", pageFile, changes)
+	}
+	commit, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=8", "HEAD").Output()
+	return strings.TrimSpace(string(commit)), err
 }
 
 func processor() string {

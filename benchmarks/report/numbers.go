@@ -2,7 +2,9 @@ package report
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,11 +18,11 @@ func number(v float64) string {
 		return "–"
 	case magnitude >= 1000:
 		return grouped(strconv.FormatFloat(v, 'f', 0, 64))
-	case magnitude >= 100:
+	case magnitude >= 100 || v == 0:
 		return strconv.FormatFloat(v, 'f', 0, 64)
 	case magnitude >= 10:
 		return strconv.FormatFloat(v, 'f', 1, 64)
-	case magnitude >= 0.1 || v == 0:
+	case magnitude >= 0.1:
 		return strconv.FormatFloat(v, 'f', 2, 64)
 	}
 	return strconv.FormatFloat(v, 'g', 2, 64)
@@ -41,12 +43,23 @@ func grouped(digits string) string {
 	return grouped(digits[:len(digits)-3]) + "," + digits[len(digits)-3:]
 }
 
-// ratio writes a ratio with its spread, e.g. "4.70× (4.41–5.02)".
-func ratio(r measure.Ratio) string {
-	if math.IsNaN(r.Value) {
-		return "–"
+// ratio writes a ratio, with its range if there are several pairs, such as "4.70 (4.41–5.02)".
+func ratio(r measure.Ratio, pairs int) string {
+	if pairs < 2 || math.IsNaN(r.Value) {
+		return number(r.Value)
 	}
-	return fmt.Sprintf("%s× (%s–%s)", number(r.Value), number(r.Low), number(r.High))
+	return fmt.Sprintf("%s (%s–%s)", number(r.Value), number(r.Low), number(r.High))
+}
+
+// withUnit writes a number with its unit.
+func withUnit(v float64, unit string) string {
+	switch {
+	case math.IsNaN(v) || unit == "":
+		return number(v)
+	case strings.HasPrefix(unit, "/"):
+		return number(v) + unit
+	}
+	return number(v) + " " + unit
 }
 
 // Line is one result in one line.
@@ -54,11 +67,8 @@ func Line(r measure.Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%9s/s  p50 %s p99 %s p99.9 %s ms  cpu %s s/10k (client %s)  peak %s MiB",
 		present(r.Rate), present(r.P50), present(r.P99), present(r.P999), present(r.CPU), present(r.ClientCPU), present(r.Memory))
-	for _, name := range names(r.Extra) {
+	for _, name := range slices.Sorted(maps.Keys(r.Extra)) {
 		fmt.Fprintf(&b, "  %s %s", name, number(r.Extra[name]))
-	}
-	if r.Errors > 0 {
-		fmt.Fprintf(&b, "  ERRORS %d: %s", r.Errors, r.FirstError)
 	}
 	return b.String()
 }

@@ -1,102 +1,65 @@
 package report
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/benchmarks/measure"
 	"github.com/conclavehq/conclave/benchmarks/workload"
 )
 
-// sample is two pairs of a workload with a goal of 5×.
-func sample(errors int64) Measured {
-	return Measured{"put-256": {
-		theirs: {{Rate: 1000, P50: 2, Memory: 30}, {Rate: 1200, P50: 3, Memory: 31}},
-		ours:   {{Rate: 6000, P50: 1, Memory: 50}, {Rate: 7000, P50: 1, Memory: 51, Errors: errors, Extra: map[string]float64{"spare_things": 7}}},
-	}}
-}
-
-func find(t *testing.T, name string) workload.Workload {
-	t.Helper()
-	for _, w := range workload.All() {
-		if w.Name == name {
-			return w
-		}
+func TestTable(t *testing.T) {
+	put := workload.Workload{Name: "put", Title: "Put", Figures: []workload.Figure{workload.Rate, workload.P50}}
+	lock := workload.Workload{Name: "lock", Title: "Lock", Peer: "redis", Figures: []workload.Figure{workload.Rate}}
+	measured := Measured{
+		"put":  {"etcd": {{Rate: 1000, P50: 2}, {Rate: 1200, P50: 4}}, ours: {{Rate: 6000, P50: 1}, {Rate: 7000, P50: 1}}},
+		"lock": {"redis": {{Rate: 200}}, ours: {{Rate: 100}}},
 	}
-	t.Fatalf("no workload %s", name)
-	return workload.Workload{}
-}
-
-func TestVerdicts(t *testing.T) {
-	put := find(t, "put-256")
-	for _, c := range []struct {
-		measured Measured
-		want     string
-	}{
-		{sample(0), "put, 256 callers|throughput|etcd|1,100/s|6,500/s|5.91× (5.83–6.00)|≥ 4×|met"},
-		{sample(1), "put, 256 callers|throughput|etcd|1,100/s|6,500/s|5.91× (5.83–6.00)|≥ 4×|invalid: errors"},
-		{Measured{"put-256": {ours: {{Rate: 9}}}}, "put, 256 callers|throughput|etcd|–|9.00/s|–|≥ 4×|not measured"},
-		{Measured{"put-256": {ours: {{Rate: 3}}, theirs: {{Rate: 1}}}}, "put, 256 callers|throughput|etcd|1.00/s|3.00/s|3.00× (3.00–3.00)|≥ 4×|missed"},
+	for want, workloads := range map[string][]workload.Workload{
+		"Workload|Measure|Redis|Conclave|Ratio\nLock (`lock`)|throughput|200/s|100/s|0.50": {lock},
+		"Workload|Measure|Peer|Conclave|Ratio\nPut (`put`)|throughput|etcd: 1,100/s|6,500/s|5.91 (5.83–6.00)\n" +
+			"|median latency|3.00 ms|1.00 ms|0.33 (0.25–0.50)\nLock (`lock`)|throughput|Redis: 200/s|100/s|0.50": {put, lock},
 	} {
-		rows := verdicts([]workload.Workload{put}, c.measured).rows
-		if len(rows) != 1 || strings.Join(rows[0], "|") != c.want {
-			t.Errorf("got %q\nwant %s", rows, c.want)
+		var rows []string
+		for _, cells := range table(workloads, measured) {
+			rows = append(rows, strings.Join(cells, "|"))
+		}
+		if got := strings.Join(rows, "\n"); got != want {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}
 }
 
-func TestBookReplacesWhatIsMeasuredAgain(t *testing.T) {
-	dir := t.TempDir()
-	for _, run := range []Run{{Date: "one", Command: "a"}, {Date: "two", Command: "b"}} {
-		book, err := Open(dir)
+func TestOnlyACompleteRunWritesThePage(t *testing.T) {
+	dir, all := t.TempDir(), PageWorkloads()
+	for i, part := range [][]workload.Workload{all[:1], all[1:]} {
+		run, err := Open(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		book.Add(run, sample(0))
-		if run.Date == "one" {
-			book.Add(run, Measured{"idle": {ours: {{}}}})
+		if i == 0 {
+			run.Commit, run.Measured = "0123abcd", Measured{}
+		} else if missing := run.Missing(); !slices.EqualFunc(missing, part, func(a, b workload.Workload) bool { return a.Name == b.Name }) {
+			t.Errorf("%d workloads are missing, want %d", len(missing), len(part))
 		}
-		if err := book.Write(dir); err != nil {
+		for _, w := range part {
+			run.Measured[w.Name] = map[string][]measure.Result{ours: {{Rate: 1, P50: 1, P99: 2}}}
+		}
+		if err := run.Write(dir); err != nil {
 			t.Fatal(err)
 		}
-	}
-	book, err := Open(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(book.Runs) != 2 || book.Runs[book.Entries["put-256"].Run].Date != "two" || book.Runs[book.Entries["idle"].Run].Date != "one" {
-		t.Errorf("got runs %+v", book.Runs)
-	}
-	page, err := os.ReadFile(filepath.Join(dir, "RESULTS.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"5.91×", "spare things", "two: `b`", "not measured"} {
-		if !strings.Contains(string(page), want) {
-			t.Errorf("RESULTS.md has no %q", want)
+		page, err := os.ReadFile(filepath.Join(dir, pageFile))
+		if complete := i == 1; (err == nil) != complete || strings.Contains(string(page), "0123abcd") != complete {
+			t.Errorf("after part %d: %v\n%s", i, err, page)
 		}
-	}
-	for _, p := range plots {
-		if _, err := os.Stat(filepath.Join(dir, "plots", p.file)); err != nil {
-			t.Error(err)
-		}
-	}
-}
-
-func TestText(t *testing.T) {
-	var out bytes.Buffer
-	if err := Text(&out, []workload.Workload{find(t, "put-256")}, sample(0)); err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(out.String(), "met") || !strings.Contains(out.String(), "6,500") {
-		t.Errorf("got %s", out.String())
 	}
 }
 
 func TestNumbers(t *testing.T) {
-	for v, want := range map[float64]string{0: "0.00", 0.0123: "0.012", 0.5: "0.50", 12.34: "12.3", 123.4: "123", 1234: "1,234", 1234567: "1,234,567"} {
+	for v, want := range map[float64]string{0: "0", 0.0123: "0.012", 0.5: "0.50", 12.34: "12.3", 123.4: "123", 1234: "1,234", 1234567: "1,234,567"} {
 		if got := number(v); got != want {
 			t.Errorf("%g: got %s, want %s", v, got, want)
 		}

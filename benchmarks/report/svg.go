@@ -23,19 +23,6 @@ type Line2D struct {
 // Point is a place on a plot; both are more than 0.
 type Point struct{ X, Y float64 }
 
-// Bars is a plot of bars on one logarithmic axis that begins at 1, to both sides.
-type Bars struct {
-	Title string
-	Rows  []Bar
-}
-
-// Bar is a value with its spread and what it should be.
-type Bar struct {
-	Name                   string
-	Value, Low, High, Goal float64
-	Met                    bool
-}
-
 const (
 	ink  = "#222222"
 	grid = "#dddddd"
@@ -155,39 +142,4 @@ func (c *canvas) polyline(l Line2D, x, y axis) {
 		cx, cy, _ := strings.Cut(at, ",")
 		fmt.Fprintf(c, `<circle cx="%s" cy="%s" r="3" fill="%s"/>`+"\n", cx, cy, l.Color)
 	}
-}
-
-// SVG draws the bars.
-func (bars Bars) SVG() string {
-	const width, left, right, top, row = 760, 220, 60, 44, 24
-	height := float64(top + row*len(bars.Rows) + 36)
-	values := []float64{1}
-	for _, b := range bars.Rows {
-		values = append(values, b.Value, b.Low, b.High, b.Goal)
-	}
-	x := newAxis(values, left, width-right)
-	c := newCanvas(width, height, bars.Title)
-	for _, mark := range x.marks {
-		c.line(x.at(mark), top-8, x.at(mark), height-28, grid, 1)
-		c.text(x.at(mark), height-12, "middle", tickLabel(mark)+"×")
-	}
-	for i, b := range bars.Rows {
-		c.bar(b, x, top+float64(i)*row, left)
-	}
-	c.line(x.at(1), top-8, x.at(1), height-28, ink, 1)
-	return c.end()
-}
-
-func (c *canvas) bar(b Bar, x axis, y, left float64) {
-	color := colors[theirs]
-	if b.Met {
-		color = colors[ours]
-	}
-	from, to := min(x.at(1), x.at(b.Value)), max(x.at(1), x.at(b.Value))
-	c.text(left-8, y+13, "end", b.Name)
-	fmt.Fprintf(c, `<rect x="%.1f" y="%.1f" width="%.1f" height="14" fill="%s" fill-opacity="0.75"/>`+"\n", from, y+2, max(to-from, 1), color)
-	if b.Low > 0 && b.High > 0 {
-		c.line(x.at(b.Low), y+9, x.at(b.High), y+9, ink, 1.5)
-	}
-	c.line(x.at(b.Goal), y, x.at(b.Goal), y+18, ink, 2.5)
 }

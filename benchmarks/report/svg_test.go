@@ -51,16 +51,6 @@ func TestChartOfNothing(t *testing.T) {
 	}
 }
 
-func TestBars(t *testing.T) {
-	svg := Bars{Title: "ratios", Rows: []Bar{
-		{Name: "better", Value: 5, Low: 4, High: 6, Goal: 3, Met: true},
-		{Name: "worse", Value: 0.5, Low: 0.4, High: 0.6, Goal: 1},
-	}}.SVG()
-	if got := elements(t, svg); got["rect"] != 3 {
-		t.Errorf("got %v, want the background and 2 bars", got)
-	}
-}
-
 func TestAxisKeepsOrderAndBounds(t *testing.T) {
 	a := newAxis([]float64{0.3, 7, 112_000}, 10, 500)
 	last := 9.0

@@ -74,6 +74,15 @@ func Start(ctx context.Context, s System, program, dir string, layout Layout) (*
 // System returns the name of its system.
 func (c *Cluster) System() string { return c.system.Name() }
 
+// ProgramSize returns the size of the server's binary.
+func (c *Cluster) ProgramSize() (int64, error) {
+	info, err := os.Stat(c.program)
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
 // Dial makes a client that knows all nodes.
 func (c *Cluster) Dial(ctx context.Context) (Client, error) {
 	return c.system.Dial(ctx, c.Endpoints())

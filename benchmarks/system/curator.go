@@ -52,10 +52,10 @@ func (Curator) Program() (string, error) {
 // Version has those of both libraries.
 func (Curator) Version() string {
 	version := func(name string) string {
-		path, _ := filepath.EvalSymlinks("/usr/share/java/" + name + ".jar")
-		return strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), name+"-"), ".jar")
+		out, _ := exec.Command("dpkg-query", "--show", "--showformat=${source:Upstream-Version}", name).Output()
+		return string(out)
 	}
-	return version("curator-recipes") + " on ZooKeeper " + version("zookeeper")
+	return version("zookeeper") + " with Curator " + version("libcurator-recipes-java")
 }
 
 // Arguments start ZooKeeper with its default settings, which sync each write.
@@ -68,13 +68,13 @@ func (Curator) Arguments(self Node, _ []Node) []string {
 
 func settingsOf(self Node) string { return self.Dir + ".cfg" }
 
-// Prepare writes ZooKeeper's settings.
+// Prepare writes ZooKeeper's settings. The tick is that of its sample configuration.
 func (Curator) Prepare(self Node) error {
 	at, err := url.Parse(self.ClientURL)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(settingsOf(self), fmt.Appendf(nil, "dataDir=%s\nclientPortAddress=%s\nclientPort=%s\nmaxClientCnxns=0\n",
+	return os.WriteFile(settingsOf(self), fmt.Appendf(nil, "dataDir=%s\nclientPortAddress=%s\nclientPort=%s\nmaxClientCnxns=0\ntickTime=2000\n",
 		self.Dir, at.Hostname(), at.Port()), 0o600)
 }
 
@@ -86,13 +86,6 @@ func (Curator) Ready(ctx context.Context, endpoint string) error {
 	}
 	return err
 }
-
-// Dial is not for this system: see Load.
-func (Curator) Dial(context.Context, []string) (Client, error) { return nothing{}, nil }
-
-type nothing struct{ Client }
-
-func (nothing) Close() error { return nil }
 
 // Load implements Loader.
 func (Curator) Load(ctx context.Context, endpoints []string, recipe string, callers int, warmup, duration time.Duration) (r measure.Result, err error) {

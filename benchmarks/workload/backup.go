@@ -16,18 +16,18 @@ const (
 	// backupKeysPerJob: 100,000 jobs beside 1,000,000 keys.
 	backupKeysPerJob  = 10
 	backupJobProducer = 256
+	queueName         = "jobs"
 )
 
 // backup saves everything while the servers run, and makes a new cluster of it.
 func backup() Workload {
 	return Workload{
-		Name: "backup", Title: "backup and restore of 1,000,000 keys and 100,000 jobs", Nodes: 1,
-		Mode: "backup",
-		Note: "The commands are `conclave snapshot save --all` and `conclave snapshot restore --data-dir`, and `etcdctl snapshot save` and `etcdutl snapshot restore`. " +
-			"Jobs have 256 bytes; those in etcd are of its recipe queue, which are keys. " +
-			"Keys are loaded in transactions of 100; the backup begins when the server has come to rest, and its peak memory counts from then on (save_node_before_mib is what it had). " +
-			"CPU time of the backup is that of the command and the node together. " +
-			"After the restore, the node starts (ready_seconds is how long until it serves a linearizable get; peak MiB is its memory), and a key and a job are read.",
+		Name: "backup", Title: "1,000,000 keys and 100,000 jobs", Nodes: 1,
+		Group: "backup", Size: 1_000_000,
+		Figures: []Figure{
+			extra("save_seconds", "backup", "s"), extra("restore_seconds", "restore", "s"),
+			extra("restore_command_peak_mib", "restore's memory", "MiB"), extra("ready_seconds", "first start", "s"),
+		},
 		Run: runBackup,
 	}
 }

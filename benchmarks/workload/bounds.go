@@ -6,80 +6,68 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/conclavehq/conclave/benchmarks/measure"
 	"github.com/conclavehq/conclave/benchmarks/system"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 var (
-	longestWait = extra("longest_put_ms", "longest put of another client", "ms")
-	anonPeak    = extra("anon_peak_mib", "peak anonymous memory", "MiB")
-	anonGrowth  = extra("anon_growth_mib", "growth of anonymous memory", "MiB")
-	resident    = Figure{"peak resident memory", "MiB", func(r measure.Result) float64 { return r.Memory }}
+	longestWait = extra("longest_put_ms", "stall", "ms")
+	anonPeak    = extra("anon_peak_mib", "anonymous memory", "MiB")
+	anonGrowth  = extra("anon_growth_mib", "memory growth", "MiB")
 )
 
 // bounds are large operations and their effect on memory and on other clients.
 func bounds() []Workload {
 	all := []Workload{{
-		Name: "bounds-compact", Title: "compact 1,000,000 versions", Run: runCompact, EtcdClient: true,
-		Goals: []Goal{atMost(longestWait, 100)},
-		Note:  "100,000 keys are written eleven times. The compaction is physical: it returns when the versions are removed.",
+		Name: "bounds-compact", Title: "Compact 1,000,000 versions", Run: runCompact, EtcdClient: true,
+		Figures: []Figure{longestWait},
 	}, {
-		Name: "bounds-delete", Title: "delete a prefix of 500,000 keys", Run: runDelete,
-		Goals: []Goal{ratioUpTo(longestWait, 1), ratioUpTo(anonGrowth, 1)},
-		Note:  "A session with a TTL of 10 s must survive.",
+		Name: "bounds-delete", Title: "Delete a prefix of 500,000 keys", Run: runDelete,
+		Figures: []Figure{longestWait, anonGrowth},
 	}, {
 		Name: "bounds-rebalance", Title: "500 members join a group of 500", Alone: true,
-		Run:   func(ctx context.Context, b *Bench) error { return observeScenario(ctx, b, rebalance, 1000) },
-		Goals: []Goal{atMost(longestWait, 100)},
-		Note:  "4,000 partitions. It ends when each member works on four.",
+		Run:     func(ctx context.Context, b *Bench) error { return observeScenario(ctx, b, rebalance, 1000) },
+		Figures: []Figure{longestWait},
 	}, {
-		Name: "bounds-chain", Title: "lock at the end of a chain of 1,000 waits", Alone: true,
-		Run:   func(ctx context.Context, b *Bench) error { return observeScenario(ctx, b, chain, 1000) },
-		Goals: []Goal{atMost(longestWait, 100)},
+		Name: "bounds-chain", Title: "Lock at the end of a chain of 1,000 waits", Alone: true,
+		Run:     func(ctx context.Context, b *Bench) error { return observeScenario(ctx, b, chain, 1000) },
+		Figures: []Figure{longestWait},
 	}, overwrite(0), overwrite(256), overwrite(512), shards(0), shards(256), console(), {
-		Name: "bounds-steady", Title: "3 nodes: 500 puts a second", Nodes: 3, EtcdClient: true, Run: runSteady,
-		Goals: []Goal{ratioUpTo(resident, 2), shown(anonPeak)},
-		Note:  "For 10 s. Memory is the sum over the nodes.",
+		Name: "bounds-steady", Title: "500 puts a second, 3 nodes", Nodes: 3, EtcdClient: true, Run: runSteady,
+		Figures: []Figure{resident, anonPeak},
 	}, {
-		Name: "bounds-values", Title: "3 nodes: write 50,000 keys of 3 kB", Nodes: 3, EtcdClient: true,
-		Run:   func(ctx context.Context, b *Bench) error { return runOverwrite(ctx, b, 50_000, 3000, 1) },
-		Goals: []Goal{ratioUpTo(resident, 1), shown(anonPeak)},
-		Note:  "64 callers. Memory is the sum over the nodes.",
+		Name: "bounds-values", Title: "Write 50,000 keys of 3 kB, 3 nodes", Nodes: 3, EtcdClient: true,
+		Run:     func(ctx context.Context, b *Bench) error { return runOverwrite(ctx, b, 50_000, 3000, 1) },
+		Figures: []Figure{resident, anonPeak},
 	}}
 	for i := range all {
-		all[i].Mode, all[i].Nodes = "bounds", max(all[i].Nodes, 1)
+		all[i].Group, all[i].Nodes = "bounds", max(all[i].Nodes, 1)
 	}
 	return all
 }
 
-// limited gives a workload a memory limit in MiB, and the goal to stay within it. A limit of 0 leaves
-// the default, for which the goal is unlimited MiB.
-func limited(w Workload, limit, unlimited int) Workload {
-	if limit == 0 {
-		w.Goals = []Goal{atMost(anonPeak, float64(unlimited))}
-		return w
+// limited gives a workload a memory limit in MiB. A limit of 0 leaves the default.
+func limited(w Workload, limit int) Workload {
+	w.Figures = []Figure{anonPeak}
+	if limit > 0 {
+		w.Name, w.Title = fmt.Sprint(w.Name, "-", limit), fmt.Sprintf("%s, limit of %d MiB", w.Title, limit)
+		w.Flags, w.Alone = append(w.Flags, fmt.Sprintf("--memory-limit=%dMiB", limit)), true
 	}
-	w.Name, w.Title = fmt.Sprint(w.Name, "-", limit), fmt.Sprintf("%s, limit of %d MiB", w.Title, limit)
-	w.Flags = append(w.Flags, fmt.Sprintf("--memory-limit=%dMiB", limit))
-	w.Goals, w.Alone, w.Note = []Goal{atMost(anonPeak, float64(limit))}, true, ""
 	return w
 }
 
 func overwrite(limit int) Workload {
 	return limited(Workload{
-		Name: "bounds-overwrite", Title: "write 30,000 keys of 1 KiB five times", EtcdClient: true,
-		Run:  func(ctx context.Context, b *Bench) error { return runOverwrite(ctx, b, 30_000, 1<<10, 5) },
-		Note: "64 callers, with a compaction after each round.",
-	}, limit, 250)
+		Name: "bounds-overwrite", Title: "Overwrite 30 MiB five times", EtcdClient: true,
+		Run: func(ctx context.Context, b *Bench) error { return runOverwrite(ctx, b, 30_000, 1<<10, 5) },
+	}, limit)
 }
 
 func shards(limit int) Workload {
 	return limited(Workload{
-		Name: "bounds-shards", Title: "write 760 MiB to 16 shards", Alone: true, Run: runShards,
+		Name: "bounds-shards", Title: "Write 760 MiB to 16 shards", Alone: true, Run: runShards,
 		Flags: []string{fmt.Sprint("--data-shards=", busyShards)},
-		Note:  "64 callers, values of 4 KiB.",
-	}, limit, 1024)
+	}, limit)
 }
 
 func runCompact(ctx context.Context, b *Bench) error {

@@ -12,24 +12,23 @@ import (
 
 const contenders = 8
 
-// clients compares the Python and TypeScript clients with the usual locks of their languages.
+// clients compares the Python and TypeScript clients with the usual locks of their languages. Each
+// process holds the lock for 1 ms, and asks again 1 ms later. A handoff is an acquisition by another
+// process than the last holder. redis-py polls every 100 ms, its default. etcd3 fails instead of
+// waiting, so it retries after 30 ms on average, its best pause.
 func clients() []Workload {
-	const method = "Each of 8 processes holds the lock for 1 ms, and asks again 1 ms later. Latency is the wait for the lock. " +
-		"A handoff is an acquisition by another process than the last holder. The client's CPU time excludes these processes. "
 	handoffs := extra("handoffs", "handoffs", "/s")
 	in := func(command ...string) func(context.Context, *Bench) error {
 		return func(ctx context.Context, b *Bench) error { return contend(ctx, b, command) }
 	}
 	return []Workload{{
-		Name: "python-lock", Title: "Python: one lock, against redis-py", Counted: "acquisition", Callers: contenders, Nodes: 1,
-		Mode: "peers", Peer: "redis", Goals: []Goal{shown(handoffs), ratioUpTo(P99, 1)},
-		Run:  in("/usr/bin/python3", "-B", "contenders/contender.py"), // Debian's, which has python3-redis
-		Note: method + "redis-py polls every 100 ms, its default.",
+		Name: "python-lock", Title: "Python, one lock, 8 processes", Against: "redis-py", Nodes: 1,
+		Group: "peers", Peer: "redis", Figures: []Figure{handoffs, P50, P99},
+		Run: in("/usr/bin/python3", "-B", "contenders/contender.py"), // Debian's, which has python3-redis
 	}, {
-		Name: "typescript-lock", Title: "TypeScript: one lock, against etcd3", Counted: "acquisition", Callers: contenders, Nodes: 1,
-		Mode: "peers", Goals: []Goal{ratioOf(handoffs, 2), ratioUpTo(P99, 1)},
-		Run:  in("node", "contenders/contender.js"),
-		Note: method + "etcd3 fails instead of waiting, so it retries after 30 ms on average, its best pause.",
+		Name: "typescript-lock", Title: "TypeScript, one lock, 8 processes", Against: "etcd3", Nodes: 1,
+		Group: "peers", Figures: []Figure{handoffs, P99},
+		Run: in("node", "contenders/contender.js"),
 	}}
 }
 

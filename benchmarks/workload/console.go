@@ -73,17 +73,16 @@ func consoleScreens() [][]poll {
 	return screens
 }
 
+// console makes the calls of ten screens, without a browser.
 func console() Workload {
 	return Workload{
 		Name: "bounds-console", Title: "Ten consoles and a scraper on 10,000 locks, 1,000,000 jobs and 1,000,000 keys", Alone: true,
 		Run: func(ctx context.Context, b *Bench) error { return withStage(ctx, b, (*stage).watchConsoles) },
-		Goals: []Goal{
-			atMost(extra("slowest_screen_ms", "slowest screen", "ms"), 1000),
-			atMost(extra("cpu_percent", "CPU time, of all cores", "%"), 3),
-			atLeast(extra("throughput_ratio", "puts with ÷ without them", "×"), 0.97),
+		Figures: []Figure{
+			extra("slowest_screen_ms", "first load of the slowest screen", "ms"),
+			extra("cpu_percent", "CPU time without other load, of all cores", "%"),
+			extra("throughput_ratio", "puts with ÷ without them", ""),
 		},
-		Note: "Each console makes the calls of another screen, without a browser. The slowest screen is the first load, with nothing cached. " +
-			"CPU time is all that the node uses while it has no other load. Puts from 64 callers alternate between seconds with and without the consoles; the ratio is the median.",
 	}
 }
 

@@ -31,11 +31,10 @@ func dnsQueries() []Workload {
 		instances, others int
 	}{{"dns-10", 3, 10}, {"dns-10000", 3, 10_000}, {"dns-large", 200, 10}} {
 		all = append(all, Workload{
-			Name:    c.name,
-			Title:   fmt.Sprintf("DNS query for %d instances beside %d other services", c.instances, c.others),
-			Counted: "query", Callers: dnsCallers, Nodes: 1, Mode: "dns",
-			Goals: []Goal{ratioOf(Rate, 1)},
-			Note:  "The etcd column is CoreDNS on etcd, without a cache.",
+			Name:  c.name,
+			Title: fmt.Sprintf("DNS query, %d instances, %s other services", c.instances, grouped(c.others)),
+			Nodes: 1, Group: "dns",
+			Against: "CoreDNS", Figures: []Figure{Rate},
 			Run: func(ctx context.Context, b *Bench) error {
 				return withZone(ctx, b, c.instances, func(z *dnsZone) error {
 					if err := z.addOthers(ctx, c.others); err != nil {
@@ -48,10 +47,10 @@ func dnsQueries() []Workload {
 	}
 	return append(all, Workload{
 		Name: "dns-scaling", Title: "DNS query beside 10 and beside 10,000 other services",
-		Counted: "query", Nodes: 1, Mode: "dns", Alone: true,
-		Goals: []Goal{
-			atMost(extra("growth", "CPU time at 10,000 services", "× that at 10"), 1.2),
-			atMost(extra("miss_growth", "the same for a missing name, which is not cached", "×"), 2),
+		Nodes: 1, Group: "dns", Alone: true,
+		Figures: []Figure{
+			extra("growth", "CPU time at 10,000 services ÷ that at 10", ""),
+			extra("miss_growth", "the same for a missing name, which is not cached", ""),
 		},
 		Run: func(ctx context.Context, b *Bench) error {
 			return withZone(ctx, b, 3, func(z *dnsZone) error { return dnsScaling(ctx, b, z) })

@@ -10,9 +10,7 @@ import (
 func elections() []Workload {
 	const candidates = 16
 	return []Workload{{
-		Name: "election-16", Title: "election: campaign, lead, resign, 16 candidates", Counted: "term", Callers: candidates, Nodes: 1,
-		Goals: []Goal{ratioOf(Rate, 10)},
-		Note:  "Latency is from the beginning of the resignation until the next candidate leads.",
+		Name: "election-16", Title: "Terms of one election, 16 candidates", Nodes: 1, Figures: []Figure{Rate},
 		Run: func(ctx context.Context, b *Bench) error {
 			return b.handOver(ctx, candidates, func(ctx context.Context, s system.Session) (system.Release, error) {
 				return s.Campaign(ctx, "leader")

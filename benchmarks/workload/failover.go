@@ -21,14 +21,14 @@ const (
 	outageLimit = 20 * time.Second
 )
 
-var outage = extra("outage_ms", "SIGKILL to the next write", "ms")
+var outage = extra("outage_ms", "until the next write", "ms")
 
 func failovers() []Workload {
 	row := func(name, title string, nodes int, rate float64, etcdClient bool) Workload {
 		return Workload{
-			Name: "failover-" + name, Title: "0 ms: failover, " + title, Nodes: nodes, EtcdClient: etcdClient,
-			Goals: []Goal{ratioUpTo(outage, 0.1)},
-			Run:   func(ctx context.Context, b *Bench) error { return runFailover(ctx, b, rate) },
+			Name: "failover-" + name, Title: "Leader killed, " + title, Nodes: nodes, EtcdClient: etcdClient,
+			Figures: []Figure{outage},
+			Run:     func(ctx context.Context, b *Bench) error { return runFailover(ctx, b, rate) },
 		}
 	}
 	all := []Workload{
@@ -37,8 +37,6 @@ func failovers() []Workload {
 		row("5-nodes", "five nodes", 5, 0, false),
 		row("etcd", "etcd's client, TLS and authentication", 3, usualRate, true),
 	}
-	all[0].Note = fmt.Sprintf("The median of %d kills of the leader. The SDK makes one put. etcd's client does not retry, so it "+
-		"starts %d puts a second, and the first success counts.", kills, probeRate)
 	all[3].Production = true
 	return all
 }

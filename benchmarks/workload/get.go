@@ -11,20 +11,15 @@ const readSpace = 10_000
 // gets read random keys linearizably.
 func gets() []Workload {
 	var all []Workload
-	for _, c := range []struct {
-		callers int
-		goal    float64
-	}{{1, 1}, {256, 5}} {
+	for _, callers := range []int{1, 256} {
 		all = append(all, Workload{
-			Name:    fmt.Sprintf("get-%d", c.callers),
-			Title:   "linearizable get, " + many(c.callers, "caller"),
-			Counted: "get", Series: "get", Callers: c.callers, Nodes: 1,
-			Goals: []Goal{ratioOf(Rate, c.goal)},
+			Name: fmt.Sprintf("get-%d", callers), Title: "Get, " + many(callers, "caller"),
+			Nodes: 1, Figures: closedLoop(callers),
 			Run: func(ctx context.Context, b *Bench) error {
 				if err := load(ctx, b, 0, readSpace); err != nil {
 					return err
 				}
-				return get(ctx, b, c.callers, readSpace)
+				return get(ctx, b, callers, readSpace)
 			},
 		})
 	}

@@ -21,20 +21,15 @@ const (
 
 // growth compares many keys with few.
 func growth() Workload {
-	times := func(key, name string, bound float64) Goal {
-		return atMost(extra(key, name, "× of 100,000 keys"), bound)
-	}
 	return Workload{
-		Name: "growth", Title: "growth: 10 million keys against 100,000", Counted: "put", Callers: growthCallers, Nodes: 1,
-		Mode: "growth",
-		Goals: []Goal{
-			times("put_p99_growth", "put p99", 2.5),
-			times("get_p99_growth", "get p99", 2),
-			atMost(extra("peak_mib", "peak memory", "MiB"), 1536),
-			atMost(extra("ready_seconds", "restart", "s"), 10),
+		Name: "growth", Title: "10 million keys, 256 callers", Nodes: 1, Group: "growth", Size: 10_000_000,
+		Figures: []Figure{
+			extra("put_p99_growth", "p99 of puts ÷ that with 100,000 keys", ""),
+			extra("get_p99_growth", "p99 of gets ÷ that with 100,000 keys", ""),
+			extra("peak_mib", "peak memory", "MiB"),
+			extra("ready_seconds", "restart", "s"),
 		},
-		Note: "256 callers. Keys are loaded in transactions of 100; measured is after the servers have come to rest, for which they get two minutes (settle_seconds is what they took). The restart is an orderly stop, then the time from the start of the process until it serves a linearizable get. The peak is the larger of before and after it. ops/s and latency are of puts among all keys.",
-		Run:  runGrowth,
+		Run: runGrowth,
 	}
 }
 

@@ -14,17 +14,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/conclavehq/conclave/benchmarks/measure"
 	"github.com/conclavehq/conclave/benchmarks/system"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-var (
-	timePerJob     = extra("job_us", "time per job", "µs")
-	jobsPerSecond  = Figure{"throughput", "/s", func(r measure.Result) float64 { return 1e6 / timePerJob.Of(r) }}
-	mostRunning    = extra("running", "most jobs running at once", "")
-	timePerEnqueue = Figure{"time per job", "µs", func(r measure.Result) float64 { return 1e6 / r.Rate }}
-)
+var jobsPerSecond = perSecond("throughput", extra("job_us", "", ""), 1e6)
 
 // opener opens the queue of a cluster.
 type opener func(*system.Cluster, context.Context) (system.JobQueue, error)
@@ -32,46 +26,41 @@ type opener func(*system.Cluster, context.Context) (system.JobQueue, error)
 // jobQueues compares the queue on three nodes with other job queues. Handlers do nothing.
 func jobQueues() []Workload {
 	all := append(besideJetStream(0, 2000, 10_000, 30_000), besideJetStream(10*time.Millisecond, 100, 1500, 15_000)...)
-	const unreplicated = " runs on one node and is not replicated; Conclave runs on three. "
 	queue, outbox := (*system.Cluster).OpenQueue, (*system.Cluster).OpenOutbox
 	all = append(all, Workload{
-		Name: "bullmq-backlog-16", Title: "TypeScript: a backlog, 16 handlers, against BullMQ", Peer: "redis",
-		Goals: []Goal{shown(timePerJob)}, Run: workInNode(10_000, 16, 0, 0),
-		Note: "Redis" + unreplicated + "Redis syncs each write. The client's CPU time excludes Node.js.",
+		Name: "bullmq-backlog-16", Title: "Backlog, 16 handlers, TypeScript", Peer: "redis", Against: "BullMQ",
+		Figures: []Figure{jobsPerSecond}, Run: workInNode(10_000, 16, 0, 0),
 	}, Workload{
-		Name: "river-backlog-256", Title: "a backlog, 256 handlers, against River", Peer: "postgres",
-		Goals: []Goal{shown(timePerJob)}, Run: withQueue(queue, drainBacklog(30_000, 256)),
-		Note: "PostgreSQL" + unreplicated + "River fetches with its shortest pause, 1 ms, and records finished jobs in batches.",
+		Name: "river-backlog-256", Title: "Backlog, 256 handlers", Peer: "postgres", Against: "River",
+		Figures: []Figure{jobsPerSecond}, Run: withQueue(queue, drainBacklog(30_000, 256)),
 	}, Workload{
-		Name: "river-outbox-flow", Title: "outbox: 64 producers and 256 handlers, against River's InsertTx", Peer: "postgres",
-		Goals: []Goal{ratioUpTo(timePerJob, 1)}, Run: withQueue(outbox, flow(20_000, 256)),
-		Note: "Each job is inserted in a transaction of its own. Conclave's side also runs PostgreSQL and a relay.",
+		Name: "river-outbox-flow", Title: "Outbox, 64 producers, 256 handlers", Peer: "postgres", Against: "River",
+		Figures: []Figure{jobsPerSecond}, Run: withQueue(outbox, flow(20_000, 256)),
 	}, Workload{
-		Name: "river-outbox-wake", Title: "outbox: from a transaction to an idle worker's handler, against River", Peer: "postgres",
-		Goals: []Goal{atMost(P50, 100)}, Run: withQueue(outbox, wake(100*time.Millisecond)),
-		Note: "The relay polls every 100 ms, whereas PostgreSQL notifies River.",
+		Name: "river-outbox-wake", Title: "Outbox, from commit to handler", Peer: "postgres", Against: "River",
+		Figures: []Figure{P50}, Run: withQueue(outbox, wake(100*time.Millisecond)),
 	})
 	all = append(all, flowControl()...)
 	for i := range all {
-		all[i].Mode, all[i].Nodes, all[i].Counted = "queues", 3, "job"
+		all[i].Group, all[i].Nodes = "queues", 3
 	}
 	return all
 }
 
 // besideJetStream takes the sizes of the backlogs for 1, 16 and 256 handlers.
 func besideJetStream(rtt time.Duration, few, some, many int) []Workload {
-	row := func(name, title string, goal Goal, run queueRun) Workload {
+	row := func(name, title string, figure Figure, run queueRun) Workload {
 		return Workload{
-			Name: fmt.Sprintf("jetstream-%dms-%s", rtt.Milliseconds(), name), Title: fmt.Sprintf("%d ms: %s, against JetStream", rtt.Milliseconds(), title),
-			Peer: "jetstream", RoundTrip: rtt, RemoteClients: true, Goals: []Goal{goal}, Run: withQueue((*system.Cluster).OpenQueue, run),
+			Name: fmt.Sprintf("jetstream-%dms-%s", rtt.Milliseconds(), name), Title: title,
+			Peer: "jetstream", RoundTrip: rtt, RemoteClients: true, Figures: []Figure{figure}, Run: withQueue((*system.Cluster).OpenQueue, run),
 		}
 	}
 	return []Workload{
-		row("enqueue", "enqueue, 128 producers", ratioUpTo(timePerEnqueue, 0.8), enqueue(128)),
-		row("backlog-1", "a backlog, 1 handler", ratioUpTo(timePerJob, 1.05), drainBacklog(few, 1)),
-		row("backlog-16", "a backlog, 16 handlers", ratioUpTo(timePerJob, 1.05), drainBacklog(some, 16)),
-		row("backlog-256", "a backlog, 256 handlers", ratioUpTo(timePerJob, 0.8), drainBacklog(many, 256)),
-		row("wake", "from an enqueue to an idle worker's handler", ratioUpTo(P50, 0.8), wake(10*time.Millisecond+8*rtt)),
+		row("enqueue", "Enqueue, 128 producers", Rate, enqueue(128)),
+		row("backlog-1", "Backlog, 1 handler", jobsPerSecond, drainBacklog(few, 1)),
+		row("backlog-16", "Backlog, 16 handlers", jobsPerSecond, drainBacklog(some, 16)),
+		row("backlog-256", "Backlog, 256 handlers", jobsPerSecond, drainBacklog(many, 256)),
+		row("wake", "From enqueue to handler", P50, wake(10*time.Millisecond+8*rtt)),
 	}
 }
 
@@ -196,7 +185,10 @@ func workInNode(jobs, handlers, limit int, job time.Duration) func(context.Conte
 		}
 		var perJob, running float64
 		_, err = fmt.Sscan(string(out), &perJob, &running)
-		b.Extra["job_us"], b.Extra["running"] = perJob, running
+		if err == nil && limit > 0 && running > float64(limit) {
+			err = fmt.Errorf("%g jobs ran at once, with a limit of %d", running, limit)
+		}
+		b.Extra["job_us"] = perJob
 		return err
 	}
 }

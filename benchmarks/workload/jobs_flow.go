@@ -18,24 +18,23 @@ const (
 
 // flowControl measures a limit on running jobs, and lanes.
 func flowControl() []Workload {
-	limited := func(name, title, peer, note string) Workload {
+	limited := func(name, library, peer string) Workload {
 		return Workload{
-			Name: name + "-limit", Title: "TypeScript: a limit of 40, with 80 handlers and jobs of 100 ms, against " + title, Peer: peer,
-			Goals: []Goal{atLeast(jobsPerSecond, 360), atMost(mostRunning, runningLimit)},
-			Run:   workInNode(4000, 2*runningLimit, runningLimit, limitedJob), Note: "The ideal is 400 jobs a second. " + note,
+			Name: name + "-limit", Title: "Limit of 40, jobs of 100 ms, TypeScript", Peer: peer, Against: library,
+			Figures: []Figure{jobsPerSecond}, Run: workInNode(2000, 2*runningLimit, runningLimit, limitedJob),
 		}
 	}
 	return []Workload{
-		limited("bullmq", "BullMQ", "redis", "BullMQ uses setGlobalConcurrency."),
-		limited("pg-boss", "pg-boss", "postgres", "pg-boss uses groupConcurrency with one group, in burst mode."),
+		limited("bullmq", "BullMQ", "redis"),
+		limited("pg-boss", "pg-boss", "postgres"),
 		{
-			Name: "lanes-many", Title: "claim and ack with 100,000 lanes", Alone: true, Run: compareLanes,
-			Goals: []Goal{atMost(extra("lanes_ratio", "node CPU time against 10 lanes", "× "), 1.2)},
+			Name: "lanes-many", Title: "Claim and ack with 100,000 lanes", Alone: true, Run: compareLanes,
+			Figures: []Figure{extra("lanes_ratio", "node CPU time ÷ that with 10 lanes", "")},
 		},
 		{
-			Name: "lanes-newcomer", Title: "a new lane behind 1,000,000 jobs", Alone: true,
-			Run:   func(ctx context.Context, b *Bench) error { return withStage(ctx, b, newcomer) },
-			Goals: []Goal{atMost(extra("jobs_ahead", "jobs claimed before its first", ""), 0)},
+			Name: "lanes-newcomer", Title: "A new lane behind 1,000,000 jobs", Alone: true,
+			Run:     func(ctx context.Context, b *Bench) error { return withStage(ctx, b, newcomer) },
+			Figures: []Figure{extra("jobs_ahead", "jobs claimed before its first", "")},
 		},
 	}
 }

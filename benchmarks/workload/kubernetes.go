@@ -23,22 +23,18 @@ const (
 	readRepeats = 3
 )
 
+// kubernetes creates objects by compare-and-put in random key order, updates half of them, and lists them.
 func kubernetes() Workload {
 	return Workload{
-		Name: "kubernetes", Title: "0 ms: Kubernetes, 50,000 objects of 3 kB", EtcdClient: true, Run: runKubernetes,
-		Goals: []Goal{
-			ratioUpTo(extra("create_ms", "create", "ms"), 0.7),
-			ratioUpTo(extra("update_ms", "update", "ms"), 0.7),
-			shown(extra("conflict_ms", "write whose compare fails", "ms")),
-			ratioUpTo(extra("list_ms", "list in pages of 500", "ms"), 0.5),
-			ratioUpTo(extra("list_during_writes_ms", "list during writes", "ms"), 0.5),
-			ratioUpTo(extra("keys_ms", "list keys only", "ms"), 1),
-			ratioUpTo(extra("count_ms", "count", "ms"), 1.5),
-			ratioUpTo(resident, 1),
+		Name: "kubernetes", Title: "Kubernetes, 50,000 objects of 3 kB, 64 callers, 3 nodes", EtcdClient: true, Run: runKubernetes,
+		Figures: []Figure{
+			perSecond("creates", extra("create_ms", "", ""), 1000),
+			perSecond("updates", extra("update_ms", "", ""), 1000),
+			perSecond("failed compares", extra("conflict_ms", "", ""), 1000),
+			extra("list_ms", "paged list", "ms"),
+			extra("keys_ms", "list of keys", "ms"),
+			resident,
 		},
-		Note: "64 callers create the objects by compare-and-put, in random key order, and update half of them. Both figures are " +
-			"elapsed time per object. A write whose compare fails is replicated but not stored. Each read is the median of three, first the counts and last the lists. " +
-			"During the last lists, 500 objects a second are updated. Memory is the sum over the nodes.",
 	}
 }
 

@@ -9,8 +9,7 @@ import (
 func leases() []Workload {
 	const callers = 64
 	return []Workload{{
-		Name: "lease-64", Title: "lease churn: grant, attach a key, revoke, 64 callers", Counted: "lease", Callers: callers, Nodes: 1,
-		Goals: []Goal{ratioOf(Rate, 6)},
+		Name: "lease-64", Title: "Grant a lease, put, revoke, 64 callers", Nodes: 1, Figures: []Figure{Rate},
 		Run: func(ctx context.Context, b *Bench) error {
 			return b.loop(ctx, callers, func(caller int) (operation, error) {
 				client, in := b.Client(caller), newInput(caller)

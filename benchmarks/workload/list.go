@@ -1,14 +1,21 @@
 package workload
 
-// All are the workloads in the order in which they are shown.
+import "slices"
+
+// All returns every workload. Page selects those of RESULTS.md.
 func All() []Workload {
-	var all []Workload
-	for _, some := range [][]Workload{
-		network(), puts(1), gets(), mixed(), transactions(), mutexes(), elections(), queues(), recipes(), leases(), watches(),
+	return slices.Concat(
+		network(), puts(1), gets(), transactions(), mutexes(), elections(), recipes(), leases(), watches(),
 		puts(3), etcdClients(), peers(), clients(), bounds(), scaling(), dnsQueries(), jobQueues(),
-		{physical(), idle(), growth(), backup(), manySessions()},
-	} {
-		all = append(all, some...)
+		[]Workload{removal(), idle(1), idle(3), growth(), backup(), manySessions()},
+	)
+}
+
+// named returns the workload of a list that has a name. The names are constants, so it panics without one.
+func named(list []Workload, name string) Workload {
+	i := slices.IndexFunc(list, func(w Workload) bool { return w.Name == name })
+	if i < 0 {
+		panic("no workload is named " + name)
 	}
-	return all
+	return list[i]
 }

@@ -15,11 +15,8 @@ func mutexes() []Workload {
 	var all []Workload
 	for _, callers := range []int{32, 256} {
 		all = append(all, Workload{
-			Name:    fmt.Sprintf("mutex-%d", callers),
-			Title:   fmt.Sprintf("one contended mutex, %d callers", callers),
-			Counted: "hand-off", Callers: callers, Nodes: 1,
-			Goals: []Goal{ratioOf(Rate, 8)},
-			Note:  "Latency is from the beginning of the unlock until the next caller has the lock.",
+			Name: fmt.Sprintf("mutex-%d", callers), Title: fmt.Sprintf("Handoffs of one mutex, %d callers", callers),
+			Nodes: 1, Figures: []Figure{Rate},
 			Run: func(ctx context.Context, b *Bench) error {
 				return b.handOver(ctx, callers, func(ctx context.Context, s system.Session) (system.Release, error) {
 					return s.Lock(ctx, "contended")
@@ -27,21 +24,22 @@ func mutexes() []Workload {
 			},
 		})
 	}
-	return append(all, Workload{
-		Name: "lock-256", Title: "uncontended lock + unlock, 256 callers on 256 locks", Counted: "lock and unlock",
-		Callers: 256, Nodes: 1,
-		Goals: []Goal{ratioOf(Rate, 5)},
-		Run:   func(ctx context.Context, b *Bench) error { return ownLocks(ctx, b, 256) },
-	})
+	for _, callers := range []int{1, 256} {
+		all = append(all, Workload{
+			Name: fmt.Sprintf("lock-%d", callers), Title: "Uncontended lock and unlock, " + many(callers, "caller"),
+			Nodes: 1, Figures: closedLoop(callers),
+			Run: func(ctx context.Context, b *Bench) error { return ownLocks(ctx, b, callers) },
+		})
+	}
+	return all
 }
 
 // oneLock counts what mutex-32 does as a caller sees it: a lock and an unlock.
 func oneLock() Workload {
-	const callers = 32
 	return Workload{
-		Name: "lock-32", Title: "lock and unlock one mutex, 32 callers", Counted: "lock and unlock", Callers: callers, Nodes: 1,
+		Name: "lock-32", Title: "Lock and unlock one mutex, 32 callers", Nodes: 1, Figures: []Figure{Rate},
 		Run: func(ctx context.Context, b *Bench) error {
-			return locks(ctx, b, callers, func(int) string { return "one" })
+			return locks(ctx, b, RecipeCallers, func(int) string { return "one" })
 		},
 	}
 }

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/benchmarks/system"
@@ -28,20 +29,20 @@ func network() []Workload {
 	for _, op := range []string{"put", "get"} {
 		w := latency(op, "leader", 2, true)
 		w.Name, w.Title, w.Production = w.Name+"-tls-auth", w.Title+", TLS and authentication", true
+		w.Figures = []Figure{P50, P99}
 		all = append(all, w)
 	}
-	for _, rate := range []int{250, 1000, 2000, 4000} {
+	for _, rate := range []int{250, 1000, 4000} {
 		all = append(all, Workload{
-			Name: fmt.Sprint("load-", rate), Title: fmt.Sprintf("2 ms: %s puts a second, etcd's client", grouped(rate)),
-			Counted: "put", Series: "load", Callers: rate, RoundTrip: 2 * time.Millisecond, EtcdClient: true,
-			Goals: []Goal{shown(P50), shown(P99)},
-			Run:   func(ctx context.Context, b *Bench) error { return runLatency(ctx, b, "put", "leader", rate) },
+			Name: fmt.Sprint("2ms-load-", rate), Title: fmt.Sprintf("%s puts a second, etcd's client", grouped(rate)),
+			Load: rate, RoundTrip: 2 * time.Millisecond, EtcdClient: true, Figures: []Figure{P50, P99},
+			Run: func(ctx context.Context, b *Bench) error { return runLatency(ctx, b, "put", "leader", rate) },
 		})
 	}
 	all = append(all, saturated(), handOff(2), handOff(20), manyClients(), kubernetes())
 	all = append(all, failovers()...)
 	for i := range all {
-		all[i].Mode, all[i].Nodes = "network", max(all[i].Nodes, 3)
+		all[i].Group, all[i].Nodes = "network", max(all[i].Nodes, 3)
 	}
 	return all
 }
@@ -53,18 +54,18 @@ func latency(op, at string, rtt int, etcdClient bool) Workload {
 		client, through = "etcd", "etcd's client"
 	}
 	w := Workload{
-		Name:    fmt.Sprintf("%dms-%s-%s-%s", rtt, op, at, client),
-		Title:   fmt.Sprintf("%d ms: %s at the %s, %s", rtt, op, at, through),
-		Counted: op, RoundTrip: time.Duration(rtt) * time.Millisecond, EtcdClient: etcdClient,
+		Name:      fmt.Sprintf("%dms-%s-%s-%s", rtt, op, at, client),
+		Title:     fmt.Sprintf("%s at the %s, %s", strings.ToUpper(op[:1])+op[1:], at, through),
+		RoundTrip: time.Duration(rtt) * time.Millisecond, EtcdClient: etcdClient,
 		Run: func(ctx context.Context, b *Bench) error { return runLatency(ctx, b, op, at, usualRate) },
 	}
 	switch {
-	case rtt == 0:
-		w.Goals = []Goal{shown(P50), shown(P99)}
+	case !etcdClient:
+		w.Figures = []Figure{P50, P99}
 	case op == "put":
-		w.Goals = []Goal{ratioUpTo(P50, 1.05), ratioUpTo(P99, 1.1)}
+		w.Figures = []Figure{P50, P99, serverCPU}
 	default:
-		w.Goals = []Goal{ratioUpTo(P50, 0.75), shown(P99)}
+		w.Figures = []Figure{P50, serverCPU}
 	}
 	return w
 }
@@ -106,8 +107,8 @@ func (b *Bench) at(ctx context.Context, role string, run func() error) error {
 // saturated shows whether entries still grow when CPU is the limit despite the network.
 func saturated() Workload {
 	return Workload{
-		Name: "2ms-put-256", Title: "2 ms: put, 256 callers", Counted: "put", RoundTrip: 2 * time.Millisecond,
-		Goals: []Goal{shown(Rate)},
+		Name: "2ms-put-256", Title: "Put, 256 callers", RoundTrip: 2 * time.Millisecond,
+		Figures: []Figure{Rate},
 		Run: func(ctx context.Context, b *Bench) error {
 			return b.at(ctx, "leader", func() error { return put(ctx, b, 256, keySpace) })
 		},
@@ -116,8 +117,8 @@ func saturated() Workload {
 
 func handOff(rtt int) Workload {
 	return Workload{
-		Name: fmt.Sprintf("%dms-mutex", rtt), Title: fmt.Sprintf("%d ms: one contended mutex, 8 callers", rtt),
-		Counted: "hand-off", RoundTrip: time.Duration(rtt) * time.Millisecond, Goals: []Goal{ratioUpTo(P50, 0.5)},
+		Name: fmt.Sprintf("%dms-mutex", rtt), Title: "Handoff of one mutex, 8 callers, 3 nodes",
+		RoundTrip: time.Duration(rtt) * time.Millisecond, Figures: []Figure{P50},
 		Run: func(ctx context.Context, b *Bench) error {
 			return b.at(ctx, "leader", func() error {
 				return b.handOver(ctx, 8, func(ctx context.Context, s system.Session) (system.Release, error) {
@@ -131,8 +132,8 @@ func handOff(rtt int) Workload {
 func manyClients() Workload {
 	const clients = 500
 	return Workload{
-		Name: "clients-500", Title: "0 ms: put, 500 clients with one caller each", Counted: "put",
-		Goals: []Goal{ratioOf(Rate, 2.5)},
+		Name: "clients-500", Title: "Put, 500 clients",
+		Figures: []Figure{Rate},
 		Run: func(ctx context.Context, b *Bench) error {
 			for len(b.Clients) < clients {
 				client, err := b.Cluster.Dial(ctx)

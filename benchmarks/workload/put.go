@@ -10,25 +10,16 @@ const keySpace = 100_000
 
 // puts write random keys, each caller one after the other.
 func puts(nodes int) []Workload {
-	name, title, series := "put-%d", "put, %s", "put"
-	goals := map[int][]Goal{
-		1: {ratioUpTo(P50, 1)}, 8: {ratioOf(Rate, 1.5)}, 64: {ratioOf(Rate, 3)}, 256: {ratioOf(Rate, 4)}, 1000: {ratioOf(Rate, 5)},
-	}
+	name, title, loads := "put-%d", "Put, %s", []int{1, 8, 64, 256, 1000}
 	if nodes > 1 {
-		name, title, series = fmt.Sprintf("nodes%d-put-%%d", nodes), fmt.Sprintf("%d nodes: put, %%s", nodes), fmt.Sprintf("put, %d nodes", nodes)
-		goals = map[int][]Goal{1: {ratioUpTo(P50, 1)}, 256: {ratioOf(Rate, 4)}, 1000: {ratioOf(Rate, 5)}}
+		name, title, loads = fmt.Sprintf("nodes%d-put-%%d", nodes), fmt.Sprintf("Put, %%s, %d nodes", nodes), []int{1, 256, 1000}
 	}
 	var all []Workload
-	for _, callers := range []int{1, 8, 64, 256, 1000} {
-		if goals[callers] == nil {
-			continue
-		}
+	for _, callers := range loads {
 		all = append(all, Workload{
-			Name:    fmt.Sprintf(name, callers),
-			Title:   fmt.Sprintf(title, many(callers, "caller")),
-			Counted: "put", Series: series, Callers: callers, Nodes: nodes,
-			Goals: goals[callers],
-			Run:   func(ctx context.Context, b *Bench) error { return put(ctx, b, callers, keySpace) },
+			Name: fmt.Sprintf(name, callers), Title: fmt.Sprintf(title, many(callers, "caller")),
+			Nodes: nodes, Figures: closedLoop(callers),
+			Run: func(ctx context.Context, b *Bench) error { return put(ctx, b, callers, keySpace) },
 		})
 	}
 	return all

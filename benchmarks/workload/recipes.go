@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	recipeCallers = 32
+	// RecipeCallers is the number of callers of each recipe.
+	RecipeCallers = 32
 	// writeEvery is how many times a caller locks until it writes.
 	writeEvery = 8
 )
@@ -17,17 +18,16 @@ const (
 // recipes are those that etcd has as programs in its client.
 func recipes() []Workload {
 	return []Workload{{
-		Name: "rwlock-32", Title: "one read-write lock, 32 callers, 1 of 8 writes", Counted: "lock and unlock",
-		Callers: recipeCallers, Nodes: 1, Goals: []Goal{ratioOf(Rate, 5)}, Run: readWriteLock,
+		Name: "rwlock-32", Title: "One read-write lock, 32 callers, 1 of 8 writes",
+		Nodes: 1, Figures: []Figure{Rate}, Run: readWriteLock,
 	}, {
-		Name: "barrier-32", Title: "double barrier: 32 callers enter and leave together", Counted: "enter and leave",
-		Callers: recipeCallers, Nodes: 1, Goals: []Goal{ratioOf(Rate, 5)}, Run: barrier,
+		Name: "barrier-32", Title: "Double barrier: 32 callers enter and leave together",
+		Nodes: 1, Figures: []Figure{Rate}, Run: barrier,
 	}, {
-		Name: "counter-32", Title: "one counter, 32 callers", Counted: "add",
-		Callers: recipeCallers, Nodes: 1, Goals: []Goal{ratioOf(Rate, 5)},
-		Note: "etcd's client reads the number and writes it back, and retries on a conflict.",
+		Name: "counter-32", Title: "One counter, 32 callers",
+		Nodes: 1, Figures: []Figure{Rate},
 		Run: func(ctx context.Context, b *Bench) error {
-			return b.loop(ctx, recipeCallers, func(caller int) (operation, error) {
+			return b.loop(ctx, RecipeCallers, func(caller int) (operation, error) {
 				return func() error { return b.Client(caller).Count(ctx, "count") }, nil
 			})
 		},
@@ -35,12 +35,12 @@ func recipes() []Workload {
 }
 
 func readWriteLock(ctx context.Context, b *Bench) error {
-	sessions, stop, err := b.sessions(ctx, recipeCallers)
+	sessions, stop, err := b.sessions(ctx, RecipeCallers)
 	if err != nil {
 		return err
 	}
 	defer stop()
-	return b.loop(ctx, recipeCallers, func(caller int) (operation, error) {
+	return b.loop(ctx, RecipeCallers, func(caller int) (operation, error) {
 		turn := caller
 		return func() error {
 			turn++
@@ -56,7 +56,7 @@ func readWriteLock(ctx context.Context, b *Bench) error {
 // barrier has all callers meet again and again, each time at a new barrier, because those of
 // etcd cannot be used twice at once. The first caller says which time is the last one.
 func barrier(ctx context.Context, b *Bench) error {
-	sessions, stop, err := b.sessions(ctx, recipeCallers)
+	sessions, stop, err := b.sessions(ctx, RecipeCallers)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func barrier(ctx context.Context, b *Bench) error {
 					last.Store(round)
 				}
 				began := time.Now()
-				if err := s.Meet(ctx, fmt.Sprint("meeting/", round), recipeCallers); err != nil {
+				if err := s.Meet(ctx, fmt.Sprint("meeting/", round), RecipeCallers); err != nil {
 					b.Fail(err)
 					return
 				}

@@ -55,17 +55,18 @@ var scalingCases = []scalingCase{
 func scaling() []Workload {
 	var all []Workload
 	for _, c := range scalingCases {
-		figure, bound := "node", 15.0
+		figure := "node"
 		if c.inClient {
 			figure = "client"
 		}
+		expected := "linear"
 		if c.calls > 0 {
-			bound = 2
+			expected = "constant"
 		}
 		all = append(all, Workload{
 			Name: "scaling-" + c.name, Title: fmt.Sprintf(c.title, grouped(10*c.size)),
-			Mode: "scaling", Nodes: 1, Alone: true, Run: c.run,
-			Goals: []Goal{atMost(extra("tenfold_ratio", figure+" CPU time against a tenth of the size", "× "), bound)},
+			Group: "scaling", Nodes: 1, Alone: true, Run: c.run,
+			Figures: []Figure{extra("tenfold_ratio", figure+" CPU time ÷ that at a tenth of the size ("+expected+")", "")},
 		})
 	}
 	return all

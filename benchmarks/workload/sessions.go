@@ -20,25 +20,17 @@ const (
 	// heapWithin, after putsWithin of puts.
 	heapSamples = 5
 	heapWithin  = 2 * time.Second
-	putsWithin  = 15 * time.Second
+	putsWithin  = 5 * time.Second
 )
 
 // manySessions live beside each other, renewing themselves.
 func manySessions() Workload {
 	return Workload{
-		Name: "sessions", Title: "100,000 live sessions of 10 s TTL, renewing", Nodes: 1,
-		Mode: "sessions", Profiled: true,
-		Goals: []Goal{
-			atMost(extra("sessions_lost", "lost sessions", ""), 0),
-			atMost(extra("heap_bytes_per_session", "server heap per session", "bytes"), 1024),
+		Name: "sessions", Title: "100,000 sessions with a TTL of 10 s", Nodes: 1,
+		Group: "sessions", Profiled: true, Size: 100_000, Duration: 30 * time.Second,
+		Figures: []Figure{
+			extra("server_cores", "CPU", "cores"), extra("resident_mib", "memory", "MiB"), extra("sessions_lost", "lost sessions", ""),
 		},
-		Note: "Heap per session is what the server needs with the sessions, less what it needed before them, over the sessions. " +
-			"Each of the two is the least of five samples; for a sample, the server runs a full garbage collection (/debug/pprof/heap?gc=1) and is asked for go_memstats_heap_alloc_bytes right after. " +
-			"So garbage between collections is not in it (resident memory has it), but what is allocated while a collection runs is. " +
-			"The samples before the sessions are of a server that has taken puts and is quiet; the first one with them follows their creation at once. " +
-			"The heap of Conclave has its store's write buffers and block cache in it, which grow with what is written to a fixed size, however many sessions there are: hence the least; the most is shown, too. " +
-			"To be asked, etcd runs with --enable-pprof, which also samples one in five waits for a lock, and Conclave with --listen-debug-url. " +
-			"All sessions are those of one client process on the same machine.",
 		Run: runManySessions,
 	}
 }

@@ -10,9 +10,7 @@ import (
 func transactions() []Workload {
 	const callers = 256
 	return []Workload{{
-		Name: "txn-256", Title: "transaction (compare, put, put), 256 callers", Counted: "transaction", Callers: callers, Nodes: 1,
-		Goals: []Goal{ratioOf(Rate, 4)},
-		Note:  "The comparison is with the revision of the caller's own last write, so each transaction has to succeed.",
+		Name: "txn-256", Title: "Transaction (compare, put, put), 256 callers", Nodes: 1, Figures: []Figure{Rate},
 		Run: func(ctx context.Context, b *Bench) error {
 			return b.loop(ctx, callers, func(caller int) (operation, error) {
 				client, in := b.Client(caller), newInput(caller)

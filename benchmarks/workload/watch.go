@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,16 +29,12 @@ var errWatcherBehind = fmt.Errorf("a watcher had not seen the last write %s afte
 func watches() []Workload {
 	return []Workload{
 		{
-			Name: "watch-delay", Title: "watch: 100 puts/s seen by 1,000 watchers, delay", Counted: "event", Callers: watchers, Nodes: 1,
-			Goals: []Goal{ratioUpTo(P99, 0.5)},
-			Note:  "Latency is from when a put is due until a watcher has the event. All watchers and writers share one process and one client.",
-			Run:   func(ctx context.Context, b *Bench) error { return fanOut(ctx, b, watchers, steadyPuts, true) },
+			Name: "watch-delay", Title: "100 puts a second reach 1,000 watchers", Nodes: 1, Figures: []Figure{P99},
+			Run: func(ctx context.Context, b *Bench) error { return fanOut(ctx, b, watchers, steadyPuts, true) },
 		},
 		{
-			Name: "watch-saturation", Title: "watch: events delivered to 1,000 watchers, 16 writers at full speed", Counted: "event", Callers: watchers, Nodes: 1,
-			Goals: []Goal{ratioOf(Rate, 3)},
-			Note:  "Latency grows with the backlog, so only the number of delivered events is meaningful.",
-			Run:   func(ctx context.Context, b *Bench) error { return fanOut(ctx, b, watchers, busyPuts, false) },
+			Name: "watch-saturation", Title: "Events delivered to 1,000 watchers, 16 writers", Nodes: 1, Figures: []Figure{Rate},
+			Run: func(ctx context.Context, b *Bench) error { return fanOut(ctx, b, watchers, busyPuts, false) },
 		},
 	}
 }
@@ -44,7 +42,7 @@ func watches() []Workload {
 // fanOut has watchers follow what write does. When settle is true, every watcher
 // has to see the last write in the end.
 func fanOut(ctx context.Context, b *Bench, n int, write func(context.Context, *Bench, time.Time), settle bool) error {
-	from, err := b.Client(0).Put(ctx, watchPrefix, queueBody(0, newInput(0)))
+	from, err := b.Client(0).Put(ctx, watchPrefix, stamped(0, newInput(0)))
 	if err != nil {
 		return err
 	}
@@ -64,7 +62,7 @@ func fanOut(ctx context.Context, b *Bench, n int, write func(context.Context, *B
 					ready.Add(1)
 					return
 				}
-				switch at, isPut := queuedAt(value); {
+				switch at, isPut := stampOf(value); {
 				case isPut:
 					seen(b.Window, lane, time.Since(since)-at)
 				default:
@@ -81,7 +79,7 @@ func fanOut(ctx context.Context, b *Bench, n int, write func(context.Context, *B
 	b.Start(ctx)
 	write(ctx, b, since)
 	<-b.Done()
-	if _, err := b.Client(0).Put(ctx, watchPrefix, lastJob); err != nil {
+	if _, err := b.Client(0).Put(ctx, watchPrefix, lastValue); err != nil {
 		return err
 	}
 	if settle && !reached(ctx, &ended, n) {
@@ -124,7 +122,7 @@ func steadyPuts(ctx context.Context, b *Bench, since time.Time) {
 		case <-b.Done():
 			return
 		case due := <-tick.C:
-			at, body := watchPrefix+in.key(watchKeys)[1:], queueBody(due.Sub(since), in)
+			at, body := watchPrefix+in.key(watchKeys)[1:], stamped(due.Sub(since), in)
 			writing.Go(func() {
 				_, err := b.Client(0).Put(ctx, at, body)
 				b.Fail(err)
@@ -141,9 +139,25 @@ func busyPuts(ctx context.Context, b *Bench, since time.Time) {
 		client, in := b.Client(caller), newInput(caller)
 		writing.Go(func() {
 			for !b.Over() {
-				_, err := client.Put(ctx, watchPrefix+in.key(watchKeys)[1:], queueBody(time.Since(since), in))
+				_, err := client.Put(ctx, watchPrefix+in.key(watchKeys)[1:], stamped(time.Since(since), in))
 				b.Fail(err)
 			}
 		})
 	}
+}
+
+// lastValue ends a watcher.
+const lastValue = "last"
+
+// stamped returns a value that carries a time.
+func stamped(at time.Duration, in input) string {
+	stamp := strconv.FormatInt(int64(at), 10) + " "
+	return stamp + in.value()[len(stamp):]
+}
+
+// stampOf returns the time of a value, and false for lastValue.
+func stampOf(value string) (time.Duration, bool) {
+	stamp, _, ok := strings.Cut(value, " ")
+	n, err := strconv.ParseInt(stamp, 10, 64)
+	return time.Duration(n), ok && err == nil
 }

@@ -21,11 +21,15 @@ import (
 type Workload struct {
 	// Name is what -workloads chooses by; a table shows Title.
 	Name, Title string
-	// Counted is what an operation is, e.g. "put".
-	Counted string
-	// Series and Callers place it in a plot; an empty Series: in none.
-	Series  string
-	Callers int
+	// Group is a flag that selects it with related workloads, if any.
+	Group string
+	// Figures are its rows in a table.
+	Figures []Figure
+	// Load is its rate in the plot of latency against load, or 0.
+	Load int
+	// Duration, if not 0, replaces the default length of the window, and Size is the default of Bench.Size.
+	Duration time.Duration
+	Size     int
 	// Nodes is the size of the cluster.
 	Nodes int
 	// RoundTrip is the delay between nodes, and Production enables TLS and authentication.
@@ -38,28 +42,23 @@ type Workload struct {
 	// Peer is the system that Conclave stands beside; empty: etcd. If its client is not a Go
 	// program, Recipe is what that goes through.
 	Peer, Recipe string
+	// Against names the peer in tables, if that is a library on top of Peer.
+	Against string
 	// Alone says that only Conclave is measured, because no peer has the operation.
 	Alone bool
 	// Flags are added to those of Conclave's servers.
 	Flags []string
 	// EtcdClient says that both systems are called with etcd's own client.
 	EtcdClient bool
-	// Goals are what was promised.
-	Goals []Goal
-	// Mode is the flag that asks for a workload which is too long for a normal
-	// run; empty: it belongs to that.
-	Mode string
-	// Note says what a reader has to know to understand the figures.
-	Note string
 	// Run does it. It calls Bench.Start when it is ready, and returns when all
 	// of its goroutines have ended.
 	Run func(ctx context.Context, b *Bench) error
 }
 
-// Beside names the system that Conclave stands beside.
+// Beside names the peer's system. It is empty if there is none.
 func (w Workload) Beside() string {
 	if w.Alone {
-		return "–"
+		return ""
 	}
 	return cmp.Or(w.Peer, system.Etcd{}.Name())
 }

@@ -8,7 +8,7 @@ import (
 func TestWorkloadsAreWhole(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, w := range All() {
-		if seen[w.Name] || w.Name == "" || w.Title == "" || w.Nodes < 1 || w.Run == nil || len(w.Goals) == 0 && w.Mode == "" {
+		if seen[w.Name] || w.Name == "" || w.Title == "" || w.Nodes < 1 || w.Run == nil || len(w.Figures) == 0 {
 			t.Errorf("%q is not whole, or there twice", w.Name)
 		}
 		seen[w.Name] = true
@@ -28,29 +28,12 @@ func TestInputIsTheSameForBothSystems(t *testing.T) {
 	}
 }
 
-func TestQueueBodiesCarryTheirTime(t *testing.T) {
-	body := queueBody(1234*time.Microsecond, newInput(0))
-	if at, more := queuedAt(body); len(body) != valueSize || at != 1234*time.Microsecond || !more {
-		t.Errorf("read %s, %t from %q", at, more, body)
+func TestValuesCarryTheirTime(t *testing.T) {
+	value := stamped(1234*time.Microsecond, newInput(0))
+	if at, ok := stampOf(value); len(value) != valueSize || at != 1234*time.Microsecond || !ok {
+		t.Errorf("read %s, %t from %q", at, ok, value)
 	}
-	if _, more := queuedAt(lastJob); more {
-		t.Error("the last job is not the last")
-	}
-}
-
-func TestGoals(t *testing.T) {
-	for _, c := range []struct {
-		goal Goal
-		text string
-		met  float64
-		not  float64
-	}{
-		{ratioOf(Rate, 5), "≥ 5×", 5, 4.9},
-		{ratioUpTo(P99, 0.5), "≤ 0.5×", 0.5, 0.6},
-		{atMost(extra("x", "memory", "MiB"), 120), "≤ 120 MiB", 0, 121},
-	} {
-		if c.goal.String() != c.text || !c.goal.Met(c.met) || c.goal.Met(c.not) {
-			t.Errorf("%s: want %s, met by %g and not by %g", c.goal, c.text, c.met, c.not)
-		}
+	if _, ok := stampOf(lastValue); ok {
+		t.Error("the last value has a time")
 	}
 }

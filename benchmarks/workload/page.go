@@ -1,0 +1,46 @@
+package workload
+
+import "strings"
+
+// Section is a table of RESULTS.md, with the text that explains it.
+type Section struct {
+	Title, Text string
+	Workloads   []Workload
+}
+
+// Page returns the sections of RESULTS.md. They have the workloads that help to choose a system,
+// including those that a peer wins.
+func Page() []Section {
+	all := All()
+	section := func(title, names, text string) Section {
+		s := Section{Title: title, Text: text}
+		for name := range strings.FieldsSeq(names) {
+			s.Workloads = append(s.Workloads, named(all, name))
+		}
+		return s
+	}
+	return []Section{
+		section("Three nodes and a network", `2ms-put-leader-etcd 2ms-put-leader-etcd-tls-auth 2ms-put-follower-sdk 20ms-put-leader-etcd
+			2ms-get-leader-etcd 20ms-get-leader-etcd 2ms-load-250 2ms-load-1000 2ms-load-4000 clients-500 failover-load failover-etcd`,
+			"The time in a workload's name is the round trip between nodes. Requests arrive at random, 500 a second unless noted.\n"+
+				"CPU time is per request, for all nodes together."),
+		section("Locks and elections", `2ms-mutex mutex-32 mutex-256 lock-256 election-16 curator-lock-32
+			redis-lock-1 redis-lock-256 postgres-lock-1 postgres-lock-256 postgres-mutex-32 python-lock typescript-lock`,
+			"One node unless noted. A handoff lasts from the start of an unlock until the next caller holds the lock. Redis locks with `SET NX PX`.\n"+
+				"PostgreSQL's advisory locks are in memory only. Neither has a fencing token."),
+		section("Service registration", "curator-removal dns-10000",
+			"A process with 30 instances is killed, and a watcher times their removal. Each has its own session with a TTL of 10 s."),
+		section("Job queues", `jetstream-0ms-enqueue jetstream-0ms-backlog-1 jetstream-0ms-backlog-16 jetstream-0ms-backlog-256 jetstream-0ms-wake
+			jetstream-10ms-enqueue jetstream-10ms-backlog-1 jetstream-10ms-backlog-16 jetstream-10ms-backlog-256 jetstream-10ms-wake
+			bullmq-backlog-16 bullmq-limit pg-boss-limit river-backlog-256 river-outbox-flow river-outbox-wake`,
+			"Conclave and JetStream have three nodes; **BullMQ, pg-boss and River are not replicated**. The 10 ms also apply to clients.\n"+
+				"Handlers do nothing, except under the limit, which allows 400 jobs a second."),
+		section("Keys and watches", `put-1 put-64 put-1000 nodes3-put-1 get-256 txn-256 etcd-client-put-256 etcd-client-get-256 lease-64
+			watch-delay redis-get-1 redis-put-1 redis-put-8 postgres-get-1 postgres-put-1 postgres-put-64`,
+			"One node unless noted. Gets are linearizable."),
+		section("Footprint", "idle idle-3 bounds-steady bounds-overwrite bounds-overwrite-256 sessions",
+			"Memory is resident memory, for all nodes together. Anonymous memory excludes mapped files: the program, and etcd's database."),
+		section("Large operations", "kubernetes bounds-compact bounds-delete backup",
+			"A stall is the longest put of another client."),
+	}
+}
