@@ -34,7 +34,7 @@ func Restore(ctx context.Context, opts *Options, file io.Reader) error {
 	}
 	made := from.Header().Made
 	source := founders.Source{
-		Label: "the backup of " + made.UTC().Format("2006-01-02 15:04:05.000 MST"),
+		Label:    "the backup of " + made.UTC().Format("2006-01-02 15:04:05.000 MST"),
 		Position: []uint64{uint64(made.UnixMilli())}, Origin: datadir.TokenID(opts.ClusterToken),
 		Restored: true, Made: made.UnixMicro(), DataShards: from.Header().Shards[1:],
 	}
