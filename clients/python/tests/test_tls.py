@@ -1,4 +1,7 @@
+import os
 import ssl
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -35,3 +38,29 @@ def test_interrupted_write_does_not_break_other_connections(node, monkeypatch):
                 assert list(client.watch("k", stop=stop)) == []
             # This call has no request ID, so no retry hides a failure.
             assert other.call(api.CREATE_NAMESPACE, {"name": "n"})["namespace"]["name"] == "n"
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+@pytest.mark.parametrize("operation", ["do_handshake", "recv"])
+def test_fork_waits_for_openssl(node, monkeypatch, operation):
+    """A child that inherited one of OpenSSL's locks would hang in its own handshake."""
+    original, entered, forked = getattr(ssl.SSLSocket, operation), threading.Event(), threading.Event()
+    inside = []
+
+    def slowly(*args):
+        if not entered.is_set():
+            inside.append(True)
+            entered.set()
+            forked.wait(0.3)
+            inside.clear()
+        return original(*args)
+
+    monkeypatch.setattr(ssl.SSLSocket, operation, slowly)
+    with conclave.Client(node.url, ssl_context=node.tls) as client, ThreadPoolExecutor() as pool:
+        call = pool.submit(client.get, "k")
+        assert entered.wait(10)
+        if (child := os.fork()) == 0:
+            os._exit(len(inside))
+        forked.set()
+        assert os.waitpid(child, 0)[1] == 0
+        call.result()

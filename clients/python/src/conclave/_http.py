@@ -3,10 +3,14 @@
 import socket
 import ssl
 import threading
+import time
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 
 from ._clock import now
 from ._config import Endpoint
+from ._forks import T, between_forks
 from ._os_signals import raised_by_handler
 from ._patching import wrap_socket
 
@@ -26,6 +30,7 @@ class Connection:
         self.idle_since = 0.0
         self._tls = tls if endpoint.secure else None
         self._socket: socket.socket | None = None
+        self._negotiating = False  # until the first response, which follows the TLS session tickets
         self._lock = threading.RLock()  # keeps abort from using a closed descriptor
         self._buffer = bytearray()
         self._remaining: int | None = 0  # of the body or chunk; None if the body ends with the connection
@@ -95,7 +100,7 @@ class Connection:
         reads on healthy connections. Creating a TLS object clears the queue.
         """
         if self._tls is not None:
-            self._tls.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname="localhost")
+            between_forks(partial(self._tls.wrap_bio, ssl.MemoryBIO(), ssl.MemoryBIO(), False, "localhost"))
 
     def abort(self) -> None:
         """Makes the current and all later operations fail. Any thread may call it."""
@@ -141,9 +146,20 @@ class Connection:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         if self._tls is not None:
             with self._lock:
-                self._socket = secure = wrap_socket(self._tls, sock, endpoint.host)
-            self._until(deadline)
-            secure.do_handshake()
+                self._socket = secure = between_forks(partial(wrap_socket, self._tls, sock, endpoint.host))
+            self._negotiating = True
+            self._negotiate(secure.do_handshake, deadline)
+
+    def _negotiate(self, operation: Callable[[], T], deadline: float) -> T:
+        """Runs a TLS operation that derives keys. It waits for the server outside of OpenSSL."""
+        while True:
+            self._until(deadline).setblocking(False)
+            try:
+                return between_forks(operation)
+            except ssl.SSLWantReadError:
+                socket.socket.recv(self._until(deadline), 1, socket.MSG_PEEK)
+            except ssl.SSLWantWriteError:
+                time.sleep(0.001)
 
     def _until(self, deadline: float) -> socket.socket:
         if self.aborted or self._socket is None:
@@ -154,7 +170,9 @@ class Connection:
         return self._socket
 
     def _fill(self, deadline: float, may_end: bool = False) -> None:
-        data = self._until(deadline).recv(65536)
+        receive = partial(self._until(deadline).recv, 65536)
+        data = self._negotiate(receive, deadline) if self._negotiating else receive()
+        self._negotiating = False
         if not data and (self.aborted or not may_end):
             raise ConnectionError("the connection was closed")
         self._buffer += data

@@ -1,0 +1,55 @@
+"""Keeps a fork out of calls into OpenSSL.
+
+They release the GIL and take OpenSSL's global locks. The child would inherit such a lock without
+its owner, and hang in its first handshake.
+"""
+
+import os
+from collections.abc import Callable
+from threading import get_ident
+from time import monotonic, sleep
+from typing import TypeVar
+
+T = TypeVar("T")
+
+_MAX_DELAY = 2.0
+_POLL = 0.0005
+
+# Only atomic operations change these, because a signal handler may fork or make a call.
+_calls: dict[object, int] = {}
+"""The thread of each call in progress."""
+_forking: set[int] = set()
+
+
+def between_forks(call: Callable[[], T]) -> T:
+    """Makes a call that no other thread's fork overlaps. It must not block."""
+    token, thread = object(), get_ident()
+    try:
+        _calls[token] = thread
+        while _forking and thread not in _forking:
+            del _calls[token]
+            sleep(_POLL)
+            _calls[token] = thread
+        return call()
+    finally:
+        _calls.pop(token, None)
+
+
+def _before_fork() -> None:
+    thread, deadline = get_ident(), monotonic() + _MAX_DELAY
+    _forking.add(thread)
+    while set(_calls.copy().values()) - {thread} and monotonic() < deadline:
+        sleep(_POLL)
+
+
+def _after_fork_in_child() -> None:
+    _calls.clear()
+    _forking.clear()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(
+        before=_before_fork,
+        after_in_parent=lambda: _forking.discard(get_ident()),
+        after_in_child=_after_fork_in_child,
+    )
