@@ -26,6 +26,7 @@ type Builder struct {
 	dir   string
 	opts  *pebble.Options
 	db    *pebble.DB
+	log   *logger
 	disk  io.Closer
 	batch *pebble.Batch
 	large bool // whether batch has a large value
@@ -36,14 +37,14 @@ type Builder struct {
 
 // NewBuilder begins a store in dir, which must not have one.
 func NewBuilder(dir string, opts Options) (*Builder, error) {
-	po, _, disk := opts.pebbleOptions()
+	po, log, disk := opts.pebbleOptions()
 	po.ErrorIfExists = true
 	db, err := pebble.Open(dir, po)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("store: build %s: %w", dir, err), disk.Close())
 	}
 	po.EnsureDefaults()
-	return &Builder{dir: dir, opts: po, db: db, disk: disk, batch: db.NewBatch()}, nil
+	return &Builder{dir: dir, opts: po, db: db, log: log, disk: disk, batch: db.NewBatch()}, nil
 }
 
 // Add writes one record, and copies both slices. Keys must ascend.
@@ -67,7 +68,7 @@ func (b *Builder) Add(key, value []byte) error {
 func (b *Builder) Finish() error {
 	err := b.commit()
 	if err == nil {
-		err = b.db.Flush()
+		err = b.log.awaitFlush(b.db)
 	}
 	if err == nil {
 		err = b.syncEntry()

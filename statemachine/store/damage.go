@@ -23,7 +23,24 @@ func (l *logger) damage(format string, args ...any) {
 	}
 	reason, _, _ := strings.Cut(fmt.Sprintf(format, args...), "\n")
 	l.onDamage(reason)
-	l.damaged.Store(true)
+	if !l.damaged.Swap(true) {
+		close(l.gaveUp)
+	}
+}
+
+// awaitFlush flushes the memtables. Any failure but damage ends the process. After damage, such as a
+// deleted directory, Pebble would retry until it is closed.
+func (l *logger) awaitFlush(db *pebble.DB) error {
+	flushed, err := db.AsyncFlush()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-flushed:
+		return nil
+	case <-l.gaveUp:
+		return ErrDamaged
+	}
 }
 
 // checkDamage reports an error that shows a damaged, missing or unreadable file, and returns whether it does.

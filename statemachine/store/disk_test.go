@@ -1,6 +1,8 @@
 package store
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -128,5 +130,22 @@ func TestSlowDiskIsLogged(t *testing.T) {
 	commit(t, batch)
 	if err := db.Close(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestCloseReturnsAfterTheDirectoryWasDeleted(t *testing.T) {
+	dir := t.TempDir()
+	db, err := Open(dir, Options{Damaged: func(string) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	batch := db.NewBatch()
+	batch.Set(hotKey(1), []byte("v"))
+	commit(t, batch)
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Close(); !errors.Is(err, ErrDamaged) {
+		t.Errorf("Close returned %v", err)
 	}
 }

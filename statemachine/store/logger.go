@@ -15,9 +15,10 @@ import (
 type logger struct {
 	log   zerolog.Logger
 	fatal func(string)
-	// damaged is set after onDamage has returned.
+	// damaged is set and gaveUp is closed after onDamage has returned.
 	onDamage func(string)
 	damaged  atomic.Bool
+	gaveUp   chan struct{}
 	// manifestMoved is set when files may have been added to or removed from the DB.
 	manifestMoved atomic.Bool
 	// rewrites counts the flushes and compactions that have ended.

@@ -101,7 +101,7 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 	if memTable == 0 {
 		memTable = DefaultMemTableBytes
 	}
-	logger := &logger{log: o.Log, fatal: o.Fatal, onDamage: o.Damaged}
+	logger := &logger{log: o.Log, fatal: o.Fatal, onDamage: o.Damaged, gaveUp: make(chan struct{})}
 	opts := &pebble.Options{
 		Cache:            o.Cache,
 		FileCache:        o.Files,

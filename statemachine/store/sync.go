@@ -48,7 +48,7 @@ func (d *DB) flush() error {
 	for i := range before {
 		before[i] = d.unflushed[i].Load()
 	}
-	err := d.pebble.Flush() // a failed flush ends the process
+	err := d.log.awaitFlush(d.pebble)
 	if err == nil {
 		for i := range before {
 			d.unflushed[i].Add(-before[i])
