@@ -3,6 +3,8 @@ package transport
 import (
 	"errors"
 	"net"
+
+	"github.com/conclavehq/conclave/internal/rawtcp"
 )
 
 // accept accepts connections until the listener is closed.
@@ -15,7 +17,7 @@ func (m *Mux) accept(ln net.Listener) {
 			}
 			return
 		}
-		m.admit(conn)
+		m.admit(rawtcp.Wrap(conn))
 	}
 }
 

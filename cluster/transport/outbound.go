@@ -10,6 +10,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
+	"github.com/conclavehq/conclave/internal/rawtcp"
 	"github.com/conclavehq/conclave/internal/stats"
 )
 
@@ -17,8 +18,7 @@ import (
 const dialTimeout = 5 * time.Second
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
+	return rawtcp.Dial(ctx, new(net.Dialer), addr)
 }
 
 // GetConnection dials the node at target, an address that Registry.Resolve returned.

@@ -19,13 +19,11 @@ var keepAlive = net.KeepAliveConfig{
 
 // tune sets TCP options by which the kernel detects a vanished peer.
 func tune(conn net.Conn) {
-	if wrapped, ok := conn.(interface{ NetConn() net.Conn }); ok { // TLS
-		conn = wrapped.NetConn()
+	switch conn := conn.(type) {
+	case interface{ NetConn() net.Conn }: // TLS or rawtcp
+		tune(conn.NetConn())
+	case *net.TCPConn:
+		_ = conn.SetKeepAliveConfig(keepAlive)
+		setUnackedTimeout(conn, unackedTimeout)
 	}
-	tcp, ok := conn.(*net.TCPConn)
-	if !ok {
-		return
-	}
-	_ = tcp.SetKeepAliveConfig(keepAlive)
-	setUnackedTimeout(tcp, unackedTimeout)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/rawtcp"
 	"github.com/conclavehq/conclave/internal/secure"
 )
 
@@ -30,8 +31,7 @@ type Network struct {
 
 // DialTCP is the default for Network.Dial.
 func DialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: dialTimeout}
-	return dialer.DialContext(ctx, "tcp", addr)
+	return rawtcp.Dial(ctx, &net.Dialer{Timeout: dialTimeout}, addr)
 }
 
 // Connect connects to an address that api.PeerAddress returned, and verifies the certificate

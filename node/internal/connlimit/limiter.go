@@ -1,7 +1,7 @@
 // Package connlimit limits how many connections clients have to a node, over all of its
 // ports. Connections beyond the limit get an error and are closed, because the others,
-// and the node's own files, need the descriptors. It calls internal/listener and
-// internal/secure.
+// and the node's own files, need the descriptors. It calls internal/listener,
+// internal/rawtcp and internal/secure.
 package connlimit
 
 import (
@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/internal/listener"
+	"github.com/conclavehq/conclave/internal/rawtcp"
 	"github.com/conclavehq/conclave/internal/secure"
 )
 
@@ -59,7 +60,7 @@ func (l *guardedListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		if l.limiter.open.Add(1) <= l.limiter.limit {
-			return &countedConn{Conn: conn, limiter: l.limiter}, nil
+			return &countedConn{Conn: rawtcp.Wrap(conn), limiter: l.limiter}, nil
 		}
 		l.limiter.open.Add(-1)
 		l.limiter.rejected.Add(1)
