@@ -45,7 +45,11 @@ func GrantLease(tx Tx, cmd *logv1.GrantLease) (*logv1.GrantLeaseResult, *logv1.R
 // deadline, because renewals are the most frequent commands.
 func RenewLease(tx Tx, cmd *logv1.RenewLease) (*logv1.RenewLeaseResult, *logv1.Refusal) {
 	leaseID := cmd.GetLeaseId()
-	if refusal := checkSession(tx, leaseID); refusal != nil {
+	term, alive := liveTerm(tx, leaseID)
+	if !alive {
+		return nil, noLease(leaseID)
+	}
+	if refusal := checkOwner(tx, leaseID, tx.Caller().Sessions); refusal != nil {
 		return nil, refusal
 	}
 	var rec storagev1.LeaseRecord
@@ -54,8 +58,6 @@ func RenewLease(tx Tx, cmd *logv1.RenewLease) (*logv1.RenewLeaseResult, *logv1.R
 		rec.Owner = caller // from before there were users: whoever keeps it alive has it
 		save(tx, leaseKey(tx, leaseID), &rec)
 	}
-	term, _ := loadDeadline(tx, leaseID)
-
 	tx.Delete(leaseTimerKey(tx, term.deadline, leaseID))
 	setDeadline(tx, leaseID, leaseTerm{
 		deadline: tx.Clock() + Clock(rec.GetTtlMs()),

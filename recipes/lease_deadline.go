@@ -55,11 +55,17 @@ func decodeTerm(key, value []byte) leaseTerm {
 	return leaseTerm{deadline: Clock(deadline), renewals: renewals}
 }
 
-// leaseExists reports whether a lease is alive. A lease ends exactly at its deadline,
-// even if the command that removes it is not applied yet (promise T3).
-func leaseExists(r Reader, leaseID int64) bool {
+// liveTerm returns the term of a lease, and whether it is alive. A lease ends exactly at its
+// deadline, even if the command that removes it is not applied yet (promise T3).
+func liveTerm(r Reader, leaseID int64) (leaseTerm, bool) {
 	term, found := loadDeadline(r, leaseID)
-	return found && term.deadline > r.Clock()
+	return term, found && term.deadline > r.Clock()
+}
+
+// leaseExists reports whether a lease is alive.
+func leaseExists(r Reader, leaseID int64) bool {
+	_, alive := liveTerm(r, leaseID)
+	return alive
 }
 
 // LeaseAlive reports whether keys can be attached to a lease.

@@ -37,7 +37,9 @@ type DB struct {
 	witness    witness
 
 	// hot has all records of hot and derived tables. It belongs to the apply goroutine.
-	hot   btree.Map[string, *hotRecord]
+	hot btree.Map[string, *hotRecord]
+	// index has some of them again; see indexed.
+	index map[string]*hotRecord
 	batch *Batch
 	// recent has recently written and read records, and heads the first bytes of large ones; commits is the number of the last
 	// commit.
@@ -94,7 +96,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	log.opened.Store(true)
 	cached := cmp.Or(opts.RecentBytes, DefaultRecentBytes)
 	d := &DB{
-		pebble: db, log: log, disk: disk, witness: w,
+		pebble: db, log: log, disk: disk, witness: w, index: make(map[string]*hotRecord),
 		aside:  cmp.Or(opts.aside, asideRecords),
 		recent: newRecent(cached - cached/headsPart), heads: newHeads(cached / headsPart),
 	}
@@ -155,10 +157,10 @@ func (d *DB) loadHot() error {
 		if err != nil {
 			return errors.Join(err, iter.Close())
 		}
-		name := string(key)
-		value = clone(value)
-		d.hot.Load(name, &hotRecord{key: name, value: value})
-		d.hotBytes.Add(hotSize(name, value))
+		record := &hotRecord{key: string(key), value: clone(value)}
+		d.hot.Load(record.key, record)
+		d.addToIndex(record)
+		d.hotBytes.Add(hotSize(record.key, record.value))
 		valid = iter.Next()
 	}
 	d.hotRecords.Store(int64(d.hot.Len()))
