@@ -13,7 +13,7 @@ const (
 	// minHeadroom is the least that the heap grows between two collections.
 	minHeadroom = 4 * mib
 	// gcInterval is the time between collections that is worth more headroom.
-	gcInterval = 250 * time.Millisecond
+	gcInterval = 500 * time.Millisecond
 )
 
 // pacing starts the only pacer of the process.
