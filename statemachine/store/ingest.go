@@ -48,6 +48,8 @@ func createTable(disk vfs.FS, path string, opts sstable.WriterOptions) (*sstable
 	if err != nil {
 		return nil, err
 	}
+	// As for Pebble's own tables: the kernel writes along, so that the final fsync is short.
+	file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: 1 << 20})
 	return sstable.NewWriter(objstorageprovider.NewFileWritable(file), opts), nil
 }
 

@@ -17,6 +17,10 @@ import (
 	"github.com/conclavehq/conclave/internal/backup"
 )
 
+// restoreAhead is how far verifying a backup may be ahead of writing it. The store writes in bursts of
+// this size, during which an unbuffered pipe would leave the other core idle.
+const restoreAhead = 4 << 20
+
 // restoreBuffer is how much of a backup is read at a time.
 const restoreBuffer = 1 << 20
 
@@ -62,9 +66,13 @@ func restoreShards(ctx context.Context, opts *Options, from *backup.Reader) erro
 			return new(offlineLog).open(opts, shard, 1, preparedShard(opts.Dir, shard), false)
 		}
 		err = backup.Pipe(func(out io.Writer) error { // verifies the backup on another core
-			_, err := io.Copy(out, state)
-			return err
+			ahead := bufio.NewWriterSize(out, restoreAhead)
+			if _, err := io.Copy(ahead, state); err != nil {
+				return err
+			}
+			return ahead.Flush()
 		}, func(in io.Reader) error {
+			in = bufio.NewReaderSize(in, restoreAhead)
 			if _, err := seed.Grow(open, in, func(dbsm.IOnDiskStateMachine) error { return nil }); err != nil {
 				return fmt.Errorf("cannot build shard %d: %w", shard, err)
 			}
