@@ -63,7 +63,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.users, "users", false, "the same with users and 1,000 roles instead of TLS")
 	f.BoolVar(&o.list, "list", false, "list the workloads")
 	f.BoolVar(&o.render, "render", false, "measure nothing; write RESULTS.md from results.json")
-	f.IntVar(&o.count, "count", 0, "number of sessions or keys in -sessions, -growth and -backup")
+	f.IntVar(&o.count, "count", 0, "number of sessions or keys in the workloads sessions, growth, backup and kubernetes")
 	f.IntVar(&o.clients, "clients", 1, "client objects per system that the callers share")
 	f.StringVar(&o.systems, "systems", "", "what to measure, such as conclave (default: all)")
 	f.StringVar(&o.dir, "dir", "", "where the servers keep their data (default: the system's directory for temporary files)")

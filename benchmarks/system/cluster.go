@@ -48,6 +48,7 @@ func (Postgres) singleNode() {}
 // Start makes a new cluster with its data in an empty directory, and returns
 // when every node serves.
 func Start(ctx context.Context, s System, program, dir string, layout Layout) (*Cluster, error) {
+	settleDisk()
 	c := &Cluster{system: s, program: program, layout: layout}
 	if _, ok := s.(unreplicated); ok {
 		layout.Nodes = 1

@@ -20,3 +20,7 @@ func ProcessCPU(pid int) (time.Duration, error) {
 	err := unix.ClockGettime(int32(^pid<<3|schedulerClock), &now)
 	return time.Duration(now.Nano()), err
 }
+
+// settleDisk waits until the kernel has written what earlier runs left, or deleted. That work stalls
+// the fsync of every process for up to several hundred milliseconds.
+func settleDisk() { unix.Sync() }

@@ -12,3 +12,5 @@ func endWithParent(*exec.Cmd) {}
 
 // ProcessCPU needs Linux.
 func ProcessCPU(int) (time.Duration, error) { return 0, errors.ErrUnsupported }
+
+func settleDisk() {}

@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	objects      = 50_000
-	conflicts    = 15_000
 	objectBytes  = 3000
 	objectPrefix = "/registry/pods/"
 	listPage     = 500
@@ -26,7 +24,7 @@ const (
 // kubernetes creates objects by compare-and-put in random key order, updates half of them, and lists them.
 func kubernetes() Workload {
 	return Workload{
-		Name: "kubernetes", Title: "Kubernetes, 50,000 objects of 3 kB, 64 callers, 3 nodes", EtcdClient: true, Run: runKubernetes,
+		Name: "kubernetes", Title: "Kubernetes, 50,000 objects of 3 kB, 64 callers, 3 nodes", EtcdClient: true, Size: 50_000, Run: runKubernetes,
 		Figures: []Figure{
 			perSecond("creates", extra("create_ms", "", ""), 1000),
 			perSecond("updates", extra("update_ms", "", ""), 1000),
@@ -49,6 +47,7 @@ func runKubernetes(ctx context.Context, b *Bench) error {
 	if !ok {
 		return errors.New("this workload needs etcd's client")
 	}
+	objects := b.Size
 	revisions := make([]int64, objects)
 	store := func(ctx context.Context, i int) (err error) {
 		revisions[i], err = client.Store(ctx, objectKey(i), valueOf(objectBytes), revisions[i])
@@ -98,14 +97,15 @@ func (b *Bench) timeConflicts(ctx context.Context, client system.Objects) error 
 		return err
 	}
 	began := time.Now()
+	conflicts := b.Size * 3 / 10
 	err := parallel(ctx, conflicts, func(ctx context.Context, i int) error {
-		_, err := client.Store(ctx, objectKey(objects+i), valueOf(objectBytes), 1)
+		_, err := client.Store(ctx, objectKey(b.Size+i), valueOf(objectBytes), 1)
 		if errors.Is(err, system.ErrConflict) {
 			return nil
 		}
 		return cmp.Or(err, errors.New("a compare with a missing key succeeded"))
 	})
-	b.Extra["conflict_ms"] = time.Since(began).Seconds() * 1000 / conflicts
+	b.Extra["conflict_ms"] = time.Since(began).Seconds() * 1000 / float64(conflicts)
 	return err
 }
 
@@ -115,8 +115,8 @@ func (b *Bench) timeRead(ctx context.Context, figure string, read func(context.C
 	for range readRepeats {
 		began := time.Now()
 		n, err := read(ctx, objectPrefix)
-		if err == nil && n != objects {
-			err = fmt.Errorf("found %d of %d objects", n, objects)
+		if err == nil && n != b.Size {
+			err = fmt.Errorf("found %d of %d objects", n, b.Size)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", figure, err)

@@ -16,8 +16,8 @@ import (
 const (
 	manyTTL       = 10 * time.Second
 	sessionMakers = 256
-	// heapSamples are taken of the servers' heap, before the sessions within
-	// heapWithin, after putsWithin of puts.
+	// heapSamples of the servers' heap are taken within heapWithin. The first ones follow
+	// putsWithin of puts.
 	heapSamples = 5
 	heapWithin  = 2 * time.Second
 	putsWithin  = 5 * time.Second
@@ -53,8 +53,8 @@ func runManySessions(ctx context.Context, b *Bench) error {
 	b.Opened = func() { used[0], failed[0] = b.Cluster.Usage() }
 	b.Closed = func() { used[1], failed[1] = b.Cluster.Usage() }
 	b.Start(ctx)
-	with, most, err := liveHeap(ctx, b, b.Warmup+b.Duration)
 	<-b.Done()
+	with, most, err := liveHeap(ctx, b, heapWithin) // afterwards, because each sample costs a collection
 	if err := errors.Join(append(failed[:], err)...); err != nil {
 		return err
 	}
