@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	manyTTL       = 10 * time.Second
+	// manyTTL leaves two cores enough time for both the server and the load generator.
+	manyTTL       = 30 * time.Second
 	sessionMakers = 256
 	// heapSamples of the servers' heap are taken within heapWithin. The first ones follow
 	// putsWithin of puts.
@@ -26,7 +27,7 @@ const (
 // manySessions live beside each other, renewing themselves.
 func manySessions() Workload {
 	return Workload{
-		Name: "sessions", Title: "100,000 sessions with a TTL of 10 s", Nodes: 1,
+		Name: "sessions", Title: "100,000 sessions with a TTL of 30 s", Nodes: 1,
 		Group: "sessions", Profiled: true, Size: 100_000, Duration: 30 * time.Second,
 		Figures: []Figure{
 			extra("server_cores", "CPU", "cores"), extra("resident_mib", "memory", "MiB"), extra("sessions_lost", "lost sessions", ""),
