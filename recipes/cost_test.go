@@ -57,7 +57,7 @@ func TestCostDoesNotGrowWithTheLine(t *testing.T) {
 		t.Errorf("costs with %d (-) and %d (+) in line differ:\n%s", short, long, diff)
 	}
 	// Guarantee L9: a renewal only writes the deadline and its timer.
-	if want := (cost{Gets: 3, Sets: 2, Deletes: 1}); few["renewal"] != want {
+	if want := (cost{Gets: 2, Sets: 2, Deletes: 1}); few["renewal"] != want {
 		t.Errorf("a renewal costs %+v, not %+v", few["renewal"], want)
 	}
 }

@@ -67,7 +67,7 @@ func TestBuilderWritesSmallValuesToTheLowestLevel(t *testing.T) {
 }
 
 func TestBuilderReportsAFailedTable(t *testing.T) {
-	for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileSync} {
+	for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileSyncData} {
 		disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind == kind && strings.HasSuffix(op.Path, ingestFile) {
 				return errorfs.ErrInjected
