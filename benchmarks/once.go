@@ -23,7 +23,7 @@ const (
 // once runs one workload on one system, in a cluster of its own.
 func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System) (r measure.Result, err error) {
 	duration, extra := cmp.Or(s.duration, w.Duration, defaultDuration), slack
-	if w.Size > 0 {
+	if w.Group == "growth" || s.count > w.Size {
 		extra = longSlack
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.warmup+duration+extra)
@@ -56,7 +56,7 @@ func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System
 		sys = system.Production{Secured: system.Secured{System: sys, Dir: dir}}
 	}
 	cluster, err := system.Start(ctx, sys, program, dir, system.Layout{
-		Nodes: w.Nodes, Profiled: w.Profiled, RoundTrip: w.RoundTrip, RemoteClients: w.RemoteClients, Flags: flags,
+		Nodes: w.Nodes, RoundTrip: w.RoundTrip, RemoteClients: w.RemoteClients, Flags: flags,
 	})
 	if err != nil {
 		return r, err

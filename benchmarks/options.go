@@ -15,7 +15,7 @@ import (
 
 const (
 	// defaultDuration is the length of a window, unless the workload has its own.
-	defaultDuration = 4 * time.Second
+	defaultDuration = 3 * time.Second
 	// leastPairs is the number of pairs that RESULTS.md needs.
 	leastPairs = 3
 )
@@ -47,7 +47,7 @@ func parse(args []string) (options, error) {
 	var o options
 	f := flag.NewFlagSet("benchmarks", flag.ContinueOnError)
 	f.IntVar(&o.pairs, "pairs", leastPairs, "how often each system runs each workload")
-	f.DurationVar(&o.duration, "duration", 0, "how long each run is measured (default: 4s for most workloads)")
+	f.DurationVar(&o.duration, "duration", 0, "how long each run is measured (default: 3s for most workloads)")
 	f.DurationVar(&o.warmup, "warmup", time.Second, "how long each run goes before it is measured")
 	f.StringVar(&o.workloads, "workloads", "", "names or patterns, separated by commas; see -list (default: those of RESULTS.md)")
 	quick := f.Bool("quick", false, "one pair of 1 s each")

@@ -16,7 +16,7 @@ The peers are %s.
 
 Each figure is the median of %d runs. The ratio is Conclave's figure ÷ the peer's, with its range over the pairs of runs.
 Each system uses its own client unless noted. See the [method](README.md#method), and repeat a row with
-` + "`go -C benchmarks run . -workloads NAME`" + `.
+` + "`make bench ARGS='-workloads NAME'`" + `.
 `
 
 // page returns RESULTS.md.

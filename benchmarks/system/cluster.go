@@ -29,8 +29,6 @@ type Cluster struct {
 // Layout describes a cluster.
 type Layout struct {
 	Nodes int
-	// Profiled makes the nodes serve profiles, which LiveHeap needs.
-	Profiled bool
 	// RoundTrip is added to the traffic between nodes, by a proxy in front of each peer port.
 	RoundTrip time.Duration
 	// RemoteClients adds the same to the traffic of clients.
@@ -56,7 +54,7 @@ func Start(ctx context.Context, s System, program, dir string, layout Layout) (*
 	for urls := range slices.Chunk(launch.URLs(5*layout.Nodes), 5) {
 		name := fmt.Sprintf("n%d", len(c.nodes)+1)
 		n := Node{
-			Name: name, Dir: filepath.Join(dir, name), DebugURL: urls[2],
+			Name: name, Dir: filepath.Join(dir, name), SpareURL: urls[2],
 			ClientURL: urls[0], ClientListenURL: urls[0], PeerURL: urls[1], PeerListenURL: urls[1],
 		}
 		if layout.RoundTrip > 0 {
@@ -135,6 +133,13 @@ func (c *Cluster) Reset(ctx context.Context) error {
 // Stop ends all nodes. It fails when one had to be killed.
 func (c *Cluster) Stop() error {
 	var failures []error
+	if c.system.Name() == (Etcd{}).Name() && len(c.running) > 1 {
+		// Its leader would wait 7 s for a successor among nodes that are stopping too.
+		for _, p := range c.running {
+			failures = append(failures, p.kill())
+		}
+		c.running = nil
+	}
 	for _, p := range c.running {
 		p.terminate()
 	}
@@ -188,10 +193,6 @@ func (c *Cluster) startNode(n Node) (*process, error) {
 		}
 	}
 	arguments := append(c.system.Arguments(n, c.nodes), c.layout.Flags...)
-	if c.layout.Profiled {
-		profiles, _ := c.system.Profiles(n)
-		arguments = append(arguments, profiles...)
-	}
 	return start(n.Name, n.Dir+".log", c.program, arguments...)
 }
 

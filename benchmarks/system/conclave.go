@@ -21,11 +21,6 @@ func (Conclave) Arguments(self Node, all []Node) []string {
 	return append([]string{"server"}, sharedArguments(self, all)...)
 }
 
-// Profiles has a port of its own.
-func (Conclave) Profiles(self Node) (arguments []string, url string) {
-	return []string{"--listen-debug-url=" + self.DebugURL}, self.DebugURL
-}
-
 // Save has everything in it, not only keys.
 func (Conclave) Save(program, endpoint, file string) []string {
 	return []string{program, "snapshot", "save", "--all", "--endpoints=" + endpoint, file}

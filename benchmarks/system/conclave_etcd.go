@@ -14,7 +14,7 @@ var _ System = ConclaveAsEtcd{}
 // and the SDK elsewhere.
 func (s ConclaveAsEtcd) Arguments(self Node, all []Node) []string {
 	return append(s.Conclave.Arguments(self, all),
-		"--listen-etcd-urls="+self.ClientURL, "--listen-client-urls="+self.DebugURL)
+		"--listen-etcd-urls="+self.ClientURL, "--listen-client-urls="+self.SpareURL)
 }
 
 // Ready reads linearizably.

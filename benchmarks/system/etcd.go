@@ -32,12 +32,6 @@ func (Etcd) Arguments(self Node, all []Node) []string {
 		"--logger=zap", "--log-outputs=stderr")
 }
 
-// Profiles are served beside the API. The flag also makes etcd sample one in five
-// waits for a lock.
-func (Etcd) Profiles(self Node) (arguments []string, url string) {
-	return []string{"--enable-pprof"}, self.ClientURL
-}
-
 // Save is done by etcdctl.
 func (Etcd) Save(program, endpoint, file string) []string {
 	return []string{filepath.Join(filepath.Dir(program), "etcdctl"), "snapshot", "save", "--endpoints=" + endpoint, file}

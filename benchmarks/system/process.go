@@ -50,6 +50,18 @@ func start(name, log, program string, args ...string) (*process, error) {
 
 func (p *process) terminate() { _ = p.cmd.Process.Signal(syscall.SIGTERM) }
 
+// kill ends the process at once. It reports a failure if the process had already ended.
+func (p *process) kill() error {
+	select {
+	case <-p.ended:
+		return p.wait()
+	default:
+	}
+	err := p.cmd.Process.Kill()
+	<-p.ended
+	return err
+}
+
 // wait returns when the process has ended, by force if need be.
 func (p *process) wait() error {
 	timer := time.NewTimer(stopWithin)

@@ -71,9 +71,9 @@ func ask(ctx context.Context, endpoint, line string) (string, error) {
 	return string(answer[:n]), err
 }
 
-// Dial makes a client with its default settings.
+// Dial makes a client with a connection for each caller, as for PostgreSQL.
 func (Redis) Dial(_ context.Context, endpoints []string) (Client, error) {
-	return redisClient{c: redis.NewClient(&redis.Options{Addr: strings.TrimPrefix(endpoints[0], "http://")})}, nil
+	return redisClient{c: redis.NewClient(&redis.Options{Addr: strings.TrimPrefix(endpoints[0], "http://"), PoolSize: 256})}, nil
 }
 
 type redisClient struct {
@@ -109,9 +109,6 @@ func (r redisClient) Close() error { return r.c.Close() }
 
 // foreign is what the systems that are only compared in a few workloads do not have.
 type foreign struct{}
-
-// Profiles are none.
-func (foreign) Profiles(Node) (arguments []string, url string) { return nil, "" }
 
 // Save is not compared.
 func (foreign) Save(string, string, string) []string { return nil }

@@ -13,9 +13,6 @@ type System interface {
 	Name() string
 	// Arguments are the server's command line, without the program.
 	Arguments(self Node, all []Node) []string
-	// Profiles are the arguments with which a node serves net/http/pprof, and the
-	// URL where it does then.
-	Profiles(self Node) (arguments []string, url string)
 	// Dial makes one client of a cluster, as a program would have one.
 	Dial(ctx context.Context, endpoints []string) (Client, error)
 	// Ready returns nil when the node at the endpoint serves clients.
@@ -93,8 +90,8 @@ type Release func(ctx context.Context) error
 // Node is one process of a cluster. All nodes are on this machine.
 type Node struct {
 	Name, Dir string
-	// ClientURL and PeerURL are where it is reached, and DebugURL where it may be.
-	ClientURL, PeerURL, DebugURL string
+	// ClientURL and PeerURL are where it is reached. SpareURL is free for another listener.
+	ClientURL, PeerURL, SpareURL string
 	// These differ from ClientURL and PeerURL if a proxy is in between.
 	ClientListenURL, PeerListenURL string
 }

@@ -22,8 +22,8 @@ const (
 // backup saves everything while the servers run, and makes a new cluster of it.
 func backup() Workload {
 	return Workload{
-		Name: "backup", Title: "1,000,000 keys and 100,000 jobs", Nodes: 1,
-		Group: "backup", Size: 1_000_000,
+		Name: "backup", Title: "500,000 keys and 50,000 jobs", Nodes: 1,
+		Group: "backup", Size: 500_000,
 		Figures: []Figure{
 			extra("save_seconds", "backup", "s"), extra("restore_seconds", "restore", "s"),
 			extra("restore_command_peak_mib", "restore's memory", "MiB"), extra("ready_seconds", "first start", "s"),

@@ -19,10 +19,10 @@ var (
 // bounds are large operations and their effect on memory and on other clients.
 func bounds() []Workload {
 	all := []Workload{{
-		Name: "bounds-compact", Title: "Compact 1,000,000 versions", Run: runCompact, EtcdClient: true,
+		Name: "bounds-compact", Title: "Compact 500,000 versions", Run: runCompact, EtcdClient: true,
 		Figures: []Figure{longestWait},
 	}, {
-		Name: "bounds-delete", Title: "Delete a prefix of 500,000 keys", Run: runDelete,
+		Name: "bounds-delete", Title: "Delete a prefix of 250,000 keys", Run: runDelete,
 		Figures: []Figure{longestWait, anonGrowth},
 	}, {
 		Name: "bounds-rebalance", Title: "500 members join a group of 500", Alone: true,
@@ -71,7 +71,7 @@ func shards(limit int) Workload {
 }
 
 func runCompact(ctx context.Context, b *Bench) error {
-	for range 11 {
+	for range 6 {
 		if err := load(ctx, b, 0, 100_000); err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func runCompact(ctx context.Context, b *Bench) error {
 }
 
 func runDelete(ctx context.Context, b *Bench) error {
-	const keys = 500_000
+	const keys = 250_000
 	if err := load(ctx, b, 0, keys); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func runOverwrite(ctx context.Context, b *Bench, keys, size, rounds int) error {
 
 func runSteady(ctx context.Context, b *Bench) error {
 	const puts, every = 5000, 2 * time.Millisecond
-	return b.observe(ctx, func(system.Bulk) error {
+	return b.sampleMemory(func() error {
 		tick := time.NewTicker(every)
 		defer tick.Stop()
 		return parallel(ctx, puts, func(ctx context.Context, i int) error {

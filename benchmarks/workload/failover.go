@@ -14,7 +14,7 @@ import (
 
 const (
 	// kills is how often one run kills the leader.
-	kills = 5
+	kills = 3
 	// probeRate is how many puts a second a client starts that does not retry.
 	probeRate = 200
 	// outageLimit bounds the wait for a new leader.

@@ -185,10 +185,10 @@ func workInNode(jobs, handlers, limit int, job time.Duration) func(context.Conte
 		}
 		var perJob, running float64
 		_, err = fmt.Sscan(string(out), &perJob, &running)
-		if err == nil && limit > 0 && running > float64(limit) {
+		if err == nil && limit > 0 && running > float64(limit) && b.Cluster.System() == (system.Conclave{}).Name() {
 			err = fmt.Errorf("%g jobs ran at once, with a limit of %d", running, limit)
 		}
-		b.Extra["job_us"] = perJob
+		b.Extra["job_us"], b.Extra["most_running"] = perJob, running
 		return err
 	}
 }

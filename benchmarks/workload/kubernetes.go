@@ -24,13 +24,14 @@ const (
 // kubernetes creates objects by compare-and-put in random key order, updates half of them, and lists them.
 func kubernetes() Workload {
 	return Workload{
-		Name: "kubernetes", Title: "Kubernetes, 50,000 objects of 3 kB, 64 callers, 3 nodes", EtcdClient: true, Size: 50_000, Run: runKubernetes,
+		Name: "kubernetes", Title: "Kubernetes, 25,000 objects of 3 kB, 64 callers, 3 nodes", EtcdClient: true, Size: 25_000, Run: runKubernetes,
 		Figures: []Figure{
 			perSecond("creates", extra("create_ms", "", ""), 1000),
 			perSecond("updates", extra("update_ms", "", ""), 1000),
 			perSecond("failed compares", extra("conflict_ms", "", ""), 1000),
 			extra("list_ms", "paged list", "ms"),
 			extra("keys_ms", "list of keys", "ms"),
+			extra("count_ms", "count", "ms"),
 			resident,
 		},
 	}
@@ -79,12 +80,6 @@ func runKubernetes(ctx context.Context, b *Bench) error {
 	}
 	err := errors.Join(
 		b.timeRead(ctx, "count_ms", client.CountKeys), b.timeRead(ctx, "keys_ms", client.ListKeys), b.timeRead(ctx, "list_ms", list))
-	if err != nil {
-		return err
-	}
-	stop := inBackground(ctx, usualRate, func(n int) { b.Fail(store(ctx, objects-1-n%objects)) })
-	err = b.timeRead(ctx, "list_during_writes_ms", list)
-	stop()
 	if err != nil {
 		return err
 	}

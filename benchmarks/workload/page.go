@@ -22,11 +22,12 @@ func Page() []Section {
 	return []Section{
 		section("Three nodes and a network", `2ms-put-leader-etcd 2ms-put-leader-etcd-tls-auth 2ms-put-follower-sdk 20ms-put-leader-etcd
 			2ms-get-leader-etcd 20ms-get-leader-etcd 2ms-load-250 2ms-load-1000 2ms-load-4000 clients-500 failover-load failover-etcd`,
-			"The time in a workload's name is the round trip between nodes. Requests arrive at random, 500 a second unless noted.\n"+
-				"CPU time is per request, for all nodes together."),
+			"The time in a workload's name is the round trip between nodes. Those requests arrive at random, 500 a second unless noted\n"+
+				"([plot](load-latency.svg)). CPU time is per request, for all nodes together. The failovers kill a process, whose sockets the\n"+
+				"kernel closes. If a machine fails instead, both systems wait for the election timeout."),
 		section("Locks and elections", `2ms-mutex mutex-32 mutex-256 lock-256 election-16 curator-lock-32
 			redis-lock-1 redis-lock-256 postgres-lock-1 postgres-lock-256 postgres-mutex-32 python-lock typescript-lock`,
-			"One node unless noted. A handoff lasts from the start of an unlock until the next caller holds the lock. Redis locks with `SET NX PX`.\n"+
+			"One node unless noted. A handoff lasts from the start of an unlock until the next caller holds the lock. Redis locks with `SET NX`.\n"+
 				"PostgreSQL's advisory locks are in memory only. Neither has a fencing token."),
 		section("Service registration", "curator-removal dns-10000",
 			"A process with 30 instances is killed, and a watcher times their removal. Each has its own session with a TTL of 10 s."),
@@ -35,12 +36,12 @@ func Page() []Section {
 			bullmq-backlog-16 bullmq-limit pg-boss-limit river-backlog-256 river-outbox-flow river-outbox-wake`,
 			"Conclave and JetStream have three nodes; **BullMQ, pg-boss and River are not replicated**. The 10 ms also apply to clients.\n"+
 				"Handlers do nothing, except under the limit, which allows 400 jobs a second."),
-		section("Keys and watches", `put-1 put-64 put-1000 nodes3-put-1 get-256 txn-256 etcd-client-put-256 etcd-client-get-256 lease-64
+		section("Keys and watches", `put-1 put-64 nodes3-put-1 get-256 txn-256 etcd-client-put-256 etcd-client-get-256 lease-64
 			watch-delay redis-get-1 redis-put-1 redis-put-8 postgres-get-1 postgres-put-1 postgres-put-64`,
 			"One node unless noted. Gets are linearizable."),
 		section("Footprint", "idle idle-3 bounds-steady bounds-overwrite bounds-overwrite-256 sessions",
-			"Memory is resident memory, for all nodes together. Anonymous memory excludes mapped files: the program, and etcd's database."),
+			"One node unless noted. Memory is resident memory, for all nodes together. Anonymous memory excludes mapped files: the program, and etcd's database."),
 		section("Large operations", "kubernetes bounds-compact bounds-delete backup",
-			"A stall is the longest put of another client."),
+			"One node unless noted. A stall is the longest concurrent put."),
 	}
 }

@@ -37,8 +37,6 @@ type Workload struct {
 	Production bool
 	// RemoteClients also puts RoundTrip between the clients and the nodes.
 	RemoteClients bool
-	// Profiled says that the nodes serve profiles, which Cluster.LiveHeap needs.
-	Profiled bool
 	// Peer is the system that Conclave stands beside; empty: etcd. If its client is not a Go
 	// program, Recipe is what that goes through.
 	Peer, Recipe string
