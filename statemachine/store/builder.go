@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/conclavehq/conclave/internal/keys"
 )
 
 const (
@@ -29,7 +31,8 @@ type Builder struct {
 	log   *logger
 	disk  io.Closer
 	batch *pebble.Batch
-	large bool // whether batch has a large value
+	// large counts the large values in batch.
+	large []namespaceRun
 
 	table   *sstable.Writer // nil between tables
 	inTable int             // bytes
@@ -50,10 +53,12 @@ func NewBuilder(dir string, opts Options) (*Builder, error) {
 // Add writes one record, and copies both slices. Keys must ascend.
 func (b *Builder) Add(key, value []byte) error {
 	err := b.batch.Set(key, value, nil)
-	b.large = b.large || len(value) >= separateBytes
+	if len(value) >= separateBytes && len(key) >= keys.HeaderLen {
+		b.large = countRecord(b.large, view(key), value)
+	}
 	switch {
 	case err != nil, b.batch.Len() < buildBatchBytes:
-	case b.large:
+	case len(b.large) > 0:
 		err = b.commit()
 	default:
 		err = b.extendTable()
@@ -101,11 +106,12 @@ func (b *Builder) commit() error {
 	if err := b.endTable(); err != nil {
 		return err
 	}
+	b.log.splits.isolation.wrote(b.large)
 	if err := b.batch.Commit(pebble.NoSync); err != nil {
 		return err
 	}
 	b.batch.Reset()
-	b.large = false
+	b.large = b.large[:0]
 	return nil
 }
 

@@ -3,12 +3,15 @@ package store
 import (
 	"bytes"
 	"errors"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/conclavehq/conclave/internal/keys"
 )
 
 const builtRecords = 60_000
@@ -76,6 +79,44 @@ func TestBuilderReportsAFailedTable(t *testing.T) {
 		}))
 		if err := build(disk); !errors.Is(err, errorfs.ErrInjected) {
 			t.Errorf("operation %v failed, and building returned %v", kind, err)
+		}
+	}
+}
+
+// Pebble would attribute the blob files of a shared table to the namespace that has more keys.
+func TestBuiltNamespaceIsNotChargedForItsNeighbor(t *testing.T) {
+	disk := vfs.NewMem()
+	builder, err := NewBuilder("built", Options{FS: disk})
+	if err != nil {
+		t.Fatal(err)
+	}
+	random := rand.NewChaCha8([32]byte{})
+	shapes := []struct{ records, size int }{{150, 800}, {40, 150_000}, {150, 800}}
+	for i, shape := range shapes {
+		for n := range shape.records {
+			value := make([]byte, shape.size)
+			_, _ = random.Read(value)
+			if err := builder.Add(keys.U32(keys.Prefix(keys.Namespace(2+i), keys.Latest), uint32(n)), value); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := builder.Finish(); err != nil {
+		t.Fatal(err)
+	}
+	db, err := Open("built", Options{FS: disk})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	view, err := db.View()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer view.Close()
+	for i, shape := range shapes {
+		if used, want := view.UsedBytes(keys.Namespace(2+i)), int64(shape.records*shape.size); used < want*3/4 || used > want*3/2 {
+			t.Errorf("namespace %d uses %d bytes, want about %d", 2+i, used, want)
 		}
 	}
 }
