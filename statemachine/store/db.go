@@ -38,8 +38,8 @@ type DB struct {
 
 	// hot has all records of hot and derived tables. It belongs to the apply goroutine.
 	hot btree.Map[string, *hotRecord]
-	// index has some of them again; see indexed.
-	index map[string]*hotRecord
+	// index has some of them again.
+	index index
 	batch *Batch
 	// recent has recently written and read records, and heads the first bytes of large ones; commits is the number of the last
 	// commit.
@@ -96,7 +96,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	log.opened.Store(true)
 	cached := cmp.Or(opts.RecentBytes, DefaultRecentBytes)
 	d := &DB{
-		pebble: db, log: log, disk: disk, witness: w, index: make(map[string]*hotRecord),
+		pebble: db, log: log, disk: disk, witness: w,
 		aside:  cmp.Or(opts.aside, asideRecords),
 		recent: newRecent(cached - cached/headsPart), heads: newHeads(cached / headsPart),
 	}
@@ -159,7 +159,7 @@ func (d *DB) loadHot() error {
 		}
 		record := &hotRecord{key: string(key), value: clone(value)}
 		d.hot.Load(record.key, record)
-		d.addToIndex(record)
+		d.index.add(record)
 		d.hotBytes.Add(hotSize(record.key, record.value))
 		valid = iter.Next()
 	}

@@ -1,7 +1,5 @@
 package store
 
-import "github.com/conclavehq/conclave/internal/keys"
-
 // hotRecord is a record of a hot or derived table. It is in DB.hot while it has a
 // value. Changing the value needs no second search.
 type hotRecord struct {
@@ -17,17 +15,10 @@ func (b *Batch) findHot(key string) *hotRecord {
 		return record
 	}
 	if indexed(key) {
-		return b.db.index[key]
+		return b.db.index.records[key]
 	}
 	record, _ := b.db.hot.Get(key)
 	return record
-}
-
-// indexed reports whether a record belongs in DB.index. Most commands read the records of a session,
-// in no order, so each level of the tree would be a cache miss.
-func indexed(key string) bool {
-	table := keys.TableOf(bytesOf(key))
-	return table == keys.Lease || table == keys.LeaseDeadline
 }
 
 // hotIn returns the hot and derived records in a range.
@@ -64,18 +55,10 @@ func (b *Batch) replaceHot(record *hotRecord, value []byte) {
 	switch {
 	case value == nil:
 		b.db.hot.Delete(record.key)
-		if indexed(record.key) {
-			delete(b.db.index, record.key)
-		}
+		b.db.index.remove(record.key)
 	case record.value == nil:
 		b.db.hot.Set(record.key, record)
-		b.db.addToIndex(record)
+		b.db.index.add(record)
 	}
 	record.value = value
-}
-
-func (d *DB) addToIndex(record *hotRecord) {
-	if indexed(record.key) {
-		d.index[record.key] = record
-	}
 }
