@@ -12,11 +12,13 @@ package rawtcp
 import (
 	"context"
 	"net"
+	"runtime"
 )
 
-// Wrap returns a connection that behaves like conn. Only TCP connections are wrapped.
+// Wrap returns a connection that behaves like conn. Only TCP connections are wrapped, and none with
+// a single CPU: there, other requests must not wait for the monitor to preempt a long one.
 func Wrap(conn net.Conn) net.Conn {
-	if tcp, ok := conn.(*net.TCPConn); ok {
+	if tcp, ok := conn.(*net.TCPConn); ok && runtime.GOMAXPROCS(0) > 1 {
 		return wrap(tcp)
 	}
 	return conn
