@@ -37,9 +37,7 @@ type DB struct {
 	witness    witness
 
 	// hot has all records of hot and derived tables. It belongs to the apply goroutine.
-	hot btree.Map[string, *hotRecord]
-	// index has some of them again.
-	index index
+	hot   btree.Map[string, *hotRecord]
 	batch *Batch
 	// recent has recently written and read records, and heads the first bytes of large ones; commits is the number of the last
 	// commit.
@@ -157,10 +155,10 @@ func (d *DB) loadHot() error {
 		if err != nil {
 			return errors.Join(err, iter.Close())
 		}
-		record := &hotRecord{key: string(key), value: clone(value)}
-		d.hot.Load(record.key, record)
-		d.index.add(record)
-		d.hotBytes.Add(hotSize(record.key, record.value))
+		name := string(key)
+		value = clone(value)
+		d.hot.Load(name, &hotRecord{key: name, value: value})
+		d.hotBytes.Add(hotSize(name, value))
 		valid = iter.Next()
 	}
 	d.hotRecords.Store(int64(d.hot.Len()))

@@ -14,9 +14,6 @@ func (b *Batch) findHot(key string) *hotRecord {
 	if record := b.changed[key]; record != nil {
 		return record
 	}
-	if indexed(key) {
-		return b.db.index.records[key]
-	}
 	record, _ := b.db.hot.Get(key)
 	return record
 }
@@ -55,10 +52,8 @@ func (b *Batch) replaceHot(record *hotRecord, value []byte) {
 	switch {
 	case value == nil:
 		b.db.hot.Delete(record.key)
-		b.db.index.remove(record.key)
 	case record.value == nil:
 		b.db.hot.Set(record.key, record)
-		b.db.index.add(record)
 	}
 	record.value = value
 }

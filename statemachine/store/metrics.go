@@ -72,17 +72,10 @@ func (d *DB) HotBytes() int64 { return d.hotBytes.Load() }
 // tree, and the allocator's rounding.
 const hotOverhead = 112
 
-// indexOverhead is the memory of a place in DB.index.
-const indexOverhead = 40
-
 // hotSize estimates the memory of a hot record; a nil value means that there is none.
 func hotSize(key string, value []byte) int64 {
 	if value == nil {
 		return 0
 	}
-	size := int64(len(key) + len(value) + hotOverhead)
-	if indexed(key) {
-		size += indexOverhead
-	}
-	return size
+	return int64(len(key) + len(value) + hotOverhead)
 }
