@@ -57,8 +57,8 @@ func (l *logger) Fatalf(format string, args ...any) {
 // listener ends the process if background work fails. Pebble would retry a failed flush
 // forever, but failed writes must not be retried (promise S3).
 func (l *logger) listener() *pebble.EventListener {
-	// Small memtables stall often and briefly. Pebble reports stalls under its mutex.
-	stalls, logged := &zerolog.BurstSampler{Burst: 1, Period: time.Minute}, false
+	// Small memtables stall often and briefly. Pebble reports stalls and flushes under its mutex.
+	stalls, logged, stalled := &zerolog.BurstSampler{Burst: 1, Period: time.Minute}, false, false
 	listener := &pebble.EventListener{
 		BackgroundError: func(err error) {
 			if errors.Is(err, pebble.ErrCancelledCompaction) || errors.Is(err, pebble.ErrClosed) {
@@ -74,7 +74,11 @@ func (l *logger) listener() *pebble.EventListener {
 			l.memory.beginFlush()
 			l.namespaces.beginFlush()
 		},
-		FlushEnd: func(pebble.FlushInfo) {
+		FlushEnd: func(info pebble.FlushInfo) {
+			// A stalled write cannot be canceled, so the owner could never close the store.
+			if info.Err != nil && stalled && l.damaged.Load() {
+				l.Fatalf("a write waits for a flush that fails: %v", info.Err)
+			}
 			l.memory.endFlush()
 			l.namespaces.endFlush()
 			l.rewrites.Add(1)
@@ -87,12 +91,13 @@ func (l *logger) listener() *pebble.EventListener {
 		},
 		ManifestCreated: func(pebble.ManifestCreateInfo) { l.manifestMoved.Store(true) },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
+			stalled = true
 			if logged = stalls.Sample(zerolog.WarnLevel); logged {
 				l.log.Warn().Msgf("writes are stalled: %s", info.Reason)
 			}
 		},
 		WriteStallEnd: func() {
-			if logged {
+			if stalled = false; logged {
 				l.log.Info().Msg("writes resume")
 			}
 		},
