@@ -119,7 +119,15 @@ func (l engineLogger) Panicf(format string, args ...any) {
 	if failed := engineWrite.Load(); failed != nil {
 		log.Fatal().Str("engine", string(l)).Msgf("the Raft log cannot be written: %v; exiting", *failed)
 	}
-	log.Fatal().Str("engine", string(l)).Msgf("the Raft log on disk is unreliable: %s; exiting, and the next start checks it", said)
+	log.Fatal().Str("engine", string(l)).Msg(exitMessage(said))
+}
+
+// exitMessage explains a panic of the engine, which also panics at any error of a state machine.
+func exitMessage(said string) string {
+	if _, cause, ok := strings.Cut(said, "statemachine: "); ok {
+		return "the state on disk cannot be updated: " + cause + "; exiting"
+	}
+	return "the Raft log on disk is unreliable: " + said + "; exiting, and the next start checks it"
 }
 
 // opensRaft reports whether this goroutine is in catchPanic, which recovers panics.

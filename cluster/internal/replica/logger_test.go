@@ -38,3 +38,14 @@ func TestSlowLogIsLoggedLikeSlowStates(t *testing.T) {
 		t.Errorf("%s, want %s", line.String(), want)
 	}
 }
+
+func TestExitMessageNamesWhatFailed(t *testing.T) {
+	for said, want := range map[string]string{
+		"[1:2] recover failed: statemachine: shard 1: recover: no space left": "the state on disk cannot be updated: shard 1: recover",
+		"corrupted entry": "the Raft log on disk is unreliable: corrupted entry",
+	} {
+		if got := exitMessage(said); !strings.HasPrefix(got, want) {
+			t.Errorf("%q became %q", said, got)
+		}
+	}
+}
