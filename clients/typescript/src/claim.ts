@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
-import { createError, hasReason, messageOf } from "./errors.js";
+import { createError, hasReason, messageOf, released } from "./errors.js";
 import { type AckJobRequestSchema, type ClaimedJob, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { isGone } from "./lease/acquire.js";
 import { Deadline, Stamp } from "./lease/deadline.js";
@@ -94,7 +94,7 @@ export class Claim {
       return; // the loss was logged, and the server returns the job
     }
     const why = outcome.type === "returned" ? `was returned: ${outcome.reason}` : "is finished";
-    this.grant.end(createError("RELEASED", `${this.description} ${why}`));
+    this.grant.end(released(`${this.description} ${why}`));
     const lease = this.#lease;
     const options = { timeoutMs: Math.max(this.#claimMs, lease.rpc.timeoutMs) };
     if (outcome.type === "done") {

@@ -97,6 +97,15 @@ export function createError(reason: Reason, message: string, options?: ConclaveE
   return new (classes[reason] ?? ConclaveError)(reason, message, options);
 }
 
+/** Creates the reason for a normal end. It has no stack trace, which would be a tenth of the cost of a short job. */
+export function released(message: string): ConclaveError {
+  const limit = Error.stackTraceLimit;
+  Reflect.set(Error, "stackTraceLimit", 0); // an assignment would throw if Error is frozen
+  const error = createError("RELEASED", message);
+  Reflect.set(Error, "stackTraceLimit", limit);
+  return error;
+}
+
 /** Reports whether `error` is a {@link ConclaveError} with one of the reasons. */
 export function hasReason<R extends Reason>(error: unknown, ...reasons: R[]): error is ConclaveError & { reason: R } {
   return error instanceof ConclaveError && (reasons as Reason[]).includes(error.reason);

@@ -6,8 +6,8 @@ import type { Lease } from "./lease/lease.js";
 const blockedPart = 0.02;
 /** A renewal is due when this part of the TTL is left. */
 const duePart = 0.6;
-/** How long `lull` waits for handlers that are about to start. */
-const lullMs = 1;
+/** How long `lull` waits for handlers that are about to start. A request costs as much CPU time as several of them. */
+const lullMs = 3;
 
 /** Starts one handler in each turn of the event loop, so that a batch of synchronous ones cannot delay renewals. */
 export class Turns {
@@ -25,7 +25,7 @@ export class Turns {
     return turn;
   }
 
-  /** Resolves when all handlers have had their turn, or between two turns once a millisecond has passed. */
+  /** Resolves when all handlers have had their turn, or between two turns once `lullMs` have passed. */
   async lull(): Promise<void> {
     const began = this.#began ?? new Stamp();
     while (began.ageMs < lullMs) {

@@ -162,3 +162,20 @@ test("a job that crashes its workers does not dead-letter those behind it", asyn
   const { dead, ready } = await queue.stats();
   assert.deepEqual([dead, ready], [1, 4]);
 });
+
+test("a finished job's signal has a reason, and other errors keep their stack traces", async () => {
+  await using c = node.connect();
+  const queue = c.queue<string>("released");
+  await queue.enqueue("a");
+  const stop = new AbortController();
+  let signal: AbortSignal | undefined;
+  const handler = (job: { signal: AbortSignal }) => {
+    signal = job.signal;
+  };
+  const working = queue.work(handler, { signal: stop.signal });
+  await until(() => signal?.aborted);
+  stop.abort();
+  await working;
+  assert.equal(signal?.reason.reason, "RELEASED");
+  assert.match(new Error("later").stack ?? "", /\n +at /);
+});
