@@ -13,7 +13,7 @@ const { method } = QueueService;
 const maxReasonBytes = 1024;
 const maxStackBytes = 8 << 10;
 /** How long a job runs before its claim is confirmed. A shorter one saves that commit. */
-const confirmAfterMs = 100;
+const confirmAfterMs = 250;
 
 export type AckRequest = MessageInitShape<typeof AckJobRequestSchema>;
 

@@ -34,7 +34,7 @@ STOP_PATIENCE = 2.0
 _MAX_REASON = 1024
 _MAX_STACK = 8 << 10
 _MAX_RESULT = 64 << 10
-_CONFIRM_AFTER = 0.1
+_CONFIRM_AFTER = 0.25
 """How long a job runs before its claim is confirmed. A shorter one saves that commit."""
 _MAX_DELAY = 366 * 86400.0
 _CLAIM_ENDED = ("STALE_RECEIPT", "JOB_NOT_FOUND", "WRONG_STATE", "QUEUE_NOT_FOUND")
