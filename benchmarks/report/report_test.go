@@ -58,6 +58,23 @@ func TestOnlyACompleteRunWritesThePage(t *testing.T) {
 	}
 }
 
+func TestCommittedPageIsShortAndMatchesItsRun(t *testing.T) {
+	run, err := Open("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join("..", pageFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(run.Missing()) > 0 || run.Pairs < 3 || string(page) != run.page() {
+		t.Errorf("%s is not the page of a complete run; use make bench, with ARGS=-render if only the text has changed", pageFile)
+	}
+	if words := len(strings.Fields(string(page))); words > 3000 {
+		t.Errorf("%s has %d words", pageFile, words)
+	}
+}
+
 func TestNumbers(t *testing.T) {
 	for v, want := range map[float64]string{0: "0", 0.0123: "0.012", 0.5: "0.50", 12.34: "12.3", 123.4: "123", 1234: "1,234", 1234567: "1,234,567"} {
 		if got := number(v); got != want {
