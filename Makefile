@@ -6,7 +6,7 @@ SHELL       := bash
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .PHONY: help build packages image manifest run fuzz soak generate bench clean ci ci-full
-.PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system
+.PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system test-released
 .PHONY: test-remote test-hostile test-scale test-harness test-packages test-chart compat faults race race-build
 .PHONY: test-clients test-clients-full test-database test-database-full bench-database sim test-sim
 .PHONY: lint lint-windows check-generated check-breaking console test-console vuln
@@ -101,9 +101,9 @@ run: ## Start a single node that keeps its data in ./default.conclave
 # TESTED is computed once, on first use.
 LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 TESTED  = $(eval TESTED := $(LIST))$(TESTED)
-PRODUCT = $(filter-out ./test/%,$(TESTED))
+PRODUCT = $(filter-out ./test/% ./internal/lint,$(TESTED))
 HARNESS = $(filter ./test/faults% ./test/fuzz ./test/soak,$(TESTED))
-SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./test/sim% ./test/process ./test/scale ./test/hostile ./test/console ./test/conformance,$(TESTED))
+SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./internal/lint ./test/released ./test/sim% ./test/process ./test/scale ./test/hostile ./test/console ./test/conformance,$(TESTED))
 
 # Packages that link a server and have few fast tests are not worth building for `make test`.
 FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./internal/etcdsource ./internal/migrate,$(PRODUCT))
@@ -142,10 +142,13 @@ test-timed: build
 test-production: build ## Run the tests of the SDK, the CLI and the examples in the production profile
 	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 -skip='^($(TIMED))$$' ./sdk ./sdk/servertest ./cmd/conclave ./examples/...
 
-test-e2e: test-system test-process test-scale test-hostile ## Test real processes, permissions and old releases; needs the git history
+test-e2e: test-system test-released test-process test-scale test-hostile ## Test real processes, permissions and old releases; needs the git history
 
 test-system: build
 	$(TEST) -p=2 $(SYSTEM)
+
+test-released: build
+	$(TEST) ./test/released
 
 test-process: build
 	$(TEST) ./test/process
@@ -241,7 +244,7 @@ lint: $(BUF) $(VITE) $(TSC) ## Check format, protos, go vet, staticcheck, TypeSc
 	for module in $(MODULES); do go -C "$$module" vet ./...; done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
 	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/database examples/gocron examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
-	go test -count=1 ./internal/lint
+	$(TEST) ./internal/lint
 
 lint-windows: ## Vet the SDK and the CLI for Windows
 	GOOS=windows go vet ./sdk/... ./cmd/conclave/...
