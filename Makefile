@@ -105,8 +105,10 @@ PRODUCT = $(filter-out ./test/% ./internal/lint,$(TESTED))
 HARNESS = $(filter ./test/faults% ./test/fuzz ./test/soak,$(TESTED))
 SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./internal/lint ./test/released ./test/sim% ./test/process ./test/scale ./test/hostile ./test/console ./test/conformance,$(TESTED))
 
-# Packages that link a server and have few fast tests are not worth building for `make test`.
-FAST = $(filter-out ./examples/% ./conclavetest ./embed ./cluster/seed ./internal/etcdsource ./internal/migrate,$(PRODUCT))
+# `make test` has only the core, because compiling and linking a package's tests takes longer than running them.
+# go test reports packages in the order of its arguments, so the quickest come first.
+FAST = $(filter-out ./internal/boltfile ./internal/etcdsource ./internal/migrate,$(filter ./internal/%,$(PRODUCT))) \
+       ./recipes/... ./statemachine/... ./cluster ./rpc/etcd ./sdk ./sdk/servertest
 
 # Tests of product packages that have wall-clock bounds, and those that download Debian's etcd.
 TIMED  := TestOverload|TestChildEndsWithinItsGrace|TestChildHasItsTime
@@ -126,10 +128,9 @@ CHART := TestChart.*|TestNewClusterAndManifest
 GOTEST ?= go test
 TEST    = CONCLAVE_TEST_BINARY=$(BINARY) $(GOTEST) -vet=off -count=1 -timeout=15m
 
-# go test reports packages in the order of its arguments, so the quickest come first.
-test: ## Run the fast tests; needs only Go
+test: ## Run the fast tests of the core packages; needs only Go
 	@echo 'Running the fast tests. `make help` lists the other tiers.'
-	@$(GOTEST) -vet=off -short -p=3 -skip='^TestScripts$$' $(filter ./internal/%,$(FAST)) $(filter-out ./internal/%,$(FAST))
+	@$(GOTEST) -vet=off -short -p=3 $(FAST)
 
 test-integration: test-product test-timed ## Run the product's packages in full: clusters, random walks, CLI scripts
 

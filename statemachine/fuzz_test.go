@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
@@ -72,6 +73,7 @@ func bodyNames() []string {
 // Any command is applied, refused, or stops the replica with the message for unknown
 // commands. Two replicas do the same.
 func FuzzApply(f *testing.F) {
+	testtier.Slow(f)
 	commandSeeds(f)
 	f.Fuzz(func(t *testing.T, data []byte, before uint8) {
 		command := &logv1.Command{}

@@ -3,6 +3,8 @@ package mvcc
 import (
 	"fmt"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // records returns all records after a commit.
@@ -23,6 +25,7 @@ func (w *world) records() (all []string) {
 // Promises D3 and D4: at every step of a sweep, with writes and further compactions in between,
 // reads, watches and hashes are those of a compaction in one step. So are the records at its end.
 func TestSweepIsInvisible(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(4) {
 		whole, stepped := newWorld(t, seed), newWorld(t, seed)
 		choose := newWorld(t, seed+100).rng
