@@ -34,7 +34,7 @@ func Page() []Section {
 		section("Job queues", `jetstream-0ms-enqueue jetstream-0ms-backlog-1 jetstream-0ms-backlog-16 jetstream-0ms-backlog-256 jetstream-0ms-wake
 			jetstream-10ms-enqueue jetstream-10ms-backlog-1 jetstream-10ms-backlog-16 jetstream-10ms-backlog-256 jetstream-10ms-wake
 			bullmq-backlog-16 bullmq-limit pg-boss-limit river-backlog-256 river-outbox-flow river-outbox-wake`,
-			"Conclave and JetStream have three nodes; **BullMQ, pg-boss and River are not replicated**. The 10 ms also apply to clients.\n"+
+			"Conclave and JetStream have three nodes; **BullMQ, pg-boss and River are not replicated**. The 10 ms in a name are the round trip between all nodes and the client.\n"+
 				"Handlers do nothing, except under the limit, which allows 400 jobs a second."),
 		section("Keys and watches", `put-1 put-64 nodes3-put-1 get-256 txn-256 etcd-client-put-256 etcd-client-get-256 lease-64
 			watch-delay redis-get-1 redis-put-1 redis-put-8 postgres-get-1 postgres-put-1 postgres-put-64`,
