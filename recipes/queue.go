@@ -54,6 +54,13 @@ func (q *openQueue) close() {
 	save(q.tx, queueKey(q.tx, q.name), &q.rec)
 }
 
+// resetStall records that the queue was not stalled before now.
+func (q *openQueue) resetStall() {
+	if since(q.tx, format14) {
+		q.rec.StallFromMs = int64(q.tx.Clock())
+	}
+}
+
 // Enqueue adds a job. The job is ready at once, after its delay, or when its turn in its
 // group comes.
 func Enqueue(tx Tx, cmd *logv1.Enqueue) (*logv1.EnqueueResult, *logv1.Refusal) {

@@ -108,6 +108,10 @@ func PurgeQueue(tx Tx, cmd *logv1.PurgeQueue) (*logv1.PurgeQueueResult, *logv1.R
 	return result, nil
 }
 
+// deletePauseMS is how long a step of a deletion keeps workers from starting the remaining jobs. The
+// pause has an end, because the next step may never come.
+const deletePauseMS = 30_000
+
 // DeleteQueue removes the next jobs of a queue, and the queue with its policy after the last one.
 // Jobs that were enqueued since the first step stay, as if they had created the queue again. Waiting workers keep
 // their positions, as they do before a queue's first job.
@@ -122,6 +126,9 @@ func DeleteQueue(tx Tx, cmd *logv1.DeleteQueue) (*logv1.DeleteQueueResult, *logv
 		result.Removed++
 	})
 	if result.Removed > 0 {
+		if result.Next != nil && since(tx, format14) {
+			q.pauseAtLeast("the queue is being deleted", deletePauseMS)
+		}
 		q.close()
 	}
 	if result.Next != nil {

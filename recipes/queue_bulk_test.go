@@ -93,13 +93,58 @@ func TestPurgeStepsAreBoundedInBytes(t *testing.T) {
 	}
 }
 
+func (w *queueWorld) deleteStep(cursor *logv1.JobCursor) *logv1.DeleteQueueResult {
+	return w.must(&logv1.Command{Body: &logv1.Command_DeleteQueue{DeleteQueue: &logv1.DeleteQueue{Queue: worldQueue, Cursor: cursor}}}).GetDeleteQueue()
+}
+
+// Promise Q15: the slots that a deletion frees go only to later jobs.
+func TestDeleteStartsNoJob(t *testing.T) {
+	w := bulkWorld(t)
+	w.must(&logv1.Command{Body: &logv1.Command_SetQueuePolicy{SetQueuePolicy: &logv1.SetQueuePolicy{Queue: worldQueue, MaxRunning: new(int64(1))}}})
+	w.fill(2100, &logv1.Enqueue{})
+	for range 2 { // the second one waits
+		w.must(&logv1.Command{Body: &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{Queue: worldQueue, LeaseId: 1, WaitMs: -1}}})
+	}
+	next := w.deleteStep(nil).GetNext()
+	w.fill(1, &logv1.Enqueue{})
+	for next != nil {
+		next = w.deleteStep(next).GetNext()
+	}
+	if stats := w.stats(); len(w.granted) != 1 || stats.GetClaimed() != 1 || stats.GetPause() != nil {
+		t.Errorf("granted %v, left %v", w.granted, stats)
+	}
+}
+
+func TestPauseAfterAnInterruptedDeletion(t *testing.T) {
+	for name, test := range map[string]struct {
+		format   uint32
+		earlier  *logv1.PauseQueue
+		pausedMS int64
+	}{
+		"format 13":         {13, nil, 0},
+		"no pause":          {14, nil, 30_000},
+		"a shorter pause":   {14, &logv1.PauseQueue{Queue: worldQueue, ForMs: 1000}, 30_000},
+		"a longer pause":    {14, &logv1.PauseQueue{Queue: worldQueue, ForMs: 60_000}, 60_000},
+		"an unending pause": {14, &logv1.PauseQueue{Queue: worldQueue}, 0},
+	} {
+		w := bulkWorld(t)
+		w.state.Format = test.format
+		w.fill(1001, &logv1.Enqueue{})
+		if test.earlier != nil {
+			w.must(&logv1.Command{Body: &logv1.Command_PauseQueue{PauseQueue: test.earlier}})
+		}
+		w.deleteStep(nil)
+		if pause := w.stats().GetPause(); (pause != nil) != (test.format == 14) || pause.GetUntilMs() != test.pausedMS {
+			t.Errorf("%s: the pause is %v", name, pause)
+		}
+	}
+}
+
 // Promise Q15: a job that is enqueued during a deletion is not lost.
 func TestDeleteKeepsNewJobs(t *testing.T) {
 	w := bulkWorld(t)
 	w.fill(1100, &logv1.Enqueue{})
-	step := func(cursor *logv1.JobCursor) *logv1.DeleteQueueResult {
-		return w.must(&logv1.Command{Body: &logv1.Command_DeleteQueue{DeleteQueue: &logv1.DeleteQueue{Queue: worldQueue, Cursor: cursor}}}).GetDeleteQueue()
-	}
+	step := w.deleteStep
 	first := step(nil)
 	w.fill(1, &logv1.Enqueue{})
 	if last := step(first.GetNext()); last.GetRemoved() != 100 || last.GetNext() != nil || last.GetNewJobs() != 1 || w.stats().GetReady() != 1 {

@@ -75,8 +75,8 @@ func (q *openQueue) grant(j *job, worker *storagev1.QueueWaiterRecord, waited bo
 	limit := cmp.Or(j.rec.TimeoutMs, q.rec.GetPolicy().GetJobTimeoutMs())
 	if since(q.tx, format14) {
 		j.rec.MayStart = j.rec.Unconfirmed && !last && !j.rec.MustConfirm && (limit == 0 || limit >= confirmWithinMS)
-		q.rec.LastClaimMs = int64(q.tx.Clock())
 	}
+	q.resetStall()
 	if limit > 0 {
 		j.rec.TimeoutDueMs = int64(later(q.tx, limit))
 	}

@@ -38,16 +38,35 @@ func SetQueuePolicy(tx Tx, cmd *logv1.SetQueuePolicy) (*logv1.SetQueuePolicyResu
 func PauseQueue(tx Tx, cmd *logv1.PauseQueue) (*logv1.PauseQueueResult, *logv1.Refusal) {
 	tx.NextRevision()
 	q := open(tx, cmd.GetQueue())
-	pause := &logv1.QueuePause{Reason: cmd.GetReason(), SinceMs: tx.WallMS()}
-	if paused(tx, &q.rec) {
-		pause.SinceMs = q.rec.Pause.SinceMs
-	}
-	if cmd.GetForMs() > 0 {
-		pause.UntilMs = int64(later(tx, cmd.GetForMs()))
-	}
-	q.rec.Pause = pause
+	q.pause(cmd.GetReason(), cmd.GetForMs())
 	q.close()
 	return &logv1.PauseQueueResult{}, nil
+}
+
+// pause replaces the queue's pause. It has no end unless ms is positive.
+func (q *openQueue) pause(reason string, ms int64) {
+	pause := &logv1.QueuePause{Reason: reason, SinceMs: q.tx.WallMS()}
+	if paused(q.tx, &q.rec) {
+		pause.SinceMs = q.rec.Pause.SinceMs
+	}
+	if ms > 0 {
+		pause.UntilMs = int64(later(q.tx, ms))
+	}
+	q.rec.Pause = pause
+}
+
+// pauseAtLeast pauses the queue for ms, unless its pause lasts longer.
+func (q *openQueue) pauseAtLeast(reason string, ms int64) {
+	if p := q.rec.Pause; p == nil || p.UntilMs != 0 && Clock(p.UntilMs) < later(q.tx, ms) {
+		q.pause(reason, ms)
+	}
+}
+
+func (q *openQueue) endPause() {
+	if q.rec.Pause != nil {
+		q.rec.Pause = nil
+		q.resetStall()
+	}
 }
 
 // ResumeQueue ends a pause. It has no effect without one.
@@ -59,7 +78,7 @@ func ResumeQueue(tx Tx, cmd *logv1.ResumeQueue) (*logv1.ResumeQueueResult, *logv
 	if !paused(tx, &q.rec) {
 		return &logv1.ResumeQueueResult{}, nil
 	}
-	q.rec.Pause = nil
+	q.endPause()
 	q.unblock()
 	return &logv1.ResumeQueueResult{WasPaused: true}, nil
 }
@@ -71,7 +90,7 @@ func wakeQueue(tx Tx, queue string) {
 		return
 	}
 	if !paused(tx, &q.rec) {
-		q.rec.Pause = nil
+		q.endPause()
 	}
 	q.unblock()
 }
@@ -173,7 +192,8 @@ func (q *openQueue) setTimer(due Clock) {
 // dropFlow removes the policy and the pause.
 func (q *openQueue) dropFlow() {
 	if q.rec.Policy != nil || q.rec.Pause != nil || q.rec.WakeMs != 0 {
-		q.rec.Policy, q.rec.Pause, q.rec.RateMissing, q.rec.RateAtMs = nil, nil, 0, 0
+		q.rec.Policy, q.rec.RateMissing, q.rec.RateAtMs = nil, 0, 0
+		q.endPause()
 		q.unblock()
 	}
 }

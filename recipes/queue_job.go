@@ -63,6 +63,9 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 	if state != logv1.JobState_JOB_STATE_READY {
 		q.tx.Set(stateKey(q.tx, q.name, state, j.id), []byte{})
 	}
+	if q.rec.Claimed > 0 && q.rec.Ready+q.rec.Blocked == 0 { // no job has waited until now
+		q.resetStall()
+	}
 	q.countInLane(j, 1)
 	*q.count(state)++
 	save(q.tx, jobKey(q.tx, q.name, j.id), &j.rec)

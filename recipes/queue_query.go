@@ -199,10 +199,10 @@ func queueStats(r Reader, queue string, rec *storagev1.QueueRecord) *queryv1.Que
 
 // stalled returns for how long jobs have waited for claimed ones without any new claim, or nil if none do.
 func stalled(r Reader, rec *storagev1.QueueRecord, stats *queryv1.QueueStats) *int64 {
-	if rec.Claimed == 0 || rec.Ready+rec.Blocked == 0 || rec.LastClaimMs == 0 || stats.Pause != nil || stats.HeldBy == queryv1.HeldBy_HELD_BY_RATE {
+	if rec.Claimed == 0 || rec.Ready+rec.Blocked == 0 || rec.StallFromMs == 0 || stats.Pause != nil || stats.HeldBy == queryv1.HeldBy_HELD_BY_RATE {
 		return nil
 	}
-	ms := int64(r.Clock()) - rec.LastClaimMs
+	ms := int64(r.Clock()) - max(rec.StallFromMs, rec.GetPause().GetUntilMs()) // the pause's timer may not have fired
 	if rec.Blocked == 0 {
 		ms = min(ms, stats.OldestReadyMs)
 	}

@@ -42,8 +42,9 @@ type QueueRecord struct {
 	AckedTotal    int64 `protobuf:"varint,10,opt,name=acked_total,json=ackedTotal,proto3" json:"acked_total,omitempty"`
 	NackedTotal   int64 `protobuf:"varint,11,opt,name=nacked_total,json=nackedTotal,proto3" json:"nacked_total,omitempty"`
 	ExpiredTotal  int64 `protobuf:"varint,12,opt,name=expired_total,json=expiredTotal,proto3" json:"expired_total,omitempty"`
-	// The log clock of the last claim.
-	LastClaimMs int64           `protobuf:"varint,13,opt,name=last_claim_ms,json=lastClaimMs,proto3" json:"last_claim_ms,omitempty"`
+	// The log clock from which a stall counts: that of the last claim, the end of a pause, or the
+	// first job that waits for claimed ones.
+	StallFromMs int64           `protobuf:"varint,13,opt,name=stall_from_ms,json=stallFromMs,proto3" json:"stall_from_ms,omitempty"`
 	Policy      *v1.QueuePolicy `protobuf:"bytes,14,opt,name=policy,proto3" json:"policy,omitempty"`
 	Pause       *v1.QueuePause  `protobuf:"bytes,15,opt,name=pause,proto3" json:"pause,omitempty"`
 	// The bucket of policy.rate, as in a RateRecord.
@@ -175,9 +176,9 @@ func (x *QueueRecord) GetExpiredTotal() int64 {
 	return 0
 }
 
-func (x *QueueRecord) GetLastClaimMs() int64 {
+func (x *QueueRecord) GetStallFromMs() int64 {
 	if x != nil {
-		return x.LastClaimMs
+		return x.StallFromMs
 	}
 	return 0
 }
@@ -756,7 +757,7 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"ackedTotal\x12!\n" +
 	"\fnacked_total\x18\v \x01(\x03R\vnackedTotal\x12#\n" +
 	"\rexpired_total\x18\f \x01(\x03R\fexpiredTotal\x12\"\n" +
-	"\rlast_claim_ms\x18\r \x01(\x03R\vlastClaimMs\x124\n" +
+	"\rstall_from_ms\x18\r \x01(\x03R\vstallFromMs\x124\n" +
 	"\x06policy\x18\x0e \x01(\v2\x1c.conclave.log.v1.QueuePolicyR\x06policy\x121\n" +
 	"\x05pause\x18\x0f \x01(\v2\x1b.conclave.log.v1.QueuePauseR\x05pause\x12!\n" +
 	"\frate_missing\x18\x10 \x01(\x03R\vrateMissing\x12\x1c\n" +

@@ -38,7 +38,7 @@ func (m *QueueRecord) CloneVT() *QueueRecord {
 	r.AckedTotal = m.AckedTotal
 	r.NackedTotal = m.NackedTotal
 	r.ExpiredTotal = m.ExpiredTotal
-	r.LastClaimMs = m.LastClaimMs
+	r.StallFromMs = m.StallFromMs
 	r.RateMissing = m.RateMissing
 	r.RateAtMs = m.RateAtMs
 	r.WakeMs = m.WakeMs
@@ -249,7 +249,7 @@ func (this *QueueRecord) EqualVT(that *QueueRecord) bool {
 	if this.ExpiredTotal != that.ExpiredTotal {
 		return false
 	}
-	if this.LastClaimMs != that.LastClaimMs {
+	if this.StallFromMs != that.StallFromMs {
 		return false
 	}
 	if equal, ok := interface{}(this.Policy).(interface{ EqualVT(*v1.QueuePolicy) bool }); ok {
@@ -639,8 +639,8 @@ func (m *QueueRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x72
 	}
-	if m.LastClaimMs != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastClaimMs))
+	if m.StallFromMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.StallFromMs))
 		i--
 		dAtA[i] = 0x68
 	}
@@ -1211,8 +1211,8 @@ func (m *QueueRecord) SizeVT() (n int) {
 	if m.ExpiredTotal != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ExpiredTotal))
 	}
-	if m.LastClaimMs != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastClaimMs))
+	if m.StallFromMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.StallFromMs))
 	}
 	if m.Policy != nil {
 		if size, ok := interface{}(m.Policy).(interface {
@@ -1712,9 +1712,9 @@ func (m *QueueRecord) UnmarshalVT(dAtA []byte) error {
 			}
 		case 13:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field LastClaimMs", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field StallFromMs", wireType)
 			}
-			m.LastClaimMs = 0
+			m.StallFromMs = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -1724,7 +1724,7 @@ func (m *QueueRecord) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.LastClaimMs |= int64(b&0x7F) << shift
+				m.StallFromMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -3461,9 +3461,9 @@ func (m *QueueRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 		case 13:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field LastClaimMs", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field StallFromMs", wireType)
 			}
-			m.LastClaimMs = 0
+			m.StallFromMs = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -3473,7 +3473,7 @@ func (m *QueueRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.LastClaimMs |= int64(b&0x7F) << shift
+				m.StallFromMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
