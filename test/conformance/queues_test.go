@@ -47,6 +47,24 @@ func (r *rig) jobIn(id conclave.JobID, state conclave.JobState) (job *conclave.J
 	return job
 }
 
+// closeBefore closes the client of a running worker while the response with a job is delayed, and checks
+// that the job keeps its attempt.
+func (r *rig) closeBefore(deliver chan<- bool, worker *operation, id conclave.JobID) {
+	returned, confirm := r.delay("NackJob")
+	closing := r.start("release", fields{"of": worker})
+	select {
+	case <-returned: // the client has not waited for the response
+	case <-time.After(700 * time.Millisecond):
+	}
+	deliver <- true
+	r.await("the job's return", returned)
+	r.elapse(200 * time.Millisecond)
+	r.require(len(r.Calls("RevokeLease")) == 0, "the session was revoked before the job's return was confirmed")
+	confirm <- true
+	closing.response()
+	r.require(r.jobIn(id, conclave.JobReady).Attempt == 0, "closing has used an attempt")
+}
+
 // queueCases are about workers.
 var queueCases = map[string]func(*rig){
 	"JobHasItsToken": func(r *rig) {
@@ -226,6 +244,24 @@ var queueCases = map[string]func(*rig){
 		worker.response()
 		r.jobIn(first, conclave.JobDone)
 		r.require(r.jobIn(next, conclave.JobReady).Attempt == 0, "the shutdown has used an attempt")
+	},
+
+	"CloseReturnsTheJobOfAnAck": func(r *rig) {
+		first, next := r.enqueue(), r.enqueue()
+		arrived, deliver := r.delay("Txn")
+		worker := r.work(1)
+		r.do("finish", fields{"of": worker, "job": worker.event("job").Job})
+		r.await("the ack", arrived)
+		r.closeBefore(deliver, worker, next)
+		r.jobIn(first, conclave.JobDone)
+	},
+
+	"CloseReturnsTheJobOfAClaim": func(r *rig) {
+		id := r.enqueue()
+		arrived, deliver := r.delay("ClaimJobs")
+		worker := r.work(1)
+		r.await("the claim", arrived)
+		r.closeBefore(deliver, worker, id)
 	},
 
 	"JobStartsBeforeItsConfirmation": func(r *rig) {

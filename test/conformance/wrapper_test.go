@@ -35,6 +35,7 @@ const (
 	oneCall      = "each command is a client of its own, with one call"
 	oneSession   = "a wrapper has one session for one request, and ends it when that fails"
 	noBalancer   = "the CLI sends no requests to instances"
+	stopsFirst   = "a wrapper closes its client only after it has stopped its worker"
 	noLockObject = "wrappers share no lock object"
 	noCommit     = "only the wrapper releases its hold, after its child has ended"
 )
@@ -66,6 +67,8 @@ var notForWrapper = map[string]string{
 	"BalancerResendsOnlyIdempotentRequests": noBalancer,
 	"RegistrationWaitsForItsID":             "a wrapper watches the service instead of repeating its request",
 	"RegistrationTakesOverAfterRejections":  "the Go SDK forgets no lost session, and the wrapper's pauses would exceed the case's time",
+	"CloseReturnsTheJobOfAnAck":             stopsFirst,
+	"CloseReturnsTheJobOfAClaim":            stopsFirst,
 	"ClockDrift":                            "the clock of a released binary cannot be advanced; the margin is the Go SDK's",
 	"Fork":                                  "a child inherits no client",
 	"HugeFailure":                           "the reason of a failure is the child's exit code",

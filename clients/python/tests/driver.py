@@ -168,6 +168,7 @@ class Operation(Request):
             if failure := outcome.result():
                 raise RuntimeError(failure)
 
+        self.release = client.close
         client.queue(self.name).work(handle, stop=self.stop, **self.work_options())
 
     def do_finish(self):

@@ -149,6 +149,7 @@ class Operation(Request):
             if failure:
                 raise RuntimeError(failure)
 
+        self.release = client.close
         await client.queue(self.name).work(handle, **self.work_options())
 
     async def do_finish(self):

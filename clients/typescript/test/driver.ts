@@ -178,7 +178,10 @@ const operations: Record<string, Operation> = {
     );
     return {};
   },
-  async work({ name, concurrency, claim_ms, grace_ms, ttl_ms }, { controller: { signal }, jobs }, emit) {
+  async work({ name, concurrency, claim_ms, grace_ms, ttl_ms }, state, emit) {
+    const { jobs } = state;
+    const { signal } = state.controller;
+    state.release = () => client.close();
     await client.queue(name, { format: "text" }).work(
       (job) =>
         new Promise<void>((resolve, reject) => {

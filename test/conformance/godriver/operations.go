@@ -66,6 +66,7 @@ func (o *operation) run() (fields, error) {
 		return nil, client.WithSession(o.ctx, o.lead, o.sessionOptions()...)
 	case "work":
 		return nil, client.WithSession(o.ctx, func(ctx context.Context, s *conclave.Session) error {
+			o.release = func() error { return s.Close(o.ctx) }
 			return s.Worker(o.Name, conclave.WithClaimFor(millis(o.Claim))).Work(ctx, o.Concurrency, o.handle, conclave.FinishWithin(millis(o.Grace)))
 		}, o.sessionOptions()...)
 	case "finish":

@@ -78,8 +78,11 @@ class Core:
         try:
             try:
                 deadline = now() + _CLEANUP_TIMEOUT
-                for done in self._cleanups.copy():
-                    done.wait(deadline - now())
+                # A task may add another: an ack that is in flight claims the next job.
+                while (pending := self._cleanups.copy()) and now() < deadline:
+                    for done in pending:
+                        done.wait(deadline - now())
+                        self._cleanups.discard(done)
             finally:  # also after a KeyboardInterrupt
                 leases = self.leases.copy()
                 for lease in leases:

@@ -124,13 +124,17 @@ class Worker:
         wait = min(self._claim_for / 3, _MAX_WAIT)
         request = self._request(lease, free) | {"wait": to_duration(wait), "allowEmpty": True}
         claim = _Claim(lease, self._queue, ("queue", self._queue))
+        settled = Signal()
+        lease.core.delay_close(settled)  # revoking the session would cost a job in transit an attempt
         try:
-            response, grants = claim.run(request, wait, math.inf)
+            runs = self._runs(claim, *claim.run(request, wait, math.inf))
         except Error as error:
             if error.reason == "WAIT_TIMEOUT":
                 return
             raise
-        for run in self._runs(claim, response, grants):
+        finally:
+            settled.fire()
+        for run in runs:
             self._running.append(lease.core.threads.spawn(partial(self._fill_slot, lease, run)))
 
     def _request(self, lease: Lease, jobs: int) -> api.ClaimJobsRequest:
