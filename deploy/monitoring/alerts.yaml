@@ -232,7 +232,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Queue {{ $labels.name }} has ready jobs and no worker."
-          description: "Start the workers."
+          description: "Start the workers. If they are running, check whether their handlers hang."
       - alert: ConclaveDeadJobs
         expr: max by (job, ns, name) (conclave_queue_jobs{state="dead"}) > 0
         for: 15m

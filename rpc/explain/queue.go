@@ -42,6 +42,9 @@ func (e *Explainer) queue() {
 		e.say(0, "queue {} has {} ready and {} claimed", ref, sentence.Count(s.Ready, "job"), s.Claimed)
 	case s.Ready > 0:
 		e.say(0, "queue {} has {} ready, but no worker is claiming jobs", ref, sentence.Count(s.Ready, "job"))
+		if s.ExpiredTotal > 0 {
+			e.say(1, "{} expired or timed out; if workers are running, check whether their handlers hang", sentence.Count(s.ExpiredTotal, "claim"))
+		}
 	case s.Delayed+s.Claimed+s.Blocked+s.Dead == 0:
 		e.say(0, "queue {} is empty; waiting workers: {}", ref, s.WaitingWorkers)
 	default:
