@@ -129,9 +129,12 @@ func repeat(ctx context.Context, step benchStep, begin, end time.Time) (own late
 	}
 }
 
+// fillBytes is the approximate size of a transaction of fill, well below the limit of a request.
+const fillBytes = 512 << 10
+
 // fill writes all keys for the reads.
 func (p benchPlan) fill(ctx context.Context, c *conclave.Client) error {
-	const batch = 100
+	batch := min(100, 1+fillBytes/(1+p.valueSize))
 	for first := 0; first < p.keys; first += batch {
 		var ops []conclave.Op
 		for i := first; i < min(first+batch, p.keys); i++ {
