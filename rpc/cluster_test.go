@@ -44,6 +44,23 @@ func TestCompareHashes(t *testing.T) {
 	}
 }
 
+// The next shard has a quorum, although no time is left for its proposal.
+func TestCompareHashesAfterASlowShard(t *testing.T) {
+	f, c, _ := newFake()
+	status := ledBy("a")
+	status.Shards = append(status.Shards, cluster.ShardStatus{Shard: 4})
+	f.set(status)
+	c.cluster = administered{fake: f, hashes: []cluster.NodeHash{{Node: "a", Hash: "x"}}}
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	res, err := clusterHandler{core: c}.CompareHashes(ctx, &conclavev1.CompareHashesRequest{})
+	shards := res.GetShards()
+	if err != nil || len(shards) != 2 || !shards[0].GetEqual() || shards[1].GetEqual() ||
+		!strings.Contains(shards[1].GetReplicas()[0].GetProblem(), "timeout") {
+		t.Errorf("got %v, %v", res, err)
+	}
+}
+
 func TestStatusTellsProblems(t *testing.T) {
 	f, c, drain := newFake()
 	f.set(ledBy(""))
