@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os/exec"
@@ -64,7 +65,7 @@ func startDriver(t *testing.T, start command, env []string) *driver {
 		for lines.Buffer(nil, 4<<20); lines.Scan(); {
 			d.receive(lines.Bytes())
 		}
-		d.note("exit", fmt.Append(nil, d.cmd.Wait()))
+		d.note("exit", fmt.Append(nil, errors.Join(lines.Err(), d.cmd.Wait())))
 	}()
 	t.Cleanup(func() {
 		_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL) // it may have exited

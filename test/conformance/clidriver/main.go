@@ -91,4 +91,5 @@ func main() {
 		operations.Store(o.ID, o)
 		go func() { o.emit(o.run()) }()
 	}
+	check(lines.Err())
 }

@@ -127,6 +127,7 @@ func (p *process) pipe(readers *sync.WaitGroup, each func([]byte)) *os.File {
 				each(lines.Bytes())
 			}
 		}
+		check(lines.Err())
 	})
 	return write
 }

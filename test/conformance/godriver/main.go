@@ -111,4 +111,7 @@ func main() {
 		operations.Store(o.ID, o)
 		go func() { o.emit(o.run()) }()
 	}
+	if err := lines.Err(); err != nil {
+		log.Fatal(err)
+	}
 }
