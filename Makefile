@@ -34,7 +34,7 @@ SOAKTIME ?= 45m
 FAULTS_OUT ?= runs
 
 MODULE  := github.com/conclavehq/conclave
-MODULES := . benchmarks deploy examples/gocron examples/outbox test/compat test/compat/gozero/program test/database
+MODULES := . benchmarks deploy examples/gocron examples/outbox test/compat test/compat/gozero/program test/database tools
 
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
@@ -242,7 +242,7 @@ lint: $(BUF) $(VITE) $(TSC) ## Check format, protos, go vet, staticcheck, TypeSc
 	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml $(SCRIPTS)
 	$(PYTHON) ruff format --no-cache --config clients/python/pyproject.toml --check test/database
 	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null $(SCRIPTS)
-	for module in $(MODULES); do go -C "$$module" vet ./...; done
+	vet=$$(go -C tools tool -n $(MODULE)/tools/vet) && for module in $(MODULES); do (cd "$$module" && GOGC=200 "$$vet" ./...); done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
 	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/database examples/gocron examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
 	$(TEST) ./internal/lint

@@ -59,7 +59,7 @@ func all(lists ...[]string) []string {
 
 // everywhere is any directory of the module.
 var everywhere = []string{".", "benchmarks/...", "cluster/...", "cmd/...", "conclavetest/...", "console/...", "embed/...",
-	"examples/...", "inspect/...", "internal/...", "node/...", "recipes/...", "rights/...", "rpc/...", "sdk/...", "statemachine/...", "test/..."}
+	"examples/...", "inspect/...", "internal/...", "node/...", "recipes/...", "rights/...", "rpc/...", "sdk/...", "statemachine/...", "test/...", "tools/..."}
 
 var bans = []ban{
 	{
