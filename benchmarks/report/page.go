@@ -15,6 +15,7 @@ const introduction = `# Benchmark results
 The peers are %s.
 
 Each figure is the median of %d runs. The ratio is Conclave's figure ÷ the peer's, with its range over the pairs of runs.
+The machine's speed varies during a run, so compare figures only within a row.
 Each system uses its own client unless noted. See the [method](README.md#method), and repeat a row with
 ` + "`make bench ARGS='-workloads NAME'`" + `.
 `

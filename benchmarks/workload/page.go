@@ -28,7 +28,7 @@ func Page() []Section {
 		section("Locks and elections", `2ms-mutex mutex-32 mutex-256 lock-256 election-16 curator-lock-32
 			redis-lock-1 redis-lock-256 postgres-lock-1 postgres-lock-256 postgres-mutex-32 python-lock typescript-lock`,
 			"One node unless noted. A handoff lasts from the start of an unlock until the next caller holds the lock. Redis locks with `SET NX`.\n"+
-				"PostgreSQL's advisory locks are in memory only. Neither has a fencing token."),
+				"PostgreSQL's advisory locks are in memory only. Neither has a fencing token. The locks of redis-py and etcd3 poll."),
 		section("Service registration", "curator-removal dns-10000",
 			"A process with 30 instances is killed, and a watcher times their removal. Each has its own session with a TTL of 10 s."),
 		section("Job queues", `jetstream-0ms-enqueue jetstream-0ms-backlog-1 jetstream-0ms-backlog-16 jetstream-0ms-backlog-256 jetstream-0ms-wake
@@ -40,7 +40,8 @@ func Page() []Section {
 			watch-delay redis-get-1 redis-put-1 redis-put-8 postgres-get-1 postgres-put-1 postgres-put-64`,
 			"One node unless noted. Gets are linearizable."),
 		section("Footprint", "idle idle-3 bounds-steady bounds-overwrite bounds-overwrite-256 sessions",
-			"One node unless noted. Memory is resident memory, for all nodes together. Anonymous memory excludes mapped files: the program, and etcd's database."),
+			"One node unless noted. Memory is resident memory, for all nodes together. Anonymous memory excludes mapped files: the program, and etcd's database.\n"+
+				"Both systems have etcd's heartbeat interval of 100 ms. With its default of 60 ms, an idle Conclave needs more CPU time than shown."),
 		section("Large operations", "kubernetes bounds-compact bounds-delete backup",
 			"One node unless noted. A stall is the longest concurrent put."),
 	}
