@@ -61,9 +61,11 @@ func TestStrayIsReported(t *testing.T) {
 	t.Parallel()
 	three := startCluster(t, 3)
 	first, second, stray := three.nodes[0], three.nodes[1], three.nodes[2]
-	for _, n := range three.nodes {
-		n.kill()
-	}
+	// A node rejects only peers whose registration it knows. The read applies them, and the stop stores that.
+	stray.on(t, "namespace", "list").ok(t)
+	stray.stop()
+	first.kill()
+	second.kill()
 	for _, n := range []*node{first, second} {
 		if err := os.RemoveAll(n.dir); err != nil {
 			t.Fatal(err)
