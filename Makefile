@@ -103,7 +103,7 @@ LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestG
 TESTED  = $(eval TESTED := $(LIST))$(TESTED)
 PRODUCT = $(filter-out ./test/% ./internal/lint,$(TESTED))
 HARNESS = $(filter ./test/faults% ./test/fuzz ./test/soak,$(TESTED))
-SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./internal/lint ./test/released ./test/sim% ./test/process ./test/scale ./test/hostile ./test/console ./test/conformance,$(TESTED))
+SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./internal/lint ./test/released ./test/holds ./test/sim% ./test/process ./test/scale ./test/hostile ./test/console ./test/conformance,$(TESTED))
 
 # `make test` has only the core, because compiling and linking a package's tests takes longer than running them.
 # go test reports packages in the order of its arguments, so the quickest come first.
@@ -113,6 +113,9 @@ FAST = $(filter-out ./internal/boltfile ./internal/etcdsource ./internal/migrate
 # Tests of product packages that have wall-clock bounds, and those that download Debian's etcd.
 TIMED  := TestOverload|TestChildEndsWithinItsGrace|TestChildHasItsTime
 DEBIAN := TestSameAsEtcd|TestEtcdctl
+
+# The system tests that build an old release, as most tests of test/holds do.
+RELEASED := TestUpgradeAlerts|TestUpgradeAddRemoveAndReplace|TestMixedWithTheLastRelease|TestStreamThatCannotOpenFails|TestReleasedClientStreamsOnTheEtcdPort
 
 # The tests of the clients that run for every commit.
 CLIENTS := TestProduction|TestWire|TestPackages
@@ -146,10 +149,12 @@ test-production: build ## Run the tests of the SDK, the CLI and the examples in 
 test-e2e: test-system test-released test-process test-scale test-hostile ## Test real processes, permissions and old releases; needs the git history
 
 test-system: build
-	$(TEST) -p=2 $(SYSTEM)
+	$(TEST) -p=2 -skip='^($(RELEASED))$$' $(SYSTEM)
 
 test-released: build
 	$(TEST) ./test/released
+	$(TEST) ./test/holds
+	$(TEST) -p=2 -run='^($(RELEASED))$$' ./test/monitoring ./test/rights ./test/runbooks
 
 test-process: build
 	$(TEST) ./test/process
