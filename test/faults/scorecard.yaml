@@ -12,10 +12,10 @@ outage:
     p99: 0
     max: 0
 control:
-    lost: 30
-    updates: 2968
+    lost: 44
+    updates: 3295
     guarded_lost: 0
-    guarded_updates: 2938
+    guarded_updates: 3251
 rows:
     - fault: F05
       profile: production
@@ -23,60 +23,60 @@ rows:
       runs: 1
       passed: 1
       injections: 3
-      recovery: 147ms
-      commits: [325221c1b3]
+      recovery: 80ms
+      commits: [1b35ef596c]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
-      operations: {breaks: 241, compactions: 309, counters: 498, elections: 1338, guarded: 821, leases: 2083, lists: 591, locks: 891, meetings: 267, mutexes: 605, namespaces: 1419, numbers: 386, partitions: 534, permissions: 21, queues: 843, rates: 239, registers: 2003, registry: 848, schedules: 161, shutdowns: 18, watches: 14820}
+      operations: {breaks: 258, compactions: 309, counters: 515, elections: 1484, guarded: 848, leases: 1907, lists: 617, locks: 884, meetings: 258, mutexes: 894, namespaces: 1277, numbers: 371, partitions: 566, permissions: 19, queues: 881, rates: 244, registers: 2119, registry: 854, schedules: 171, shutdowns: 19, watches: 12375}
     - fault: F20
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 3
-      recovery: 91ms
-      commits: [325221c1b3]
+      recovery: 85ms
+      commits: [1b35ef596c]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
-      operations: {breaks: 292, compactions: 490, counters: 788, elections: 1659, guarded: 1124, leases: 2607, lists: 884, locks: 978, meetings: 450, mutexes: 693, namespaces: 1479, numbers: 605, partitions: 739, permissions: 19, queues: 1662, rates: 437, registers: 3197, registry: 957, schedules: 190, shutdowns: 18, watches: 23983}
+      operations: {breaks: 205, compactions: 390, counters: 610, elections: 1295, guarded: 867, leases: 1299, lists: 769, locks: 845, meetings: 252, mutexes: 820, namespaces: 1292, numbers: 373, partitions: 480, permissions: 14, queues: 961, rates: 299, registers: 2452, registry: 830, schedules: 164, shutdowns: 16, watches: 13145}
     - fault: F21
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 5
-      recovery: 86ms
-      commits: [325221c1b3]
+      recovery: 74ms
+      commits: [1b35ef596c]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
-      operations: {breaks: 269, compactions: 366, counters: 561, elections: 1388, guarded: 862, leases: 2219, lists: 756, locks: 853, meetings: 216, mutexes: 749, namespaces: 1754, numbers: 381, partitions: 559, permissions: 17, queues: 992, rates: 244, registers: 2222, registry: 823, schedules: 167, shutdowns: 21, watches: 16378}
+      operations: {breaks: 282, compactions: 392, counters: 691, elections: 1431, guarded: 979, leases: 2154, lists: 778, locks: 964, meetings: 316, mutexes: 651, namespaces: 1628, numbers: 511, partitions: 757, permissions: 20, queues: 1337, rates: 352, registers: 2713, registry: 975, schedules: 179, shutdowns: 23, watches: 16593}
     - fault: all
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 33
-      recovery: 309ms
-      commits: [325221c1b3]
+      recovery: 221ms
+      commits: [1b35ef596c]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
-      operations: {breaks: 1179, compactions: 2308, counters: 3496, elections: 6342, guarded: 3971, leases: 5273, lists: 3959, locks: 4235, meetings: 1376, mutexes: 3056, namespaces: 5530, numbers: 2528, partitions: 2379, permissions: 111, queues: 6328, rates: 1656, registers: 14456, registry: 5156, schedules: 1025, shutdowns: 108, watches: 91392}
+      operations: {breaks: 1490, compactions: 2912, counters: 4511, elections: 8170, guarded: 4489, leases: 6351, lists: 4936, locks: 5126, meetings: 1618, mutexes: 3915, namespaces: 6913, numbers: 3084, partitions: 3330, permissions: 114, queues: 8410, rates: 2237, registers: 19158, registry: 6105, schedules: 1095, shutdowns: 169, watches: 116762}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 18
-      recovery: 209ms
-      commits: [325221c1b3]
+      recovery: 471ms
+      commits: [1b35ef596c]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
-      operations: {breaks: 481, compactions: 896, counters: 1432, elections: 2832, guarded: 1834, leases: 2790, lists: 1659, locks: 1912, meetings: 528, mutexes: 1599, namespaces: 2272, numbers: 1003, partitions: 1076, permissions: 43, queues: 2507, rates: 708, registers: 6016, registry: 2054, schedules: 376, shutdowns: 41, watches: 35287}
+      operations: {breaks: 662, compactions: 1054, counters: 1691, elections: 3387, guarded: 1999, leases: 2971, lists: 1896, locks: 2283, meetings: 852, mutexes: 1723, namespaces: 2931, numbers: 1248, partitions: 1305, permissions: 53, queues: 3258, rates: 917, registers: 7216, registry: 2441, schedules: 431, shutdowns: 49, watches: 44965}
     - fault: mistakes
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 14
-      recovery: 286ms
-      commits: [325221c1b3]
+      recovery: 185ms
+      commits: [1b35ef596c]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
-      operations: {breaks: 739, compactions: 1155, counters: 1730, elections: 4071, guarded: 2519, leases: 3363, lists: 2138, locks: 2669, meetings: 800, mutexes: 2117, namespaces: 3640, numbers: 1342, partitions: 1467, permissions: 67, queues: 3300, rates: 913, registers: 6852, registry: 2969, schedules: 571, shutdowns: 57, watches: 47867}
+      operations: {breaks: 634, compactions: 944, counters: 1517, elections: 3205, guarded: 2063, leases: 3299, lists: 1802, locks: 2242, meetings: 756, mutexes: 1776, namespaces: 2753, numbers: 1146, partitions: 1244, permissions: 48, queues: 2964, rates: 792, registers: 6222, registry: 2166, schedules: 392, shutdowns: 46, watches: 50259}
 hunts:
     - commit: da2bfa5c75
       first_seed: 1001401
@@ -186,6 +186,18 @@ hunts:
       moves: 10431
       operations: 3615611
       waits: {drain: 23.685s, health: 887ms, moves: 2.62s, restart: 7.535s}
+    - commit: 1b35ef596c
+      first_seed: 1004001
+      duration: 30s
+      runs: 303
+      repeated: 6
+      simulated: 3h39m57.812s
+      cpu: 46m53.418s
+      wall: 1h6m46s
+      by_fault: {F01: 105, F02: 109, F03: 74, F04: 99, F05: 83, F06: 90, F07: 109, F08: 96, F09: 121, F10: 109, F11: 129, F12: 102, F13: 113, F14: 110, F15: 68, F16: 74, F17: 107, F18: 87, F19: 57, F20: 39, F21: 76, F22: 63, F28: 175, F29: 50, F31: 57, F32: 54, F33: 89, F34: 60, F35: 53, F36: 91, F37: 98}
+      moves: 4074
+      operations: 1493439
+      waits: {drain: 22.883s, health: 790ms, moves: 2.221s, restart: 7.58s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
