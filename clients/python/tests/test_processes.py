@@ -70,6 +70,20 @@ def test_exception_of_a_signal_handler_ends_a_wait(settings, kind):
     assert run(program, settings) == (0, ["mine"] * 6)
 
 
+def test_close_in_a_signal_handler_does_not_wait_for_its_own_thread(settings):
+    program = """
+        conclave._core._CLEANUP_TIMEOUT = 3600
+        client = conclave.Client()
+        signal.signal(signal.SIGALRM, lambda *_: client.close())
+        signal.setitimer(signal.ITIMER_REAL, 1)
+        try:
+            client.queue("q").work(print)
+        except conclave.Closed:
+            print("closed")
+    """
+    assert run(program, settings) == (0, ["closed"])
+
+
 def test_signal_waits_for_the_drain(settings):
     program = """
         client = conclave.Client()

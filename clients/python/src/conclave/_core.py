@@ -4,6 +4,7 @@ import math
 import os
 import socket
 import weakref
+from threading import get_ident
 from typing import Protocol
 
 from . import api
@@ -60,16 +61,16 @@ class Core:
         self.ids = RequestIDs()
         self.wait_ids = RequestIDs()  # separate, because a wait holds back done_below
         self.leases: set[OpenLease] = set()
-        self._cleanups: set[Signal] = set()
+        self._cleanups: dict[Signal, int | None] = {}
 
     def signals(self) -> tuple[Signal, ...]:
         """Returns the signals that interrupt a call of the current thread."""
         return (*scope.get(), self.closed)
 
-    def delay_close(self, done: Signal) -> None:
+    def delay_close(self, done: Signal, *, in_this_thread: bool = False) -> None:
         """Makes `close` wait briefly for a task that needs its session to clean up after `closing`."""
-        self._cleanups.add(done)
-        done.subscribe(lambda: self._cleanups.discard(done))
+        self._cleanups[done] = get_ident() if in_this_thread else None
+        done.subscribe(lambda: self._cleanups.pop(done, None))
 
     def close(self) -> None:
         error = Closed("the client is closed; create a new one")
@@ -80,9 +81,10 @@ class Core:
                 deadline = now() + _CLEANUP_TIMEOUT
                 # A task may add another: an ack that is in flight claims the next job.
                 while (pending := self._cleanups.copy()) and now() < deadline:
-                    for done in pending:
-                        done.wait(deadline - now())
-                        self._cleanups.discard(done)
+                    for done, thread in pending.items():
+                        if thread != get_ident():  # a signal handler blocks the task that it interrupted
+                            done.wait(deadline - now())
+                        self._cleanups.pop(done, None)
             finally:  # also after a KeyboardInterrupt
                 leases = self.leases.copy()
                 for lease in leases:

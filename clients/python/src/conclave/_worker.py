@@ -125,7 +125,8 @@ class Worker:
         request = self._request(lease, free) | {"wait": to_duration(wait), "allowEmpty": True}
         claim = _Claim(lease, self._queue, ("queue", self._queue))
         settled = Signal()
-        lease.core.delay_close(settled)  # revoking the session would cost a job in transit an attempt
+        # Revoking the session would cost a job in transit an attempt.
+        lease.core.delay_close(settled, in_this_thread=True)
         try:
             runs = self._runs(claim, *claim.run(request, wait, math.inf))
         except Error as error:
