@@ -77,6 +77,13 @@ func diskErrors(ctx context.Context, s *Scene) error {
 	defer release()
 	call := []string{"fdatasync", "fsync", "pwrite64", "write"}[s.Rand.IntN(4)]
 	errno := []unix.Errno{unix.EIO, unix.ENOSPC}[s.Rand.IntN(2)]
+	if err = s.failCall(ctx, n, call, errno); IsNothing(err) && ctx.Err() == nil {
+		return s.failCall(ctx, n, "fdatasync", errno) // other calls are rare under a light load
+	}
+	return err
+}
+
+func (s *Scene) failCall(ctx context.Context, n *rig.Node, call string, errno unix.Errno) error {
 	leads := s.leads(ctx, n)
 	injector, err := n.Disk().Inject(n.PID(), disk.Injection{Calls: []string{call}, Errno: errno})
 	if err != nil {

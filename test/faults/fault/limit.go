@@ -37,6 +37,10 @@ func stateLimit(ctx context.Context, s *Scene) error {
 	steps := 0
 	for ; err == nil && steps < maxBallast; steps++ {
 		err = addBallast(ctx, c, lease, steps)
+		// One rejection is not enough: a replica that catches up can pass through the limit.
+		if errors.Is(err, conclave.ErrNoSpace) && pause.For(ctx, time.Second) {
+			err = addBallast(ctx, c, lease, steps)
+		}
 	}
 	if !errors.Is(err, conclave.ErrNoSpace) {
 		return errors.Join(errors.New("the memory limit was not reached"), err)
