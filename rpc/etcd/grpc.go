@@ -114,7 +114,7 @@ func (s *Server) admit(ctx context.Context) error {
 	if err != nil {
 		return s.explain(ctx, err)
 	}
-	if s.cluster.Standing(where.Shard).LeaderID == 0 {
+	if !s.leaders.Await(ctx, where.Shard) {
 		return rpctypes.ErrGRPCNoLeader
 	}
 	return nil

@@ -63,7 +63,7 @@ func (s *Server) unhealthy(ctx context.Context, serializable bool) string {
 	ctx, cancel := context.WithTimeout(rights.Node(ctx), healthTimeout)
 	defer cancel()
 	where, err := s.where(ctx)
-	if err == nil && !serializable && s.cluster.Standing(where.Shard).LeaderID == 0 {
+	if err == nil && !serializable && !s.leaders.Await(ctx, where.Shard) {
 		return "RAFT NO LEADER"
 	}
 	if err == nil {

@@ -102,6 +102,34 @@ func TestLeaderless(t *testing.T) {
 	})
 }
 
+func TestRequiredLeaderIsAwaitedOncePerOutage(t *testing.T) {
+	onServer(t, func(t *testing.T, s *Server, f *fake) {
+		admit := func(name string, timeout time.Duration, want error, after time.Duration) {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			began := time.Now()
+			err := s.admit(metadata.NewIncomingContext(ctx, metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)))
+			if took := time.Since(began); !errors.Is(err, want) || took != after {
+				t.Errorf("%s: %v after %v, want %v after %v", name, err, took, want, after)
+			}
+		}
+		for range 2 {
+			for range 3 {
+				f.lead(0)
+				time.AfterFunc(595*time.Millisecond, func() { f.lead(2) })
+				admit("a transfer", time.Minute, nil, 600*time.Millisecond)
+			}
+			f.lead(0)
+			admit("a short timeout", 200*time.Millisecond, rpctypes.ErrGRPCNoLeader, 100*time.Millisecond)
+			admit("the start of an outage", time.Minute, rpctypes.ErrGRPCNoLeader, 900*time.Millisecond)
+			<-time.After(time.Minute)
+			admit("a long outage", time.Minute, rpctypes.ErrGRPCNoLeader, 0)
+			f.lead(1)
+			<-time.After(2 * leaders.Check)
+		}
+	})
+}
+
 // How a stream ends says why.
 func TestWatchEnds(t *testing.T) {
 	onServer(t, func(t *testing.T, s *Server, _ *fake) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/pause"
 )
 
 const (
@@ -16,6 +17,10 @@ const (
 	Patience = 3 * time.Second
 	// Check is how often the leaders are checked.
 	Check = 500 * time.Millisecond
+
+	// transferGrace covers a leadership transfer, and the status poll that reports it to a node without a replica.
+	transferGrace = time.Second
+	transferCheck = 10 * time.Millisecond
 )
 
 // Leaders records how long shards have had no leader.
@@ -31,6 +36,8 @@ type shard struct {
 	gone time.Time // when the leader was first missed; zero while there is one
 	over context.Context
 	end  context.CancelFunc
+
+	graceEnd time.Time // when calls of Await stop waiting; zero while there is a leader
 }
 
 // Cluster reports the leader that a node knows.
@@ -65,7 +72,7 @@ func (l *Leaders) look(now time.Time) {
 	for id, s := range l.shards {
 		switch {
 		case l.cluster.Standing(id).LeaderID != 0:
-			s.gone = time.Time{}
+			s.gone, s.graceEnd = time.Time{}, time.Time{}
 			if s.over.Err() != nil {
 				s.begin()
 			}
@@ -87,11 +94,44 @@ func (s *shard) begin() { s.over, s.end = context.WithCancel(context.Background(
 func (l *Leaders) Lost(id uint64) context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.shardLocked(id).over
+}
+
+// Await reports whether a shard has a leader. Balancing and moves transfer the leadership in a healthy
+// cluster, so it waits briefly for one: only at the start of an outage, and for at most half of ctx's timeout.
+func (l *Leaders) Await(ctx context.Context, id uint64) bool {
+	if l.cluster.Standing(id).LeaderID != 0 {
+		return true
+	}
+	l.mu.Lock()
+	s := l.shardLocked(id)
+	if s.graceEnd.IsZero() {
+		s.graceEnd = time.Now().Add(transferGrace)
+	}
+	wait := time.Until(s.graceEnd)
+	l.mu.Unlock()
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for l.cluster.Standing(id).LeaderID == 0 {
+		if !pause.For(ctx, transferCheck) {
+			return false
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.graceEnd = time.Time{}
+	return true
+}
+
+func (l *Leaders) shardLocked(id uint64) *shard {
 	s := l.shards[id]
 	if s == nil {
 		s = new(shard)
 		s.begin()
 		l.shards[id] = s
 	}
-	return s.over
+	return s
 }
