@@ -129,6 +129,7 @@ func (s *Scene) leaderGone() {
 
 // nothing takes back that the harm began: none was done.
 func (s *Scene) nothing() error {
+	s.End() // otherwise the checkers would treat the rest of the run as under a fault
 	s.target = ""
 	return errNothing
 }
