@@ -98,7 +98,7 @@ func (l *Leaders) Lost(id uint64) context.Context {
 }
 
 // Await reports whether a shard has a leader. Balancing and moves transfer the leadership in a healthy
-// cluster, so it waits briefly for one: only at the start of an outage, and for at most half of ctx's timeout.
+// cluster, so it waits briefly for one: in one period per outage, and for at most half of ctx's timeout.
 func (l *Leaders) Await(ctx context.Context, id uint64) bool {
 	if l.cluster.Standing(id).LeaderID != 0 {
 		return true

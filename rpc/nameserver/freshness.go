@@ -18,6 +18,8 @@ const (
 	// limit of one.
 	confirmInterval = 500 * time.Millisecond
 	confirmTimeout  = 2 * time.Second
+	// transferGrace is how long after a confirmation a missing leader may be due to a planned transfer.
+	transferGrace = 3 * confirmInterval
 	// startupDelay is how long a restarted node replays its log and looks for a leader before it answers
 	// from unconfirmed state.
 	startupDelay = 3 * time.Second
@@ -100,6 +102,9 @@ func (f *freshness) ageOf(at *time.Time) (_ time.Duration, confirmed bool) {
 	}
 	return time.Since(f.started), false
 }
+
+// recent reports whether a confirmation is so new that a read should wait for a missing leader.
+func recent(at *time.Time) bool { return at != nil && time.Since(*at) < transferGrace }
 
 // check returns an error if the local state must not be served. If complete is false, the node has
 // restarted without a quorum: its records may be served, but it may lack others.

@@ -26,6 +26,9 @@ type shardView struct {
 	*confirmation
 }
 
+// down reports whether the shard has had no leader for longer than a transfer takes.
+func (v shardView) down() bool { return !v.led && !recent(v.at.Load()) }
+
 // confirmation is when a shard was last known to be current.
 type confirmation struct {
 	// at is nil before the first time.
@@ -138,11 +141,13 @@ func (s *source) serviceOf(ctx context.Context, ns cluster.Namespace, name strin
 	if complete, err = s.freshness.checkShard(view); err != nil {
 		return nil, false, err
 	}
-	if view.remote && !view.led { // a read would only hold a worker until it times out
-		if svc = s.cache.peek(ns, name); svc == nil {
+	if view.remote && !view.led {
+		if svc = s.cache.peek(ns, name); svc != nil {
+			return svc, complete, nil
+		}
+		if view.down() { // a read would only hold a worker until it times out
 			return nil, false, errNoShardLeader
 		}
-		return svc, complete, nil
 	}
 	svc, err = s.cache.get(ctx, ns, name, view.remote)
 	return svc, complete, err

@@ -98,6 +98,21 @@ func TestFreshnessIsPerShard(t *testing.T) {
 	}
 }
 
+func TestQueriesDuringLeadershipTransfer(t *testing.T) {
+	for _, remote := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			f, p := attachPlaced(t, remote)
+			f.change(func() { f.leaders["db"], f.leader = "10.0.0.9:80", cluster.ErrNoLeader })
+			p.leaderless.Store(true)
+			<-time.After(confirmInterval + time.Millisecond)
+			f.want(euWebA, "NOERROR, 10.0.0.2")
+			f.want("db.election.eu.conclave A", "NOERROR, 10.0.0.9")
+			<-time.After(transferGrace)
+			f.want("db.election.eu.conclave A", "SERVFAIL")
+		})
+	}
+}
+
 func TestUnreachableShardDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, p := attachPlaced(t, true)

@@ -79,7 +79,7 @@ func (s *source) service(ctx context.Context, n name) (*records, error) {
 
 // leader returns the records of an election's leader. It requires a quorum.
 func (s *source) leader(ctx context.Context, n name) (*records, error) {
-	if err := s.cluster.Healthy(); err != nil {
+	if err := s.cluster.Healthy(); err != nil && !recent(s.freshness.confirmed.Load()) {
 		return nil, err
 	}
 	if _, confirmed := s.freshness.age(); !confirmed {
@@ -94,7 +94,7 @@ func (s *source) leader(ctx context.Context, n name) (*records, error) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	readLeader := func(ns cluster.Namespace) (*records, error) {
-		if view, known := s.freshness.shard(ns.Shard); known && !view.led {
+		if view, known := s.freshness.shard(ns.Shard); known && view.down() {
 			return nil, errNoShardLeader
 		}
 		answer, err := query(ctx, s.cluster, ns, cluster.ReadOptions{}, &queryv1.Query{
