@@ -12,10 +12,10 @@ outage:
     p99: 0
     max: 0
 control:
-    lost: 44
-    updates: 3295
+    lost: 45
+    updates: 3614
     guarded_lost: 0
-    guarded_updates: 3251
+    guarded_updates: 3574
 rows:
     - fault: F05
       profile: production
@@ -23,181 +23,86 @@ rows:
       runs: 1
       passed: 1
       injections: 3
-      recovery: 80ms
-      commits: [1b35ef596c]
+      recovery: 81ms
+      commits: [1ffc806beb]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
-      operations: {breaks: 258, compactions: 309, counters: 515, elections: 1484, guarded: 848, leases: 1907, lists: 617, locks: 884, meetings: 258, mutexes: 894, namespaces: 1277, numbers: 371, partitions: 566, permissions: 19, queues: 881, rates: 244, registers: 2119, registry: 854, schedules: 171, shutdowns: 19, watches: 12375}
+      operations: {breaks: 320, compactions: 523, counters: 951, elections: 1927, guarded: 1244, leases: 2414, lists: 1023, locks: 1132, meetings: 368, mutexes: 1054, namespaces: 2059, numbers: 608, partitions: 759, permissions: 22, queues: 1618, rates: 437, registers: 3659, registry: 1029, schedules: 191, shutdowns: 23, watches: 19587}
     - fault: F20
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 3
-      recovery: 85ms
-      commits: [1b35ef596c]
+      recovery: 68ms
+      commits: [1ffc806beb]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
-      operations: {breaks: 205, compactions: 390, counters: 610, elections: 1295, guarded: 867, leases: 1299, lists: 769, locks: 845, meetings: 252, mutexes: 820, namespaces: 1292, numbers: 373, partitions: 480, permissions: 14, queues: 961, rates: 299, registers: 2452, registry: 830, schedules: 164, shutdowns: 16, watches: 13145}
+      operations: {breaks: 181, compactions: 364, counters: 585, elections: 1161, guarded: 919, leases: 1331, lists: 699, locks: 867, meetings: 213, mutexes: 849, namespaces: 1010, numbers: 372, partitions: 451, permissions: 13, queues: 961, rates: 274, registers: 2266, registry: 671, schedules: 139, shutdowns: 15, watches: 18564}
     - fault: F21
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 5
-      recovery: 74ms
-      commits: [1b35ef596c]
+      recovery: 43ms
+      commits: [1ffc806beb]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
-      operations: {breaks: 282, compactions: 392, counters: 691, elections: 1431, guarded: 979, leases: 2154, lists: 778, locks: 964, meetings: 316, mutexes: 651, namespaces: 1628, numbers: 511, partitions: 757, permissions: 20, queues: 1337, rates: 352, registers: 2713, registry: 975, schedules: 179, shutdowns: 23, watches: 16593}
+      operations: {breaks: 264, compactions: 401, counters: 693, elections: 1394, guarded: 978, leases: 1668, lists: 844, locks: 791, meetings: 214, mutexes: 683, namespaces: 1896, numbers: 418, partitions: 503, permissions: 19, queues: 1092, rates: 299, registers: 2654, registry: 815, schedules: 169, shutdowns: 26, watches: 16588}
     - fault: all
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 33
-      recovery: 221ms
-      commits: [1b35ef596c]
+      recovery: 163ms
+      commits: [1ffc806beb]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
-      operations: {breaks: 1490, compactions: 2912, counters: 4511, elections: 8170, guarded: 4489, leases: 6351, lists: 4936, locks: 5126, meetings: 1618, mutexes: 3915, namespaces: 6913, numbers: 3084, partitions: 3330, permissions: 114, queues: 8410, rates: 2237, registers: 19158, registry: 6105, schedules: 1095, shutdowns: 169, watches: 116762}
+      operations: {breaks: 1898, compactions: 3820, counters: 6040, elections: 9229, guarded: 5234, leases: 7138, lists: 6474, locks: 6068, meetings: 2441, mutexes: 4543, namespaces: 9209, numbers: 3660, partitions: 4046, permissions: 132, queues: 10976, rates: 2923, registers: 25921, registry: 6272, schedules: 1374, shutdowns: 138, watches: 127339}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 18
-      recovery: 471ms
-      commits: [1b35ef596c]
+      recovery: 207ms
+      commits: [1ffc806beb]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
-      operations: {breaks: 662, compactions: 1054, counters: 1691, elections: 3387, guarded: 1999, leases: 2971, lists: 1896, locks: 2283, meetings: 852, mutexes: 1723, namespaces: 2931, numbers: 1248, partitions: 1305, permissions: 53, queues: 3258, rates: 917, registers: 7216, registry: 2441, schedules: 431, shutdowns: 49, watches: 44965}
+      operations: {breaks: 638, compactions: 1102, counters: 1906, elections: 3269, guarded: 2135, leases: 2958, lists: 2098, locks: 2184, meetings: 848, mutexes: 1564, namespaces: 3219, numbers: 1318, partitions: 1474, permissions: 52, queues: 3635, rates: 1005, registers: 7998, registry: 2339, schedules: 392, shutdowns: 48, watches: 50078}
     - fault: mistakes
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 14
-      recovery: 185ms
-      commits: [1b35ef596c]
+      recovery: 175ms
+      commits: [1ffc806beb]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
-      operations: {breaks: 634, compactions: 944, counters: 1517, elections: 3205, guarded: 2063, leases: 3299, lists: 1802, locks: 2242, meetings: 756, mutexes: 1776, namespaces: 2753, numbers: 1146, partitions: 1244, permissions: 48, queues: 2964, rates: 792, registers: 6222, registry: 2166, schedules: 392, shutdowns: 46, watches: 50259}
+      operations: {breaks: 681, compactions: 1224, counters: 2053, elections: 3460, guarded: 2813, leases: 3417, lists: 2423, locks: 2720, meetings: 750, mutexes: 2070, namespaces: 3736, numbers: 1265, partitions: 1493, permissions: 49, queues: 3452, rates: 946, registers: 8098, registry: 2184, schedules: 384, shutdowns: 49, watches: 47066}
 hunts:
-    - commit: da2bfa5c75
-      first_seed: 1001401
-      duration: 2m0s
-      runs: 41
-      repeated: 4
-      simulated: 1h28m30.312s
-      cpu: 22m57.555s
-      wall: 53m28s
-      by_fault: {F01: 24, F02: 63, F03: 63, F04: 92, F05: 41, F06: 103, F07: 75, F08: 18, F09: 43, F10: 36, F11: 52, F12: 17, F13: 57, F14: 81, F15: 104, F16: 4, F17: 55, F18: 56, F19: 19, F20: 53, F21: 42, F22: 15, F28: 92, F29: 10, F31: 11, F32: 23, F33: 20, F34: 13, F35: 20, F36: 35, F37: 25}
-      moves: 3763
-      operations: 651851
-      waits: {drain: 16.401s, health: 394ms, moves: 0s, restart: 3.586s}
-    - commit: 58748fbe4b
-      first_seed: 1001501
-      duration: 2m0s
-      runs: 15
-      repeated: 0
-      simulated: 33m4.874s
-      cpu: 6m54.072s
-      wall: 29m3s
-      by_fault: {F02: 11, F03: 9, F04: 31, F05: 11, F06: 57, F07: 8, F09: 21, F10: 10, F11: 11, F12: 15, F14: 23, F15: 26, F16: 36, F17: 16, F18: 27, F19: 16, F20: 16, F22: 21, F28: 62, F29: 11, F32: 3, F33: 32, F34: 3, F35: 5, F36: 7, F37: 9}
-      moves: 249
-      operations: 319583
-      waits: {drain: 12.639s, health: 249ms, moves: 1ms, restart: 5.861s}
-    - commit: 36fa80037e
-      first_seed: 1001601
-      duration: 2m0s
-      runs: 32
-      repeated: 0
-      simulated: 1h13m13.313s
-      cpu: 17m50.872s
-      wall: 26m17s
-      by_fault: {F01: 39, F02: 63, F03: 45, F04: 22, F05: 56, F06: 41, F07: 24, F08: 45, F09: 18, F10: 6, F11: 31, F12: 30, F13: 33, F14: 13, F15: 20, F16: 49, F17: 15, F18: 27, F19: 16, F20: 34, F21: 26, F22: 32, F28: 38, F29: 26, F31: 25, F32: 23, F33: 40, F34: 2, F35: 17, F36: 56, F37: 36}
-      moves: 679
-      operations: 453835
-      waits: {drain: 12.482s, health: 418ms, moves: 4ms, restart: 8.336s}
-    - commit: 36fa80037e
-      first_seed: 1001701
-      duration: 2m0s
-      runs: 50
-      repeated: 0
-      simulated: 1h49m44.067s
-      cpu: 24m11.708s
-      wall: 29m20s
-      by_fault: {F01: 45, F02: 45, F03: 84, F04: 111, F05: 42, F06: 95, F07: 38, F08: 59, F09: 18, F10: 49, F11: 92, F12: 46, F13: 56, F14: 72, F15: 136, F16: 23, F17: 28, F18: 85, F19: 90, F20: 31, F21: 46, F22: 84, F28: 107, F29: 6, F31: 23, F32: 30, F33: 36, F34: 26, F35: 62, F36: 23, F37: 33}
-      moves: 1023
-      operations: 513749
-      waits: {drain: 11.139s, health: 406ms, moves: 2ms, restart: 3.631s}
-    - commit: 36fa80037e
-      first_seed: 1001801
-      duration: 2m0s
-      runs: 42
-      repeated: 0
-      simulated: 1h30m9.241s
-      cpu: 27m11.526s
-      wall: 15m5s
-      by_fault: {F01: 20, F02: 83, F03: 38, F04: 53, F05: 37, F06: 33, F07: 33, F08: 44, F09: 32, F10: 70, F11: 60, F12: 39, F13: 38, F14: 113, F15: 21, F16: 58, F17: 46, F18: 47, F19: 19, F20: 25, F21: 10, F22: 47, F28: 89, F29: 29, F31: 21, F32: 22, F33: 63, F34: 19, F35: 34, F36: 59, F37: 32}
-      moves: 4083
-      operations: 1619620
-      waits: {drain: 12.317s, health: 942ms, moves: 1ms, restart: 7.416s}
-    - commit: 20bbd0799e
-      first_seed: 1003501
+    - commit: 1ffc806beb
+      first_seed: 1005001
       duration: 30s
-      runs: 30
-      repeated: 0
-      simulated: 21m22.093s
-      cpu: 4m3.691s
-      wall: 2m15s
-      by_fault: {F01: 21, F02: 3, F03: 5, F04: 5, F05: 11, F06: 12, F07: 5, F08: 28, F09: 6, F10: 14, F11: 2, F12: 1, F13: 20, F14: 8, F15: 8, F16: 14, F17: 15, F18: 2, F19: 7, F20: 12, F21: 5, F22: 7, F28: 6, F29: 4, F31: 13, F32: 3, F33: 7, F34: 4, F35: 5, F36: 13, F37: 9}
-      moves: 319
-      operations: 89461
-      waits: {drain: 11.328s, health: 884ms, moves: 4ms, restart: 7.841s}
-    - commit: 20bbd0799e
-      first_seed: 1001901
-      duration: 2m0s
-      runs: 139
-      repeated: 1
-      simulated: 5h10m14.265s
-      cpu: 1h11m54.513s
-      wall: 1h28m16s
-      by_fault: {F01: 214, F02: 158, F03: 258, F04: 125, F05: 209, F06: 210, F07: 197, F08: 100, F09: 183, F10: 108, F11: 195, F12: 116, F13: 257, F14: 188, F15: 134, F16: 130, F17: 85, F18: 197, F19: 79, F20: 186, F21: 185, F22: 101, F28: 176, F29: 95, F31: 91, F32: 81, F33: 158, F34: 30, F35: 167, F36: 138, F37: 131}
-      moves: 4695
-      operations: 4005731
-      waits: {drain: 23.778s, health: 940ms, moves: 221ms, restart: 7.317s}
-    - commit: 20bbd0799e
-      first_seed: 1002101
-      duration: 1m0s
-      runs: 121
-      repeated: 1
-      simulated: 2h30m54.948s
-      cpu: 33m21.634s
-      wall: 17m59s
-      by_fault: {F01: 116, F02: 84, F03: 78, F04: 68, F05: 69, F06: 63, F07: 67, F08: 107, F09: 85, F10: 78, F11: 85, F12: 50, F13: 81, F14: 74, F15: 77, F16: 57, F17: 87, F18: 73, F19: 36, F20: 83, F21: 28, F22: 65, F28: 123, F29: 40, F31: 26, F32: 41, F33: 49, F34: 54, F35: 68, F36: 59, F37: 102}
-      moves: 3493
-      operations: 1807391
-      waits: {drain: 15.217s, health: 369ms, moves: 5ms, restart: 5.582s}
-    - commit: 20bbd0799e
-      first_seed: 1002301
-      duration: 30s
-      runs: 771
+      runs: 355
       repeated: 7
-      simulated: 9h23m18.1s
-      cpu: 2h1m43.922s
-      wall: 1h5m52s
-      by_fault: {F01: 245, F02: 214, F03: 193, F04: 231, F05: 236, F06: 264, F07: 252, F08: 267, F09: 220, F10: 243, F11: 192, F12: 253, F13: 272, F14: 232, F15: 219, F16: 236, F17: 264, F18: 249, F19: 168, F20: 161, F21: 177, F22: 188, F28: 410, F29: 141, F31: 124, F32: 128, F33: 183, F34: 182, F35: 226, F36: 230, F37: 278}
-      moves: 10431
-      operations: 3615611
-      waits: {drain: 23.685s, health: 887ms, moves: 2.62s, restart: 7.535s}
-    - commit: 1b35ef596c
-      first_seed: 1004001
+      simulated: 4h22m50.506s
+      cpu: 44m18.788s
+      wall: 1h8m48s
+      by_fault: {F01: 124, F02: 114, F03: 108, F04: 83, F05: 109, F06: 134, F07: 107, F08: 118, F09: 115, F10: 147, F11: 93, F12: 113, F13: 124, F14: 119, F15: 91, F16: 106, F17: 88, F18: 83, F19: 71, F20: 55, F21: 120, F22: 80, F28: 208, F29: 66, F31: 75, F32: 46, F33: 99, F34: 68, F35: 109, F36: 134, F37: 129}
+      moves: 3767
+      operations: 1719112
+      waits: {drain: 21.392s, health: 899ms, moves: 3.02s, restart: 7.94s}
+    - commit: 1ffc806beb
+      first_seed: 1005501
       duration: 30s
-      runs: 303
-      repeated: 6
-      simulated: 3h39m57.812s
-      cpu: 46m53.418s
-      wall: 1h6m46s
-      by_fault: {F01: 105, F02: 109, F03: 74, F04: 99, F05: 83, F06: 90, F07: 109, F08: 96, F09: 121, F10: 109, F11: 129, F12: 102, F13: 113, F14: 110, F15: 68, F16: 74, F17: 107, F18: 87, F19: 57, F20: 39, F21: 76, F22: 63, F28: 175, F29: 50, F31: 57, F32: 54, F33: 89, F34: 60, F35: 53, F36: 91, F37: 98}
-      moves: 4074
-      operations: 1493439
-      waits: {drain: 22.883s, health: 790ms, moves: 2.221s, restart: 7.58s}
+      runs: 377
+      failed: [1005694]
+      repeated: 7
+      simulated: 4h35m14.6s
+      cpu: 36m3.838s
+      wall: 19m4s
+      by_fault: {F01: 144, F02: 146, F03: 138, F04: 113, F05: 90, F06: 111, F07: 90, F08: 109, F09: 125, F10: 123, F11: 90, F12: 155, F13: 144, F14: 153, F15: 138, F16: 128, F17: 96, F18: 102, F19: 71, F20: 99, F21: 77, F22: 90, F28: 202, F29: 57, F31: 54, F32: 66, F33: 129, F34: 83, F35: 117, F36: 121, F37: 107}
+      moves: 3193
+      operations: 1731671
+      waits: {drain: 22.787s, health: 1.472s, moves: 1.421s, restart: 6.444s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
