@@ -46,11 +46,12 @@ func (m *Machine) rebuild(in io.Reader, number uint64, stop <-chan struct{}) err
 		err = fmt.Errorf("%w: its header has index %d, but its records have %d",
 			snapshot.ErrDamaged, header.GetAppliedIndex(), a.shard.GetAppliedIndex())
 	}
-	if err == nil {
-		err = m.dir.point(number)
-	}
 	if err != nil {
 		return errors.Join(err, db.Close(), os.RemoveAll(path))
+	}
+	if err := m.dir.point(number); err != nil {
+		// CURRENT may name either DB. The node exits, and its next start deletes the other one.
+		return errors.Join(err, db.Close())
 	}
 
 	oldPath := m.dir.db(m.number)

@@ -115,6 +115,28 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 	}
 }
 
+// If only the directory's fsync fails, CURRENT already names the new DB.
+func TestFailedSwitchKeepsBothDBs(t *testing.T) {
+	data := filled(t).snapshot()
+	for number, want := range map[uint64]string{1: "old", 2: "2"} {
+		r := open(t, t.TempDir())
+		r.must(put("a", "old"))
+		obstacle := filepath.Join(r.config.Dir, "CURRENT.new")
+		if err := os.Mkdir(obstacle, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := r.RecoverFromSnapshot(bytes.NewReader(data), make(chan struct{})); err == nil {
+			t.Fatal("the recovery succeeded without writing CURRENT")
+		}
+		if err := errors.Join(os.Remove(obstacle), r.dir.point(number)); err != nil {
+			t.Fatal(err)
+		}
+		if got := r.reopen().get("a"); got != want {
+			t.Errorf("DB %d has %q, want %q", number, got, want)
+		}
+	}
+}
+
 func TestSnapshotsStop(t *testing.T) {
 	r := filled(t)
 	stopped := make(chan struct{})
