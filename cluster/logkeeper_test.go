@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/callstack"
 )
 
 // rebuilding is a machine that takes long to rebuild its state from a snapshot.
@@ -90,7 +91,7 @@ func (m syncs) Sync() error {
 func TestLargeEntriesCutTheLog(t *testing.T) {
 	var cuts atomic.Int32
 	r := newRig(t, 1, func(c *cluster.Config) {
-		c.SnapshotBytes = 1 << 20
+		c.SnapshotBytes, c.SnapshotEntries = 1<<20, 1<<30
 		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
 			if c.Shard != shard {
 				return newMachine(c)
@@ -98,15 +99,57 @@ func TestLargeEntriesCutTheLog(t *testing.T) {
 			return syncs{newMachine(c), &cuts}
 		}
 	})
-	for want := range int32(3) {
+	for range 3 {
 		before := cuts.Load()
 		r.nodes[0].put("k", strings.Repeat("x", 600<<10))
 		r.nodes[0].put("k", strings.Repeat("x", 600<<10))
 		eventually(t, func() error {
 			if cuts.Load() == before {
-				return fmt.Errorf("the state was made durable %d times, want more than %d", before, want)
+				r.nodes[0].put("k", "") // Dragonboat considers one request per applied index
+				return fmt.Errorf("the state was made durable %d times, want more", before)
 			}
 			return nil
 		})
 	}
+}
+
+// outOfDate matches the unexported error with which Dragonboat rejects a snapshot request.
+type outOfDate struct{}
+
+func (outOfDate) Error() string { return "snapshot out of date" }
+
+func (e outOfDate) Is(target error) bool { return target.Error() == e.Error() }
+
+// rejecting is a machine whose first snapshot request is rejected.
+type rejecting syncs
+
+func (m rejecting) Sync() error {
+	if callstack.Has(".(*node).doSave") && m.n.Add(1) == 1 {
+		return outOfDate{}
+	}
+	return m.Machine.Sync()
+}
+
+// Dragonboat rejects a request, for example, while it completes the previous one.
+func TestRejectedLogCompactionIsRetried(t *testing.T) {
+	var attempts atomic.Int32
+	r := newRig(t, 1, func(c *cluster.Config) {
+		c.SnapshotBytes, c.SnapshotEntries = 4<<20, 1<<30
+		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
+			if c.Shard != shard {
+				return newMachine(c)
+			}
+			return rejecting{newMachine(c), &attempts}
+		}
+	})
+	for range 7 {
+		r.nodes[0].put("k", strings.Repeat("x", 600<<10))
+	}
+	eventually(t, func() error {
+		if n := attempts.Load(); n != 2 {
+			r.nodes[0].put("k", "") // Dragonboat considers one request per applied index
+			return fmt.Errorf("%d attempts to compact the log, want 2", n)
+		}
+		return nil
+	})
 }

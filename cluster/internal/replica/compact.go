@@ -33,7 +33,7 @@ func (r *Replica) keepLog(ctx context.Context) {
 	for {
 		first := r.FirstLogIndex()
 		durable = max(durable, first-1) // the log was compacted or replaced by others, too
-		if err := r.machine.awaitGrowth(ctx, durable+r.host.opts.SnapshotEntries); err != nil {
+		if err := r.machine.awaitGrowth(ctx, durable, r.host.opts.SnapshotEntries); err != nil {
 			return // stopping
 		}
 		index, err := r.cutLog(ctx, r.cutOption(first, &behind))
@@ -72,8 +72,8 @@ func (r *Replica) appliedSize() logSize {
 }
 
 // cutLog has Dragonboat write the state to disk and remove log entries that it has. It
-// returns the index of the state, 0 if there was nothing to do. A failure is retried after
-// further entries; a failed write ends the process elsewhere.
+// returns the index of the state, 0 if there was nothing to do. The caller retries after a
+// failure; a failed write ends the process elsewhere.
 func (r *Replica) cutLog(ctx context.Context, option dragonboat.SnapshotOption) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()

@@ -30,10 +30,11 @@ type hosted struct {
 	// mark is set before Open; it is nil if the replica was not started.
 	mark *logMark
 	// logged is the size of all entries applied since the start. grown gets a value whenever
-	// that is another multiple of growth.
-	logged atomic.Int64
-	growth int64
-	grown  chan struct{}
+	// that is another multiple of growth, and grownAt is the index at which it last was.
+	logged  atomic.Int64
+	growth  int64
+	grown   chan struct{}
+	grownAt atomic.Uint64
 
 	close sync.Once
 	// closed is set when the machine closes, which it does before this node stops if the
@@ -61,18 +62,21 @@ func (h *hosted) isOpen() bool {
 	}
 }
 
-// awaitGrowth waits until the log entry at an index is applied, or the log has grown much.
-func (h *hosted) awaitGrowth(ctx context.Context, index uint64) error {
+// awaitGrowth waits until a number of entries after an index are applied, or one of them has brought the
+// log's size to a multiple of growth. Either condition persists, so a failed compaction is retried.
+func (h *hosted) awaitGrowth(ctx context.Context, after, entries uint64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	applied := make(chan error, 1)
-	go func() { applied <- h.WaitApplied(ctx, index) }()
-	select {
-	case err := <-applied:
-		return err
-	case <-h.grown:
-		return nil
+	go func() { applied <- h.WaitApplied(ctx, after+entries) }()
+	for h.grownAt.Load() <= after {
+		select {
+		case err := <-applied:
+			return err
+		case <-h.grown:
+		}
 	}
+	return nil
 }
 
 // Open returns the index of the state, which is already open: Dragonboat would panic at an error.
@@ -99,6 +103,7 @@ func (h *hosted) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 	h.replica.host.applies.Observe(time.Since(began))
 	logged := h.logged.Add(size)
 	if logged/h.growth != (logged-size)/h.growth {
+		h.grownAt.Store(entries[len(entries)-1].Index)
 		select {
 		case h.grown <- struct{}{}:
 		default:
