@@ -53,6 +53,8 @@ type SimulatedDisk interface {
 	// PowerLossAt cuts the power before the node's nth next change of the disk, unless it is canceled. It
 	// reports that call first.
 	PowerLossAt(n int, report func(call string)) (cancel func())
+	// FailSyncs makes fsync and fdatasync return EIO for the paths that fail selects, until it is canceled.
+	FailSyncs(fail func(path string) bool) (cancel func())
 	// Crowd leaves less free space than a node requires by default, until Free.
 	Crowd()
 }

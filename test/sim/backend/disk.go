@@ -86,6 +86,16 @@ func (d *nodeDisk) PowerLossAt(n int, report func(call string)) (cancel func()) 
 	return func() { d.Before = nil }
 }
 
+func (d *nodeDisk) FailSyncs(fail func(path string) bool) (cancel func()) {
+	d.Before = func(call, path string, _ bool) syscall.Errno {
+		if (call == "fsync" || call == "fdatasync") && fail(path) {
+			return syscall.EIO
+		}
+		return 0
+	}
+	return func() { d.Before = nil }
+}
+
 // isCrashPoint reports whether a call may change the disk. It omits writes of write-ahead logs and of the
 // applied index, which outnumber all others, and which any power loss interrupts.
 func isCrashPoint(call, path string) bool {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -76,6 +77,48 @@ func TestCrashInSnapshot(t *testing.T) {
 				t.Fatal("the follower has caught up from the log")
 			}
 		})
+	})
+}
+
+// An fsync fails while a node switches to the database of a snapshot. The next start finds no damage, and
+// makes CURRENT durable before it deletes the other database.
+func TestFailedSyncInSnapshot(t *testing.T) {
+	simulate(t, rig.Config{Nodes: 3, Flags: frequentSnapshots}, func(c *cluster) {
+		for _, name := range []string{"CURRENT.new", "."} {
+			n, replica := c.follower(), fmt.Sprint("sm/", rig.DefaultShard, "-*")
+			disk, dir := n.Disk().(rig.SimulatedDisk), c.files(n, replica)[0]
+			n.Kill()
+			c.elapse(5 * time.Second)
+			c.fill(350)
+			switching := false
+			cancel := disk.FailSyncs(func(path string) bool {
+				switching = switching || path == filepath.Join(dir, "CURRENT.new")
+				return switching && path == filepath.Join(dir, name)
+			})
+			c.must(n.Start(c.ctx))
+			select {
+			case <-n.Exited():
+			case <-time.After(time.Minute):
+				t.Fatalf("the node runs after a failed fsync of %q", name)
+			}
+			cancel()
+
+			cancel = disk.FailSyncs(func(path string) bool { return path == dir })
+			c.must(n.Start(c.ctx))
+			c.elapse(5 * time.Second)
+			n.Kill()
+			cancel()
+			if databases := c.files(n, replica+"/db-*"); len(databases) != 2 {
+				t.Fatalf("CURRENT is not durable, but the databases are %v", databases)
+			}
+
+			c.must(disk.PowerLoss())
+			c.start(n)
+			c.checkHashes()
+			if rebuilt := c.files(n, "damaged/*"); len(rebuilt) > 0 {
+				t.Fatalf("the node has replaced its data: %v", rebuilt)
+			}
+		}
 	})
 }
 
