@@ -1,5 +1,6 @@
 // Package leaders ends waits and streams at a node that has known no leader for long.
 // Such a node is cut off from the majority, so its clients would miss new commits.
+// It also lets calls that require a leader wait for a leadership transfer.
 package leaders
 
 import (
