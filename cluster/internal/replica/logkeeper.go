@@ -106,7 +106,9 @@ func (k *logKeeper) shorten(first uint64, applied logSize, keep, limit int64, fo
 
 // recordLocked records the size of a log that begins at first.
 func (k *logKeeper) recordLocked(first uint64, applied logSize) {
-	k.sizes = append(k.sizes, applied)
+	if n := len(k.sizes); n == 0 || k.sizes[n-1] != applied {
+		k.sizes = append(k.sizes, applied)
+	}
 	for len(k.sizes) > 1 && k.sizes[1].index < first {
 		k.sizes = k.sizes[1:]
 	}

@@ -78,3 +78,14 @@ func follower(applied uint64, dead bool) map[string]uint64 {
 	}
 	return map[string]uint64{"n": applied}
 }
+
+// Dragonboat rejects every retry of a compaction until another entry is applied.
+func TestRetriedCompactionRecordsOneSize(t *testing.T) {
+	var k logKeeper
+	for range 3 {
+		k.cutTo(1, logSize{index: 10, bytes: 100}, 0, nil)
+	}
+	if len(k.sizes) != 1 {
+		t.Errorf("the sizes are %v, want one", k.sizes)
+	}
+}
