@@ -56,10 +56,6 @@ func (d directory) point(number uint64) error {
 // clean deletes what a crash left behind: all DBs but the current one, and a CURRENT
 // file that was not renamed.
 func (d directory) clean(current uint64) error {
-	// The last process may have renamed CURRENT without syncing it. A power loss would then restore the old name.
-	if err := fileutil.SyncDir(d.path); err != nil {
-		return err
-	}
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
 		return err
@@ -68,6 +64,10 @@ func (d directory) clean(current uint64) error {
 	for _, e := range entries {
 		leftover := strings.HasPrefix(e.Name(), dbPrefix) && e.Name() != keep
 		if leftover || e.Name() == currentFile+".new" {
+			// The last process may have renamed CURRENT without a sync, which a power loss would undo.
+			if err := fileutil.SyncDir(d.path); err != nil {
+				return err
+			}
 			if err := os.RemoveAll(filepath.Join(d.path, e.Name())); err != nil {
 				return err
 			}

@@ -50,7 +50,7 @@ func (m *Machine) rebuild(in io.Reader, number uint64, stop <-chan struct{}) err
 		return errors.Join(err, db.Close(), os.RemoveAll(path))
 	}
 	if err := m.dir.point(number); err != nil {
-		// CURRENT may name either DB. The node exits, and its next start deletes the other one.
+		// CURRENT may name either DB. The next Open deletes the other one.
 		return errors.Join(err, db.Close())
 	}
 
