@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -40,10 +41,8 @@ func historyRequest(req feed.WatchRequest, from int64) *peerv1.HistoryRequest {
 func (h history) read(req *peerv1.HistoryRequest, readLocal func(feed.PartHistory) (feed.Changes, error)) (feed.Changes, error) {
 	t := h.route
 	ctx := t.reader.stopping
-	// The local replica is at or after the feed, whose source it is.
 	if local := t.local.Load(); local != nil {
-		_, source := local.Feed()
-		if part, err := readLocal(source); err == nil || !t.lost(ctx, local) {
+		if part, err := h.readCaughtUp(local, readLocal); err == nil || !t.lost(ctx, local) {
 			return part, err
 		}
 	}
@@ -59,4 +58,18 @@ func (h history) read(req *peerv1.HistoryRequest, readLocal func(feed.PartHistor
 		return feed.Changes{}, feed.ErrNamespaceDropped
 	}
 	return feed.Changes{}, err
+}
+
+// readCaughtUp reads from the local replica once it includes what other sources have returned. It is at or
+// after the feed, but a remote read that overlapped its arrival can be later.
+func (h history) readCaughtUp(local *replica.Replica, read func(feed.PartHistory) (feed.Changes, error)) (feed.Changes, error) {
+	if index := h.route.including(api.ReadOptions{}).MinIndex; index > local.State().Applied() {
+		ctx, cancel := api.WithDefaultTimeout(h.route.reader.stopping)
+		defer cancel()
+		if local.State().WaitApplied(ctx, index) != nil {
+			return feed.Changes{}, api.ErrUnavailable
+		}
+	}
+	_, source := local.Feed()
+	return read(source)
 }
