@@ -91,13 +91,15 @@ func TestWatchBeginsAfterRemoteRead(t *testing.T) {
 		return nil
 	})
 	frozen.Store(arriving.config.Name)
-	defer time.AfterFunc(time.Second, thaw).Stop()
+	timer := time.AfterFunc(5*time.Second, thaw) // in case the node has become the leader
+	defer timer.Stop()
 	leader.put("k", "new")
 	release()
 	if read.Wait(); err != nil {
 		t.Fatal(err)
 	}
 
+	timer.Reset(200 * time.Millisecond)
 	w, err := arriving.Watch(ctx, shard, feed.WatchRequest{Namespace: namespace, Key: []byte("k"), StartRevision: answer.GetRevision() + 1})
 	if err != nil {
 		t.Fatal(err)

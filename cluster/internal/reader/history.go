@@ -67,6 +67,9 @@ func (h history) readCaughtUp(local *replica.Replica, read func(feed.PartHistory
 		ctx, cancel := api.WithDefaultTimeout(h.route.reader.stopping)
 		defer cancel()
 		if local.State().WaitApplied(ctx, index) != nil {
+			if h.route.reader.stopping.Err() != nil {
+				return feed.Changes{}, feed.ErrClosed
+			}
 			return feed.Changes{}, api.ErrUnavailable
 		}
 	}
