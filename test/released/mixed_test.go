@@ -25,6 +25,11 @@ func mixVersions(t *testing.T, release string, auth bool) {
 	t.Parallel()
 	old, now := launch.Release(t, release), launch.Conclave.Path(t)
 	c := startCluster(t, 3, old)
+	const first, last = 0, 2
+	// A release can be ready before its member table has the node itself.
+	c.await("the member table", func() bool {
+		return c.client(last).call("ClusterService/MoveLeader", `"to":%q`, nodeName(last)).text("code") != "not_found"
+	})
 	const credentials = `"name":"root","password":"secret"`
 	if auth {
 		c.client(0).ok("AuthService/AddUser", credentials)
@@ -50,7 +55,6 @@ func mixVersions(t *testing.T, release string, auth bool) {
 		client.compareHashes(stage + ", leases revoked")
 	}
 
-	const first, last = 0, 2
 	check(last, last)
 	for node := range c.nodes {
 		c.nodes[node].Kill() // so the new binary replays entries that the old one has applied

@@ -48,6 +48,12 @@ func (t *Transfers) Transfer(ctx context.Context, shard uint64, node string) err
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
 	record := t.catalog.Node(node)
+	if record == nil || !votes(record) { // it may have just registered or been promoted
+		if _, err := t.catalog.LatestTable(ctx); err != nil {
+			return err
+		}
+		record = t.catalog.Node(node)
+	}
 	if record == nil {
 		return api.Reject(logv1.Reason_REASON_NODE_NOT_FOUND, "there is no node %q", node)
 	}
