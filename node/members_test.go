@@ -55,6 +55,7 @@ func wantMembers(t *testing.T, port string, want []string) {
 	}
 	defer func() { _ = client.Close() }()
 	check := func() error {
+		client.SetEndpoints(port) // an early Sync gets the client URLs of nodes that have not reported yet
 		if err := client.Sync(ctx); err != nil {
 			return err
 		}
