@@ -53,7 +53,7 @@ func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
 	res, err := read(ctx, c, procedures.GetAuth, &conclavev1.GetAuthRequest{})
 	if err == nil && res.GetEnabled() && res.GetUser() == "" && c.user != nil {
 		// A node never rejects this call, so the pipeline keeps its invalid token.
-		at := c.endpoints.pick()
+		at := c.endpoints.configured()
 		err = c.authenticated(ctx, at, c.requestTimeout, func() (err error) {
 			res, err = connection.CallAlone(ctx, c.requestTimeout, at.quick, procedures.GetAuth, &conclavev1.GetAuthRequest{})
 			if err != nil {

@@ -81,6 +81,10 @@ func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Durat
 		if time.Since(sent) > backoffLast {
 			rejections.reset() // a wait, whose token was revoked later
 		}
+		if at.hinted && rejections.failures > 0 {
+			// Another node issued the new token, and their clocks or keys may differ. The caller fails over.
+			return noAnswer("the node rejects the tokens of the client's endpoints", connection.ErrUnsent)
+		}
 		if rejections.failures == maxRejections {
 			return err
 		}
