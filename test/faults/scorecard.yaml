@@ -12,10 +12,10 @@ outage:
     p99: 0
     max: 0
 control:
-    lost: 45
-    updates: 3614
+    lost: 37
+    updates: 3401
     guarded_lost: 0
-    guarded_updates: 3574
+    guarded_updates: 3364
 rows:
     - fault: F05
       profile: production
@@ -23,86 +23,73 @@ rows:
       runs: 1
       passed: 1
       injections: 3
-      recovery: 81ms
-      commits: [1ffc806beb]
+      recovery: 69ms
+      commits: [96cf32dba1]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
-      operations: {breaks: 320, compactions: 523, counters: 951, elections: 1927, guarded: 1244, leases: 2414, lists: 1023, locks: 1132, meetings: 368, mutexes: 1054, namespaces: 2059, numbers: 608, partitions: 759, permissions: 22, queues: 1618, rates: 437, registers: 3659, registry: 1029, schedules: 191, shutdowns: 23, watches: 19587}
+      operations: {breaks: 276, compactions: 404, counters: 732, elections: 1672, guarded: 1271, leases: 2147, lists: 849, locks: 1197, meetings: 273, mutexes: 1203, namespaces: 1699, numbers: 472, partitions: 559, permissions: 20, queues: 1197, rates: 350, registers: 2787, registry: 877, schedules: 181, shutdowns: 21, watches: 16453}
     - fault: F20
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 3
-      recovery: 68ms
-      commits: [1ffc806beb]
+      recovery: 67ms
+      commits: [96cf32dba1]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
-      operations: {breaks: 181, compactions: 364, counters: 585, elections: 1161, guarded: 919, leases: 1331, lists: 699, locks: 867, meetings: 213, mutexes: 849, namespaces: 1010, numbers: 372, partitions: 451, permissions: 13, queues: 961, rates: 274, registers: 2266, registry: 671, schedules: 139, shutdowns: 15, watches: 18564}
+      operations: {breaks: 216, compactions: 477, counters: 768, elections: 1547, guarded: 959, leases: 2027, lists: 895, locks: 774, meetings: 241, mutexes: 856, namespaces: 1262, numbers: 401, partitions: 688, permissions: 18, queues: 1263, rates: 331, registers: 3168, registry: 772, schedules: 172, shutdowns: 16, watches: 23517}
     - fault: F21
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 5
-      recovery: 43ms
-      commits: [1ffc806beb]
+      recovery: 50ms
+      commits: [96cf32dba1]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
-      operations: {breaks: 264, compactions: 401, counters: 693, elections: 1394, guarded: 978, leases: 1668, lists: 844, locks: 791, meetings: 214, mutexes: 683, namespaces: 1896, numbers: 418, partitions: 503, permissions: 19, queues: 1092, rates: 299, registers: 2654, registry: 815, schedules: 169, shutdowns: 26, watches: 16588}
+      operations: {breaks: 314, compactions: 499, counters: 813, elections: 1626, guarded: 1016, leases: 2191, lists: 945, locks: 1168, meetings: 341, mutexes: 658, namespaces: 1721, numbers: 556, partitions: 768, permissions: 23, queues: 1443, rates: 394, registers: 3170, registry: 1018, schedules: 183, shutdowns: 26, watches: 20889}
     - fault: all
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 33
-      recovery: 163ms
-      commits: [1ffc806beb]
+      recovery: 247ms
+      commits: [96cf32dba1]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
-      operations: {breaks: 1898, compactions: 3820, counters: 6040, elections: 9229, guarded: 5234, leases: 7138, lists: 6474, locks: 6068, meetings: 2441, mutexes: 4543, namespaces: 9209, numbers: 3660, partitions: 4046, permissions: 132, queues: 10976, rates: 2923, registers: 25921, registry: 6272, schedules: 1374, shutdowns: 138, watches: 127339}
+      operations: {breaks: 1656, compactions: 3582, counters: 5620, elections: 8813, guarded: 4928, leases: 7128, lists: 5986, locks: 5536, meetings: 2000, mutexes: 4008, namespaces: 7743, numbers: 3617, partitions: 3480, permissions: 117, queues: 10155, rates: 2813, registers: 23600, registry: 6242, schedules: 1112, shutdowns: 130, watches: 128070}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 18
-      recovery: 207ms
-      commits: [1ffc806beb]
+      recovery: 160ms
+      commits: [96cf32dba1]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
-      operations: {breaks: 638, compactions: 1102, counters: 1906, elections: 3269, guarded: 2135, leases: 2958, lists: 2098, locks: 2184, meetings: 848, mutexes: 1564, namespaces: 3219, numbers: 1318, partitions: 1474, permissions: 52, queues: 3635, rates: 1005, registers: 7998, registry: 2339, schedules: 392, shutdowns: 48, watches: 50078}
+      operations: {breaks: 712, compactions: 1101, counters: 1815, elections: 3344, guarded: 2151, leases: 3586, lists: 2016, locks: 2442, meetings: 1007, mutexes: 1691, namespaces: 3531, numbers: 1301, partitions: 1645, permissions: 56, queues: 3458, rates: 1013, registers: 7644, registry: 2331, schedules: 383, shutdowns: 52, watches: 49426}
     - fault: mistakes
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 14
-      recovery: 175ms
-      commits: [1ffc806beb]
+      recovery: 166ms
+      commits: [96cf32dba1]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
-      operations: {breaks: 681, compactions: 1224, counters: 2053, elections: 3460, guarded: 2813, leases: 3417, lists: 2423, locks: 2720, meetings: 750, mutexes: 2070, namespaces: 3736, numbers: 1265, partitions: 1493, permissions: 49, queues: 3452, rates: 946, registers: 8098, registry: 2184, schedules: 384, shutdowns: 49, watches: 47066}
+      operations: {breaks: 646, compactions: 1024, counters: 1653, elections: 3326, guarded: 2296, leases: 3435, lists: 2012, locks: 2377, meetings: 692, mutexes: 1710, namespaces: 3292, numbers: 1045, partitions: 1200, permissions: 47, queues: 2720, rates: 797, registers: 6625, registry: 2147, schedules: 412, shutdowns: 49, watches: 40877}
 hunts:
-    - commit: 1ffc806beb
-      first_seed: 1005001
+    - commit: 96cf32dba1
+      first_seed: 1007001
       duration: 30s
-      runs: 355
-      repeated: 7
-      simulated: 4h22m50.506s
-      cpu: 44m18.788s
-      wall: 1h8m48s
-      by_fault: {F01: 124, F02: 114, F03: 108, F04: 83, F05: 109, F06: 134, F07: 107, F08: 118, F09: 115, F10: 147, F11: 93, F12: 113, F13: 124, F14: 119, F15: 91, F16: 106, F17: 88, F18: 83, F19: 71, F20: 55, F21: 120, F22: 80, F28: 208, F29: 66, F31: 75, F32: 46, F33: 99, F34: 68, F35: 109, F36: 134, F37: 129}
-      moves: 3767
-      operations: 1719112
-      waits: {drain: 21.392s, health: 899ms, moves: 3.02s, restart: 7.94s}
-    - commit: 1ffc806beb
-      first_seed: 1005501
-      duration: 30s
-      runs: 377
-      failed: [1005694]
-      repeated: 7
-      simulated: 4h35m14.6s
-      cpu: 36m3.838s
-      wall: 19m4s
-      by_fault: {F01: 144, F02: 146, F03: 138, F04: 113, F05: 90, F06: 111, F07: 90, F08: 109, F09: 125, F10: 123, F11: 90, F12: 155, F13: 144, F14: 153, F15: 138, F16: 128, F17: 96, F18: 102, F19: 71, F20: 99, F21: 77, F22: 90, F28: 202, F29: 57, F31: 54, F32: 66, F33: 129, F34: 83, F35: 117, F36: 121, F37: 107}
-      moves: 3193
-      operations: 1731671
-      waits: {drain: 22.787s, health: 1.472s, moves: 1.421s, restart: 6.444s}
+      runs: 328
+      repeated: 6
+      simulated: 4h1m59.957s
+      cpu: 36m42.873s
+      wall: 42m12s
+      by_fault: {F01: 82, F02: 105, F03: 66, F04: 94, F05: 130, F06: 113, F07: 76, F08: 125, F09: 111, F10: 87, F11: 96, F12: 77, F13: 135, F14: 68, F15: 81, F16: 153, F17: 85, F18: 68, F19: 88, F20: 102, F21: 63, F22: 74, F28: 215, F29: 67, F31: 72, F32: 49, F33: 64, F34: 82, F35: 107, F36: 85, F37: 109}
+      moves: 3037
+      operations: 1275389
+      waits: {drain: 23.174s, health: 3.971s, moves: 1.841s, restart: 6.49s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
