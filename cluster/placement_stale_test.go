@@ -7,11 +7,8 @@ import (
 	"testing"
 	"time"
 
-	dbsm "github.com/lni/dragonboat/v4/statemachine"
-
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/statemachine"
 )
 
 // Promise D2. A node without a replica does not fall back to one that is behind what it has returned.
@@ -60,12 +57,7 @@ func TestOldTableDeletesNoReplica(t *testing.T) {
 	replay := make(chan struct{})
 	resume := sync.OnceFunc(func() { close(replay) })
 	defer resume()
-	n.config.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
-		if c.Shard != cluster.SystemShard {
-			return newMachine(c)
-		}
-		return heldMachine{newMachine(c).(*statemachine.Machine), replay}
-	}
+	n.config.NewMachine = hookShard(cluster.SystemShard, func() { <-replay }, func(string) {})
 	n.start()
 	if row := n.row(shard); len(row.Replicas) == 0 || hosts(row, n) {
 		t.Fatalf("the node does not have the old table: %+v", row)
@@ -80,17 +72,6 @@ func TestOldTableDeletesNoReplica(t *testing.T) {
 	resume()
 	r.placed()
 	n.sameReplicas(shard)
-}
-
-// heldMachine applies nothing until a channel is closed.
-type heldMachine struct {
-	*statemachine.Machine
-	until <-chan struct{}
-}
-
-func (m heldMachine) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
-	<-m.until
-	return m.Machine.Update(entries)
 }
 
 // copySystemState replaces the system shard's state directory in to with the one in from.

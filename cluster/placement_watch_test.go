@@ -23,6 +23,16 @@ type hookedMachine struct {
 	reading  func(key string)
 }
 
+// hookShard returns a Config.NewMachine that gives one shard a hookedMachine.
+func hookShard(id uint64, updating func(), reading func(key string)) func(cluster.MachineConfig) cluster.Machine {
+	return func(c cluster.MachineConfig) cluster.Machine {
+		if c.Shard != id {
+			return newMachine(c)
+		}
+		return hookedMachine{newMachine(c).(*statemachine.Machine), updating, reading}
+	}
+}
+
 func (m hookedMachine) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 	m.updating()
 	return m.Machine.Update(entries)
@@ -61,12 +71,7 @@ func TestWatchBeginsAfterRemoteRead(t *testing.T) {
 				<-released.Done()
 			}
 		}
-		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
-			if c.Shard != shard {
-				return newMachine(c)
-			}
-			return hookedMachine{newMachine(c).(*statemachine.Machine), updating, reading}
-		}
+		c.NewMachine = hookShard(shard, updating, reading)
 	})
 	with, without := r.split(shard)
 	arriving, leader, leaving := without[0], r.leader(with[0], shard), with[0]

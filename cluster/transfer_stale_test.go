@@ -9,12 +9,10 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testport"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	"github.com/conclavehq/conclave/statemachine"
 )
 
 // A node whose member table is behind catches up before it rejects a transfer.
 func TestTransferReadsLatestMembers(t *testing.T) {
-	const system = 1
 	var frozen atomic.Value // the name of a node
 	thawed, thaw := context.WithCancel(t.Context())
 	defer thaw()
@@ -25,14 +23,9 @@ func TestTransferReadsLatestMembers(t *testing.T) {
 				<-thawed.Done()
 			}
 		}
-		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
-			if c.Shard != system {
-				return newMachine(c)
-			}
-			return hookedMachine{newMachine(c).(*statemachine.Machine), updating, func(string) {}}
-		}
+		c.NewMachine = hookShard(cluster.SystemShard, updating, func(string) {})
 	})
-	leader := r.leader(r.nodes[0], system)
+	leader := r.leader(r.nodes[0], cluster.SystemShard)
 	behind := r.others(leader)[0]
 	frozen.Store(behind.config.Name)
 	defer time.AfterFunc(time.Second, thaw).Stop()
