@@ -25,7 +25,7 @@ func TestHintedLeaderRejectsTokens(t *testing.T) {
 		root := conclave.WithUser("root", "secret")
 
 		// Each client finds the rejection in another kind of call.
-		var clients [3]*conclave.Client
+		var clients [4]*conclave.Client
 		for i := range clients {
 			clients[i], err = conclave.Dial(c.ctx, []string{outside.ClientURL()}, root)
 			c.must(err)
@@ -58,6 +58,11 @@ func TestHintedLeaderRejectsTokens(t *testing.T) {
 		c.must(err)
 		if c.elapse(15 * time.Second); renewing.Context().Err() != nil {
 			t.Error("the session was lost")
+		}
+		// An open pipeline outlives its token, so Auth needs a new token only after a revocation.
+		c.must(c.at(outside, root).RevokeTokens(c.ctx, "root"))
+		if info, err := clients[3].Auth(c.ctx); err != nil || info.User != "root" {
+			t.Errorf("Auth returned user %q, want root: %v", info.User, err)
 		}
 		c.must(c.at(outside, root).DisableAuth(c.ctx))
 	})
