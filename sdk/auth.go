@@ -2,6 +2,7 @@ package conclave
 
 import (
 	"context"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -53,16 +54,15 @@ func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
 	res, err := read(ctx, c, procedures.GetAuth, &conclavev1.GetAuthRequest{})
 	if err == nil && res.GetEnabled() && res.GetUser() == "" && c.user != nil {
 		// A node never rejects this call, so the pipeline keeps its invalid token.
-		at := c.endpoints.configured()
-		err = c.authenticated(ctx, at, c.requestTimeout, func() (err error) {
-			res, err = connection.CallAlone(ctx, c.requestTimeout, at.quick, procedures.GetAuth, &conclavev1.GetAuthRequest{})
-			if err != nil {
-				return fromWire(err).from(at)
-			}
-			if res.GetEnabled() && res.GetUser() == "" {
-				return &Error{Reason: reasonUnauthenticated, Message: "the node rejected the token"}
-			}
-			return nil
+		a := attempts{client: c, effect: reads}
+		err = a.run(ctx, func(at *node, timeout time.Duration) error {
+			return c.authenticated(ctx, at, timeout, func() (err error) {
+				res, err = connection.CallAlone(ctx, timeout, at.quick, procedures.GetAuth, &conclavev1.GetAuthRequest{})
+				if err == nil && res.GetEnabled() && res.GetUser() == "" {
+					return &Error{Reason: reasonUnauthenticated, Message: "the node rejected the token"}
+				}
+				return err
+			})
 		})
 	}
 	if err != nil {

@@ -53,7 +53,21 @@ func backup[Req, Res any, P interface {
 	if failed != nil {
 		return at, failed
 	}
+	if err != nil {
+		c.failOverAfter(ctx, at, err)
+	}
 	return at, err
+}
+
+// failOverAfter handles the error of a call that is not retried. If another node may succeed, the caller's next
+// call goes there.
+func (c *Client) failOverAfter(ctx context.Context, at *node, err error) {
+	if errors.Is(ctx.Err(), context.Canceled) || err == errEvicted {
+		return
+	}
+	if e := fromWire(err); e.retryable() && e.retryOtherNode() || at.hinted && e.Reason == reasonUnauthenticated {
+		c.endpoints.failOver(at)
+	}
 }
 
 // restoreBytes is how much of a backup is sent in one message.
@@ -67,14 +81,18 @@ const restoreBytes = 256 << 10
 func (c *Client) RestoreNamespace(ctx context.Context, in io.Reader, bump int64) (Revision, error) {
 	at, ctx, stop := c.endpoints.attach(ctx)
 	defer stop()
+	failed := func(err error) (Revision, error) {
+		c.failOverAfter(ctx, at, err)
+		return 0, withOp(fromWire(err), "restore namespace %q", c.Namespace())
+	}
 	if c.user != nil { // in cannot be read twice, so the first attempt needs a valid token
 		if err := c.logIn(ctx, at, max(c.requestTimeout, minLoginTimeout), c.user.count()); err != nil {
-			return 0, withOp(err, "restore namespace %q", c.Namespace())
+			return failed(err)
 		}
 	}
 	stream, err := at.long.RestoreNamespace(ctx)
 	if err != nil {
-		return 0, withOp(fromWire(err), "restore namespace %q", c.Namespace())
+		return failed(err)
 	}
 	req := &conclavev1.RestoreNamespaceRequest{Namespace: c.Namespace(), BumpRevision: bump}
 	for buffer, sent := make([]byte, restoreBytes), error(nil); sent == nil; {
@@ -90,7 +108,7 @@ func (c *Client) RestoreNamespace(ctx context.Context, in io.Reader, bump int64)
 	}
 	res, err := stream.CloseAndReceive() // says why the node took no more
 	if err != nil {
-		return 0, withOp(fromWire(err), "restore namespace %q", c.Namespace())
+		return failed(err)
 	}
 	return Revision(res.GetRevision()), nil
 }

@@ -3,7 +3,10 @@
 package cases
 
 import (
+	"bytes"
+	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,26 +18,15 @@ import (
 // tokens, the client stops calling it directly.
 func TestHintedLeaderRejectsTokens(t *testing.T) {
 	simulate(t, rig.Config{Nodes: 4}, func(c *cluster) {
-		_, err := c.Place(c.ctx, 3)
-		c.must(err)
-		hosts, err := c.Hosts(c.ctx, rig.DefaultShard)
-		c.must(err)
-		outside := c.Nodes()[slices.IndexFunc(c.Nodes(), func(n *rig.Node) bool { return !slices.Contains(hosts, n) })]
-		c.must(c.client.AddUser(c.ctx, "root", "secret", "root"))
-		c.must(c.client.EnableAuth(c.ctx))
-		root := conclave.WithUser("root", "secret")
+		hosts, outside := c.placeWithAuth()
 
 		// Each client finds the rejection in another kind of call.
-		var clients [4]*conclave.Client
+		var clients [6]*conclave.Client
 		for i := range clients {
-			clients[i], err = conclave.Dial(c.ctx, []string{outside.ClientURL()}, root)
-			c.must(err)
-			for range 3 {
-				_, err = clients[i].Put(c.ctx, "k", "v")
-				c.must(err)
-				c.elapse(time.Second)
-			}
+			clients[i] = c.dialUntilHinted(outside)
 		}
+		var saved bytes.Buffer
+		c.must(clients[4].BackupNamespace(c.ctx, &saved, 0, nil))
 		for _, n := range hosts {
 			p, err := n.Process()
 			c.must(err)
@@ -59,11 +51,108 @@ func TestHintedLeaderRejectsTokens(t *testing.T) {
 		if c.elapse(15 * time.Second); renewing.Context().Err() != nil {
 			t.Error("the session was lost")
 		}
+		c.wantSecondBackupAndRestore(clients[4], clients[5], saved.Bytes())
 		// An open pipeline outlives its token, so Auth needs a new token only after a revocation.
-		c.must(c.at(outside, root).RevokeTokens(c.ctx, "root"))
-		if info, err := clients[3].Auth(c.ctx); err != nil || info.User != "root" {
-			t.Errorf("Auth returned user %q, want root: %v", info.User, err)
-		}
-		c.must(c.at(outside, root).DisableAuth(c.ctx))
+		c.must(c.at(outside[0], asRoot()).RevokeTokens(c.ctx, "root"))
+		c.wantRoot(clients[3])
+		c.must(c.at(outside[0], asRoot()).DisableAuth(c.ctx))
 	})
+}
+
+// wantSecondBackupAndRestore checks that these calls, which are not retried, work when the caller repeats them.
+func (c *cluster) wantSecondBackupAndRestore(saver, restorer *conclave.Client, saved []byte) {
+	backup := func() error { return saver.BackupNamespace(c.ctx, io.Discard, 0, nil) }
+	restore := func() error {
+		_, err := restorer.RestoreNamespace(c.ctx, bytes.NewReader(saved), 1)
+		if err != nil && strings.Contains(err.Error(), "in use") { // the namespace has a key, so a node has served the call
+			return nil
+		}
+		return err
+	}
+	for _, call := range []func() error{backup, restore} {
+		if call() == nil {
+			continue
+		}
+		if err := call(); err != nil {
+			c.t.Errorf("the second call failed too: %v", err)
+		}
+	}
+}
+
+func TestBackupLeavesStoppedEndpoint(t *testing.T) {
+	simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
+		var urls []string
+		for _, n := range c.Nodes() {
+			urls = append(urls, n.ClientURL())
+		}
+		_, err := c.client.Put(c.ctx, "k", "v")
+		c.must(err)
+		var saved bytes.Buffer
+		c.must(c.client.BackupNamespace(c.ctx, &saved, 0, nil))
+		saver, err := conclave.Dial(c.ctx, urls)
+		c.must(err)
+		restorer, err := conclave.Dial(c.ctx, urls)
+		c.must(err)
+		for _, n := range c.Nodes() { // one of them is the current endpoint
+			n.Kill()
+			c.elapse(5 * time.Second)
+			c.wantSecondBackupAndRestore(saver, restorer, saved.Bytes())
+			c.start(n)
+		}
+	})
+}
+
+// While a client calls a hinted leader, it does not notice that its current endpoint has stopped.
+func TestAuthWithStoppedEndpoint(t *testing.T) {
+	simulate(t, rig.Config{Nodes: 5}, func(c *cluster) {
+		_, outside := c.placeWithAuth()
+		client := c.dialUntilHinted(outside)
+		c.must(c.at(outside[0], asRoot()).RevokeTokens(c.ctx, "root"))
+		c.elapse(time.Second)
+		c.wantRoot(client)
+		for _, n := range outside {
+			n.Kill()
+			c.elapse(5 * time.Second)
+			c.wantRoot(client)
+			c.must(n.Start(c.ctx))
+			c.elapse(5 * time.Second)
+		}
+		c.must(c.at(outside[0], asRoot()).DisableAuth(c.ctx))
+	})
+}
+
+func asRoot() conclave.Option { return conclave.WithUser("root", "secret") }
+
+func (c *cluster) wantRoot(client *conclave.Client) {
+	if info, err := client.Auth(c.ctx); err != nil || info.User != "root" {
+		c.t.Errorf("Auth returned user %q, want root: %v", info.User, err)
+	}
+}
+
+// placeWithAuth enables placement and authentication. It returns the nodes with and without a replica of the
+// default shard.
+func (c *cluster) placeWithAuth() (hosts, outside []*rig.Node) {
+	_, err := c.Place(c.ctx, 3)
+	c.must(err)
+	hosts, err = c.Hosts(c.ctx, rig.DefaultShard)
+	c.must(err)
+	c.must(c.client.AddUser(c.ctx, "root", "secret", "root"))
+	c.must(c.client.EnableAuth(c.ctx))
+	return hosts, slices.DeleteFunc(slices.Clone(c.Nodes()), func(n *rig.Node) bool { return slices.Contains(hosts, n) })
+}
+
+// dialUntilHinted returns a client that has called nodes without a replica for long enough to follow their hint.
+func (c *cluster) dialUntilHinted(outside []*rig.Node) *conclave.Client {
+	var urls []string
+	for _, n := range outside {
+		urls = append(urls, n.ClientURL())
+	}
+	client, err := conclave.Dial(c.ctx, urls, asRoot())
+	c.must(err)
+	for range 3 {
+		_, err = client.Put(c.ctx, "k", "v")
+		c.must(err)
+		c.elapse(time.Second)
+	}
+	return client
 }
