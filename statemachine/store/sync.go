@@ -77,5 +77,8 @@ func (d *DB) updateWitness() error {
 		d.log.manifestMoved.Store(true)
 		return nil
 	}
+	if err != nil && !d.log.damaged.Load() { // the callers of Reclaim would retry (promise S3)
+		d.log.Fatalf("update %s: %v", witnessFile, err)
+	}
 	return err
 }

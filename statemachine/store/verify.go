@@ -27,10 +27,12 @@ func (d *DB) Verify(ctx context.Context, bytesPerSecond int64) error {
 		return err
 	}
 	defer d.views.Done()
+	w := d.witness
+	w.readOnly = true // callers retry after an error, and a failed fsync must not be retried (promise S3)
 	d.witnessing.Lock()
-	err := d.witness.check()
+	err := w.check()
 	if err != nil { // Pebble may just have replaced the manifest
-		err = d.witness.check()
+		err = w.check()
 	}
 	d.witnessing.Unlock()
 	if err == nil {

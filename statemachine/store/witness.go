@@ -29,6 +29,8 @@ const witnessFormat = "conclave-witness 1 %s %d %08x\n"
 type witness struct {
 	fs  vfs.FS
 	dir string
+	// readOnly makes check leave the manifest unsynced.
+	readOnly bool
 }
 
 // check returns an error if the manifest has lost records. A DB without a witness is
@@ -100,8 +102,8 @@ func (w witness) manifest() (string, error) {
 	return w.fs.PathBase(found.ManifestFilename), nil
 }
 
-// end returns the offset after the last complete record of a manifest, and makes the
-// file durable up to there.
+// end returns the offset after the last complete record of a manifest. Unless the witness is
+// read-only, it makes the file durable up to there.
 func (w witness) end(manifest string) (end int64, err error) {
 	file, err := w.fs.Open(w.fs.PathJoin(w.dir, manifest))
 	if err != nil {
@@ -116,6 +118,9 @@ func (w witness) end(manifest string) (end int64, err error) {
 		if err != nil {
 			break // at its end, or at the first incomplete record
 		}
+	}
+	if w.readOnly {
+		return end, nil
 	}
 	return end, file.Sync()
 }
