@@ -53,6 +53,9 @@ func backup[Req, Res any, P interface {
 	if failed != nil {
 		return at, failed
 	}
+	if errors.Is(err, errEvicted) {
+		return at, noAnswer("no response", err)
+	}
 	if err != nil {
 		c.failOverAfter(ctx, at, err)
 	}
@@ -62,7 +65,7 @@ func backup[Req, Res any, P interface {
 // failOverAfter handles the error of a call that is not retried. If another node may succeed, the caller's next
 // call goes there.
 func (c *Client) failOverAfter(ctx context.Context, at *node, err error) {
-	if errors.Is(ctx.Err(), context.Canceled) || err == errEvicted {
+	if ctx.Err() != nil {
 		return
 	}
 	if e := fromWire(err); e.retryable() && e.retryOtherNode() || at.hinted && e.Reason == reasonUnauthenticated {

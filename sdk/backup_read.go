@@ -2,7 +2,6 @@ package conclave
 
 import (
 	"context"
-	"errors"
 	"io"
 	"time"
 
@@ -69,9 +68,6 @@ func (c *Client) streamBackup(ctx context.Context, opts BackupOptions, out io.Wr
 		at, err = backup(ctx, c, (*services).BackupNamespace, &conclavev1.BackupNamespaceRequest{
 			Namespace: c.namespaceAddress(), FromRevision: int64(opts.From), WillConfirm: true, Rescue: opts.Rescue,
 		}, out, opts.Progress)
-	}
-	if errors.Is(err, errEvicted) {
-		err = noAnswer("no response", err)
 	}
 	return at, err
 }
