@@ -73,6 +73,13 @@ func (d *DB) updateWitness() error {
 		return nil
 	}
 	err := d.witness.update()
+	if _, lost := errors.AsType[lostError](err); lost { // Pebble may just have replaced the manifest
+		err = d.witness.update()
+	}
+	if _, lost := errors.AsType[lostError](err); lost {
+		d.log.damage("damaged data: %v", err)
+		return ErrDamaged
+	}
 	if errors.Is(err, fs.ErrNotExist) { // another manifest has replaced it meanwhile
 		d.log.manifestMoved.Store(true)
 		return nil

@@ -12,6 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // witnessFile is next to Pebble's files and has the minimum length of Pebble's
@@ -36,51 +38,71 @@ type witness struct {
 // check returns an error if the manifest has lost records. A DB without a witness is
 // new, or was built from a snapshot and never opened.
 func (w witness) check() error {
-	raw, err := w.read(witnessFile)
-	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		return err
-	}
-	var known string
-	var offset int64
-	var sum uint32
-	if _, err := fmt.Sscanf(string(raw), witnessFormat, &known, &offset, &sum); err != nil || sum != checksum(known, offset) {
-		return fmt.Errorf("%s is damaged", w.fs.PathJoin(w.dir, witnessFile))
-	}
-	manifest, err := w.manifest()
-	if err != nil {
-		return err
-	}
-	// A new manifest starts with all files of the DB.
-	if newer(manifest, known) {
+	known, err := w.recorded()
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if manifest != known {
-		return fmt.Errorf("the manifest %s is lost: %s is the newest", known, manifest)
-	}
-	end, err := w.end(manifest)
 	if err != nil {
 		return err
 	}
-	if end < offset {
-		return fmt.Errorf("%s is damaged: only the first %d of at least %d bytes are intact", w.fs.PathJoin(w.dir, manifest), end, offset)
-	}
-	return nil
+	_, err = w.since(known)
+	return err
 }
 
-// update writes the current end of the manifest to the witness.
+// update writes the current end of the manifest to the witness. It returns a lostError instead of moving the
+// witness back. A witness that is itself missing or damaged is replaced.
 func (w witness) update() error {
-	manifest, err := w.manifest()
+	known, err := w.recorded()
+	if err != nil && fileutil.Environmental(err) {
+		return err
+	}
+	now, err := w.since(known)
 	if err != nil {
 		return err
 	}
-	end, err := w.end(manifest)
+	return w.replace(fmt.Appendf(nil, witnessFormat, now.manifest, now.offset, checksum(now.manifest, now.offset)))
+}
+
+// manifestPosition is an offset in a manifest. The zero value precedes all others.
+type manifestPosition struct {
+	manifest string
+	offset   int64
+}
+
+// lostError means that the manifest has lost records.
+type lostError struct{ error }
+
+// recorded returns the position in the witness file, or zero and an error.
+func (w witness) recorded() (known manifestPosition, err error) {
+	raw, err := w.read(witnessFile)
 	if err != nil {
-		return err
+		return known, err
 	}
-	return w.replace(fmt.Appendf(nil, witnessFormat, manifest, end, checksum(manifest, end)))
+	var sum uint32
+	_, err = fmt.Sscanf(string(raw), witnessFormat, &known.manifest, &known.offset, &sum)
+	if err != nil || sum != checksum(known.manifest, known.offset) {
+		return manifestPosition{}, fmt.Errorf("%s is damaged", w.fs.PathJoin(w.dir, witnessFile))
+	}
+	return known, nil
+}
+
+// since returns the end of the manifest, or a lostError if that precedes a known position.
+func (w witness) since(known manifestPosition) (now manifestPosition, err error) {
+	if now.manifest, err = w.manifest(); err != nil {
+		return now, err
+	}
+	if newer(known.manifest, now.manifest) {
+		return now, lostError{fmt.Errorf("the manifest %s is lost: %s is the newest", known.manifest, now.manifest)}
+	}
+	if now.offset, err = w.end(now.manifest); err != nil {
+		return now, err
+	}
+	// A new manifest starts with all files of the DB.
+	if now.manifest == known.manifest && now.offset < known.offset {
+		return now, lostError{fmt.Errorf("%s is damaged: only the first %d of at least %d bytes are intact",
+			w.fs.PathJoin(w.dir, now.manifest), now.offset, known.offset)}
+	}
+	return now, nil
 }
 
 // newer reports whether a manifest was created after another one. Names end with a

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -67,5 +69,56 @@ func TestFailedWitnessWriteIsFatal(t *testing.T) {
 		if !strings.Contains(reason, syscall.ENOSPC.Error()) {
 			t.Errorf("the fatal error is %q", reason)
 		}
+	}
+}
+
+// Promise S3. If a flush moved the witness back to the damage, the DB would open without its later tables.
+func TestFlushFindsDamagedManifest(t *testing.T) {
+	for pattern, damage := range map[string]func(path string) error{
+		"marker.manifest*": os.Remove,
+		"MANIFEST-*": func(path string) error {
+			content, err := os.ReadFile(path)
+			if err != nil {
+				return err
+			}
+			content[len(content)-10] ^= 0xff
+			return os.WriteFile(path, content, 0o600)
+		},
+	} {
+		t.Run(pattern, func(t *testing.T) {
+			dir := t.TempDir()
+			var reported atomic.Bool
+			opts := Options{Damaged: func(string) { reported.Store(true) }}
+			db, err := Open(dir, opts)
+			if err != nil {
+				t.Fatal(err)
+			}
+			write := func(key []byte) {
+				batch := db.NewBatch()
+				batch.Set(key, []byte("v"))
+				commit(t, batch)
+			}
+			write(coldKey(1))
+			if err := db.Sync(); err != nil {
+				t.Fatal(err)
+			}
+			write(coldKey(2))
+			paths, err := filepath.Glob(filepath.Join(dir, pattern))
+			if err != nil || len(paths) != 1 {
+				t.Fatal(paths, err)
+			}
+			if err := damage(paths[0]); err != nil {
+				t.Fatal(err)
+			}
+			if err := db.Sync(); !errors.Is(err, ErrDamaged) || !reported.Load() {
+				t.Errorf("Sync returned %v; damage reported: %t", err, reported.Load())
+			}
+			if err := db.Close(); !errors.Is(err, ErrDamaged) {
+				t.Errorf("Close returned %v", err)
+			}
+			if db, err := Open(dir, opts); err == nil {
+				t.Errorf("the damaged DB opens; Close returned %v", db.Close())
+			}
+		})
 	}
 }
