@@ -12,10 +12,10 @@ outage:
     p99: 0
     max: 0
 control:
-    lost: 37
-    updates: 3401
+    lost: 51
+    updates: 3224
     guarded_lost: 0
-    guarded_updates: 3364
+    guarded_updates: 3175
 rows:
     - fault: F05
       profile: production
@@ -23,73 +23,73 @@ rows:
       runs: 1
       passed: 1
       injections: 3
-      recovery: 69ms
-      commits: [96cf32dba1]
+      recovery: 116ms
+      commits: [f68f4b05fa]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
-      operations: {breaks: 276, compactions: 404, counters: 732, elections: 1672, guarded: 1271, leases: 2147, lists: 849, locks: 1197, meetings: 273, mutexes: 1203, namespaces: 1699, numbers: 472, partitions: 559, permissions: 20, queues: 1197, rates: 350, registers: 2787, registry: 877, schedules: 181, shutdowns: 21, watches: 16453}
+      operations: {breaks: 249, compactions: 331, counters: 593, elections: 1300, guarded: 827, leases: 2101, lists: 626, locks: 841, meetings: 227, mutexes: 678, namespaces: 1195, numbers: 377, partitions: 488, permissions: 18, queues: 909, rates: 254, registers: 2177, registry: 853, schedules: 171, shutdowns: 20, watches: 12869}
     - fault: F20
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 3
-      recovery: 67ms
-      commits: [96cf32dba1]
+      recovery: 49ms
+      commits: [f68f4b05fa]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
-      operations: {breaks: 216, compactions: 477, counters: 768, elections: 1547, guarded: 959, leases: 2027, lists: 895, locks: 774, meetings: 241, mutexes: 856, namespaces: 1262, numbers: 401, partitions: 688, permissions: 18, queues: 1263, rates: 331, registers: 3168, registry: 772, schedules: 172, shutdowns: 16, watches: 23517}
+      operations: {breaks: 349, compactions: 525, counters: 833, elections: 1910, guarded: 1131, leases: 1918, lists: 961, locks: 1278, meetings: 546, mutexes: 893, namespaces: 1747, numbers: 673, partitions: 794, permissions: 24, queues: 1686, rates: 474, registers: 3357, registry: 1146, schedules: 198, shutdowns: 20, watches: 23220}
     - fault: F21
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 5
-      recovery: 50ms
-      commits: [96cf32dba1]
+      recovery: 134ms
+      commits: [f68f4b05fa]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
-      operations: {breaks: 314, compactions: 499, counters: 813, elections: 1626, guarded: 1016, leases: 2191, lists: 945, locks: 1168, meetings: 341, mutexes: 658, namespaces: 1721, numbers: 556, partitions: 768, permissions: 23, queues: 1443, rates: 394, registers: 3170, registry: 1018, schedules: 183, shutdowns: 26, watches: 20889}
+      operations: {breaks: 352, compactions: 466, counters: 731, elections: 1502, guarded: 1034, leases: 2306, lists: 868, locks: 1122, meetings: 354, mutexes: 705, namespaces: 1660, numbers: 495, partitions: 833, permissions: 23, queues: 1414, rates: 370, registers: 2952, registry: 1106, schedules: 197, shutdowns: 28, watches: 16274}
     - fault: all
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 33
-      recovery: 247ms
-      commits: [96cf32dba1]
+      recovery: 495ms
+      commits: [f68f4b05fa]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
-      operations: {breaks: 1656, compactions: 3582, counters: 5620, elections: 8813, guarded: 4928, leases: 7128, lists: 5986, locks: 5536, meetings: 2000, mutexes: 4008, namespaces: 7743, numbers: 3617, partitions: 3480, permissions: 117, queues: 10155, rates: 2813, registers: 23600, registry: 6242, schedules: 1112, shutdowns: 130, watches: 128070}
+      operations: {breaks: 1706, compactions: 3170, counters: 4820, elections: 7989, guarded: 4710, leases: 6654, lists: 5131, locks: 5305, meetings: 1977, mutexes: 3589, namespaces: 7586, numbers: 3364, partitions: 3302, permissions: 126, queues: 8731, rates: 2400, registers: 20352, registry: 6168, schedules: 1422, shutdowns: 132, watches: 134304}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 18
-      recovery: 160ms
-      commits: [96cf32dba1]
+      recovery: 205ms
+      commits: [f68f4b05fa]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
-      operations: {breaks: 712, compactions: 1101, counters: 1815, elections: 3344, guarded: 2151, leases: 3586, lists: 2016, locks: 2442, meetings: 1007, mutexes: 1691, namespaces: 3531, numbers: 1301, partitions: 1645, permissions: 56, queues: 3458, rates: 1013, registers: 7644, registry: 2331, schedules: 383, shutdowns: 52, watches: 49426}
+      operations: {breaks: 653, compactions: 1011, counters: 1720, elections: 3377, guarded: 1860, leases: 3205, lists: 1873, locks: 2143, meetings: 946, mutexes: 1660, namespaces: 3211, numbers: 1268, partitions: 1465, permissions: 59, queues: 3129, rates: 916, registers: 7106, registry: 2389, schedules: 429, shutdowns: 50, watches: 43122}
     - fault: mistakes
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 14
-      recovery: 166ms
-      commits: [96cf32dba1]
+      recovery: 204ms
+      commits: [f68f4b05fa]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
-      operations: {breaks: 646, compactions: 1024, counters: 1653, elections: 3326, guarded: 2296, leases: 3435, lists: 2012, locks: 2377, meetings: 692, mutexes: 1710, namespaces: 3292, numbers: 1045, partitions: 1200, permissions: 47, queues: 2720, rates: 797, registers: 6625, registry: 2147, schedules: 412, shutdowns: 49, watches: 40877}
+      operations: {breaks: 669, compactions: 1219, counters: 1881, elections: 3692, guarded: 2613, leases: 3278, lists: 2307, locks: 2590, meetings: 825, mutexes: 2040, namespaces: 3324, numbers: 1253, partitions: 1250, permissions: 55, queues: 3336, rates: 890, registers: 7688, registry: 2317, schedules: 452, shutdowns: 56, watches: 42064}
 hunts:
-    - commit: 96cf32dba1
-      first_seed: 1007001
+    - commit: f68f4b05fa
+      first_seed: 1010001
       duration: 30s
-      runs: 328
-      repeated: 6
-      simulated: 4h1m59.957s
-      cpu: 36m42.873s
-      wall: 42m12s
-      by_fault: {F01: 82, F02: 105, F03: 66, F04: 94, F05: 130, F06: 113, F07: 76, F08: 125, F09: 111, F10: 87, F11: 96, F12: 77, F13: 135, F14: 68, F15: 81, F16: 153, F17: 85, F18: 68, F19: 88, F20: 102, F21: 63, F22: 74, F28: 215, F29: 67, F31: 72, F32: 49, F33: 64, F34: 82, F35: 107, F36: 85, F37: 109}
-      moves: 3037
-      operations: 1275389
-      waits: {drain: 23.174s, health: 3.971s, moves: 1.841s, restart: 6.49s}
+      runs: 426
+      repeated: 8
+      simulated: 5h14m8.471s
+      cpu: 57m14.052s
+      wall: 38m48s
+      by_fault: {F01: 97, F02: 125, F03: 160, F04: 120, F05: 140, F06: 141, F07: 124, F08: 113, F09: 120, F10: 138, F11: 103, F12: 131, F13: 131, F14: 135, F15: 151, F16: 142, F17: 124, F18: 109, F19: 90, F20: 105, F21: 128, F22: 112, F28: 279, F29: 64, F31: 92, F32: 71, F33: 116, F34: 67, F35: 118, F36: 113, F37: 184}
+      moves: 4356
+      operations: 1971051
+      waits: {drain: 22.262s, health: 970ms, moves: 2.1s, restart: 6.206s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
