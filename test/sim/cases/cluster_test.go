@@ -80,6 +80,8 @@ func (c *cluster) at(n *rig.Node, opts ...conclave.Option) *conclave.Client {
 	return client
 }
 
+func asRoot() conclave.Option { return conclave.WithUser("root", "secret") }
+
 func (c *cluster) put(key, value string) {
 	c.t.Helper()
 	_, err := c.client.Put(c.ctx, key, value)

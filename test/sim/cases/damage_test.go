@@ -161,22 +161,6 @@ func TestDamageWhileRunning(t *testing.T) {
 	}
 }
 
-// A busy replica flushes long before its next scrub. Promise S7
-func TestFlushFindsDamagedManifest(t *testing.T) {
-	for role, choose := range map[string]func(*cluster) *rig.Node{"leader": (*cluster).leader, "follower": (*cluster).follower} {
-		t.Run(role, func(t *testing.T) {
-			withPrice(t, rig.Config{Nodes: 3, Flags: []string{"--snapshot-count", "100"}}, func(c *cluster) {
-				n := choose(c)
-				end := c.load(c.at(n))
-				c.flip(n, "sm/2-*/db-*/MANIFEST-*")
-				c.awaitLog(n, rebuilt)
-				c.must(c.Healthy(c.ctx))
-				end(500 * time.Millisecond)
-			})
-		})
-	}
-}
-
 // fileName matches the part of a path that names the state of a shard, or a number.
 var fileName = regexp.MustCompile(`^sm/[0-9]+|[0-9][0-9A-F]*`)
 

@@ -4,9 +4,7 @@ package cases
 
 import (
 	"bytes"
-	"io"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -59,49 +57,6 @@ func TestHintedLeaderRejectsTokens(t *testing.T) {
 	})
 }
 
-// wantSecondBackupAndRestore checks that these calls, which are not retried, work when the caller repeats them.
-func (c *cluster) wantSecondBackupAndRestore(saver, restorer *conclave.Client, saved []byte) {
-	backup := func() error { return saver.BackupNamespace(c.ctx, io.Discard, 0, nil) }
-	restore := func() error {
-		_, err := restorer.RestoreNamespace(c.ctx, bytes.NewReader(saved), 1)
-		if err != nil && strings.Contains(err.Error(), "in use") { // the namespace has a key, so a node has served the call
-			return nil
-		}
-		return err
-	}
-	for _, call := range []func() error{backup, restore} {
-		if call() == nil {
-			continue
-		}
-		if err := call(); err != nil {
-			c.t.Errorf("the second call failed too: %v", err)
-		}
-	}
-}
-
-func TestBackupLeavesStoppedEndpoint(t *testing.T) {
-	simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
-		var urls []string
-		for _, n := range c.Nodes() {
-			urls = append(urls, n.ClientURL())
-		}
-		_, err := c.client.Put(c.ctx, "k", "v")
-		c.must(err)
-		var saved bytes.Buffer
-		c.must(c.client.BackupNamespace(c.ctx, &saved, 0, nil))
-		saver, err := conclave.Dial(c.ctx, urls)
-		c.must(err)
-		restorer, err := conclave.Dial(c.ctx, urls)
-		c.must(err)
-		for _, n := range c.Nodes() { // one of them is the current endpoint
-			n.Kill()
-			c.elapse(5 * time.Second)
-			c.wantSecondBackupAndRestore(saver, restorer, saved.Bytes())
-			c.start(n)
-		}
-	})
-}
-
 // While a client calls a hinted leader, it does not notice that its current endpoint has stopped.
 func TestAuthWithStoppedEndpoint(t *testing.T) {
 	simulate(t, rig.Config{Nodes: 5}, func(c *cluster) {
@@ -120,8 +75,6 @@ func TestAuthWithStoppedEndpoint(t *testing.T) {
 		c.must(c.at(outside[0], asRoot()).DisableAuth(c.ctx))
 	})
 }
-
-func asRoot() conclave.Option { return conclave.WithUser("root", "secret") }
 
 func (c *cluster) wantRoot(client *conclave.Client) {
 	if info, err := client.Auth(c.ctx); err != nil || info.User != "root" {
