@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
@@ -65,12 +66,21 @@ func backup[Req, Res any, P interface {
 // failOverAfter handles the error of a call that is not retried. If another node may succeed, the caller's next
 // call goes there.
 func (c *Client) failOverAfter(ctx context.Context, at *node, err error) {
-	if ctx.Err() != nil {
+	if endedByCaller(ctx) {
 		return
 	}
 	if e := fromWire(err); e.retryable() && e.retryOtherNode() || at.hinted && e.Reason == reasonUnauthenticated {
 		c.endpoints.failOver(at)
 	}
+}
+
+// deadlineSkew is how much earlier than its caller a node may reach a deadline, which is rounded down when it is sent.
+const deadlineSkew = 5 * time.Millisecond
+
+// endedByCaller reports whether the cancellation or deadline of ctx explains the failure of a call.
+func endedByCaller(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && time.Until(deadline) < deadlineSkew
 }
 
 // restoreBytes is how much of a backup is sent in one message.

@@ -52,7 +52,7 @@ func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(
 	_ = in.Close()
 	at := <-used
 	err := context.Cause(streaming)
-	if err != nil && ctx.Err() == nil {
+	if err != nil && !endedByCaller(ctx) {
 		c.endpoints.failOver(at)
 	}
 	if opts.All {
