@@ -137,6 +137,9 @@ func (w witness) end(manifest string) (end int64, err error) {
 		if err == nil {
 			_, err = io.Copy(io.Discard, one)
 		}
+		if err != nil && fileutil.Environmental(err) {
+			return 0, err
+		}
 		if err != nil {
 			break // at its end, or at the first incomplete record
 		}

@@ -52,6 +52,19 @@ func TestVerifyDoesNotSync(t *testing.T) {
 	}
 }
 
+// A read that fails for lack of a resource says nothing about the manifest.
+func TestUnreadManifestIsNotDamaged(t *testing.T) {
+	db, failing := openWithFailure(t, errorfs.OpFileRead, "MANIFEST-", nil)
+	failing.Store(true)
+	if err := db.Verify(t.Context(), 0); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("Verify returned %v", err)
+	}
+	failing.Store(false)
+	if err := db.Sync(); err != nil {
+		t.Error(err)
+	}
+}
+
 // Promise S3. The callers of Reclaim retry after an error.
 func TestFailedWitnessWriteIsFatal(t *testing.T) {
 	for _, kind := range []errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileSync} {
