@@ -28,7 +28,7 @@ type BackupOptions struct {
 
 // ReadBackup passes a backup to store, which must read it to the end. The cluster counts it as a
 // success only after ConfirmBackup. ReadBackup does not retry, but after an error the client's next
-// call goes to another endpoint.
+// call goes to another endpoint, and its other backups at the first one end.
 func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(io.Reader) error) error {
 	if opts.All && (opts.Rescue || opts.From != 0) {
 		return invalid("From and Rescue apply only to the backup of a namespace")
