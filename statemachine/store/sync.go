@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // Sync makes all commits durable: it writes the memtables to disk and waits for that.
@@ -76,7 +78,7 @@ func (d *DB) updateWitness() error {
 	if _, lost := errors.AsType[lostError](err); lost { // Pebble may just have replaced the manifest
 		err = d.witness.update()
 	}
-	if _, lost := errors.AsType[lostError](err); lost {
+	if _, lost := errors.AsType[lostError](err); lost && !fileutil.Environmental(err) {
 		d.log.damage("damaged data: %v", err)
 		return ErrDamaged
 	}

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/record"
@@ -69,8 +70,10 @@ type manifestPosition struct {
 	offset   int64
 }
 
-// lostError means that the manifest has lost records.
+// lostError means that records of the manifest are missing or cannot be read.
 type lostError struct{ error }
+
+func (e lostError) Unwrap() error { return e.error }
 
 // recorded returns the position in the witness file, or zero and an error.
 func (w witness) recorded() (known manifestPosition, err error) {
@@ -137,8 +140,8 @@ func (w witness) end(manifest string) (end int64, err error) {
 		if err == nil {
 			_, err = io.Copy(io.Discard, one)
 		}
-		if err != nil && fileutil.Environmental(err) {
-			return 0, err
+		if _, failed := errors.AsType[syscall.Errno](err); failed {
+			return 0, lostError{err}
 		}
 		if err != nil {
 			break // at its end, or at the first incomplete record

@@ -65,6 +65,47 @@ func TestUnreadManifestIsNotDamaged(t *testing.T) {
 	}
 }
 
+// A flush reads the manifest twice before it gives up. Only an I/O error is damage.
+func TestFlushCannotReadManifest(t *testing.T) {
+	for _, test := range []struct {
+		cause    syscall.Errno
+		failures int32
+		want     string
+	}{{syscall.ENOMEM, 1, ""}, {syscall.EIO, 1, ""}, {syscall.ENOMEM, 2, "fatal"}, {syscall.EIO, 2, "damaged"}} {
+		var left atomic.Int32
+		var got, reason string
+		db, err := Open("db", Options{
+			FS: errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+				if op.Kind == errorfs.OpFileRead && strings.Contains(op.Path, "MANIFEST-") && left.Add(-1) >= 0 {
+					return test.cause
+				}
+				return nil
+			})),
+			Fatal:   func(r string) { got, reason = "fatal", r },
+			Damaged: func(r string) { got, reason = "damaged", r },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		batch := db.NewBatch()
+		batch.Set(coldKey(1), []byte("v"))
+		commit(t, batch)
+		left.Store(test.failures)
+		func() {
+			defer func() { _ = recover() }() // the store panics if Fatal returns
+			if err := db.Sync(); (err == nil) != (test.want == "") {
+				t.Errorf("%+v: Sync returned %v", test, err)
+			}
+		}()
+		if got != test.want || got != "" && !strings.Contains(reason, test.cause.Error()) {
+			t.Errorf("%+v: got %q: %s", test, got, reason)
+		}
+		if err := db.Close(); err != nil && test.want != "damaged" {
+			t.Error(err)
+		}
+	}
+}
+
 // Promise S3. The callers of Reclaim retry after an error.
 func TestFailedWitnessWriteIsFatal(t *testing.T) {
 	for _, kind := range []errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileSync} {
