@@ -60,6 +60,13 @@ func (l *logger) checkDamage(err error) bool {
 	return true
 }
 
+// checkSync ends the process after a failed fsync that the owner would take for damage, and survive (promise S3).
+func (l *logger) checkSync(err error) {
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Op == "sync" && !fileutil.Environmental(err) {
+		l.Fatalf("%v", failed)
+	}
+}
+
 // malformed matches the panics with which the owner's decoders reject a stored record.
 var malformed = regexp.MustCompile(`^(mvcc: damaged state|recipes: record .* does not decode|statemachine: cannot decode the record)`)
 

@@ -81,8 +81,9 @@ type DB struct {
 // Open opens the store in dir, or creates it, and loads the hot tables. Derived tables
 // are empty; the owner rebuilds them. After a crash, the state is that of the last
 // flush; the owner replays the rest.
-func Open(dir string, opts Options) (*DB, error) {
+func Open(dir string, opts Options) (_ *DB, err error) {
 	po, log, disk := opts.pebbleOptions()
+	defer func() { log.checkSync(err) }()
 	w := witness{fs: po.FS, dir: dir}
 	if err := w.check(); err != nil {
 		return nil, errors.Join(fmt.Errorf("store: open %s: %w", dir, err), disk.Close())

@@ -127,7 +127,7 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 		disk = vfs.Default
 	}
 	var checks io.Closer // Pebble has them only for the default file system
-	opts.FS, checks = vfs.WithDiskHealthChecks(blobFS{disk, logger}, cmp.Or(o.slowAfter, slowAfter), nil, opts.EventListener.DiskSlow)
+	opts.FS, checks = vfs.WithDiskHealthChecks(directoryFS{blobFS{disk, logger}, logger}, cmp.Or(o.slowAfter, slowAfter), nil, opts.EventListener.DiskSlow)
 	// The filter is worth its memory on the lowest level too: most point reads
 	// that miss are for keys that are about to be created. And small parts of an
 	// index would need an index of their own, which is one more block to read.
