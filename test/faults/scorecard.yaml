@@ -90,6 +90,19 @@ hunts:
       moves: 4356
       operations: 1971051
       waits: {drain: 22.262s, health: 970ms, moves: 2.1s, restart: 6.206s}
+    - commit: f68f4b05fa
+      first_seed: 1010501
+      duration: 30s
+      runs: 399
+      failed: [1010858]
+      repeated: 7
+      simulated: 4h51m32.69s
+      cpu: 43m3.967s
+      wall: 1h1m33s
+      by_fault: {F01: 95, F02: 107, F03: 104, F04: 131, F05: 129, F06: 144, F07: 107, F08: 143, F09: 122, F10: 156, F11: 117, F12: 122, F13: 127, F14: 174, F15: 110, F16: 122, F17: 113, F18: 118, F19: 59, F20: 66, F21: 105, F22: 99, F28: 245, F29: 65, F31: 79, F32: 75, F33: 133, F34: 83, F35: 140, F36: 111, F37: 120}
+      moves: 3486
+      operations: 2036689
+      waits: {drain: 24.137s, health: 1.532s, moves: 1.8s, restart: 7.519s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
