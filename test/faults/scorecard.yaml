@@ -12,10 +12,10 @@ outage:
     p99: 0
     max: 0
 control:
-    lost: 51
-    updates: 3224
+    lost: 60
+    updates: 3912
     guarded_lost: 0
-    guarded_updates: 3175
+    guarded_updates: 3855
 rows:
     - fault: F05
       profile: production
@@ -23,86 +23,73 @@ rows:
       runs: 1
       passed: 1
       injections: 3
-      recovery: 116ms
-      commits: [f68f4b05fa]
+      recovery: 151ms
+      commits: [b3ca33c12a]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
-      operations: {breaks: 249, compactions: 331, counters: 593, elections: 1300, guarded: 827, leases: 2101, lists: 626, locks: 841, meetings: 227, mutexes: 678, namespaces: 1195, numbers: 377, partitions: 488, permissions: 18, queues: 909, rates: 254, registers: 2177, registry: 853, schedules: 171, shutdowns: 20, watches: 12869}
+      operations: {breaks: 296, compactions: 429, counters: 740, elections: 1883, guarded: 1121, leases: 2076, lists: 872, locks: 1126, meetings: 352, mutexes: 925, namespaces: 1701, numbers: 519, partitions: 682, permissions: 19, queues: 1287, rates: 361, registers: 2941, registry: 900, schedules: 176, shutdowns: 23, watches: 15205}
     - fault: F20
       profile: production
       workloads: 21
       runs: 1
       passed: 1
-      injections: 3
-      recovery: 49ms
-      commits: [f68f4b05fa]
+      injections: 4
+      recovery: 91ms
+      commits: [b3ca33c12a]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
-      operations: {breaks: 349, compactions: 525, counters: 833, elections: 1910, guarded: 1131, leases: 1918, lists: 961, locks: 1278, meetings: 546, mutexes: 893, namespaces: 1747, numbers: 673, partitions: 794, permissions: 24, queues: 1686, rates: 474, registers: 3357, registry: 1146, schedules: 198, shutdowns: 20, watches: 23220}
+      operations: {breaks: 386, compactions: 740, counters: 1154, elections: 2438, guarded: 1741, leases: 1992, lists: 1462, locks: 1563, meetings: 349, mutexes: 1296, namespaces: 2295, numbers: 780, partitions: 898, permissions: 28, queues: 1991, rates: 560, registers: 4787, registry: 1224, schedules: 222, shutdowns: 26, watches: 27828}
     - fault: F21
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 5
-      recovery: 134ms
-      commits: [f68f4b05fa]
+      recovery: 45ms
+      commits: [b3ca33c12a]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
-      operations: {breaks: 352, compactions: 466, counters: 731, elections: 1502, guarded: 1034, leases: 2306, lists: 868, locks: 1122, meetings: 354, mutexes: 705, namespaces: 1660, numbers: 495, partitions: 833, permissions: 23, queues: 1414, rates: 370, registers: 2952, registry: 1106, schedules: 197, shutdowns: 28, watches: 16274}
+      operations: {breaks: 310, compactions: 400, counters: 671, elections: 1452, guarded: 862, leases: 2525, lists: 814, locks: 1305, meetings: 320, mutexes: 633, namespaces: 1928, numbers: 475, partitions: 821, permissions: 22, queues: 1280, rates: 334, registers: 2667, registry: 961, schedules: 175, shutdowns: 25, watches: 17784}
     - fault: all
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 33
-      recovery: 495ms
-      commits: [f68f4b05fa]
+      recovery: 226ms
+      commits: [b3ca33c12a]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
-      operations: {breaks: 1706, compactions: 3170, counters: 4820, elections: 7989, guarded: 4710, leases: 6654, lists: 5131, locks: 5305, meetings: 1977, mutexes: 3589, namespaces: 7586, numbers: 3364, partitions: 3302, permissions: 126, queues: 8731, rates: 2400, registers: 20352, registry: 6168, schedules: 1422, shutdowns: 132, watches: 134304}
+      operations: {breaks: 1760, compactions: 4364, counters: 7127, elections: 9921, guarded: 6166, leases: 6915, lists: 7503, locks: 6442, meetings: 2303, mutexes: 4508, namespaces: 8723, numbers: 4118, partitions: 4362, permissions: 115, queues: 13225, rates: 3433, registers: 30571, registry: 6530, schedules: 1041, shutdowns: 130, watches: 150334}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 18
-      recovery: 205ms
-      commits: [f68f4b05fa]
+      recovery: 161ms
+      commits: [b3ca33c12a]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
-      operations: {breaks: 653, compactions: 1011, counters: 1720, elections: 3377, guarded: 1860, leases: 3205, lists: 1873, locks: 2143, meetings: 946, mutexes: 1660, namespaces: 3211, numbers: 1268, partitions: 1465, permissions: 59, queues: 3129, rates: 916, registers: 7106, registry: 2389, schedules: 429, shutdowns: 50, watches: 43122}
+      operations: {breaks: 665, compactions: 1444, counters: 2608, elections: 4096, guarded: 2705, leases: 3334, lists: 2743, locks: 2988, meetings: 1185, mutexes: 2178, namespaces: 4053, numbers: 1527, partitions: 1878, permissions: 54, queues: 5123, rates: 1273, registers: 10904, registry: 2495, schedules: 359, shutdowns: 48, watches: 60613}
     - fault: mistakes
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 14
-      recovery: 204ms
-      commits: [f68f4b05fa]
+      recovery: 547ms
+      commits: [b3ca33c12a]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
-      operations: {breaks: 669, compactions: 1219, counters: 1881, elections: 3692, guarded: 2613, leases: 3278, lists: 2307, locks: 2590, meetings: 825, mutexes: 2040, namespaces: 3324, numbers: 1253, partitions: 1250, permissions: 55, queues: 3336, rates: 890, registers: 7688, registry: 2317, schedules: 452, shutdowns: 56, watches: 42064}
+      operations: {breaks: 697, compactions: 1577, counters: 2636, elections: 4015, guarded: 3057, leases: 4122, lists: 3103, locks: 3030, meetings: 888, mutexes: 2118, namespaces: 3746, numbers: 1497, partitions: 1725, permissions: 51, queues: 4395, rates: 1188, registers: 10718, registry: 2189, schedules: 392, shutdowns: 49, watches: 66949}
 hunts:
-    - commit: f68f4b05fa
-      first_seed: 1010001
+    - commit: d3ee1bf54e
+      first_seed: 1011501
       duration: 30s
-      runs: 426
-      repeated: 8
-      simulated: 5h14m8.471s
-      cpu: 57m14.052s
-      wall: 38m48s
-      by_fault: {F01: 97, F02: 125, F03: 160, F04: 120, F05: 140, F06: 141, F07: 124, F08: 113, F09: 120, F10: 138, F11: 103, F12: 131, F13: 131, F14: 135, F15: 151, F16: 142, F17: 124, F18: 109, F19: 90, F20: 105, F21: 128, F22: 112, F28: 279, F29: 64, F31: 92, F32: 71, F33: 116, F34: 67, F35: 118, F36: 113, F37: 184}
-      moves: 4356
-      operations: 1971051
-      waits: {drain: 22.262s, health: 970ms, moves: 2.1s, restart: 6.206s}
-    - commit: f68f4b05fa
-      first_seed: 1010501
-      duration: 30s
-      runs: 399
-      failed: [1010858]
-      repeated: 7
-      simulated: 4h51m32.69s
-      cpu: 43m3.967s
-      wall: 1h1m33s
-      by_fault: {F01: 95, F02: 107, F03: 104, F04: 131, F05: 129, F06: 144, F07: 107, F08: 143, F09: 122, F10: 156, F11: 117, F12: 122, F13: 127, F14: 174, F15: 110, F16: 122, F17: 113, F18: 118, F19: 59, F20: 66, F21: 105, F22: 99, F28: 245, F29: 65, F31: 79, F32: 75, F33: 133, F34: 83, F35: 140, F36: 111, F37: 120}
-      moves: 3486
-      operations: 2036689
-      waits: {drain: 24.137s, health: 1.532s, moves: 1.8s, restart: 7.519s}
+      runs: 543
+      repeated: 10
+      simulated: 6h41m32.157s
+      cpu: 58m33.438s
+      wall: 44m4s
+      by_fault: {F01: 205, F02: 168, F03: 119, F04: 184, F05: 150, F06: 149, F07: 167, F08: 179, F09: 192, F10: 171, F11: 148, F12: 158, F13: 168, F14: 179, F15: 151, F16: 170, F17: 154, F18: 181, F19: 153, F20: 131, F21: 128, F22: 135, F28: 340, F29: 105, F31: 90, F32: 85, F33: 109, F34: 122, F35: 160, F36: 180, F37: 179}
+      moves: 5431
+      operations: 2489725
+      waits: {drain: 25.787s, health: 1.749s, moves: 862ms, restart: 7.586s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
