@@ -95,9 +95,9 @@ planted:
       name: a write is acknowledged before the log is synced
       fault: F15
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: all
-      took: 4s
+      took: 3s
       seed: 1
       runs: 1
       by: [harness, queues]
@@ -106,86 +106,86 @@ planted:
       name: the applied index is committed separately
       fault: F02
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers, Queues, all via etcd
       took: 53s
-      seed: 3
-      runs: 3
+      seed: 4
+      runs: 4
       by: [harness]
-      proof: 'hashes: shard 1 at index 288 is 175211e4159077b2 on n2 and 5e3550db9740a665 on n1'
+      proof: 'complaint: log of n3: {"level":"error","node":"n3","shard":1,"reason":"its hash at entry 189 differs from the majority''s","time":"2026-01-01T00:00:34.909051069Z","message":"the replica is damaged and has been quarantined"}'
     - tag: mutant_03
       name: a follower serves linearizable reads locally
       fault: F06
       simulated: true
-      commit: e8d63a02c7
-      expected: Registers, Lists
-      took: 4s
-      seed: 1
-      runs: 1
-      by: [registers, lists]
-      proof: 'linear: answered at revision 472, although 482 was known before it was called'
-    - tag: mutant_04
-      name: a leader reads without confirming its quorum
-      fault: F03
-      simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers, Lists
       took: 3s
       seed: 1
       runs: 1
       by: [registers, lists]
-      proof: 'linear: answered at revision 473, although 504 was known before it was called'
+      proof: 'linear: answered at revision 475, although 484 was known before it was called'
+    - tag: mutant_04
+      name: a leader reads without confirming its quorum
+      fault: F03
+      simulated: true
+      commit: d3ee1bf54e
+      expected: Registers, Lists
+      took: 3s
+      seed: 1
+      runs: 1
+      by: [registers, lists]
+      proof: 'linear: answered at revision 478, although 532 was known before it was called'
     - tag: mutant_05
       name: a mutex goes to a waiter whose session has ended
       fault: F10
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Mutexes, Guarded
-      took: 4s
+      took: 6s
       seed: 1
       runs: 1
-      by: [harness, mutexes, guarded]
-      proof: 'complaint: drain: took 40.175s after the faults, and the bound is 30s'
+      by: [mutexes, guarded]
+      proof: 'complaint: SDK clients on the client port: no progress (acquired) for 1m0s in a healthy cluster'
     - tag: mutant_06
       name: a deposed leader's proposals take effect
       fault: F03
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers, Counters via etcd; Leases
-      took: 5s
+      took: 4s
       seed: 1
       runs: 1
       by: [watches, leases]
-      proof: 'lease: the lease 4836987952611213 was gone 11.421456ms before its time'
+      proof: 'lease: the lease 5031374300112430 was gone 916.52713ms before its time'
     - tag: mutant_07
       name: leases expire by the wall clock
       fault: F13
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Leases, Mutexes, Elections, Registry
-      took: 12s
+      took: 8s
       seed: 1
       runs: 1
-      by: [leases, mutexes, elections, registry]
-      proof: 'lease: the lease 7697635888608582 was gone 2.321052421s before its time'
+      by: [leases, registry]
+      proof: 'lease: the lease 3921960342833283 was gone 2.400984779s before its time'
     - tag: mutant_08
       name: the log clock restarts with each leader
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Leases, Queues
       took: 4s
       seed: 1
       runs: 1
       by: [leases]
-      proof: 'lease: the lease 1099511627788 is there 1.196391902s after its time, outages not counted'
+      proof: 'lease: the lease 1099511627789 is there 1.19640598s after its time, outages not counted'
     - tag: mutant_09
       name: tokens are counted per mutex, and restart
       fault: F28
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Mutexes, Guarded
-      took: 7s
+      took: 4s
       seed: 1
       runs: 1
       by: [mutexes, guarded]
@@ -194,216 +194,218 @@ planted:
       name: a resumed watch begins one revision too late
       fault: F12
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Watches
-      took: 4s
+      took: 3s
       seed: 1
       runs: 1
       by: [registers, watches]
-      proof: 'linear: the acknowledged write at 1053 is lost: the log has nothing there'
+      proof: 'linear: the acknowledged write at 880 is lost: the log has nothing there'
     - tag: mutant_100
       name: an expired claim keeps its lane's slot
       fault: F01
       simulated: true
-      commit: da2bfa5c75
+      commit: d3ee1bf54e
       expected: Queues
       took: 3s
       seed: 1
       runs: 1
       by: [queues]
-      proof: 'complaint: some node: "queue/limited" cannot be had 20s after everybody left it: context deadline exceeded'
+      proof: |-
+        complaint: some node: "queue/limited" cannot be had 20s after everybody left it: count the jobs of "queue/limited": context deadline exceeded
+        list the lanes of "queue/limited": context deadline exceeded
     - tag: mutant_12
       name: a compaction removes the deletes at its revision
       fault: F22
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Watches, Compactions
-      took: 4s
+      took: 3s
       seed: 1
       runs: 1
       by: [watches]
-      proof: 'watch: watcher 43 was not told 469, but what came after it'
+      proof: 'watch: watcher 108 was not told 1507, but what came after it'
     - tag: mutant_13
       name: progress runs ahead of the events
       fault: F18
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Watches
-      took: 10s
-      seed: 2
-      runs: 2
-      by: [watches]
-      proof: 'watch: watcher 59 was not told 4514, but what came after it'
+      took: 21s
+      seed: 4
+      runs: 4
+      by: [registers, watches]
+      proof: 'linear: the acknowledged write at 364 is lost: the log has nothing there'
     - tag: mutant_14
       name: compares are decided before the proposal
       fault: F12
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers, Lists
-      took: 5s
+      took: 3s
       seed: 1
       runs: 1
       by: [registers, lists]
-      proof: 'linear: a refused write is in the log at 2519'
+      proof: 'linear: a refused write is in the log at 2512'
     - tag: mutant_15
       name: the SDK retries a transaction without its request ID
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers, Lists, Counters
-      took: 13s
+      took: 10s
       seed: 2
       runs: 2
-      by: [counters]
-      proof: 'linear: a write that was answered with another revision or outcome is in the log at 1849'
+      by: [registers]
+      proof: 'linear: a write that was answered with another revision or outcome is in the log at 8115'
     - tag: mutant_16
       name: the service ignores request IDs
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers, Lists, Counters, Queues
-      took: 7s
+      took: 5s
       seed: 1
       runs: 1
-      by: [registers]
-      proof: 'linear: a write that was answered with another revision or outcome is in the log at 3884'
+      by: [registers, watches]
+      proof: 'linear: a write that was answered with another revision or outcome is in the log at 1586'
     - tag: mutant_17
       name: a snapshot omits the leases
       fault: F22
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Leases, Mutexes, Registry; the harness
-      took: 16s
+      took: 9s
       seed: 1
       runs: 1
-      by: [watches, leases, mutexes, registry]
-      proof: 'linear: a write that was answered with another revision or outcome is in the log at 1988'
+      by: [harness, watches, leases, mutexes, registry]
+      proof: 'hashes: shard 2 at index 8106 is 2835a5045ee91736 on n2 and c6c3c3985ca056f8 on n1'
     - tag: mutant_18
       name: watches miss the installation of a snapshot
       fault: F22
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Watches
-      took: 5s
+      took: 4s
       seed: 1
       runs: 1
       by: [watches]
-      proof: 'watch: watcher 20 was not told 382, but what came after it'
+      proof: 'watch: watcher 20 was not told 375, but what came after it'
     - tag: mutant_19
       name: an ack is accepted with any receipt
       fault: F10
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Queues, Guarded
-      took: 16s
-      seed: 3
-      runs: 3
+      took: 6s
+      seed: 2
+      runs: 2
       by: [queues]
-      proof: 'locks: no order of 3 calls of "queue/0" (job 371) from 15.13675806s on explains them'
+      proof: 'locks: no order of 5 calls of "queue/0" (job 69) from 6.117625959s on explains them'
     - tag: mutant_20
       name: a lost holder has two successors
       fault: F10
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Mutexes
       took: 2s
       seed: 1
       runs: 1
       by: [mutexes]
-      proof: 'locks: no order of 100 calls of "mutex/1" (job 0) from 2.511749ms on explains them'
+      proof: 'locks: no order of 105 calls of "mutex/0" (job 0) from 2.576835ms on explains them'
     - tag: mutant_21
       name: a new namespace has the keys of the last one
       fault: F28
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Namespaces
-      took: 3s
+      took: 2s
       seed: 1
       runs: 1
       by: [watches, namespaces]
-      proof: 'linear: nobody wrote what is in the log at 2'
+      proof: 'linear: nobody wrote what is in the log at 1767225611328001'
     - tag: mutant_22
       name: of many deletes only the first has its previous version
       fault: F28
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Watches
-      took: 4s
+      took: 3s
       seed: 1
       runs: 1
       by: [watches]
-      proof: 'watch: was not told what "r/000000/93/4" was before 44'
+      proof: 'watch: was not told what "r/000000/93/4" was before 57'
     - tag: mutant_23
       name: a successor leads in the term of its predecessor
       fault: F10
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Elections, Guarded
       took: 2s
       seed: 1
       runs: 1
       by: [elections]
-      proof: 'locks: no order of 89 calls of "election/1" (job 0) from 2.621797ms on explains them'
+      proof: 'locks: no order of 93 calls of "election/1" (job 0) from 2.758336ms on explains them'
     - tag: mutant_24
       name: an instance stays when its session expires
       fault: F10
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registry
-      took: 13s
+      took: 8s
       seed: 9
       runs: 9
       by: [registry]
-      proof: 'registry: "vc" is gone from "service-0", and still seen'
+      proof: 'registry: "v4" is gone from "service-0", and still seen'
     - tag: mutant_25
       name: a job is lost with its worker
       fault: F10
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Queues
       took: 2s
       seed: 1
       runs: 1
       by: [queues]
-      proof: 'queue: job 30 was enqueued, and neither acknowledged nor found in the end'
+      proof: 'queue: job 22 was enqueued, and neither acknowledged nor found in the end'
     - tag: mutant_26
       name: a local read is older than its caller's last revision
       fault: F06
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers
-      took: 3s
+      took: 2s
       seed: 1
       runs: 1
       by: [registers]
-      proof: 'linear: a local read at 443 is older than 601, as it was asked for'
+      proof: 'linear: a local read at 689 is older than 774, as it was asked for'
     - tag: mutant_51
       name: a bucket fills beyond its burst
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Rates
-      took: 9s
+      took: 7s
       seed: 1
       runs: 1
       by: [rates]
-      proof: 'rate: "own/7" had 50 tokens, above its burst of 10'
+      proof: 'rate: "own/2" had 13 tokens, above its burst of 10'
     - tag: mutant_52
       name: a bucket is forgotten while tokens are missing
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Rates
-      took: 3s
+      took: 2s
       seed: 2
       runs: 2
       by: [rates]
-      proof: 'rate: "own/4" had 10 tokens so soon after 4 were left'
+      proof: 'rate: "own/4" had 10 tokens so soon after 1 were left'
     - tag: mutant_53
       name: buckets fill by the wall clock
       fault: F13
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Rates
       took: 1s
       seed: 1
@@ -414,84 +416,84 @@ planted:
       name: a guard checks the token but not its slot
       fault: F10
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Locks
-      took: 2s
+      took: 1s
       seed: 1
       runs: 1
       by: [locks]
-      proof: 'holds: a write was taken under the guard of slot 0 of "locks/slots" with the token 284, which was over'
+      proof: 'holds: a write was taken under the guard of slot 1 of "locks/c" with the token 248, which was over'
     - tag: mutant_55
       name: a freed slot admits no waiter
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Locks
-      took: 5s
+      took: 4s
       seed: 2
       runs: 2
       by: [locks]
-      proof: 'holds: the first in line of "locks/b" waited although there was room'
+      proof: 'holds: the first in line of "locks/slots" waited although there was room'
     - tag: mutant_56
       name: readers overtake a waiting writer
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Locks
-      took: 3s
+      took: 2s
       seed: 1
       runs: 1
       by: [locks]
-      proof: 'holds: somebody who came later got "locks/b" before the token 495'
+      proof: 'holds: somebody who came later got "locks/b" before the token 71'
     - tag: mutant_57
       name: small requests to a semaphore overtake a large one
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Locks
-      took: 2s
-      seed: 1
-      runs: 1
+      took: 8s
+      seed: 3
+      runs: 3
       by: [locks]
-      proof: 'holds: somebody who came later got "locks/slots" before the token 572'
+      proof: 'holds: somebody who came later got "locks/slots" before the token 566'
     - tag: mutant_58
       name: a slot is granted twice
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Locks
-      took: 6s
-      seed: 2
-      runs: 2
+      took: 2s
+      seed: 1
+      runs: 1
       by: [the run itself]
-      proof: 'the simulator ended with exit status 2: panic: recipes: lease 6982232853823888 owns slot 1 of mutex "locks/c", which lease 0 holds [recovered, repanicked]'
+      proof: 'the simulator ended with exit status 2: panic: recipes: lease 4811866781669185 owns slot 1 of mutex "locks/b", which lease 0 holds [recovered, repanicked]'
     - tag: mutant_59
       name: IDs repeat after a set
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Numbers
-      took: 2s
+      took: 1s
       seed: 1
       runs: 1
       by: [numbers]
-      proof: 'number: the counter was at 0 after IDs up to 206 had been given'
+      proof: 'number: the counter was at 13 after IDs up to 21 had been given'
     - tag: mutant_60
       name: a wait for a value that a counter skips never ends
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Numbers
-      took: 3s
-      seed: 2
-      runs: 2
+      took: 1s
+      seed: 1
+      runs: 1
       by: [numbers]
-      proof: 'number: somebody waits for 602, and "numbers/ids/0" is at 604'
+      proof: 'number: somebody waits for 200, and "numbers/ids/1" is at 201'
     - tag: mutant_61
       name: a clamped add returns the requested delta
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Numbers
       took: 2s
       seed: 1
@@ -502,42 +504,42 @@ planted:
       name: a bound is compared with the value before the add
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Numbers
-      took: 3s
-      seed: 2
-      runs: 2
+      took: 1s
+      seed: 1
+      runs: 1
       by: [numbers]
-      proof: 'number: an add of 4 took "numbers/seats/0" from 10 to 14, beyond its bounds'
+      proof: 'number: an add of 4 took "numbers/seats/1" from 11 to 15, beyond its bounds'
     - tag: mutant_63
       name: a new leader repeats a schedule's last job
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Schedules
-      took: 2s
+      took: 1s
       seed: 1
       runs: 1
       by: [schedules]
-      proof: 'schedule: "schedules/alone" has the jobs 2 and 3 for one time'
+      proof: 'schedule: "schedules/paused" has the jobs 4 and 5 for one time'
     - tag: mutant_64
       name: runs that were missed without a leader are merged
       fault: F02
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Schedules
-      took: 16s
-      seed: 13
-      runs: 13
+      took: 3s
+      seed: 2
+      runs: 2
       by: [schedules]
-      proof: 'schedule: 15 times of "schedules/serial" have no job, and 14 were skipped'
+      proof: 'schedule: 1 times of "schedules/all" have no job, and 0 were skipped'
     - tag: mutant_65
       name: a paused schedule keeps running
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Schedules
-      took: 1s
+      took: 2s
       seed: 1
       runs: 1
       by: [schedules]
@@ -546,9 +548,9 @@ planted:
       name: an unclaimed job counts as finished
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Schedules
-      took: 2s
+      took: 1s
       seed: 1
       runs: 1
       by: [schedules]
@@ -557,18 +559,18 @@ planted:
       name: a round of a barrier begins when one party is missing
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Meetings
       took: 2s
       seed: 1
       runs: 1
       by: [meetings]
-      proof: 'meeting: round 4 of "meetings/b" began when 2 had asked to enter'
+      proof: 'meeting: round 3 of "meetings/b" began when 2 had asked to enter'
     - tag: mutant_68
       name: a party leaves a round without waiting for the others
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Meetings
       took: 2s
       seed: 1
@@ -579,7 +581,7 @@ planted:
       name: a round that should break waits for the lost party
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Meetings
       took: 3s
       seed: 2
@@ -590,31 +592,31 @@ planted:
       name: a partition is reassigned before its owner releases it
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Partitions
       took: 2s
       seed: 1
       runs: 1
       by: [partitions]
-      proof: 'partition: two members worked on partition 12 of "partitions/b" for 101.61109ms'
+      proof: 'partition: two members worked on partition 12 of "partitions/b" for 733.356651ms'
     - tag: mutant_71
       name: a partition's guard accepts older tokens
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Partitions
       took: 2s
       seed: 1
       runs: 1
       by: [partitions]
-      proof: 'partition: a write was taken at 171 under the token 144 of partition 12 of "partitions/b", which had 169 by then'
+      proof: 'partition: a write was taken at 142 under the token 96 of partition 2 of "partitions/b", which had 137 by then'
     - tag: mutant_72
       name: a lost member's partitions are not reassigned
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Partitions
-      took: 3s
+      took: 2s
       seed: 1
       runs: 1
       by: [partitions]
@@ -623,40 +625,40 @@ planted:
       name: a member releases partitions that it still works on
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Partitions
       took: 2s
       seed: 1
       runs: 1
       by: [partitions]
-      proof: 'partition: two members worked on partition 12 of "partitions/b" for 164.800525ms'
+      proof: 'partition: two members worked on partition 7 of "partitions/b" for 451.317507ms'
     - tag: mutant_74
       name: members' weights are ignored
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Partitions
       took: 2s
       seed: 1
       runs: 1
       by: [partitions]
-      proof: 'partition: a member of "partitions/a" has 4 of 16 partitions, with weight 1 of 10'
+      proof: 'partition: a member of "partitions/b" has 4 of 16 partitions, with weight 1 of 10'
     - tag: mutant_75
       name: an urgent job does not wait for the running job of its group
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Queues
-      took: 11s
-      seed: 3
-      runs: 3
+      took: 5s
+      seed: 2
+      runs: 2
       by: [queues]
-      proof: 'queue: job 460 was claimed while job 459 of its group was for another 1.104038ms'
+      proof: 'queue: job 74 was claimed while job 76 of its group was for another 4.539236ms'
     - tag: mutant_76
       name: closing a client turns a canceled wait into a hold
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Shutdowns
       took: 2s
       seed: 1
@@ -667,31 +669,31 @@ planted:
       name: a disconnected waiter believes in a grant that was broken
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Breaks
       took: 2s
       seed: 1
       runs: 1
       by: [breaks]
-      proof: 'grant: the term "breaks/term/v3" was still held 2.501605079s after its break, with a TTL of 2s'
+      proof: 'grant: the term "breaks/term/v1" was still held 2.50132919s after its break, with a TTL of 2s'
     - tag: mutant_78
       name: a holder with a write-only role misses a break
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Breaks
-      took: 5s
+      took: 4s
       seed: 1
       runs: 1
       by: [breaks]
-      proof: 'grant: the shared-lock "breaks/shared-lock/v7" was still held 2.501463426s after its break, with a TTL of 2s'
+      proof: 'grant: the shared-lock "breaks/shared-lock/v7" was still held 2.502113229s after its break, with a TTL of 2s'
     - tag: mutant_79
       name: native streams never open on the etcd port
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Breaks, Watches
-      took: 17s
+      took: 12s
       seed: 1
       runs: 1
       by: [watches, breaks]
@@ -700,119 +702,119 @@ planted:
       name: a dropped batch is proposed again behind later ones
       fault: F05
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers, Counters via etcd
-      took: 53s
-      seed: 9
-      runs: 9
-      by: [registers, counters]
-      proof: 'linear: a write that was answered with another revision or outcome is in the log at 5805'
+      took: 29s
+      seed: 7
+      runs: 7
+      by: [watches]
+      proof: 'linear: nobody deleted what the log says was deleted at 1467'
     - tag: mutant_81
       name: a read uses a ReadIndex that began before it
       fault: F11
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers, Lists
-      took: 4s
+      took: 3s
       seed: 1
       runs: 1
       by: [registers, lists]
-      proof: 'linear: answered at revision 468, although 469 was known before it was called'
+      proof: 'linear: answered at revision 427, although 433 was known before it was called'
     - tag: mutant_82
       name: remote data does not carry the permission floor
       fault: F08
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Permissions
-      took: 7s
+      took: 6s
       seed: 1
       runs: 1
       by: [permissions]
-      proof: 'complaint: some node: a watch at https://127.0.0.6:7400 returned "secrets/v2", which was written after the permission was revoked'
+      proof: 'complaint: some node: a watch at https://127.0.0.3:7400 returned "secrets/v2", which was written after the permission was revoked'
     - tag: mutant_83
       name: a remote watch source may lag behind the delivered events
       fault: F07
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers, Watches
-      took: 1m27s
-      seed: 5
-      runs: 5
+      took: 8s
+      seed: 1
+      runs: 1
       by: [watches]
-      proof: 'watch: watcher 113 was not told 4590, but what came after it'
+      proof: 'watch: watcher 97 was not told 1977, but what came after it'
     - tag: mutant_84
       name: a replica is deleted on a local read of the table
       fault: F22
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Counters; the harness
-      took: 13s
-      seed: 3
-      runs: 3
+      took: 2s
+      seed: 1
+      runs: 1
       by: [harness]
       proof: 'hashes: no more than 0 of 3 replicas of shard 2 were compared'
     - tag: mutant_85
       name: a replica ID is reused
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: the harness
-      took: 3m17s
-      seed: 3
-      runs: 3
-      by: [queues, schedules]
-      proof: 'queue: job 298 was enqueued, and neither acknowledged nor found in the end'
+      took: 12s
+      seed: 1
+      runs: 1
+      by: [harness, schedules]
+      proof: 'hashes: no more than 0 of 3 replicas of shard 2 were compared'
     - tag: mutant_86
       name: a late withdrawal deletes the key of a live etcd lock
       fault: F06
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Workers
-      took: 20s
-      seed: 11
-      runs: 11
+      took: 15s
+      seed: 12
+      runs: 12
       by: [workers]
-      proof: 'grant: the etcd-lock "line/etcd-lock/v4" had two holders without a break, with the tokens 158 and 161'
+      proof: 'grant: the etcd-lock "line/etcd-lock/v2" had two holders without a break, with the tokens 95 and 103'
     - tag: mutant_87
       name: a grant that is withheld after a revocation stays held
       fault: F11
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Workers
-      took: 6s
-      seed: 2
-      runs: 2
+      took: 9s
+      seed: 4
+      runs: 4
       by: [workers]
-      proof: 'complaint: line/multi-lock/v3: the wait of a live session ended with ALREADY_HELD: lock mutex "line/multi-lock/v3": this session already holds the mutex; use its current token'
+      proof: 'complaint: line/term/v3: the wait of a live session ended with ALREADY_HELD: campaign for election "line/term/v3": this session is already the leader; use its current token'
     - tag: mutant_88
       name: a failed downgrade takes effect
       fault: F11
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Workers
-      took: 16s
-      seed: 7
-      runs: 7
+      took: 2s
+      seed: 1
+      runs: 1
       by: [workers]
-      proof: 'grant: the changing-lock "line/changing-lock/v2" had two holders without a break, with the tokens 11 and 13'
+      proof: 'grant: the changing-lock "line/changing-lock/v4" had two holders without a break, with the tokens 159 and 162'
     - tag: mutant_89
       name: a learner applies what its sole voter has not stored
       fault: F31
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registers; the harness
-      took: 5s
+      took: 6s
       seed: 1
       runs: 1
       by: [registers, watches]
-      proof: 'linear: revision 954 has not the effects of its write'
+      proof: 'linear: read at 961: ["r/hot/3/", "r/hot/30"): answered 6 keys "r/hot/3/0"="v15l"@937 v4 "r/hot/3/1"="v11q"@847 v2 "r/hot/3/3"="v131"@869 v9, the log says 6 keys "r/hot/3/0"="v15l"@937 v4 "r/hot/3/1"="v11q"@847 v2 "r/hot/3/3"="v15m"@938 v10'
     - tag: mutant_90
       name: a limit rejects a resent wait
       fault: F36
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Counters; the harness
-      took: 2s
+      took: 1s
       seed: 1
       runs: 1
       by: [harness]
@@ -821,31 +823,31 @@ planted:
       name: a limit rejects a worker's session
       fault: F36
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Counters; the harness
-      took: 2s
+      took: 1s
       seed: 1
       runs: 1
       by: [harness]
-      proof: 'complaint: F36: a new worker failed at a limit (size quota): open a session: the request had no effect, because namespace "backlog-66cc52da" uses 13107 bytes and is over its size quota of 1; finish jobs, delete and compact, or raise --max-size'
+      proof: 'complaint: F36: a new worker failed at a limit (size quota): open a session: the request had no effect, because namespace "backlog-66cc52da" uses 13618 bytes and is over its size quota of 1; finish jobs, delete and compact, or raise --max-size'
     - tag: mutant_92
       name: the status omits the memory limit
       fault: F34
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Counters; the harness
-      took: 4s
+      took: 3s
       seed: 1
       runs: 1
       by: [harness]
-      proof: 'complaint: status of n3: no write has succeeded for 2.504501229s, and nothing needs attention'
+      proof: 'complaint: status of n3: no write has succeeded for 2.503594652s, and nothing needs attention'
     - tag: mutant_93
       name: a revert overwrites a concurrent write
       fault: F37
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Counters; the harness
-      took: 10s
+      took: 7s
       seed: 3
       runs: 3
       by: [harness]
@@ -854,20 +856,20 @@ planted:
       name: a takeover leaves the instance with its former session
       fault: F01
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: Registry
       took: 1s
       seed: 1
       runs: 1
       by: [the run itself]
-      proof: 'the simulator ended with exit status 2: panic: recipes: lease 1330531014340590 owns instance "ve" of "service-1", which lease 1099511627796 registered [recovered, repanicked]'
+      proof: 'the simulator ended with exit status 2: panic: recipes: lease 3580748201215280 owns instance "vj" of "service-1", which lease 1099511627797 registered [recovered, repanicked]'
     - tag: mutant_95
       name: one job more than the limit runs
       fault: F01
       simulated: true
-      commit: da2bfa5c75
+      commit: d3ee1bf54e
       expected: Queues
-      took: 4s
+      took: 3s
       seed: 1
       runs: 1
       by: [queues]
@@ -876,9 +878,9 @@ planted:
       name: one job more than a lane's limit runs
       fault: F01
       simulated: true
-      commit: da2bfa5c75
+      commit: d3ee1bf54e
       expected: Queues
-      took: 4s
+      took: 2s
       seed: 1
       runs: 1
       by: [queues]
@@ -887,41 +889,41 @@ planted:
       name: a pause with an end stops no claim
       fault: F01
       simulated: true
-      commit: da2bfa5c75
+      commit: d3ee1bf54e
       expected: Queues
-      took: 17s
+      took: 11s
       seed: 3
       runs: 3
       by: [queues]
-      proof: 'complaint: some node: 2 jobs were claimed during a pause'
+      proof: 'complaint: some node: 3 jobs were claimed during a pause'
     - tag: mutant_98
       name: a grant after a wait takes no token
       fault: F01
       simulated: true
-      commit: da2bfa5c75
+      commit: d3ee1bf54e
       expected: Queues
-      took: 7s
+      took: 5s
       seed: 2
       runs: 2
       by: [queues]
-      proof: 'complaint: some node: 121 jobs were claimed in 13.338230297s at a rate of 8 per second'
+      proof: 'complaint: some node: 121 jobs were claimed in 13.336853448s at a rate of 8 per second'
     - tag: mutant_99
       name: an extension ignores the time limit
       fault: F01
       simulated: true
-      commit: da2bfa5c75
+      commit: d3ee1bf54e
       expected: Queues
-      took: 3s
+      took: 2s
       seed: 1
       runs: 1
       by: [queues]
-      proof: 'complaint: some node: job 8 is claimed for 186ms, and reaches its time limit of 1s in 1ms'
+      proof: 'complaint: some node: job 8 is claimed for 184ms, and reaches its time limit of 1s in 1ms'
     - tag: mutant_nosync
       name: 'control: nothing is ever synced'
       fault: F15
       control: true
       simulated: true
-      commit: e8d63a02c7
+      commit: d3ee1bf54e
       expected: all
       took: 5s
       seed: 1
