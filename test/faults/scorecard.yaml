@@ -214,6 +214,16 @@ planted:
       proof: |-
         complaint: some node: "queue/limited" cannot be had 20s after everybody left it: count the jobs of "queue/limited": context deadline exceeded
         list the lanes of "queue/limited": context deadline exceeded
+    - tag: mutant_11
+      name: a slow watch loses changes in silence
+      fault: F27
+      commit: d3ee1bf54e
+      expected: Watches; the harness
+      took: 1m29s
+      seed: 1
+      runs: 1
+      by: [harness]
+      proof: 'complaint: F27: a watch that was not read during 739 writes told 0 of the 16 changes of the acknowledged revision 397, and then of 742'
     - tag: mutant_12
       name: a compaction removes the deletes at its revision
       fault: F22
