@@ -1,22 +1,32 @@
-runs: 6
-passed: 6
-hours: 0.1
+runs: 8
+passed: 8
+hours: 0.2
 faults: [F01, F02, F03, F04, F05, F06, F07, F08, F09, F10, F11, F12, F13, F14, F15, F16, F17, F18, F19, F20, F21, F22, F23, F24, F25, F26, F27, F28, F29, F30, F31, F32]
-kills_of_one: 1
-kills_of_all: 1
-power_losses_of_one: 1
-power_losses_of_all: 1
+kills_of_one: 6
+kills_of_all: 6
+power_losses_of_one: 3
+power_losses_of_all: 4
 outage:
     times: 0
     p50: 0
     p99: 0
     max: 0
 control:
-    lost: 60
-    updates: 3912
+    lost: 137
+    updates: 8564
     guarded_lost: 0
-    guarded_updates: 3855
+    guarded_updates: 8439
 rows:
+    - fault: F01,F02,F06,F15
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 11
+      recovery: 223ms
+      commits: [d3ee1bf54e]
+      again: go run ./test/faults run --fault F01,F02,F06,F15 --seed 52 --nodes 5 --duration 1m0s --moves 10
+      operations: {breaks: 499, compactions: 979, counters: 1619, elections: 2984, guarded: 2277, leases: 3232, lists: 1867, locks: 2125, meetings: 736, mutexes: 1397, namespaces: 4228, numbers: 1096, partitions: 1234, permissions: 51, queues: 2987, rates: 823, registers: 6635, registry: 2300, schedules: 406, shutdowns: 39, watches: 48853}
     - fault: F05
       profile: production
       workloads: 21
@@ -50,13 +60,13 @@ rows:
     - fault: all
       profile: production
       workloads: 21
-      runs: 1
-      passed: 1
-      injections: 33
+      runs: 2
+      passed: 2
+      injections: 90
       recovery: 226ms
-      commits: [b3ca33c12a]
+      commits: [b3ca33c12a, d3ee1bf54e]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
-      operations: {breaks: 1760, compactions: 4364, counters: 7127, elections: 9921, guarded: 6166, leases: 6915, lists: 7503, locks: 6442, meetings: 2303, mutexes: 4508, namespaces: 8723, numbers: 4118, partitions: 4362, permissions: 115, queues: 13225, rates: 3433, registers: 30571, registry: 6530, schedules: 1041, shutdowns: 130, watches: 150334}
+      operations: {breaks: 6227, compactions: 16059, counters: 26988, elections: 35325, guarded: 22120, leases: 25848, lists: 28961, locks: 23364, meetings: 9634, mutexes: 16936, namespaces: 33437, numbers: 14967, partitions: 15976, permissions: 457, queues: 49231, rates: 12707, registers: 119981, registry: 23106, schedules: 3687, shutdowns: 460, watches: 607651}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
