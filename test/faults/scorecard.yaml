@@ -100,6 +100,18 @@ hunts:
       moves: 5431
       operations: 2489725
       waits: {drain: 25.787s, health: 1.749s, moves: 862ms, restart: 7.586s}
+    - commit: d3ee1bf54e
+      first_seed: 1012101
+      duration: 30s
+      runs: 1421
+      repeated: 28
+      simulated: 17h22m25.761s
+      cpu: 2h22m3.181s
+      wall: 2h21m22s
+      by_fault: {F01: 451, F02: 372, F03: 368, F04: 413, F05: 482, F06: 468, F07: 424, F08: 497, F09: 352, F10: 488, F11: 372, F12: 394, F13: 487, F14: 514, F15: 436, F16: 434, F17: 395, F18: 451, F19: 316, F20: 314, F21: 343, F22: 312, F28: 863, F29: 255, F31: 231, F32: 242, F33: 381, F34: 286, F35: 417, F36: 434, F37: 504}
+      moves: 16836
+      operations: 6910866
+      waits: {drain: 25.328s, health: 1.123s, moves: 2.92s, restart: 8.263s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
