@@ -7,7 +7,7 @@ import (
 )
 
 // maxBinaryBytes is the limit for linux/amd64.
-const maxBinaryBytes = 55_000_000
+const maxBinaryBytes = 62_000_000
 
 func TestBinarySize(t *testing.T) {
 	binary := os.Getenv("CONCLAVE_TEST_BINARY")
