@@ -25,6 +25,9 @@ type client struct {
 	build, run []string
 	// extra has the cases of optionalCases that apply to it.
 	extra []string
+	// partitions is set if it has partition groups. With unreachable, some forms of code get no signal:
+	// a decorated function has no hold to check, and a task that enters a block may not be the one that runs it.
+	partitions, unreachable bool
 
 	built sync.Once
 	err   error
@@ -34,9 +37,9 @@ type client struct {
 var inBackground = []string{"RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections"}
 
 var clients = []*client{
-	{name: "go", dir: "../../sdk", extra: []string{"UnknownDowngrade"}},
-	{name: "python", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: append([]string{"Fork"}, inBackground...)},
-	{name: "asyncio", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: inBackground},
+	{name: "go", dir: "../../sdk", extra: []string{"UnknownDowngrade"}, partitions: true},
+	{name: "python", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: append([]string{"Fork"}, inBackground...), unreachable: true},
+	{name: "asyncio", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: inBackground, unreachable: true},
 	{
 		name: "typescript", dir: "../../clients/typescript", extra: inBackground,
 		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},

@@ -48,7 +48,7 @@ func openCluster(t *testing.T) *cluster {
 func productionCluster(t *testing.T) (*cluster, *profile.Cluster) {
 	p := profile.ForTest(t, profile.Config{})
 	user, err := p.User(t.Context(), profile.ReadKeys, profile.WriteKeys, profile.Lock, profile.ReadMutexes, profile.Campaign,
-		profile.ReadElections, profile.Work, profile.Count, profile.Register, profile.ReadServices)
+		profile.ReadElections, profile.Work, profile.Count, profile.Register, profile.ReadServices, profile.JoinPartitions, profile.ReadPartitions)
 	must(t, err)
 	c := &cluster{urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), env: p.Env(user), client: p.TLS()}
 	c.urls[0] = p.Nodes[0].URL(profile.EtcdPort)

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -26,7 +28,7 @@ type message struct {
 	Key, Value            string
 	Token, Revision, Job  int64
 	Attempt               int
-	Held                  bool
+	Held, Ran, Completed  bool
 	IDs                   []string
 
 	arrived time.Time
@@ -39,12 +41,16 @@ type driver struct {
 
 	writing sync.Mutex
 	input   io.WriteCloser
+	// output is the driver's end of its standard output, to which mark writes too.
+	output *os.File
 
 	mu       sync.Mutex // protects the fields below
 	lastID   int
 	messages map[int][]message
+	events   []message     // all so far, in the order of the pipe
 	changed  chan struct{} // closed at the next message
 	log      bytes.Buffer
+	stderr   bytes.Buffer
 }
 
 // startDriver starts a driver that ends with the test.
@@ -54,18 +60,22 @@ func startDriver(t *testing.T, start command, env []string) *driver {
 	d.cmd.Env, d.cmd.Stderr, d.cmd.WaitDelay = env, d, time.Second
 	// A driver is killed with its process group, because a forked child that hangs keeps the output open.
 	d.cmd.SysProcAttr = cmp.Or(d.cmd.SysProcAttr, &syscall.SysProcAttr{Setpgid: true})
-	output, err := d.cmd.StdoutPipe()
+	output, written, err := os.Pipe()
 	must(t, err)
+	d.cmd.Stdout, d.output = written, written
 	d.input, err = d.cmd.StdinPipe()
 	must(t, err)
 	must(t, d.cmd.Start())
+	go func() {
+		d.note("exit", fmt.Append(nil, errors.Join(d.cmd.Wait(), written.Close())))
+	}()
 	go func() {
 		defer close(d.exited)
 		lines := bufio.NewScanner(output)
 		for lines.Buffer(nil, 4<<20); lines.Scan(); {
 			d.receive(lines.Bytes())
 		}
-		d.note("exit", fmt.Append(nil, errors.Join(lines.Err(), d.cmd.Wait())))
+		d.note("end", fmt.Append(nil, errors.Join(lines.Err(), output.Close())))
 	}()
 	t.Cleanup(func() {
 		_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL) // it may have exited
@@ -78,11 +88,20 @@ func startDriver(t *testing.T, start command, env []string) *driver {
 func (d *driver) Write(b []byte) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.log.Write(b)
+	return io.MultiWriter(&d.log, &d.stderr).Write(b)
+}
+
+// wrote reports whether the driver's standard error contains a text.
+func (d *driver) wrote(text string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return strings.Contains(d.stderr.String(), text)
 }
 
 func (d *driver) note(what string, line []byte) {
-	fmt.Fprintf(d, "%s %s %.300s\n", time.Now().Format("05.000"), what, line)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	fmt.Fprintf(&d.log, "%s %s %.300s\n", time.Now().Format("05.000"), what, line)
 }
 
 // transcript returns the end of the conversation.
@@ -101,8 +120,33 @@ func (d *driver) receive(line []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.messages[m.ID] = append(d.messages[m.ID], m)
+	if m.Event != "" {
+		d.events = append(d.events, m)
+	}
 	close(d.changed)
 	d.changed = make(chan struct{})
+}
+
+// mark adds an event of the test to the driver's own. It fails if the driver has exited.
+func (d *driver) mark(event string) error {
+	_, err := fmt.Fprintf(d.output, "{\"id\":0,\"event\":%q}\n", event)
+	return err
+}
+
+// position returns the index of the first event of a kind whose message contains a text, or -1.
+func (d *driver) position(event, text string) int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.IndexFunc(d.events, func(m message) bool { return m.Event == event && strings.Contains(m.Message, text) })
+}
+
+// state returns the state of the process, such as "T" if it is stopped, or "Z" once it has exited.
+func (d *driver) state() string {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.cmd.Process.Pid))
+	if err != nil {
+		return "Z"
+	}
+	return string(stat[bytes.LastIndexByte(stat, ')')+2:][:1])
 }
 
 // send starts a request, and returns its ID.

@@ -129,6 +129,19 @@ var holdCases = map[string]func(*rig){
 		r.must(successor.Unlock(r.brief()))
 	},
 
+	// The comparison is false, so the release is in the branch that does not run.
+	"BrokenHoldCommitsNoBranch": func(r *rig) {
+		r.do("put", fields{"key": "k", "value": "v"})
+		r.Handle("WatchLease", (*proxy.Call).Hang)
+		hold := r.lock(longTTL)
+		r.breakHold("m")
+		r.start("commit", fields{"of": hold, "key": "k"}).fails()
+		for _, call := range r.Calls("Txn") {
+			guards := call.Request.(*conclavev1.TxnRequest).GetGuards()
+			r.require(len(guards) == 1 && guards[0].GetMutex().GetName() == "m", "the transaction has the guards %v", guards)
+		}
+	},
+
 	// Readers may have the mutex, so the writer must not continue.
 	"UnknownDowngrade": func(r *rig) {
 		hold := r.lock(longTTL)

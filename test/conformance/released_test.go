@@ -50,7 +50,7 @@ func TestReleasedClients(t *testing.T) {
 			t.Run("flow control", func(t *testing.T) {
 				like := clients[slices.IndexFunc(clients, func(c *client) bool { return c.name == name })]
 				released := &client{dir: filepath.Join(release, "clients", name), build: like.build, run: like.run}
-				r := newRig(t, c, newNamespace(t, c), released.driver(t))
+				r := newRig(t, c, newNamespace(t, c), released, released.driver(t))
 				if failure := r.play(cases["WorkerObeysFlowControl"]); failure != "" {
 					t.Errorf("%s\n%s", failure, r.report())
 				}

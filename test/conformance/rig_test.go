@@ -34,6 +34,11 @@ type rig struct {
 	// root bypasses the proxy.
 	root   *conclave.Client
 	driver *driver
+	// command starts the driver, and client is its library.
+	command command
+	client  *client
+	// job is the one that a block runs.
+	job conclave.JobID
 	// failure is why the case has failed.
 	failure string
 }
@@ -45,12 +50,26 @@ func newNamespace(t *testing.T, c *cluster) string {
 	return name
 }
 
-func newRig(t *testing.T, c *cluster, namespace string, start command) *rig {
+func newRig(t *testing.T, c *cluster, namespace string, of *client, start command) *rig {
 	r := &rig{t: t, ctx: t.Context(), cluster: c, namespace: namespace, root: c.dial(t, namespace), Proxy: proxy.Start(c.urls, c.server, c.client)}
 	t.Cleanup(r.Close)
-	r.driver = startDriver(t, start, slices.Concat(launch.Environment(), c.env,
-		[]string{"CONCLAVE_ENDPOINTS=" + strings.Join(r.URLs, ","), "CONCLAVE_NAMESPACE=" + namespace}))
+	r.client, r.command = of, start
+	r.restart()
 	return r
+}
+
+// restart continues with a new driver, which has further environment variables. An earlier one exits.
+func (r *rig) restart(env ...string) {
+	if r.driver != nil {
+		r.must(r.driver.input.Close())
+	}
+	r.driver = startDriver(r.t, r.command, slices.Concat(launch.Environment(), r.cluster.env,
+		[]string{"CONCLAVE_ENDPOINTS=" + strings.Join(r.URLs, ","), "CONCLAVE_NAMESPACE=" + r.namespace}, env))
+}
+
+// stopped waits until the driver has stopped itself.
+func (r *rig) stopped() {
+	r.until("the driver to stop", func() bool { return r.driver.state() == "T" })
 }
 
 // play runs a case, and returns why it has failed, or "".

@@ -2,8 +2,6 @@ package conformance
 
 import (
 	"fmt"
-	"os"
-	"strings"
 	"syscall"
 	"time"
 
@@ -94,10 +92,7 @@ var sessionCases = map[string]func(*rig){
 		hold := r.lock(ttl)
 		r.streaming("WatchLease")
 		check := r.start("stall", fields{"of": hold})
-		r.until("the driver to stop", func() bool {
-			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", r.driver.cmd.Process.Pid))
-			return err != nil || strings.Contains(string(stat), ") T ")
-		})
+		r.stopped()
 		r.Freeze()
 		r.take("m")
 		r.must(r.driver.cmd.Process.Signal(syscall.SIGCONT))

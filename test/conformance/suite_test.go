@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 // cases has all cases by name.
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
-	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, wrapperCases} {
+	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, codeCases, exitCases, wrapperCases} {
 		maps.Copy(all, group)
 	}
 	return all
@@ -41,22 +41,36 @@ func runCases(t *testing.T, c *cluster) {
 			start := client.driver(t)
 			for _, name := range slices.Sorted(maps.Keys(cases)) {
 				if client != wrapper && (wrapperCases[name] != nil || slices.Contains(optionalCases, name) && !slices.Contains(client.extra, name)) ||
-					name == "OneLogin" && c.env == nil {
+					(name == "OneLogin" || name == "ReplacedCertificates") && c.env == nil {
 					continue
 				}
 				t.Run(name, func(t *testing.T) {
 					if why := notForWrapper[name]; client == wrapper && why != "" {
 						t.Skip("does not apply: ", why)
 					}
-					t.Parallel()
-					r := newRig(t, c, newNamespace(t, c), start)
-					if failure := r.play(cases[name]); failure != "" {
-						t.Errorf("%s\n%s", failure, r.report())
-					}
+					runCase(t, c, client, start, cases[name])
 				})
 			}
 		})
 	}
+}
+
+func runCase(t *testing.T, c *cluster, of *client, start command, steps func(*rig)) {
+	t.Parallel()
+	r := newRig(t, c, newNamespace(t, c), of, start)
+	if failure := r.play(steps); failure != "" {
+		t.Errorf("%s\n%s", failure, r.report())
+	}
+}
+
+// caseNamed returns a case or a cell of the matrix, or nil.
+func caseNamed(name string, of *client) func(*rig) {
+	for _, cell := range cellsOf(of) {
+		if name == "Block/"+cell.String() {
+			return cell.play
+		}
+	}
+	return cases[name]
 }
 
 func TestMutants(t *testing.T) {
@@ -69,17 +83,18 @@ func TestMutants(t *testing.T) {
 			must(t, json.Unmarshal(list, &mutants))
 			for _, m := range mutants {
 				t.Run(m.Rule, func(t *testing.T) {
-					if cases[m.Case] == nil {
+					steps := caseNamed(m.Case, client)
+					if steps == nil {
 						t.Fatalf("there is no case %q", m.Case)
 					}
 					start := client.mutated(t, m) // before any case runs, which a compiler would slow down
 					t.Parallel()
-					r := newRig(t, c, newNamespace(t, c), start)
+					r := newRig(t, c, newNamespace(t, c), client, start)
 					if failure := r.play(func(r *rig) { r.do("put", fields{"key": "alive", "value": ""}) }); failure != "" {
 						t.Fatalf("the mutant does not work at all: %s\n%s", failure, r.report())
 					}
-					r = newRig(t, c, newNamespace(t, c), start)
-					if failure := r.play(cases[m.Case]); failure == "" {
+					r = newRig(t, c, newNamespace(t, c), client, start)
+					if failure := r.play(steps); failure == "" {
 						t.Errorf("the mutant passes %s\n%s", m.Case, r.report())
 					} else {
 						t.Log(failure)

@@ -91,7 +91,7 @@ func TestLanguagesTogether(t *testing.T) {
 	namespace, seen := newNamespace(t, c), &tally{started: map[conclave.JobID]bool{}, writes: map[string]int{}, jobs: map[string]int{}}
 	var rigs []*rig
 	for _, client := range clients {
-		rigs = append(rigs, newRig(t, c, namespace, client.driver(t)))
+		rigs = append(rigs, newRig(t, c, namespace, client, client.driver(t)))
 	}
 	var faulty, workers sync.WaitGroup
 	in := func(group *sync.WaitGroup, r rig, steps func(*rig)) { // each goroutine has its own failure

@@ -32,16 +32,31 @@ func wrapperDriver(t *testing.T, binary string) command {
 }
 
 const (
-	oneCall      = "each command is a client of its own, with one call"
-	oneSession   = "a wrapper has one session for one request, and ends it when that fails"
-	noBalancer   = "the CLI sends no requests to instances"
-	stopsFirst   = "a wrapper closes its client only after it has stopped its worker"
-	noLockObject = "wrappers share no lock object"
-	noCommit     = "only the wrapper releases its hold, after its child has ended"
+	oneCall       = "each command is a client of its own, with one call"
+	oneSession    = "a wrapper has one session for one request, and ends it when that fails"
+	noBalancer    = "the CLI sends no requests to instances"
+	stopsFirst    = "a wrapper closes its client only after it has stopped its worker"
+	noLockObject  = "wrappers share no lock object"
+	killsItsChild = "a wrapper kills a child that does not stop"
+	noCommit      = "only the wrapper releases its hold, after its child has ended"
 )
 
 // notForWrapper has the cases that cannot apply to the CLI, with the reasons.
 var notForWrapper = map[string]string{
+	"AbandonedHandlersFreeTheirSlots":       killsItsChild,
+	"TooManyAbandonedHandlers":              killsItsChild,
+	"ExitOnLoss/lock/never":                 killsItsChild,
+	"ExitOnLoss/term/never":                 killsItsChild,
+	"ExitOnLoss/lock/blocking":              killsItsChild,
+	"ExitOnLoss/term/blocking":              killsItsChild,
+	"ExitOnLoss/BlockedLogger":              killsItsChild,
+	"ExitOnLoss/Break":                      killsItsChild,
+	"ExitOnLoss/Close":                      killsItsChild,
+	"ExitOnLoss/SparesEndedCode":            killsItsChild,
+	"ExitOnLoss/SparesJobs":                 killsItsChild,
+	"StalledJob":                            "a child cannot check its claim, and a wrapper cannot catch SIGSTOP",
+	"ReplacedCertificates":                  oneCall,
+	"BrokenHoldCommitsNoBranch":             noCommit,
 	"DoneBelow":                             oneCall,
 	"OpenRequestIsNotDone":                  oneCall,
 	"OneLogin":                              oneCall,
