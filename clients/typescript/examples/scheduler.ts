@@ -7,7 +7,8 @@ import { Conclave, type Term } from "@conclavehq/client";
 const stop = new AbortController();
 for (const name of ["SIGINT", "SIGTERM"]) process.once(name, () => stop.abort());
 
-await using conclave = new Conclave();
+// If `lead` still runs when another copy may take over, the process exits.
+await using conclave = new Conclave({ exitOnLoss: true });
 const reports = conclave.queue<{ due: string }>("reports");
 
 async function lead(term: Term): Promise<void> {

@@ -3,10 +3,11 @@ import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
 import { createError, hasReason, messageOf, released } from "./errors.js";
 import { type AckJobRequestSchema, type ClaimedJob, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { isGone } from "./lease/acquire.js";
-import { Deadline, Stamp } from "./lease/deadline.js";
+import { Block } from "./lease/block.js";
+import { Deadline, Stamp, slackMs } from "./lease/deadline.js";
 import { describeGrant, type Grant } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
-import { onAbort, pause } from "./util/abort.js";
+import { onAbort, pause, Scope } from "./util/abort.js";
 import { type Data, toValue } from "./values.js";
 
 const { method } = QueueService;
@@ -27,10 +28,14 @@ export type Outcome =
   | { type: "failed" | "buried"; reason: string; stack?: string }
   | { type: "returned"; reason: string; delayMs?: number };
 
+export const stopped = { type: "returned", reason: "the worker stopped" } as const;
+
 /** Keeps a job claimed until its outcome is reported. */
 export class Claim {
   readonly job: ClaimedJob;
   readonly grant: Grant;
+  /** The handler's signal. It aborts when the grant ends, or earlier if the worker stops. */
+  readonly lifetime: Scope;
   readonly description: string;
   /** What was left of the attempt's time limit when the job was claimed. */
   readonly limitMs: number;
@@ -38,18 +43,23 @@ export class Claim {
   readonly #lease: Lease;
   readonly #claimMs: number;
   readonly #receipt: { queue: string; jobId: bigint; receipt: bigint };
+  /** The time limit counts from the arrival of the claim's response. */
+  readonly #received: Stamp;
   #deadline: Deadline | undefined;
+  #started = false;
   #finished: Promise<void> | undefined;
 
-  constructor(lease: Lease, grant: Grant, job: ClaimedJob, claimMs: number) {
+  constructor(lease: Lease, grant: Grant, job: ClaimedJob, claimMs: number, received: Stamp) {
     this.job = job;
     this.grant = grant;
+    this.lifetime = new Scope(grant.lifetime);
+    this.#received = received;
     this.description = describeGrant(grant.key);
     this.#lease = lease;
     this.#claimMs = claimMs;
     this.#receipt = { queue: grant.key.name, jobId: job.jobId, receipt: job.receipt };
     this.limitMs = job.timeout ? durationMs(job.timeout) : Infinity;
-    if (job.timeout) void this.#timeOut(this.limitMs);
+    if (job.timeout) void this.#timeOut(this.#limitLeftMs);
   }
 
   get isLast(): boolean {
@@ -58,7 +68,12 @@ export class Claim {
 
   get held(): boolean {
     this.#deadline?.poll();
+    if (this.#limitLeftMs <= 0) this.#lose("timed out");
     return this.#lease.alive && !this.grant.lifetime.aborted;
+  }
+
+  get #limitLeftMs(): number {
+    return this.job.timeout ? this.limitMs - this.#received.ageMs : Infinity;
   }
 
   /** Starts the claim's deadline, which counts from the request. The job may run once this has resolved. */
@@ -75,8 +90,28 @@ export class Claim {
     void this.#keep(deadline, stale || !unconfirmed);
   }
 
+  /** Opens the block for the handler. */
+  enter(): Block {
+    this.#started = true;
+    const stopMs = slackMs(this.#lease.ttlMs) / 2;
+    return new Block(this.#lease, this.grant, () =>
+      Math.min(this.#deadline?.stopInMs ?? 0, this.#limitLeftMs + stopMs),
+    );
+  }
+
+  /** Signals the handler, and keeps the claim until the handler has ended. A job that has not started is returned. */
+  interrupt(): void {
+    if (this.#started) this.lifetime.abort(released(`${this.description} is being returned: ${stopped.reason}`));
+    else void this.finish(stopped);
+  }
+
+  /** Stops extending the claim of a handler that has ignored its signal. */
+  abandon(): void {
+    this.grant.end(this.lifetime.reason, { expires: true });
+  }
+
   async progress(note: string): Promise<void> {
-    await this.#extend(this.#lease.rpc.timeoutMs, note);
+    await this.#extend(this.#lease.rpc.timeoutMs, clip(note, maxReasonBytes));
   }
 
   /** Ends the claim for the handler, and then reports the first outcome. It never rejects. */

@@ -19,7 +19,7 @@ import { createApiTransport } from "./rpc/transport.js";
 import { Schedule } from "./schedule.js";
 import { Session, type SessionOptions } from "./session.js";
 import { type Transaction, type TransactionResult, txn } from "./txn.js";
-import { checkName } from "./util/arguments.js";
+import { checkName, defined } from "./util/arguments.js";
 import type { Data } from "./values.js";
 import { type WatchEvent, type WatchOptions, watch } from "./watch.js";
 
@@ -43,7 +43,8 @@ export class Conclave implements AsyncDisposable {
 
   /**
    * Waits for a lock, runs `callback` and releases the lock. Concurrent calls exclude each other, also within
-   * one process. It rejects with a `LostError` if the lock was lost before its release.
+   * one process. It rejects with a `LostError` if the lock was lost before its release, which is a
+   * `LostAfterBlockError` if the callback had resolved.
    */
   withLock<T>(name: string, callback: LockCallback<T>): Promise<T>;
   withLock<T>(name: string, options: ClientLockOptions, callback: LockCallback<T>): Promise<T>;
@@ -68,7 +69,7 @@ export class Conclave implements AsyncDisposable {
   /** Takes a lock if it is free. */
   tryLock(name: string, options: Omit<ClientLockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
     this.#rpc.options.check("tryLock", options, knownOptions.tryLock);
-    return unlessHeld(this.#lock(name, { ...options, timeoutMs: 0 }));
+    return unlessHeld(this.#lock(name, { ...defined(options), timeoutMs: 0 }));
   }
 
   /** Opens a session, for ephemeral keys or for many locks under one lease. */
@@ -198,12 +199,13 @@ export class Conclave implements AsyncDisposable {
   }
 
   /**
-   * Aborts all calls, holds and loops without a grace period, and releases what the client holds. For a graceful
-   * shutdown, stop the loops with their signals first.
+   * Aborts all calls, holds and loops without a grace period, and releases what the client holds. It waits up to 2 s
+   * for running callbacks, whose grants are kept until they end or expire. For a graceful shutdown, stop the loops
+   * with their signals first.
    */
   close(): Promise<void> {
     this.#rpc.beginClose();
-    this.#closed ??= this.#leases.close().finally(() => this.#rpc.stop());
+    this.#closed ??= this.#leases.close();
     return this.#closed;
   }
 

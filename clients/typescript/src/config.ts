@@ -1,24 +1,15 @@
-import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { createSecureContext, type SecureContext } from "node:tls";
 import { messageOf } from "./errors.js";
 import { checkHook, type JobHeaders } from "./new-job.js";
-import { checkFunction, checkMs, checkName, checkString, invalid } from "./util/arguments.js";
+import { Certificates, type TlsOptions } from "./rpc/tls.js";
+import { checkFunction, checkMs, checkName, checkString, describe, invalid } from "./util/arguments.js";
 
 /** Receives the client's log lines. `console` and most logging libraries fit. */
 export interface Logger {
   debug(message: string): void;
   warn(message: string): void;
-}
-
-/** PEM data, not file names. */
-export interface TlsOptions {
-  /** The CA that verifies the nodes. Default: the file in CONCLAVE_CACERT, or Node's trusted roots. */
-  ca?: string | Buffer;
-  /** The client certificate for mTLS. Default: the file in CONCLAVE_CERT. */
-  cert?: string | Buffer;
-  /** Its private key. Default: the file in CONCLAVE_KEY. */
-  key?: string | Buffer;
+  /** Reports code that has outlasted its lock, term or job. Default: `warn`. */
+  error?(message: string): void;
 }
 
 export interface ClientOptions {
@@ -40,24 +31,30 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** How long one node may take to respond before the next is tried. Default: 5 s. */
   attemptTimeoutMs?: number;
-  /** Default: warnings go to `console.warn`. */
+  /** Default: warnings go to `console.warn`, and errors to `console.error`. */
   logger?: Logger;
   /**
    * Adds headers to each job that the client enqueues, also in a transaction. A job's own headers take
    * precedence. It does not apply to schedules.
    */
   jobHeaders?: JobHeaders;
+  /**
+   * Ends the process with exit code 4 if code still runs under a lost lock or term, before an expiry lets a
+   * successor start. It works while the event loop is blocked. Default: false.
+   */
+  exitOnLoss?: boolean;
 }
 
 export interface Config {
   endpoints: string[];
   namespace: string;
   login: { name: string; password: string } | undefined;
-  secureContext: SecureContext | undefined;
+  certificates: Certificates | undefined;
   identity: string;
   timeoutMs: number;
   attemptTimeoutMs: number;
-  log: Logger;
+  log: Required<Logger>;
+  exitOnLoss: boolean;
   jobHeaders: JobHeaders | undefined;
 }
 
@@ -66,18 +63,21 @@ export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): C
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
     throw invalid('the options must be an object, such as { endpoints: "http://127.0.0.1:7400" }');
   }
-  const secureContext = resolveTls(options.tls, env);
-  const secure = secureContext !== undefined || /^(false|f|0)$/i.test(env.CONCLAVE_INSECURE_TRANSPORT ?? "");
+  const exitOnLoss = options.exitOnLoss ?? false;
+  if (typeof exitOnLoss !== "boolean") throw invalid(`exitOnLoss must be a boolean, not ${describe(exitOnLoss)}`);
+  const certificates = Certificates.resolve(options.tls, env);
+  const secure = certificates !== undefined || /^(false|f|0)$/i.test(env.CONCLAVE_INSECURE_TRANSPORT ?? "");
   const endpoints = options.endpoints ?? (env.CONCLAVE_ENDPOINTS || "127.0.0.1:7400");
   return {
     endpoints: parseEndpoints(endpoints, secure ? "https" : "http"),
     namespace: checkName("namespace", options.namespace ?? (env.CONCLAVE_NAMESPACE || "default")),
     login: resolveLogin(options, env),
-    secureContext,
+    certificates,
     identity: checkString("identity", options.identity ?? basename(process.argv[1] ?? "node")),
     timeoutMs: checkMs("timeoutMs", options.timeoutMs ?? 15_000, 1),
     attemptTimeoutMs: checkMs("attemptTimeoutMs", options.attemptTimeoutMs ?? 5000, 1, 3_600_000),
     log: resolveLogger(options.logger),
+    exitOnLoss,
     jobHeaders: checkHook(options.jobHeaders),
   };
 }
@@ -115,42 +115,28 @@ function resolveLogin(options: ClientOptions, env: NodeJS.ProcessEnv): Config["l
   return { name: checkString("user", name), password: checkString("password", password) };
 }
 
-function resolveTls(options: TlsOptions | undefined, env: NodeJS.ProcessEnv): SecureContext | undefined {
-  const read = (variable: string): Buffer | undefined => {
-    const path = env[variable];
-    try {
-      return path ? readFileSync(path) : undefined;
-    } catch (error) {
-      throw invalid(`cannot read the file in ${variable}: ${messageOf(error)}`, error);
-    }
-  };
-  const ca = options?.ca ?? read("CONCLAVE_CACERT");
-  const cert = options?.cert ?? read("CONCLAVE_CERT");
-  const key = options?.key ?? read("CONCLAVE_KEY");
-  if (!options && !ca && !cert && !key) return undefined;
-  if (ca !== undefined && !String(ca).includes("-----BEGIN")) {
-    throw invalid("the CA has no PEM certificate; tls.ca takes a file's content, and CONCLAVE_CACERT its path");
+function resolveLogger(logger: Logger | undefined): Required<Logger> {
+  if (!logger) {
+    return {
+      debug: () => {},
+      warn: (message) => console.warn(`conclave: ${message}`),
+      error: (message) => console.error(`conclave: ${message}`),
+    };
   }
-  if (!cert !== !key) throw invalid("a client certificate and its key must be set together");
-  try {
-    return createSecureContext({ ca, cert, key });
-  } catch (error) {
-    throw invalid(`cannot load the client certificate and key, which must be PEM data: ${messageOf(error)}`, error);
-  }
-}
-
-function resolveLogger(logger: Logger | undefined): Logger {
-  if (!logger) return { debug: () => {}, warn: (message) => console.warn(`conclave: ${message}`) };
   const guarded = (level: keyof Logger): ((message: string) => void) => {
     checkFunction(`logger.${level}`, logger[level]);
     return (message) => {
       try {
-        logger[level](message);
+        logger[level]?.(message);
       } catch (error) {
         // A broken logger must not stop renewals.
         process.emitWarning(`conclave: the logger failed (${messageOf(error)}) to log: ${message}`);
       }
     };
   };
-  return { debug: guarded("debug"), warn: guarded("warn") };
+  return {
+    debug: guarded("debug"),
+    warn: guarded("warn"),
+    error: guarded(typeof logger.error === "function" ? "error" : "warn"),
+  };
 }

@@ -1,5 +1,5 @@
 import type { Logger } from "./config.js";
-import { hasReason, isTransient, LostError, messageOf } from "./errors.js";
+import { afterStart, isTransient, LostError, messageOf } from "./errors.js";
 import { ElectionService, type Leader as LeaderMessage } from "./gen/conclave/v1/election_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire, isGone } from "./lease/acquire.js";
@@ -12,7 +12,7 @@ import { follow } from "./rpc/stream.js";
 import type { SessionOptions } from "./session.js";
 import { type Fence, Tenure, type TenureInit } from "./tenure.js";
 import { causedBy, onAbort, pause, Scope } from "./util/abort.js";
-import { checkFunction, checkName, checkSignal } from "./util/arguments.js";
+import { checkFunction, checkName, checkSignal, defined } from "./util/arguments.js";
 import { Backoff } from "./util/backoff.js";
 import { type Data, textOf, toValue } from "./values.js";
 
@@ -109,7 +109,7 @@ export class Election {
     for (const backoff = new Backoff(); !stop.aborted; await pause(backoff.next(), { signal: stop.signal })) {
       let term: Term;
       try {
-        term = await this.#campaign({ ...options, signal: stop.signal, timeoutMs: Infinity }, stop.signal);
+        term = await this.#campaign({ ...defined(options), signal: stop.signal, timeoutMs: Infinity }, stop.signal);
       } catch (error) {
         if (stop.aborted) return;
         if (!isTransient(error)) throw error;
@@ -172,33 +172,18 @@ export class Election {
 
 /** Runs one term and resigns. It returns false if the term was lost before the callback had ended. */
 async function serve(term: Term, lead: (term: Term) => unknown, log: Logger): Promise<boolean> {
-  const lost = (): boolean => !term.held && term.signal.reason instanceof LostError;
-  try {
-    if (!term.signal.aborted) await lead(term);
-    return await resign(term, log);
-  } catch (error) {
-    const expected = causedBy(error, term.signal);
-    if (!expected && !lost()) {
-      // A fenced write may have detected the loss first. Only resigning can tell.
-      if (error instanceof LostError && !(await resign(term, log))) return false;
-      throw error;
-    }
-    if (!expected) log.warn(`the leader of "${term.name}" failed after its term was lost: ${messageOf(error)}`);
-    return !lost();
-  } finally {
-    await resign(term, log);
-  }
-}
-
-/** Resigns, and returns false if the term had been lost. */
-async function resign(term: Term, log: Logger): Promise<boolean> {
-  try {
-    await term.release();
-  } catch (error) {
-    if (error instanceof LostError) return false;
-    if (!hasReason(error, "CLOSED")) log.warn(`resigning from "${term.name}" failed: ${messageOf(error)}`);
-  }
-  return true;
+  const ending = term.signal.aborted ? undefined : await term.run(() => lead(term));
+  const failed = ending !== undefined && ending.type !== "returned";
+  // Resigning aborts the signal too.
+  const known = !term.held && term.signal.reason instanceof LostError;
+  const expected = failed && causedBy(ending.error, term.signal);
+  const lost = (await term.leave()) instanceof LostError;
+  if (!failed || expected) return !lost && !known;
+  // A fenced write may have detected the loss first. Only resigning can tell.
+  if (lost && !known && ending.error instanceof LostError) return false;
+  if (!known || ending.type === "lazy") throw afterStart(ending.error);
+  log.warn(`the leader of "${term.name}" failed after its term was lost: ${messageOf(ending.error)}`);
+  return false;
 }
 
 function toLeader(leader: LeaderMessage | undefined): Leader | undefined {

@@ -11,6 +11,7 @@ export type Reason =
   | "LOST"
   | "BROKEN"
   | "RELEASED"
+  | "HANDLERS_ABANDONED"
   | "CLOSED";
 
 export interface ConclaveErrorOptions {
@@ -21,6 +22,8 @@ export interface ConclaveErrorOptions {
 /** The base class of the client's errors. */
 export class ConclaveError extends Error {
   readonly reason: Reason;
+  /** Whether the error comes from a callback that had started. If so, a retry may repeat the callback's effects. */
+  readonly ran: boolean = false;
   readonly #info: ErrorInfo | undefined;
 
   constructor(reason: Reason, message: string, options: ConclaveErrorOptions = {}) {
@@ -45,7 +48,7 @@ export class ConclaveError extends Error {
   }
 }
 
-/** No node could serve the request in time. It had no effect, so it is safe to retry. */
+/** No node could serve the request in time. The request had no effect, but see `ran`. */
 export class UnavailableError extends ConclaveError {}
 
 /** A write may or may not have taken effect. Read the state before repeating it. */
@@ -53,6 +56,22 @@ export class OutcomeUnknownError extends ConclaveError {}
 
 /** A session, lock, term, claim or registration was lost. Stop the work that depends on it. */
 export class LostError extends ConclaveError {}
+
+/** A block ran to its end, but its lock was lost before the release. Do not run the block again. */
+export class LostAfterBlockError extends LostError {
+  override readonly ran: boolean = true;
+  readonly #result: unknown;
+
+  constructor(reason: Reason, message: string, options: ConclaveErrorOptions & { result?: unknown } = {}) {
+    super(reason, message, options);
+    this.#result = options.result;
+  }
+
+  /** What the callback has returned. */
+  get result(): unknown {
+    return this.#result;
+  }
+}
 
 /** A lock or a rate limit was not available in time. Retry later. */
 export class BusyError extends ConclaveError {}
@@ -104,6 +123,34 @@ export function released(message: string): ConclaveError {
   const error = createError("RELEASED", message);
   Reflect.set(Error, "stackTraceLimit", limit);
   return error;
+}
+
+/** Maps each error that several callers can receive, and each copy of it, to the original. */
+const originals = new WeakMap<ConclaveError, ConclaveError>();
+
+/** Records that several callers can receive an error, so that it is never modified. */
+export function share<E>(error: E): E {
+  if (error instanceof ConclaveError && !originals.has(error)) originals.set(error, error);
+  return error;
+}
+
+/** Returns the error that `afterStart` has copied, or else its argument. */
+export function originalOf(error: unknown): unknown {
+  return (error instanceof ConclaveError && originals.get(error)) || error;
+}
+
+/** Returns the error to throw for a block that had started: a {@link ConclaveError} gets `ran`. */
+export function afterStart(error: unknown): unknown {
+  if (!(error instanceof ConclaveError)) return error;
+  const { reason, message, info } = error;
+  // Only an inner block has run to its end.
+  if (error instanceof LostAfterBlockError) return afterStart(new LostError(reason, message, { cause: error, info }));
+  if (error.ran || (!originals.has(error) && Reflect.set(error, "ran", true))) return error;
+  const copy: ConclaveError = Reflect.construct(ConclaveError, [reason, message, { info }], error.constructor);
+  originals.set(copy, originals.get(error) ?? error);
+  if ("cause" in error)
+    Object.defineProperty(copy, "cause", { value: error.cause, writable: true, configurable: true });
+  return Object.assign(copy, error, { stack: error.stack, ran: true });
 }
 
 /** Reports whether `error` is a {@link ConclaveError} with one of the reasons. */

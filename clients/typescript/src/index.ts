@@ -4,7 +4,7 @@ export type { ApiClient, ApiOptions } from "./api.js";
 export type { Balancer, PickOptions } from "./balancer.js";
 export { type ClientLockOptions, Conclave } from "./client.js";
 export type { QueueFormat } from "./codecs.js";
-export type { ClientOptions, Logger, TlsOptions } from "./config.js";
+export type { ClientOptions, Logger } from "./config.js";
 export type { AddOptions, Counter, SetOptions } from "./counter.js";
 export type { Instance, Status } from "./discovery.js";
 export type { CampaignOptions, Election, Leader, RunOptions, Term } from "./election.js";
@@ -14,6 +14,7 @@ export {
   ConclaveError,
   hasReason,
   InvalidArgumentError,
+  LostAfterBlockError,
   LostError,
   OutcomeUnknownError,
   type Reason,
@@ -38,6 +39,7 @@ export type { Lane, PauseOptions, PolicyOptions, QueueFlow } from "./queue-flow.
 export type { Rate, RateLimit, TakeOptions } from "./rate.js";
 export type { InstanceUpdate, RegisterOptions, Registration } from "./registration.js";
 export type { CallOptions } from "./rpc/rpc.js";
+export type { TlsOptions } from "./rpc/tls.js";
 export type { Schedule, ScheduleDefinition, ScheduleInfo } from "./schedule.js";
 export type { Session, SessionOptions } from "./session.js";
 export type { SqlConnection, SqlDatabase } from "./sql/connection.js";

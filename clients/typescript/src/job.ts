@@ -2,7 +2,7 @@ import { createError } from "./errors.js";
 import type { ClaimedJob } from "./gen/conclave/v1/queue_pb.js";
 import type { Fence } from "./tenure.js";
 import type { Scope } from "./util/abort.js";
-import { checkMs, checkString } from "./util/arguments.js";
+import { checkMs, describe, invalid } from "./util/arguments.js";
 import { type Data, toValue } from "./values.js";
 
 /** The longest delay that the server accepts. */
@@ -12,7 +12,8 @@ const maxResultBytes = 64 << 10;
 /** What a job needs of its claim. */
 interface JobClaim {
   readonly job: Pick<ClaimedJob, "jobId" | "receipt" | "attempt" | "maxAttempts" | "group" | "lane" | "headers">;
-  readonly grant: { readonly key: { readonly name: string }; readonly lifetime: Scope };
+  readonly grant: { readonly key: { readonly name: string } };
+  readonly lifetime: Scope;
   readonly held: boolean;
   result: Data | undefined;
   progress(note: string): Promise<void>;
@@ -68,24 +69,25 @@ export class Job<T> implements Fence {
     this.#claim = claim;
   }
 
-  /** Aborts when the claim is lost, or the worker's grace period is over. Another worker may then get the job. */
+  /** Aborts when the claim is lost, the time limit has passed, or the worker's grace period is over. */
   get signal(): AbortSignal {
-    return this.#claim.grant.lifetime.signal;
+    return this.#claim.lifetime.signal;
   }
 
-  /** Reads the clock, and reports whether the job is still claimed. */
+  /** Reads the clock, and reports whether the handler may continue. */
   get held(): boolean {
-    return this.#claim.held;
+    return this.#claim.held && !this.#claim.lifetime.aborted;
   }
 
   get guard(): Fence["guard"] {
     return { hold: { case: "claim", value: { queue: this.queue, jobId: this.id, receipt: this.token } } };
   }
 
-  /** Stores a note of up to 1,024 bytes, which the console and `queue.get` show. */
+  /** Stores a note, which the console and `queue.get` show. It is truncated to 1,024 bytes of printable text. */
   async progress(note: string): Promise<void> {
     this.check();
-    await this.#claim.progress(checkString("the note", note));
+    if (typeof note !== "string") throw invalid(`the note must be a string, not ${describe(note)}`);
+    await this.#claim.progress(note);
   }
 
   /** Sets up to 64 KiB that are stored with the acknowledgment, if the job is retained. */

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { createError, hasReason, LostError, messageOf } from "./errors.js";
+import { afterStart, createError, hasReason, LostError, originalOf } from "./errors.js";
 import { MutexService } from "./gen/conclave/v1/mutex_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire } from "./lease/acquire.js";
@@ -27,7 +27,7 @@ export interface LockOptions {
   keeps?: readonly Hold[];
 }
 
-/** The block of `withLock`. */
+/** The block of `withLock`. It has ended when its result has settled, which must not be a generator. */
 export type LockCallback<T> = (hold: Hold) => T | PromiseLike<T>;
 
 /** A lock that is held. */
@@ -139,17 +139,14 @@ export async function runLocked<T, Options extends LockOptions>(
   checkFunction("the callback", callback);
   const hold = await lock(typeof second === "function" ? undefined : second);
   const outer = enclosing.getStore()?.filter((entry) => entry.hold.held) ?? [];
-  let result: T;
-  try {
-    result = await enclosing.run([...outer, { rpc, hold }], callback, hold);
-  } catch (error) {
-    await hold.release().catch((failure) => {
-      if (failure === error) return;
-      if (failure instanceof LostError) throw createError(failure.reason, failure.message, { cause: error });
-      rpc.log.warn(`releasing lock "${hold.name}" failed: ${messageOf(failure)}`);
-    });
-    throw error;
+  const ending = await hold.run(() => enclosing.run([...outer, { rpc, hold }], callback, hold));
+  const early = await hold.leave();
+  if (!ending) throw early;
+  if (ending.type === "returned") {
+    if (early) throw hold.afterReturn(early, ending.value);
+    return ending.value;
   }
-  await hold.release();
-  return result;
+  const cause = ending.error;
+  const lost = early instanceof LostError && early !== originalOf(cause);
+  throw afterStart(lost ? createError(early.reason, early.message, { cause }) : cause);
 }

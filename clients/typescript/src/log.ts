@@ -20,14 +20,14 @@ function flushAll(): void {
  * turn, so a loss is signaled first, and not while a renewal is open. A slow logger gets one line in each turn.
  */
 export class Log implements Logger {
-  readonly #logger: Logger;
+  readonly #logger: Required<Logger>;
   readonly #pending: { level: keyof Logger; message: string; due: number }[] = [];
   #dropped = 0;
   #holds = 0;
   #scheduled = false;
   #overdue: NodeJS.Timeout | undefined;
 
-  constructor(logger: Logger) {
+  constructor(logger: Required<Logger>) {
     this.#logger = logger;
   }
 
@@ -37,6 +37,12 @@ export class Log implements Logger {
 
   warn(message: string): void {
     if (this.#pending.length < maxPending) this.#add("warn", message);
+    else this.#dropped++;
+  }
+
+  /** A backlog of warnings does not displace it. */
+  error(message: string): void {
+    if (this.#pending.length < 2 * maxPending) this.#add("error", message);
     else this.#dropped++;
   }
 

@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Codec } from "./codecs.js";
 import type { EnqueueRequest, EnqueueRequestSchema } from "./gen/conclave/v1/queue_pb.js";
 import { knownOptions, type OptionChecker } from "./options.js";
-import { checkFunction, optionalDuration } from "./util/arguments.js";
+import { checkFunction, defined, optionalDuration } from "./util/arguments.js";
 import { toValue } from "./values.js";
 
 type JobRequest = MessageInitShape<typeof EnqueueRequestSchema>;
@@ -57,7 +57,7 @@ export function newJob(
     timeout: optionalDuration("jobTimeoutMs", options.jobTimeoutMs || undefined),
     dedupId,
     maxAttempts,
-    headers,
+    headers: defined(headers),
     delay: optionalDuration("delayMs", options.delayMs),
     retain: optionalDuration("retainMs", options.retainMs),
     backoff: backoff && {
@@ -77,5 +77,5 @@ export function withHeaders(job: NewJob, hook: JobHeaders | undefined): JobReque
   if (!hook) return toRequest(job);
   const headers: Record<string, string> = {};
   hook(headers);
-  return toRequest({ ...job, headers: { ...headers, ...job.headers } });
+  return toRequest({ ...job, headers: { ...defined(headers), ...defined(job.headers) } });
 }

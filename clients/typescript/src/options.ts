@@ -38,6 +38,7 @@ export const knownOptions = {
     attemptTimeoutMs: true,
     logger: true,
     jobHeaders: true,
+    exitOnLoss: true,
   }),
   tls: names({ ca: true, cert: true, key: true }),
   call: names(call),

@@ -87,7 +87,8 @@ export class Queue<T> {
 
   /**
    * Calls `handler` for each job, and continues after outages. It resolves after the signal has aborted or the
-   * client has closed, and rejects if it cannot continue, for example without permission.
+   * client has closed, and rejects if it cannot continue, for example without permission, or with the reason
+   * `HANDLERS_ABANDONED` if too many handlers ignore their signals.
    */
   async work(handler: JobHandler<T>, options: WorkOptions = {}): Promise<void> {
     this.#leases.rpc.options.check("work", options, knownOptions.work);

@@ -6,7 +6,7 @@ import { RateWaitService } from "./gen/conclave/v1/ratewait_pb.js";
 import type { Leases } from "./lease/leases.js";
 import { knownOptions } from "./options.js";
 import { pause, Scope, settles } from "./util/abort.js";
-import { checkCount, checkMs, checkName, checkSignal, optionalDuration } from "./util/arguments.js";
+import { checkCount, checkMs, checkName, checkSignal, defined, optionalDuration } from "./util/arguments.js";
 
 const maxWaitMs = 86_400_000;
 /** How long an aborted call tries to return its tokens. */
@@ -60,7 +60,7 @@ export class RateLimit {
   async tryTake(options: Omit<TakeOptions, "timeoutMs"> = {}): Promise<boolean> {
     this.#leases.rpc.options.check("tryTake", options, knownOptions.tryTake);
     try {
-      await this.#leases.delayClose(this.#take({ ...options, timeoutMs: 0 }));
+      await this.#leases.delayClose(this.#take({ ...defined(options), timeoutMs: 0 }));
       return true;
     } catch (error) {
       if (hasReason(error, "RATE_LIMITED")) return false;

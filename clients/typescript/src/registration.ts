@@ -12,7 +12,7 @@ import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import type { SessionOptions } from "./session.js";
 import { pause, Scope, settles } from "./util/abort.js";
-import { checkMs, checkName, checkString } from "./util/arguments.js";
+import { checkMs, checkName, checkString, defined } from "./util/arguments.js";
 import { Backoff } from "./util/backoff.js";
 
 const { method } = RegistryService;
@@ -102,7 +102,7 @@ export class Registration implements AsyncDisposable {
       status: check && status === "serving" ? "starting" : status,
       weight: options.weight ?? 1,
       zone: options.zone ?? "",
-      metadata: options.metadata ?? {},
+      metadata: defined(options.metadata),
     };
     const registration = new Registration(leases, instance, ttlMs);
     try {
@@ -172,7 +172,9 @@ export class Registration implements AsyncDisposable {
   /** Changes what will be registered next. */
   #change({ status = this.#instance.status, weight = this.#instance.weight, metadata }: InstanceUpdate): void {
     toStatus(status); // rejects other values
-    const entries = Object.entries({ ...this.#instance.metadata, ...metadata }).filter(([, value]) => value !== "");
+    const entries = Object.entries({ ...this.#instance.metadata, ...defined(metadata) }).filter(
+      ([, value]) => value !== "",
+    );
     this.#instance = { ...this.#instance, status, weight, metadata: Object.fromEntries(entries) };
   }
 
@@ -222,7 +224,7 @@ export class Registration implements AsyncDisposable {
   }
 
   async #update(lease: Lease, { status, weight, metadata }: InstanceUpdate, options: CallOptions): Promise<void> {
-    const request = { service: this.service, id: this.id, leaseId: lease.id, weight, metadata };
+    const request = { service: this.service, id: this.id, leaseId: lease.id, weight, metadata: defined(metadata) };
     const { instance } = await lease.call(method.updateInstance, { ...request, status: toStatus(status) }, options);
     if (!instance || instance.modRevision <= this.#revision) return;
     this.#revision = instance.modRevision;

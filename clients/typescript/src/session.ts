@@ -3,6 +3,7 @@ import type { Leases } from "./lease/leases.js";
 import { Wait } from "./lease/wait.js";
 import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
 import { knownOptions } from "./options.js";
+import { defined } from "./util/arguments.js";
 
 export interface SessionOptions {
   /** How long the session outlives its last renewal, and so how long a crash blocks others. Default: 10 s. */
@@ -53,7 +54,7 @@ export class Session implements AsyncDisposable {
   /** Takes a lock in this session if it is free. */
   tryLock(name: string, options: Omit<LockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
     this.#lease.rpc.options.check("session.tryLock", options, knownOptions.sessionTryLock);
-    return unlessHeld(this.#lock(name, { ...options, timeoutMs: 0 }));
+    return unlessHeld(this.#lock(name, { ...defined(options), timeoutMs: 0 }));
   }
 
   /** Runs `callback` under a lock in this session. It rejects with a `LostError` if the lock was lost. */
@@ -63,7 +64,10 @@ export class Session implements AsyncDisposable {
     return runLocked(this.#lease.rpc, (options?: LockOptions) => this.lock(name, options), second, third);
   }
 
-  /** Releases everything that the session holds. If the cluster is unreachable, that takes up to the TTL. */
+  /**
+   * Releases everything that the session holds. It signals running callbacks and waits up to 2 s for them; their
+   * locks are kept until they end or expire. If the cluster is unreachable, the release takes up to the TTL.
+   */
   close(): Promise<void> {
     return this.#leases.discard(this.#lease);
   }

@@ -1,7 +1,8 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { createError } from "./errors.js";
+import { afterStart, createError, LostAfterBlockError, LostError, messageOf } from "./errors.js";
 import type { GuardSchema } from "./gen/conclave/v1/types_pb.js";
-import { cleanupFailed, isGone, occupy } from "./lease/acquire.js";
+import { isGone, occupy, releaseFailed } from "./lease/acquire.js";
+import { Block, type Ending } from "./lease/block.js";
 import { confirm } from "./lease/confirm.js";
 import { describeGrant, type Grant, type GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
@@ -28,6 +29,12 @@ export interface TenureInit {
   done?(): void;
 }
 
+/** Why a release has failed. It is `early` if the grant had ended before. */
+interface Unreleased {
+  error: unknown;
+  early: boolean;
+}
+
 /** What holds of locks and terms of elections have in common. */
 export abstract class Tenure implements Fence, AsyncDisposable {
   /** The name of the lock or election. */
@@ -36,7 +43,8 @@ export abstract class Tenure implements Fence, AsyncDisposable {
   readonly token: bigint;
   readonly #init: TenureInit;
   #releasing = false;
-  #released: Promise<void> | undefined;
+  #released: Promise<Unreleased | undefined> | undefined;
+  #block: Block | undefined;
 
   constructor(init: TenureInit) {
     const { lease, grant, line } = init;
@@ -47,7 +55,9 @@ export abstract class Tenure implements Fence, AsyncDisposable {
     lease.lines.set(line, "held");
     onAbort(grant.lifetime, () => {
       if (lease.lines.get(line) === "held") lease.lines.delete(line);
+      if (!this.#block?.entered && !this.#releasing) this.#releaseIfDelayed();
     });
+    if (lease.rpc.watchdog) this.#block = new Block(lease, grant);
   }
 
   abstract get guard(): Fence["guard"];
@@ -88,57 +98,106 @@ export abstract class Tenure implements Fence, AsyncDisposable {
 
   /** Releases it. The first call rejects with a `LostError` if it was lost before; later calls do nothing. */
   async release(): Promise<void> {
-    // A listener of the signal may call this again before the first call has stored its promise.
-    if (this.#releasing) {
-      await settles(
-        Promise.resolve().then(() => this.#released),
-        Infinity,
-      );
-      return;
-    }
-    this.#releasing = true;
-    this.#released = this.#release(this.#init.release);
-    await this.#released;
+    const unreleased = await this.#releaseOnce(this.#init.release);
+    if (unreleased) throw unreleased.error;
   }
 
   /** @internal Ends it for a transaction, and releases it unless `done` resolves to true. It never rejects. */
   async releaseUnless(done: Promise<boolean>): Promise<void> {
-    if (this.#releasing) return;
+    if (!this.#releasing) await this.#releaseOnce(async () => (await done) || this.#init.release());
+  }
+
+  /** `await using` reads this when its block begins, and calls the result when the block has ended. */
+  get [Symbol.asyncDispose](): () => Promise<void> {
+    if (#init in this && this.held) this.#enter();
+    return dispose;
+  }
+
+  /** @internal Runs the application's code, unless the grant has ended. The caller must then call `leave`. */
+  run<T>(code: () => T | PromiseLike<T>): Promise<Ending<T>> | undefined {
+    return this.held ? this.#enter().run(code) : undefined;
+  }
+
+  /** @internal Releases it after its block, and logs a failure. It returns the reason if the grant had ended early. */
+  async leave(): Promise<unknown> {
+    const unreleased = await this.#releaseOnce(this.#init.release);
+    if (!unreleased || unreleased.early) return unreleased?.error;
+    const { lease, grant } = this.#init;
+    lease.rpc.log.warn(`releasing ${describeGrant(grant.key)} failed: ${messageOf(unreleased.error)}`);
+    return undefined;
+  }
+
+  /** @internal Returns the error for a block that has returned after its grant had ended. */
+  afterReturn(early: unknown, result: unknown): unknown {
+    const { lease, grant } = this.#init;
+    if (early instanceof LostError) {
+      const { reason, message, cause, info } = early;
+      return new LostAfterBlockError(reason, `the block ran to its end, but ${message}`, { cause, info, result });
+    }
+    if (!wasClosed(early) || !lease.lost) return afterStart(early);
+    const message = `the block ran to its end, but ${describeGrant(grant.key)} had expired: ${early.message}`;
+    return new LostAfterBlockError(early.reason, message, { result });
+  }
+
+  #enter(): Block {
+    this.#block ??= new Block(this.#init.lease, this.#init.grant);
+    this.#block.entered = true;
+    return this.#block;
+  }
+
+  /** Only the first call has a result. It never rejects. */
+  async #releaseOnce(release: TenureInit["release"]): Promise<Unreleased | undefined> {
+    if (this.#releasing) {
+      // A listener of the signal may call this before the first call has stored its promise.
+      await Promise.resolve().then(() => this.#released);
+      return undefined;
+    }
     this.#releasing = true;
-    this.#released = this.#release(async () => (await done) || this.#init.release());
-    await settles(this.#released, Infinity);
+    this.#block?.end();
+    this.#released = (this.held ? this.#release(release) : this.#releaseEnded()).finally(this.#init.done);
+    return await this.#released;
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.release();
-  }
-
-  async #release(release: TenureInit["release"]): Promise<void> {
+  async #release(release: TenureInit["release"]): Promise<Unreleased | undefined> {
     const { lease, grant, line, done } = this.#init;
     const what = describeGrant(grant.key);
-    try {
-      this.check();
-    } catch (loss) {
-      lease.tainted = true;
-      done?.();
-      throw loss;
-    }
     try {
       // The application stops first, because the next holder may start before the response arrives.
       grant.end(createError("RELEASED", `${what} was released`));
       const sent = release();
+      // A session of its own is revoked instead.
+      if (!done) sent.catch((error) => releaseFailed(lease, line, error));
       if (!(await settles(occupy(lease, line, sent), lease.rpc.timeoutMs))) {
-        sent.catch((error) => cleanupFailed(lease, line, error));
         const message = `releasing ${what} timed out; it is released when the cluster responds or the session ends`;
         throw createError("OUTCOME_UNKNOWN", message);
       }
       await sent;
+      return undefined;
     } catch (error) {
       lease.tainted = true;
-      if (isGone(error)) throw createError("LOST", `${what} was lost before its release`, { cause: error });
-      if (!wasClosed(error)) throw error; // closing the session releases it too
-    } finally {
-      done?.();
+      if (wasClosed(error)) return undefined; // closing the session releases it too
+      if (!isGone(error)) return { error, early: lease.displaced };
+      return { error: createError("LOST", `${what} was lost before its release`, { cause: error }), early: true };
     }
   }
+
+  async #releaseEnded(): Promise<Unreleased> {
+    const { lease, grant } = this.#init;
+    lease.tainted = true;
+    if (this.#block?.entered) this.#releaseIfDelayed();
+    if (lease.blocks.size === 0) await lease.disposed; // the program may exit next
+    return { error: grant.lifetime.reason, early: true };
+  }
+
+  /** Releases a grant of a closed session whose revocation waits for other blocks. */
+  #releaseIfDelayed(): void {
+    const { lease, grant, line, release } = this.#init;
+    if (!wasClosed(grant.lifetime.reason) || lease.blocks.size === 0 || !lease.valid) return;
+    release().catch((error) => lease.rpc.log.debug(`${line} ends with its closed session: ${messageOf(error)}`));
+  }
+}
+
+async function dispose(this: Tenure): Promise<void> {
+  const early = await this.leave();
+  if (early) throw this.afterReturn(early, undefined);
 }

@@ -155,7 +155,8 @@ export class TestJob<T> extends Job<T> {
     const notes: string[] = [];
     const claim = {
       job: { jobId: id, receipt: 1n, attempt, maxAttempts, group, lane, headers },
-      grant: { key: { name: queue }, lifetime },
+      grant: { key: { name: queue } },
+      lifetime,
       get held(): boolean {
         return !lifetime.aborted;
       },

@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { createError } from "./errors.js";
+import { createError, hasReason, LostError } from "./errors.js";
 import {
   CompareOperator,
   type CompareSchema,
@@ -131,6 +131,9 @@ async function releasing<T>(tenures: readonly Tenure[], commit: () => Promise<T>
     const response = await commit();
     settle(true);
     return response;
+  } catch (error) {
+    // A term that was lost and has no successor.
+    throw hasReason(error, "NO_LEADER") ? new LostError(error.reason, error.message, { info: error.info }) : error;
   } finally {
     settle(false);
     await Promise.all(ends);

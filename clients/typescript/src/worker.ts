@@ -1,19 +1,21 @@
 import { isGeneratorFunction } from "node:util/types";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { type AckRequest, Claim, type Outcome } from "./claim.js";
+import { type AckRequest, Claim, type Outcome, stopped } from "./claim.js";
 import type { Codec } from "./codecs.js";
-import { framesOf, hasReason, isTransient, messageOf } from "./errors.js";
+import { createError, framesOf, hasReason, isTransient, messageOf } from "./errors.js";
 import { KVService, type TxnResponse } from "./gen/conclave/v1/kv_pb.js";
 import { type ClaimedJob, type ClaimJobsRequestSchema, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { Bury, Job, type JobHandler, Later } from "./job.js";
 import { acquire } from "./lease/acquire.js";
+import { type Block, stopWaitMs } from "./lease/block.js";
 import { Stamp } from "./lease/deadline.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { checkTtl, type Leases } from "./lease/leases.js";
 import type { SessionOptions } from "./session.js";
+import { type Slot, Slots } from "./slots.js";
 import { Turns } from "./turns.js";
 import { causedBy, onAbort, pause, Scope, settles } from "./util/abort.js";
 import { checkCount, checkFunction, checkMs, checkSignal, invalid } from "./util/arguments.js";
@@ -28,23 +30,19 @@ const maxTurnPart = 0.1;
 const maxWaitMs = 240_000;
 /** Numbers the requests that no cancellation can hit, so that each has a wait queue of its own. */
 let acks = 0;
-const stopped = { type: "returned", reason: "the worker stopped" } as const;
 
 export interface WorkOptions extends SessionOptions {
   /** The number of jobs that run at a time. Default: 1. */
   concurrency?: number;
   /** Stops the worker: it claims no more jobs, and waits for the running ones. */
   signal?: AbortSignal;
-  /** How long running jobs get after the signal. Unfinished ones are returned, and keep their attempt. Default: 20 s. */
+  /**
+   * How long running jobs get after the signal. Then their signals abort. The job of a handler that ends within 2 s
+   * is returned and keeps its attempt, and the other claims expire. Default: 20 s.
+   */
   graceMs?: number;
   /** The visibility timeout of a claim, which the client extends while the handler runs. Default: 30 s. */
   claimMs?: number;
-}
-
-/** A slot runs one job after another, for as long as each ack claims the next. */
-interface Slot {
-  claim: Claim;
-  requested: Stamp;
 }
 
 /** The acks of handlers that have finished together. They share a request. */
@@ -62,17 +60,15 @@ export class Worker<T> {
   readonly #handler: JobHandler<T>;
   readonly #options: Required<Omit<WorkOptions, "signal">>;
   readonly #stop: Scope;
-  /** A job occupies its slot until its handler has returned, even if its claim was lost. */
-  readonly #running = new Map<Slot, Promise<void>>();
+  readonly #slots: Slots;
   readonly #turns = new Turns();
   /** The batch that has not been sent yet. */
   #batch: AckBatch | undefined;
   /** Settles when the most recent of the retries that are last attempts has its turn. */
   #lastAttempt: Promise<unknown> = Promise.resolve();
-  #slotFreed: (() => void) | undefined;
   #lease: Lease | undefined;
-  /** Also set if the worker ends with an error. */
-  #stopping = false;
+  /** The error with which the worker ends. */
+  #failure: unknown;
   #warnedOfRounding = false;
 
   constructor(leases: Leases, queue: string, codec: Codec, handler: JobHandler<T>, options: WorkOptions) {
@@ -89,37 +85,36 @@ export class Worker<T> {
       claimMs: checkMs("claimMs", options.claimMs ?? 30_000, 100, 86_400_000),
       ttlMs: checkTtl(options.ttlMs),
     };
+    this.#slots = new Slots(this.#options.concurrency);
     this.#stop = new Scope(checkSignal(options.signal), leases.rpc.closing);
   }
 
   async run(): Promise<void> {
     using stop = this.#stop;
-    onAbort(stop.signal, () => this.#slotFreed?.());
-    try {
-      for (const backoff = new Backoff(); !stop.aborted; ) {
-        try {
-          await this.#step();
-          backoff.reset();
-        } catch (error) {
-          if (stop.aborted) break;
-          if (!isTransient(error)) throw error;
-          this.#leases.rpc.log.warn(`claiming jobs of "${this.#queue}" failed, retrying: ${messageOf(error)}`);
-          await pause(backoff.next(), { signal: stop.signal });
-        }
+    for (const backoff = new Backoff(); !stop.aborted; ) {
+      try {
+        await this.#step();
+        backoff.reset();
+      } catch (error) {
+        if (!stop.aborted && !isTransient(error)) this.#fail(error);
+        if (stop.aborted) break;
+        this.#leases.rpc.log.warn(`claiming jobs of "${this.#queue}" failed, retrying: ${messageOf(error)}`);
+        await pause(backoff.next(), { signal: stop.signal });
       }
-    } finally {
-      await this.#shutDown();
     }
+    await this.#shutDown();
+    if (this.#failure) throw this.#failure;
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= error;
+    this.#stop.abort();
   }
 
   /** Waits for a free slot, or claims jobs for the free slots. */
   async #step(): Promise<void> {
-    const free = this.#options.concurrency - this.#running.size;
-    if (free <= 0) {
-      return new Promise((resolve) => {
-        this.#slotFreed = resolve;
-      });
-    }
+    const { free } = this.#slots;
+    if (free <= 0) return this.#slots.awaitFree(1, Infinity, this.#stop);
     if (!this.#lease?.alive) {
       this.#lease = await this.#leases.open(this.#options.ttlMs, { signal: this.#stop.signal });
     }
@@ -135,7 +130,7 @@ export class Worker<T> {
     const { claimMs } = this.#options;
     // A claim counts from its request, so a long wait would use up its time.
     const waitMs = Math.floor(Math.min(Math.max(claimMs / 3, 5000), claimMs / 2, maxWaitMs));
-    const { response, grants, sent } = await acquire(lease, {
+    const { response, grants, sent, received } = await acquire(lease, {
       method: method.claimJobs,
       request: { ...this.#request(lease, max), wait: durationFromMs(waitMs), allowEmpty: true },
       line: `queue "${queue}"`,
@@ -145,12 +140,9 @@ export class Worker<T> {
       giveBack: (key) => giveBack(lease, key),
     });
     for (const [index, job] of response.jobs.entries()) {
-      const slot = { claim: new Claim(lease, grants[index] as Grant, job, claimMs), requested: sent };
-      const done = this.#fill(lease, slot).then(() => {
-        this.#running.delete(slot);
-        this.#slotFreed?.();
-      });
-      this.#running.set(slot, done);
+      const slot = { claim: new Claim(lease, grants[index] as Grant, job, claimMs, received), requested: sent };
+      this.#slots.busy.add(slot);
+      void this.#fill(lease, slot);
     }
   }
 
@@ -178,7 +170,7 @@ export class Worker<T> {
   /** Acks the jobs of a batch, and claims as many. If one ack is rejected, none takes effect. */
   async #sendAcks(lease: Lease, done: AckBatch["done"]): Promise<boolean> {
     if (this.#batch?.done === done) this.#batch = undefined;
-    if (this.#stop.aborted || this.#stopping) return false;
+    if (this.#stop.aborted) return false;
     let acked = false;
     const jobsOf = ({ responses }: TxnResponse): ClaimedJob[] => {
       acked = true;
@@ -186,7 +178,7 @@ export class Worker<T> {
       return claim?.response.case === "claimJobs" ? claim.response.value.jobs : [];
     };
     try {
-      const { response, grants, sent } = await acquire(lease, {
+      const { response, grants, sent, received } = await acquire(lease, {
         method: KVService.method.txn,
         request: {
           success: [
@@ -204,7 +196,7 @@ export class Worker<T> {
       for (const [index, { slot }] of done.entries()) {
         const job = jobs[index];
         if (!job) break;
-        slot.claim = new Claim(lease, grants[index] as Grant, job, this.#options.claimMs);
+        slot.claim = new Claim(lease, grants[index] as Grant, job, this.#options.claimMs, received);
         slot.requested = sent;
       }
     } catch (error) {
@@ -219,6 +211,7 @@ export class Worker<T> {
       last = slot.claim;
       await this.#process(lease, slot);
     }
+    this.#slots.vacate(slot);
   }
 
   /** Runs a slot's job, and reports its outcome. It never rejects. */
@@ -239,7 +232,7 @@ export class Worker<T> {
       this.#leases.rpc.log.warn(`returning ${claim.description}: ${reason}; lower the concurrency`);
       return claim.finish({ type: "returned", reason, delayMs: 0 });
     }
-    const outcome: Outcome = this.#stop.aborted ? stopped : await this.#handle(claim);
+    const outcome: Outcome = this.#stop.aborted ? stopped : await this.#handle(slot);
     if (outcome.type === "done") outcome.ackAndClaim = (ack) => this.#ackAndClaim(lease, slot, ack);
     await claim.finish(outcome);
   }
@@ -262,7 +255,8 @@ export class Worker<T> {
     return started;
   }
 
-  async #handle(claim: Claim): Promise<Outcome> {
+  async #handle(slot: Slot): Promise<Outcome> {
+    const { claim } = slot;
     const { log } = this.#leases.rpc;
     let data: T;
     try {
@@ -271,20 +265,36 @@ export class Worker<T> {
       log.warn(`burying ${claim.description}, which is not JSON; for other data, set the queue's format`);
       return { type: "buried", reason: "the job's body is not valid JSON" };
     }
-    try {
-      await this.#handler(new Job(claim, data));
-      return { type: "done" };
-    } catch (error) {
-      const reason = messageOf(error);
-      if (error instanceof Later) return { type: "returned", reason, delayMs: error.delayMs };
-      const frames = framesOf(error);
-      const text = reason.slice(0, 1024) + frames;
-      const stack = frames && text;
-      if (error instanceof Bury) return { type: "buried", reason, stack };
-      if (causedBy(error, this.#stop.signal)) return stopped;
-      if (claim.held) log.warn(`${claim.description} failed in attempt ${claim.job.attempt}: ${text}`);
-      return { type: "failed", reason, stack };
-    }
+    const block = claim.enter();
+    const unsubscribe = onAbort(claim.lifetime, () => void this.#abandonUnlessStopped(slot, block));
+    const ending = await block.run(() => this.#handler(new Job(claim, data)));
+    unsubscribe();
+    if (ending.type === "lazy") this.#fail(ending.error);
+    // A handler that returns after its signal may have ended early.
+    if (ending.type === "lazy" || (claim.lifetime.aborted && claim.held)) return stopped;
+    return ending.type === "returned" ? { type: "done" } : this.#outcomeOf(claim, ending.error);
+  }
+
+  #outcomeOf(claim: Claim, error: unknown): Outcome {
+    const reason = messageOf(error);
+    if (error instanceof Later) return { type: "returned", reason, delayMs: error.delayMs };
+    const frames = framesOf(error);
+    const text = reason.slice(0, 1024) + frames;
+    const stack = frames && text;
+    if (error instanceof Bury) return { type: "buried", reason, stack };
+    if (causedBy(error, this.#stop.signal)) return stopped;
+    if (claim.held) this.#leases.rpc.log.warn(`${claim.description} failed in attempt ${claim.job.attempt}: ${text}`);
+    return { type: "failed", reason, stack };
+  }
+
+  async #abandonUnlessStopped(slot: Slot, block: Block): Promise<void> {
+    if (await block.stops()) return;
+    slot.claim.abandon();
+    this.#slots.abandon(slot, block);
+    this.#leases.rpc.log.warn(`abandoning the handler of ${slot.claim.description}, which ignores its signal`);
+    if (!this.#slots.tooManyAbandoned || this.#stop.aborted) return;
+    const message = `${this.#slots.abandoned} handlers of queue "${this.#queue}" ignore their signals; restart the process`;
+    this.#fail(createError("HANDLERS_ABANDONED", message));
   }
 
   #warnOfRounding(claim: Claim): void {
@@ -297,16 +307,14 @@ export class Worker<T> {
 
   async #shutDown(): Promise<void> {
     const { rpc } = this.#leases;
-    this.#stopping = true;
-    await settles(Promise.all(this.#running.values()), this.#options.graceMs, { signal: rpc.closing });
-    const reports = [...this.#running.keys()].map(async (slot) => {
-      await slot.claim.finish(stopped);
-      await slot.claim.finish(stopped); // an ack that was under way may have claimed another job
-    });
+    const { concurrency, graceMs } = this.#options;
+    await this.#slots.awaitFree(concurrency, graceMs, rpc.closing);
+    for (const { claim } of this.#slots.busy) claim.interrupt();
+    const reported = this.#slots.awaitFree(concurrency, stopWaitMs + rpc.timeoutMs);
     const lease = this.#lease;
     if (!lease) return;
     // Revoking the lease first would cost the jobs an attempt, including those of a canceled request.
-    await settles(Promise.all([...reports, ...lease.lines.values()]), rpc.timeoutMs);
+    await Promise.all([reported, settles(Promise.all([...lease.lines.values()]), rpc.timeoutMs)]);
     await this.#leases.discard(lease);
   }
 }

@@ -194,7 +194,7 @@ test("a duplicate is not enqueued, and closing the client returns a running job"
   let running: Job<Uint8Array> | undefined;
   const working = worker.queue("closing", { format: "bytes" }).work((job) => {
     running = job;
-    return new Promise(() => {});
+    return aborted(job.signal);
   });
   await until(() => running);
   await worker.close();

@@ -3,12 +3,20 @@
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { readFileSync, writeSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { Conclave, ConclaveError, type Hold, hasReason, type Session } from "../src/index.js";
+import {
+  Conclave,
+  ConclaveError,
+  type Hold,
+  hasReason,
+  type Job,
+  LostAfterBlockError,
+  type Session,
+} from "../src/index.js";
+import { ApplicationError, type BlockRequest, DriverBlock } from "./driver-blocks.js";
 
-interface Request {
+interface Request extends BlockRequest {
   id: number;
   op: string;
-  name: string;
   key: string;
   value?: string;
   of?: number;
@@ -21,11 +29,8 @@ interface Request {
   trace?: string;
   txn?: boolean;
   slots?: number;
-  concurrency?: number;
-  ttl_ms?: number;
   timeout_ms?: number;
   claim_ms?: number;
-  grace_ms?: number;
   skip_ms?: number;
   every_ms?: number;
   check?: string;
@@ -42,8 +47,9 @@ interface State {
   /** Calls a function within the block of the lock. */
   within?: <T>(run: () => T) => T;
   release?: () => Promise<unknown>;
-  /** Ends the handlers of running jobs. */
-  jobs: Map<number, (failure?: string) => void>;
+  block?: DriverBlock;
+  /** The running jobs, each with a function that ends its handler. */
+  jobs: Map<number, { job: Job<string>; finish(failure?: string): void }>;
 }
 
 type Fields = Record<string, unknown>;
@@ -64,7 +70,13 @@ function jobHeaders(headers: Record<string, string>): void {
   if (trace) headers.traceparent = trace;
 }
 
-const client = new Conclave({ logger: { debug: log, warn: log }, jobHeaders });
+function logError(message: string): void {
+  send({ id: 0, event: "logged", message });
+  log(message);
+}
+
+const exitOnLoss = Boolean(process.env.DRIVER_EXIT_ON_LOSS);
+const client = new Conclave({ logger: { debug: log, warn: log, error: logError }, jobHeaders, exitOnLoss });
 const realTime = Date.now;
 const states = new Map<number | undefined, State>();
 
@@ -73,7 +85,11 @@ function send(fields: Fields): void {
 }
 
 function describe(error: unknown): Fields {
-  if (error instanceof ConclaveError) return { error: error.reason, message: error.message };
+  if (error instanceof ApplicationError) return { error: "APPLICATION", message: error.message, ran: true };
+  if (error instanceof ConclaveError) {
+    const { reason, message, ran } = error;
+    return { error: reason, message, ran, completed: error instanceof LostAfterBlockError };
+  }
   return { error: (error as Error).name === "AbortError" ? "CANCELED" : "DRIVER", message: String(error) };
 }
 
@@ -147,9 +163,11 @@ const operations: Record<string, Operation> = {
   async check({ of }) {
     return { held: states.get(of)?.hold?.held };
   },
-  async stall({ of }) {
+  async stall({ of, job = 0 }) {
+    const state = states.get(of);
+    const granted = state?.hold ?? state?.jobs.get(job)?.job;
     process.kill(process.pid, "SIGSTOP");
-    return { held: states.get(of)?.hold?.held };
+    return { held: granted?.held };
   },
   async skip({ of, skip_ms = 0 }) {
     Date.now = () => realTime() + skip_ms;
@@ -190,11 +208,12 @@ const operations: Record<string, Operation> = {
             reject(job.signal.reason);
           };
           job.signal.addEventListener("abort", lose);
-          jobs.set(Number(job.id), (failure) => {
+          const finish = (failure?: string): void => {
             job.signal.removeEventListener("abort", lose);
             if (failure) reject(new Error(failure));
             else resolve();
-          });
+          };
+          jobs.set(Number(job.id), { job, finish });
           emit("job", { job: job.id, value: job.data, attempt: job.attempt, token: job.token });
         }),
       { concurrency, claimMs: claim_ms, graceMs: grace_ms, ttlMs: ttl_ms, signal },
@@ -202,7 +221,23 @@ const operations: Record<string, Operation> = {
     return {};
   },
   async finish({ of, job = 0, value }) {
-    states.get(of)?.jobs.get(job)?.(value);
+    states.get(of)?.jobs.get(job)?.finish(value);
+    states.get(of)?.block?.finish(value);
+    return {};
+  },
+  async progress({ of, job = 0, value = "" }) {
+    const running = states.get(of)?.jobs.get(job);
+    if (!running) throw new Error(`job ${job} is not running`);
+    await running.job.progress(value);
+    return {};
+  },
+  async block(request, state, emit) {
+    state.block = new DriverBlock(request, (event) => emit(event, {}));
+    await state.block.run(client, state.controller);
+    return {};
+  },
+  async close() {
+    await client.close();
     return {};
   },
   async register({ name, key, value = "", ttl_ms, check, every_ms, ca, background }, state) {

@@ -12,7 +12,7 @@ test("a backlog for a slow logger yields to a renewal", async () => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
     written.push(line);
   };
-  const log = new Log({ debug() {}, warn });
+  const log = new Log({ debug() {}, warn, error: warn });
   const lines = [..."abcdefghij"];
   for (const line of lines) log.warn(line);
   while (!renewal) await setImmediate();

@@ -39,6 +39,7 @@ export interface Acquired<O extends DescMessage> {
   /** Some may already be lost. */
   grants: Grant[];
   sent: Stamp;
+  received: Stamp;
 }
 
 /** Sends a request, and records its grants. If it fails, it leaves neither a wait nor a grant behind. */
@@ -60,14 +61,15 @@ export async function acquire<I extends DescMessage, O extends DescMessage>(
     const sent = new Stamp();
     const options = { signal: scope, timeoutMs: blocks ? Infinity : undefined, blocks, attempts };
     response = (await rpc.send(method, prepared, options)).message;
+    const received = new Stamp();
     const grants = await admit(lease, acquisition.keys(response), sent, attempts.unknown, scope);
     prepared[Symbol.dispose]();
     lease.lines.delete(line);
-    return { response, grants, sent };
+    return { response, grants, sent, received };
   } catch (error) {
     lease.loseIfGone(error);
     const failure = !lease.alive ? lease.lifetime.reason : scope.aborted ? scope.reason : explain(error);
-    if (lease.alive && (response || hasReason(error, "OUTCOME_UNKNOWN"))) {
+    if (lease.valid && (response || hasReason(error, "OUTCOME_UNKNOWN"))) {
       const undone = undo(lease, acquisition, prepared, response).finally(() => prepared[Symbol.dispose]());
       await settles(occupy(lease, line, undone), undoWaitMs);
     } else {
@@ -140,21 +142,24 @@ async function undo<I extends DescMessage, O extends DescMessage>(
   try {
     const response = known ?? (await withdraw(lease, acquisition, prepared));
     const giveBack = (key: GrantKey): Promise<unknown> =>
-      acquisition.giveBack(key).catch((error) => {
-        if (!isGone(error)) throw error;
-      });
+      acquisition.giveBack(key).catch((error) => releaseFailed(lease, acquisition.line, error));
     await Promise.all(acquisition.keys(response).map(giveBack));
   } catch (error) {
-    cleanupFailed(lease, acquisition.line, error);
+    lease.loseIfGone(error);
+    if (!isOutcome(error)) giveUp(lease, `a request for ${acquisition.line} could not be undone`, error);
   }
 }
 
-/** Gives the session up if its renewals may keep a grant that the application does not know about. */
-export function cleanupFailed(lease: Lease, line: string, error: unknown): void {
-  lease.loseIfGone(error);
-  if (!lease.alive || isOutcome(error)) return;
-  const message = `the session was given up: a request for ${line} could not be undone: ${messageOf(error)}`;
-  lease.lose(createError("SESSION_LOST", message, { cause: error }));
+/** Handles a release that is no longer retried. */
+export function releaseFailed(lease: Lease, line: string, error: unknown): void {
+  if (!isGone(error)) giveUp(lease, `${line} could not be released`, error);
+}
+
+/** Lets a session expire, because its renewals may keep a grant that the application does not hold. */
+function giveUp(lease: Lease, problem: string, cause: unknown): void {
+  if (!lease.alive) return;
+  const message = `the session was given up: ${problem}: ${messageOf(cause)}`;
+  lease.lose(createError("SESSION_LOST", message, { cause }), { expires: true });
 }
 
 /** Reports whether an error is the result of a request, and not only of its last attempt. */
@@ -171,7 +176,7 @@ async function withdraw<I extends DescMessage, O extends DescMessage>(
   { method, cancel, line }: Acquisition<I, O>,
   prepared: Prepared<I>,
 ): Promise<MessageShape<O>> {
-  using pending = new Scope(lease.lifetime);
+  using pending = new Scope(lease.validity);
   const cancelRepeatedly = async (): Promise<void> => {
     while (cancel && !pending.aborted) {
       let delay = cancelIntervalMs;
@@ -188,7 +193,7 @@ async function withdraw<I extends DescMessage, O extends DescMessage>(
   try {
     const attempts = new Attempts("once");
     attempts.mayHaveApplied();
-    const options = { signal: lease.lifetime, timeoutMs: Infinity, blocks: cancel !== undefined, cleanup: true };
+    const options = { signal: lease.validity, timeoutMs: Infinity, blocks: cancel !== undefined, cleanup: true };
     return (await lease.rpc.send(method, prepared, { ...options, attempts })).message;
   } finally {
     pending.abort();

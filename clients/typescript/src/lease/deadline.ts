@@ -32,6 +32,7 @@ export function pollDeadlines(): void {
 /** The hold-until time of a lease or a claim. Its timer keeps the process alive. */
 export class Deadline {
   readonly #validMs: number;
+  readonly #stopMs: number;
   readonly #onExpiry: (ageMs: number) => void;
   #since: Stamp;
   #timer: NodeJS.Timeout | undefined;
@@ -42,6 +43,7 @@ export class Deadline {
   constructor(since: Stamp, ttlMs: number, onExpiry: (ageMs: number) => void) {
     this.#since = since;
     this.#validMs = ttlMs - marginMs(ttlMs);
+    this.#stopMs = slackMs(ttlMs) / 2;
     this.#onExpiry = onExpiry;
     running.add(this);
     this.#schedule();
@@ -49,6 +51,11 @@ export class Deadline {
 
   get leftMs(): number {
     return this.#validMs - this.#since.ageMs;
+  }
+
+  /** The time until the application's code must have ended, because the server may soon start a successor. */
+  get stopInMs(): number {
+    return this.leftMs + this.#stopMs;
   }
 
   /** Reads the clock, and signals the expiry if it is due. The timer is late after a blocked event loop. */

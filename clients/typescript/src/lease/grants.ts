@@ -37,6 +37,8 @@ export class Grant {
   readonly key: GrantKey;
   /** Aborts when the grant ends. */
   readonly lifetime = new Scope();
+  /** Whether it has ended only in this process, so that the server keeps it until it expires. */
+  expires = false;
   readonly #onEnd: () => void;
 
   constructor(key: GrantKey, onEnd: () => void) {
@@ -44,8 +46,9 @@ export class Grant {
     this.#onEnd = onEnd;
   }
 
-  end(reason: unknown): void {
+  end(reason: unknown, { expires = false } = {}): void {
     if (this.lifetime.aborted) return;
+    this.expires = expires;
     this.#onEnd();
     this.lifetime.abort(reason);
   }

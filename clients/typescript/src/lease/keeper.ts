@@ -4,6 +4,7 @@ import type { Endpoint } from "../rpc/endpoints.js";
 import { toFailure } from "../rpc/failure.js";
 import { onAbort, pause, Scope, type Signal, settles } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
+import type { Block } from "./block.js";
 import { type Confirmable, confirm, endLost, maxChecked } from "./confirm.js";
 import { type Deadline, Stamp } from "./deadline.js";
 
@@ -13,6 +14,7 @@ export interface Renewable extends Confirmable {
   readonly deadline: Deadline;
   readonly lifetime: Signal;
   readonly alive: boolean;
+  readonly blocks: Set<Block>;
   lose(loss: ConclaveError): void;
   loseIfGone(error: unknown): void;
 }
@@ -103,6 +105,7 @@ export class Keeper {
     await confirm(lease, unchecked, { signal: round });
     if (round.aborted) return;
     lease.deadline.extend(sent);
+    for (const block of lease.blocks) block.setAlarm();
     this.#revision = renewed.revision || undefined;
     if (lease.alive) this.#schedule(sent);
     round.abort();

@@ -2,7 +2,8 @@ import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } fro
 import { type ConclaveError, createError, hasReason, messageOf } from "../errors.js";
 import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import type { Limits, Rpc } from "../rpc/rpc.js";
-import { Scope } from "../util/abort.js";
+import { Scope, settles } from "../util/abort.js";
+import type { Block } from "./block.js";
 import { Deadline, type Stamp } from "./deadline.js";
 import { Grants } from "./grants.js";
 import { Keeper } from "./keeper.js";
@@ -37,6 +38,8 @@ export class Lease {
   readonly deadline: Deadline;
   readonly keeper: Keeper;
   readonly grants = new Grants();
+  /** The application's code that runs under its grants. */
+  readonly blocks = new Set<Block>();
   /**
    * The wait queues in use. A promise is the cleanup of an earlier request, and must settle before the
    * session joins that queue again.
@@ -46,10 +49,17 @@ export class Lease {
   listening = false;
   /** Whether the server may keep a grant or a wait that the client has given up. */
   tainted = false;
-  /** Aborts when the session ends. */
+  /** Aborts when the session ends for the application, and its renewals stop. */
   readonly lifetime = new Scope();
+  /** Aborts when the lease is lost or is being revoked. After a close, open blocks delay that. */
+  readonly validity = new Scope();
+  /** Whether the server has ended the session, rather than this client. */
+  displaced = false;
+  /** Whether the lease is left to expire. */
+  lost = false;
+  /** Set by `close`. It resolves when the lease has been revoked, or is left to expire. */
+  disposed: Promise<void> | undefined;
   #watching = false;
-  #lost = false;
   #closed: Promise<void> | undefined;
 
   constructor(rpc: Rpc, granted: Granted) {
@@ -60,7 +70,7 @@ export class Lease {
     this.card = granted.card;
     this.deadline = new Deadline(granted.sent, granted.ttlMs, (ageMs) => {
       const message = `the session expired: no renewal was confirmed for ${Math.round(ageMs)} ms, with a TTL of ${this.ttlMs} ms; the cluster was unreachable or the event loop was blocked`;
-      this.lose(createError("SESSION_EXPIRED", message));
+      this.lose(createError("SESSION_EXPIRED", message), { expires: true });
     });
     this.keeper = new Keeper(this, granted.sent);
   }
@@ -69,6 +79,12 @@ export class Lease {
   get alive(): boolean {
     this.deadline.poll();
     return !this.lifetime.aborted;
+  }
+
+  /** Reads the clock, and reports whether the lease can still be used for cleanup. */
+  get valid(): boolean {
+    this.deadline.poll();
+    return !this.lost && !this.validity.aborted;
   }
 
   check(): void {
@@ -82,19 +98,18 @@ export class Lease {
     void watchLosses(this);
   }
 
-  /** Makes a call that ends with the session, and by default is retried until then. */
+  /** Makes a call that ends with the lease, and by default is retried until then. */
   async call<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I>,
     { signal, timeoutMs = Infinity }: Limits = {},
   ): Promise<MessageShape<O>> {
-    using scope = signal && new Scope(signal, this.lifetime);
+    using scope = signal && new Scope(signal, this.validity);
     try {
-      return await this.rpc.call(method, request, { signal: scope ?? this.lifetime, timeoutMs, cleanup: true });
+      return await this.rpc.call(method, request, { signal: scope ?? this.validity, timeoutMs, cleanup: true });
     } catch (error) {
       this.loseIfGone(error);
-      this.check();
-      throw error;
+      throw this.valid ? error : this.lifetime.reason;
     }
   }
 
@@ -104,21 +119,43 @@ export class Lease {
     }
   }
 
-  lose(loss: ConclaveError): void {
-    if (this.lifetime.aborted) return;
-    this.#lost = true;
+  /** Ends the session without a revocation. With `expires`, the server still has the lease. */
+  lose(loss: ConclaveError, { expires = false } = {}): void {
+    if (this.lost || this.validity.aborted) return;
+    const closed = this.lifetime.aborted;
+    this.lost = true;
+    this.displaced = !expires;
     this.#end(loss);
-    this.rpc.log.warn(`session ${this.id}: ${loss.message}`);
+    this.#invalidate(loss);
+    const problem = closed ? "it is closed, but was not revoked, because code still runs under it" : loss.message;
+    this.rpc.log.warn(`session ${this.id}: ${problem}`);
   }
 
   /**
-   * Ends the session for the application, and then revokes the lease. A lost lease is left to expire, because a
-   * revocation would start no lock-delay. It never rejects.
+   * Ends the session for the application, and revokes the lease when its last block has ended. It waits only briefly
+   * for them. A lost lease is left to expire, because a revocation would start no lock-delay. It never rejects.
    */
   close(reason: unknown = createError("SESSION_CLOSED", "the session is closed")): Promise<void> {
+    for (const block of this.blocks) if (!block.entered) block.end();
+    this.deadline.keepAlive(false);
     if (this.alive) this.#end(reason);
-    this.#closed ??= this.#lost ? Promise.resolve() : this.#revoke();
+    this.disposed ??= this.#dispose();
+    this.#closed ??= Promise.all([...this.blocks].map((block) => block.stops())).then(() =>
+      this.blocks.size === 0 ? this.disposed : undefined,
+    );
     return this.#closed;
+  }
+
+  /** Resolves when the blocks that are open now have ended. */
+  blocksEnded(): Promise<unknown> {
+    return Promise.all([...this.blocks].map((block) => block.ended));
+  }
+
+  async #dispose(): Promise<void> {
+    if (this.blocks.size > 0) await settles(this.blocksEnded(), Infinity, { signal: this.validity });
+    if (!this.valid) return;
+    this.#invalidate(this.lifetime.reason);
+    await this.#revoke();
   }
 
   async #revoke(): Promise<void> {
@@ -131,10 +168,14 @@ export class Lease {
     }
   }
 
+  #invalidate(reason: unknown): void {
+    this.deadline.stop();
+    this.validity.abort(reason);
+  }
+
   #end(reason: unknown): void {
     if (this.lifetime.aborted) return;
-    this.deadline.stop();
     this.lifetime.abort(reason);
-    for (const grant of this.grants.list()) grant.end(reason);
+    for (const grant of this.grants.list()) grant.end(reason, { expires: !this.displaced });
   }
 }

@@ -1,12 +1,13 @@
 import { hostname } from "node:os";
 import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
-import { createError, hasReason } from "../errors.js";
+import { type ConclaveError, createError, hasReason } from "../errors.js";
 import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import { Attempts } from "../rpc/attempts.js";
 import type { Limits, Rpc } from "../rpc/rpc.js";
-import { onAbort, pause, settles } from "../util/abort.js";
+import { onAbort, pause, Scope, settles } from "../util/abort.js";
 import { checkMs } from "../util/arguments.js";
 import { Backoff } from "../util/backoff.js";
+import { stopWaitMs } from "./block.js";
 import { Stamp } from "./deadline.js";
 import { type Card, Lease } from "./lease.js";
 
@@ -14,8 +15,8 @@ const defaultTtlMs = 10_000;
 /** How long an unused session is kept for the next lock, and how many are. */
 const idleMs = 3000;
 const maxIdle = 64;
-/** How long closing the client waits for tasks that return jobs or tokens. */
-const taskWaitMs = 2000;
+/** How long closing the client waits for tasks that return jobs or tokens. A worker first waits for its handlers. */
+const taskWaitMs = stopWaitMs + 1000;
 
 export function checkTtl(ttlMs: number | undefined): number {
   return checkMs("ttlMs", ttlMs ?? defaultTtlMs, 100, 86_400_000);
@@ -28,6 +29,8 @@ export class Leases {
   readonly #open = new Set<Lease>();
   readonly #idle: { lease: Lease; timer: NodeJS.Timeout }[] = [];
   readonly #tasks = new Set<Promise<unknown>>();
+  readonly #closing = new Set<Promise<unknown>>();
+  /** The revocations, including those that wait for a block. */
   readonly #revocations = new Set<Promise<unknown>>();
 
   constructor(rpc: Rpc, identity: string) {
@@ -37,6 +40,10 @@ export class Leases {
 
   /** Opens a new session. */
   async open(ttlMs: number, { signal, timeoutMs = this.rpc.timeoutMs }: Limits): Promise<Lease> {
+    if (this.rpc.watchdog) {
+      using scope = new Scope(signal, this.rpc.closing);
+      await this.rpc.watchdog.ready(scope);
+    }
     const deadline = performance.now() + checkMs("timeoutMs", timeoutMs, 1);
     const left = (): number => Math.max(1, deadline - performance.now());
     for (const backoff = new Backoff(); ; await pause(backoff.next(), { signal })) {
@@ -82,7 +89,9 @@ export class Leases {
 
   /** Closes a session. Closing the client waits for that. It never rejects. */
   discard(lease: Lease, reason?: unknown): Promise<void> {
-    return track(this.#revocations, lease.close(reason));
+    const closed = lease.close(reason);
+    void track(this.#revocations, Promise.resolve(lease.disposed));
+    return track(this.#closing, closed);
   }
 
   /** Makes closing the client wait briefly for a task that cleans up when `rpc.closing` aborts. */
@@ -90,11 +99,20 @@ export class Leases {
     return track(this.#tasks, task);
   }
 
+  /** Closes all sessions, and then the connections. */
   async close(): Promise<void> {
+    const { rpc } = this;
     for (const { timer } of this.#idle.splice(0)) clearTimeout(timer);
+    // Workers signal their own handlers, and need their sessions to return the jobs.
+    for (const lease of [...this.#open]) {
+      if ([...lease.blocks].some((block) => !block.isJob)) void this.discard(lease, rpc.closing.reason);
+    }
     await settles(Promise.allSettled(this.#tasks), taskWaitMs);
-    for (const lease of [...this.#open]) void this.discard(lease, this.rpc.closing.reason);
-    await Promise.all(this.#revocations);
+    for (const lease of [...this.#open]) void this.discard(lease, rpc.closing.reason);
+    await Promise.all(this.#closing);
+    if (this.#revocations.size === 0) return rpc.stop();
+    rpc.log.flush();
+    void Promise.all(this.#revocations).then(() => rpc.stop());
   }
 
   async #grant(ttlMs: number, sent: Stamp, options: Limits): Promise<Lease> {
@@ -112,7 +130,7 @@ export class Leases {
       sent,
     });
     this.#open.add(lease);
-    onAbort(lease.lifetime, () => this.#open.delete(lease));
+    onAbort(lease.validity, () => void lease.blocksEnded().then(() => this.#open.delete(lease)));
     return lease;
   }
 }
@@ -125,6 +143,6 @@ function track<T>(pending: Set<Promise<unknown>>, task: Promise<T>): Promise<T> 
 }
 
 /** Reports whether a session was closed by the application, rather than lost. */
-export function wasClosed(reason: unknown): boolean {
+export function wasClosed(reason: unknown): reason is ConclaveError {
   return hasReason(reason, "CLOSED", "SESSION_CLOSED");
 }

@@ -1,5 +1,5 @@
 import type { Config, Logger } from "../config.js";
-import { createError, hasReason } from "../errors.js";
+import { createError, hasReason, share } from "../errors.js";
 import { AuthService } from "../gen/conclave/v1/auth_pb.js";
 import { pause, type Signal, settles } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
@@ -90,8 +90,9 @@ export class Credentials {
       this.#token = { headers: { authorization: `Bearer ${message.token}` } };
     } catch (thrown) {
       const failure = toFailure(thrown, node.url);
+      share(failure.error);
       if (failure.error.reason === "OUTCOME_UNKNOWN") {
-        throw new Failure(createError("UNAVAILABLE", `the login at ${node.url} did not complete`));
+        throw new Failure(share(createError("UNAVAILABLE", `the login at ${node.url} did not complete`)));
       }
       // Whatever happened to the login, the calls that wait for it were not sent.
       if (failure.error.reason !== "AUTH_DISABLED") throw new Failure(failure.error, { ...failure, unknown: false });

@@ -1,8 +1,8 @@
-import type { SecureContext } from "node:tls";
 import type { Transport } from "@connectrpc/connect";
 import { createTransport } from "@connectrpc/connect/protocol-connect";
 import { Scope } from "../util/abort.js";
 import { Connections, maxMessageBytes } from "./http.js";
+import type { TlsSource } from "./tls.js";
 
 /** The minimum time between two moves to a leader. */
 const followIntervalMs = 1000;
@@ -20,9 +20,9 @@ export class Endpoint {
   failedAt = -Infinity;
   #stay = new Scope();
 
-  constructor(url: string, secureContext: SecureContext | undefined) {
+  constructor(url: string, tls: TlsSource | undefined) {
     this.url = url;
-    this.connections = new Connections(url, secureContext);
+    this.connections = new Connections(url, tls);
     this.transport = this.#createTransport(false);
     this.background = this.#createTransport(true);
   }
@@ -59,8 +59,8 @@ export class Endpoints {
   #index: number;
   #followedAt = -Infinity;
 
-  constructor(urls: string[], secureContext: SecureContext | undefined) {
-    this.all = urls.map((url) => new Endpoint(url, secureContext));
+  constructor(urls: string[], tls: TlsSource | undefined) {
+    this.all = urls.map((url) => new Endpoint(url, tls));
     this.#index = Math.floor(Math.random() * urls.length);
   }
 

@@ -1,11 +1,12 @@
 import http from "node:http";
 import https from "node:https";
 import { Readable } from "node:stream";
-import { type SecureContext, TLSSocket } from "node:tls";
+import { TLSSocket } from "node:tls";
 import type { UniversalClientRequest, UniversalClientResponse } from "@connectrpc/connect/protocol";
 import { messageOf } from "../errors.js";
 import { onAbort, type Signal } from "../util/abort.js";
 import { Handshakes } from "./handshakes.js";
+import { TlsAgent, type TlsSource } from "./tls.js";
 
 export const maxMessageBytes = 64 << 20;
 /** Nodes close idle connections after two minutes. Closing them first avoids a race with a new request. */
@@ -44,13 +45,15 @@ export class Connections {
   readonly #handshakes = new Handshakes();
   readonly #target: http.RequestOptions;
 
-  constructor(endpoint: string, secureContext: SecureContext | undefined) {
+  constructor(endpoint: string, tls: TlsSource | undefined) {
     const socketPath = /^unix:\/\/(.+)/.exec(endpoint)?.[1];
     this.baseUrl = socketPath ? "http://localhost" : endpoint;
     const { protocol, hostname, port } = new URL(this.baseUrl);
     const options = { keepAlive: true, keepAliveMsecs: 15_000, timeout: idleTimeoutMs, noDelay: true };
-    const createAgent = (): http.Agent =>
-      protocol === "https:" ? new https.Agent({ ...options, secureContext }) : new http.Agent(options);
+    const createAgent = (): http.Agent => {
+      if (protocol !== "https:") return new http.Agent(options);
+      return tls ? new TlsAgent(options, tls) : new https.Agent(options);
+    };
     this.#agent = createAgent();
     this.#renewals = createAgent();
     this.#target = { protocol, host: hostname.replace(/^\[|\]$/g, ""), port, socketPath };

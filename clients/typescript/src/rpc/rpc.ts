@@ -7,6 +7,7 @@ import { Log } from "../log.js";
 import { OptionChecker } from "../options.js";
 import { pause, Scope, type Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
+import { Watchdog } from "../watchdog.js";
 import { Attempts, type Effect } from "./attempts.js";
 import { type AttemptOptions, Credentials } from "./credentials.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
@@ -64,6 +65,8 @@ export class Rpc {
   readonly endpoints: Endpoints;
   readonly credentials: Credentials;
   readonly log: Log;
+  /** It exists with `exitOnLoss`. */
+  readonly watchdog: Watchdog | undefined;
   readonly options: OptionChecker;
   readonly jobHeaders: Config["jobHeaders"];
   readonly timeoutMs: number;
@@ -80,8 +83,11 @@ export class Rpc {
   #warnedAt = -Infinity;
 
   constructor(config: Config) {
-    this.endpoints = new Endpoints(config.endpoints, config.secureContext);
+    const { certificates } = config;
     this.log = new Log(config.log);
+    const tls = certificates && (() => certificates.current((message) => this.log.warn(message)));
+    this.endpoints = new Endpoints(config.endpoints, tls);
+    this.watchdog = config.exitOnLoss ? new Watchdog() : undefined;
     this.options = new OptionChecker(config.log.warn); // at once, because it runs within the application's call
     this.credentials = new Credentials(config.login, this.log, this.#stopped);
     this.jobHeaders = config.jobHeaders;
@@ -222,6 +228,7 @@ export class Rpc {
   stop(): void {
     this.#stopped.abort(this.closing.reason);
     this.endpoints.close();
+    this.watchdog?.close();
     this.log.flush();
   }
 

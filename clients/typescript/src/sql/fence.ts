@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import type { Term } from "../election.js";
-import { ConclaveError, LostError } from "../errors.js";
+import { afterStart, ConclaveError, LostError } from "../errors.js";
 import { Lost_Kind } from "../gen/conclave/v1/types_pb.js";
 import { describeGrant } from "../lease/grants.js";
 import type { Hold } from "../lock.js";
@@ -53,9 +53,9 @@ export class SqlFence<Database extends SqlDatabase> {
   }
 
   /**
-   * Runs the callback in a fenced transaction, and commits it unless the callback throws. The callback runs
-   * at most once. It must use only the connection that it gets, and must not end the transaction. If the fence
-   * rejects the holder, this rejects with a `StaleFenceError` or a `FenceOriginError` instead.
+   * Runs the callback in a fenced transaction, and commits it unless the callback throws or the hold is known to be
+   * lost. The callback runs at most once. It must use only the connection that it gets, and must not end the
+   * transaction. If the fence rejects the holder, this rejects with a `StaleFenceError` or a `FenceOriginError` instead.
    */
   async transaction<T>(
     hold: Hold | Term,
@@ -73,7 +73,9 @@ export class SqlFence<Database extends SqlDatabase> {
       if (missing || !advanced.has(hold)) await this.#advance(hold, id, missing);
       const outcome = await this.#run(hold, id, async ({ connection }, found) => {
         if (!isRowOf(hold, found)) return { found };
-        return { value: await lend(connection, (view) => callback(view as SqlConnection<Database>)) };
+        const value = await lend(connection, (view) => callback(view as SqlConnection<Database>));
+        throwIfLost(hold);
+        return { value };
       });
       if ("value" in outcome) return outcome.value as T;
       await explain(hold, id, outcome.found);
@@ -134,6 +136,16 @@ function throwIfEnded(hold: Tenure): void {
   } catch (cause) {
     if (!(cause instanceof LostError)) throw cause;
     throw new StaleFenceError(cause.reason, `the fencing token is stale: ${cause.message}`, { cause });
+  }
+}
+
+/** Prevents a commit that the enclosing block would report as a loss. */
+function throwIfLost(hold: Tenure): void {
+  try {
+    hold.check();
+  } catch (cause) {
+    if (!(cause instanceof LostError)) return; // after a release, the row lock still delays the successor
+    throw afterStart(new LostError(cause.reason, `the transaction was rolled back: ${cause.message}`, { cause }));
   }
 }
 

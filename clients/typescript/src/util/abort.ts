@@ -1,3 +1,5 @@
+import { originalOf, share } from "../errors.js";
+
 /** Longer delays overflow Node's timers, which then fire at once. */
 const maxTimerMs = 2 ** 31 - 1;
 
@@ -60,7 +62,7 @@ export class Scope implements Disposable {
   abort(reason: unknown = new DOMException("This operation was aborted", "AbortError")): void {
     if (this.aborted) return;
     this.aborted = true;
-    this.reason = reason;
+    this.reason = share(reason);
     notify.call(this);
     this.#controller?.abort(reason);
   }
@@ -113,7 +115,7 @@ export async function pause(ms: number, options: WaitOptions = {}): Promise<void
 export function causedBy(error: unknown, signal: Signal | undefined): boolean {
   if (!signal?.aborted) return false;
   for (let depth = 0, cause = error; depth < 10; depth++) {
-    if (cause === signal.reason) return true;
+    if (originalOf(cause) === originalOf(signal.reason)) return true;
     if (!(cause instanceof Error)) break;
     if (cause.name === "AbortError") return true;
     cause = cause.cause;

@@ -13,6 +13,13 @@ export function describe(value: unknown): string {
   return `a value of type ${typeof value}`;
 }
 
+/** Copies the properties that have a value, including inherited ones, so that `undefined` overrides no default. */
+export function defined<T extends object>(options: T | undefined): T {
+  const entries: [string, unknown][] = [];
+  for (const name in options) if (options[name] !== undefined) entries.push([name, options[name]]);
+  return Object.fromEntries(entries) as T;
+}
+
 export function checkString(what: string, value: string): string {
   if (typeof value !== "string") throw invalid(`${what} must be a string, not ${describe(value)}`);
   // Encoding would replace it, so different names would become equal.

@@ -1,0 +1,76 @@
+// The application code of the conformance suite's blocks; see "Blocks" in test/conformance/README.md.
+
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import type { Conclave } from "../src/index.js";
+
+export interface BlockRequest {
+  name: string;
+  grant?: string;
+  form?: string;
+  concurrency?: number;
+  ttl_ms?: number;
+  linger_ms?: number;
+  grace_ms?: number;
+}
+
+export class ApplicationError extends Error {}
+
+type Granted = { signal: AbortSignal };
+
+/** One `block` request. */
+export class DriverBlock {
+  readonly #request: BlockRequest;
+  readonly #emit: (event: string) => void;
+  readonly #finishers = new Set<(failure?: string) => void>();
+
+  constructor(request: BlockRequest, emit: (event: string) => void) {
+    this.#request = request;
+    this.#emit = emit;
+  }
+
+  /** Makes the library's call. SIGTERM aborts its signal. */
+  async run(client: Conclave, stop: AbortController): Promise<void> {
+    const { name, grant, form = "plain", concurrency, ttl_ms: ttlMs, grace_ms: graceMs } = this.#request;
+    process.on("SIGTERM", () => stop.abort());
+    const options = { ttlMs, signal: stop.signal };
+    const code = this.#inForm(form);
+    if (grant === "lock") await client.withLock(name, options, code);
+    else if (grant === "term") await client.election(name).run(code, options);
+    else if (grant === "job") {
+      await client.queue(name, { format: "text" }).work(code, { ...options, concurrency, graceMs, claimMs: ttlMs });
+    } else throw new Error(`unknown grant ${grant}`);
+  }
+
+  finish(failure?: string): void {
+    for (const finish of this.#finishers) finish(failure);
+  }
+
+  #inForm(form: string): (granted: Granted) => unknown {
+    const code = (granted: Granted): Promise<void> => this.#code(granted, form);
+    async function* lazy(granted: Granted): AsyncGenerator<void> {
+      yield await code(granted);
+    }
+    if (form === "wrapped") return (granted) => Reflect.apply(code.bind(undefined), undefined, [granted]);
+    if (form === "lazy") return (granted) => lazy(granted);
+    if (form === "elsewhere") return (granted) => nextTurn(granted).then(code);
+    return code;
+  }
+
+  async #code({ signal }: Granted, form: string): Promise<void> {
+    this.#emit("enter");
+    if (form === "blocking") for (;;);
+    const ending = await new Promise<{ failure?: string } | "signaled">((resolve) => {
+      if (form !== "never") this.#finishers.add((failure) => resolve({ failure }));
+      if (signal.aborted) resolve("signaled");
+      signal.addEventListener("abort", () => resolve("signaled"));
+    });
+    if (ending === "signaled") {
+      this.#emit("signaled");
+      if (form === "never") await new Promise(() => {});
+      if (this.#request.linger_ms) await sleep(this.#request.linger_ms);
+    }
+    this.#emit("exit");
+    if (ending === "signaled" && form !== "swallowing") throw signal.reason;
+    if (ending !== "signaled" && ending.failure) throw new ApplicationError(ending.failure);
+  }
+}
