@@ -1,9 +1,11 @@
-import { type Instance, watchInstances } from "./discovery.js";
-import { createError, messageOf } from "./errors.js";
+import { isIP } from "node:net";
+import { followInstances, type Instance, toInstance } from "./discovery.js";
+import { createError, messageOf, share } from "./errors.js";
+import { type Instance as InstanceMessage, InstanceStatus } from "./gen/conclave/v1/registry_pb.js";
 import { knownOptions } from "./options.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { pause, type Signal, settles } from "./util/abort.js";
-import { checkSignal } from "./util/arguments.js";
+import { checkSignal, defined } from "./util/arguments.js";
 import { Backoff } from "./util/backoff.js";
 
 const avoidMs = 5000;
@@ -23,7 +25,7 @@ export interface PickOptions {
 export class Balancer {
   readonly service: string;
   readonly #rpc: Rpc;
-  #usable: Instance[] | undefined;
+  #usable: InstanceMessage[] | undefined;
   /** Until when each unreachable address is avoided. */
   readonly #avoided = new Map<string, number>();
   /** Resolves with the first list or error. */
@@ -41,7 +43,7 @@ export class Balancer {
     await this.#awaitList(checkSignal(options.signal));
     const instance = this.#choose(({ id }) => !options.exclude?.includes(id));
     if (!instance) throw this.#noInstance();
-    return structuredClone(instance);
+    return structuredClone(toInstance(instance));
   }
 
   /**
@@ -54,7 +56,7 @@ export class Balancer {
   readonly fetch = async (input: string | URL | Request, options: RequestInit = {}): Promise<Response> => {
     const given = typeof input === "object" && "url" in input ? input : undefined;
     const url = new URL(given?.url ?? String(input), "http://service");
-    const init: RequestInit = { redirect: "manual", ...(given && (await initOf(given))), ...options };
+    const init: RequestInit = { redirect: "manual", ...(given && (await initOf(given))), ...defined(options) };
     await this.#awaitList(init.signal ?? undefined);
     const streamed = Symbol.asyncIterator in Object(init.body);
     const tried = new Set<string>();
@@ -77,6 +79,7 @@ export class Balancer {
       } catch (error) {
         const { message, cause } = Object(error);
         if (message !== "fetch failed" || init.signal?.aborted) throw error;
+        if (!isFaultOf(new URL(target), cause, streamed)) throw error;
         this.#avoid(address, cause?.message || cause?.code || message);
         // After a redirect, the connection that failed may not be the first.
         const unsent = init.redirect !== "follow" && failedToConnect(cause);
@@ -104,13 +107,13 @@ export class Balancer {
     const { closing: signal, log } = this.#rpc;
     for (const backoff = new Backoff(); !signal.aborted; await pause(backoff.next(), { signal })) {
       try {
-        for await (const instances of watchInstances(this.#rpc, this.service, undefined)) {
+        for await (const instances of followInstances(this.#rpc, this.service, undefined)) {
           this.#apply(instances);
           known();
           backoff.reset();
         }
       } catch (error) {
-        this.#error = error;
+        this.#error = share(error);
         known();
         if (!signal.aborted) log.warn(`the list of service "${this.service}" is stale, retrying: ${messageOf(error)}`);
       }
@@ -118,26 +121,30 @@ export class Balancer {
     known();
   }
 
-  #apply(instances: Instance[]): void {
-    const state = ({ id, address, status }: Instance): string => JSON.stringify([id, address, status]);
-    const before = new Set(this.#usable?.map(state));
+  #apply(instances: readonly InstanceMessage[]): void {
+    const before = this.#usable ?? [];
     this.#usable = instances.filter(
-      ({ status, weight }) => weight > 0 && (status === "serving" || status === "warning"),
+      ({ status, weight }) => weight > 0 && (status === InstanceStatus.SERVING || status === InstanceStatus.WARNING),
     );
+    if (this.#avoided.size === 0) return;
     // An instance that has changed may have been restarted.
-    const unchanged = new Set(this.#usable.filter((each) => before.has(state(each))).map(({ address }) => address));
+    const state = ({ id, address, status }: InstanceMessage): string => JSON.stringify([id, address, status]);
+    const avoided = (list: InstanceMessage[]): InstanceMessage[] =>
+      list.filter(({ address }) => this.#avoided.has(address));
+    const states = new Set(avoided(before).map(state));
+    const unchanged = new Set(avoided(this.#usable).flatMap((each) => (states.has(state(each)) ? [each.address] : [])));
     for (const address of this.#avoided.keys()) if (!unchanged.has(address)) this.#avoided.delete(address);
   }
 
   /** Draws one of the best eligible instances. A reachable one is better than any that is avoided. */
-  #choose(eligible: (instance: Instance) => boolean): Instance | undefined {
+  #choose(eligible: (instance: InstanceMessage) => boolean): InstanceMessage | undefined {
     const now = performance.now();
-    let chosen: Instance | undefined;
+    let chosen: InstanceMessage | undefined;
     let best = 0;
     let total = 0;
     for (const instance of this.#usable?.filter(eligible) ?? []) {
       const reachable = (this.#avoided.get(instance.address) ?? now) <= now;
-      const rank = (reachable ? 3 : 1) + (instance.status === "serving" ? 1 : 0);
+      const rank = (reachable ? 3 : 1) + (instance.status === InstanceStatus.SERVING ? 1 : 0);
       if (rank < best) continue;
       total = instance.weight + (rank === best ? total : 0);
       best = rank;
@@ -162,6 +169,25 @@ async function initOf(request: Request): Promise<RequestInit> {
 function isIdempotent({ method = "GET", headers }: RequestInit): boolean {
   const all = new Headers(headers);
   return /^(GET|HEAD|OPTIONS)$/i.test(method) || all.has("idempotency-key") || all.has("x-idempotency-key");
+}
+
+/**
+ * Reports whether a socket, DNS, TLS, protocol or timeout error of an instance has caused a failure. Node.js uses the
+ * same error for the caller's mistakes, such as a forbidden header, and for rejected redirects.
+ */
+function isFaultOf(instance: URL, cause: unknown, streamed: boolean): boolean {
+  const { code, name, syscall, errors, socket, hostname, ...peer } = Object(cause);
+  if (Array.isArray(errors)) return errors.some((each) => isFaultOf(instance, each, streamed));
+  // A redirect may have led to another server.
+  const host = instance.hostname.replace(/^\[|\]$/g, "");
+  const { address = socket?.remoteAddress, port = socket?.remotePort } = peer;
+  if (hostname && hostname !== host) return false;
+  if (address && isIP(host) === 4 && address !== host) return false;
+  if (port && Number(port) !== Number(instance.port || (instance.protocol === "https:" ? 443 : 80))) return false;
+  if (failedToConnect(cause) || name === "HTTPParserError") return true;
+  if (/^UND_ERR_(SOCKET|HEADERS_TIMEOUT)$|CERT|_SSL_|_TLS_|SIGNATURE|_CA$|^EPROTO$/.test(code)) return true;
+  // These can also come from the source of a body, such as a forwarded request.
+  return !streamed && (syscall !== undefined || /^E(CONNRESET|PIPE|TIMEDOUT)$/.test(code));
 }
 
 function failedToConnect(cause: unknown): boolean {

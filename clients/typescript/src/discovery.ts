@@ -32,9 +32,10 @@ export function toStatus(status: Status | undefined): InstanceStatus | undefined
   throw invalid(`status must be one of ${Object.keys(statuses).join(", ")}`);
 }
 
+const statusNames = new Map(Object.entries(statuses).map(([name, status]) => [status, name as Status]));
+
 export function toInstance({ service, id, address, status, weight, zone, metadata }: InstanceMessage): Instance {
-  const name = (Object.keys(statuses) as Status[]).find((candidate) => statuses[candidate] === status);
-  return { service, id, address, status: name ?? "down", weight, zone, metadata };
+  return { service, id, address, status: statusNames.get(status) ?? "down", weight, zone, metadata };
 }
 
 export async function listInstances(rpc: Rpc, service: string, options: CallOptions): Promise<Instance[]> {
@@ -55,21 +56,47 @@ export async function* watchInstances(
   service: string,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Instance[], void> {
+  for await (const instances of followInstances(rpc, service, signal)) yield instances.map(toInstance);
+}
+
+/** Yields the instances of a service by ID, now and after each change. The list changes in place. */
+export async function* followInstances(
+  rpc: Rpc,
+  service: string,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<readonly InstanceMessage[], void> {
   checkName("the name of a service", service);
-  const known = new Map<string, InstanceMessage>();
-  let yielded: string | undefined;
+  let known: InstanceMessage[] | undefined;
   const stream = follow(rpc, method.watchInstances, () => ({ service }), { signal, idleMs: 30_000 });
   for await (const { message } of stream) {
-    if (message.snapshot) known.clear();
+    const before = known;
+    known = message.snapshot || !known ? [] : known;
+    let changed = false;
     for (const { instance, removed } of message.changes) {
-      if (instance && removed) known.delete(instance.id);
-      else if (instance) known.set(instance.id, instance);
+      if (instance && apply(known, instance, removed)) changed = true;
     }
-    const instances = [...known.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
-    // A recreated cluster repeats revisions, but not leases.
-    const state = instances.map(({ id, leaseId, modRevision }) => `${leaseId}:${modRevision}:${id}`).join();
-    if (state === yielded) continue; // a new stream repeats the current state
-    yielded = state;
-    yield instances.map(toInstance);
+    // A new stream repeats the current state.
+    if (known !== before) changed = known.length !== before?.length || known.some((each, i) => !same(each, before[i]));
+    if (changed) yield known;
   }
+}
+
+/** Updates a list that is sorted by ID, and reports whether it has changed. */
+function apply(list: InstanceMessage[], instance: InstanceMessage, removed: boolean): boolean {
+  let low = 0;
+  for (let high = list.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if ((list[middle] as InstanceMessage).id < instance.id) low = middle + 1;
+    else high = middle;
+  }
+  const found = list[low]?.id === instance.id;
+  if (removed) return found && list.splice(low, 1).length > 0;
+  if (same(instance, list[low])) return false;
+  list.splice(low, found ? 1 : 0, instance);
+  return true;
+}
+
+/** A recreated cluster repeats revisions, but not leases. */
+function same(a: InstanceMessage, b: InstanceMessage | undefined): boolean {
+  return a.id === b?.id && a.modRevision === b.modRevision && a.leaseId === b.leaseId;
 }
