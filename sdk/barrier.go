@@ -86,24 +86,27 @@ func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 func (b *Barrier) Do(ctx context.Context, fn func(ctx context.Context, r *Round) error) error {
 	r, err := b.Enter(ctx)
 	if err != nil {
-		return err
+		return notStarted(err)
 	}
 	done := false
 	defer func() {
 		if !done {
-			b.session.undone(b.name, r.GiveUp(context.WithoutCancel(ctx)))
+			_ = r.GiveUp(context.WithoutCancel(ctx)) // if that fails, the session is given up
 		}
 	}()
 	both, stop := r.deriveContext(ctx)
 	defer stop()
-	if err := fn(both, r); err != nil {
-		if lost := r.lost(); lost != nil && !errors.Is(err, lost) {
-			err = errors.Join(err, lost)
-		}
-		return err
+	if skipped := under(func() { err = fn(both, r) }, r.block()); skipped != nil {
+		return notStarted(skipped)
+	}
+	if err != nil {
+		return blockError(err, r.lost())
 	}
 	done = true
-	return r.Leave(ctx)
+	if err = r.Leave(ctx); errors.Is(err, ErrLost) {
+		return blockError(nil, err)
+	}
+	return err
 }
 
 // Number returns the number of the round, which is greater than those before it.
@@ -128,7 +131,7 @@ func (r *Round) Leave(ctx context.Context) error {
 		switch _, err = leave.do(ctx); {
 		case isReason(err, reasonNotHeld):
 			err = r.ended(ctx)
-		case err != nil && ctx.Err() != nil && s.err() == nil:
+		case err != nil && s.err() == nil && (ctx.Err() != nil || !isOutcome(err)):
 			r.ensureLeft()
 		}
 		s.grants.remove(r.grant, ErrReleased)
@@ -136,15 +139,13 @@ func (r *Round) Leave(ctx context.Context) error {
 	return withOp(err, "leave barrier %q", b.name)
 }
 
-// ensureLeft leaves the round after an interrupted Leave, whose request may not have been sent. It
+// ensureLeft leaves the round after a Leave that was interrupted or denied. It
 // continues in the background after undoPatience.
 func (r *Round) ensureLeft() {
 	s := r.session
 	ctx, cancel := context.WithTimeout(s.ctx, undoPatience)
 	defer cancel()
-	if err := s.leave(ctx, r.release(false), r.barrier.line()); ctx.Err() == nil {
-		s.undone(r.barrier.name, err)
-	}
+	_ = s.leave(ctx, r.release(false), r.barrier.line()) // it is retried, or the session is given up
 }
 
 // ended returns why the round has ended without this party. The news may be on its way.

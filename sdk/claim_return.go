@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
 // This file returns jobs that the application never started, so that they keep their attempts.
@@ -117,8 +119,8 @@ func (s *Session) returnClaims(ctx context.Context, claims []unstarted, reason s
 }
 
 // settleClaims runs in Close, after the session has ended here and before its lease is revoked,
-// which counts an attempt for each remaining claim.
-func (s *Session) settleClaims(ctx context.Context) {
+// which counts an attempt for each remaining claim. It keeps the claims among the busy grants.
+func (s *Session) settleClaims(ctx context.Context, busy []*grant) {
 	ctx, cancel := context.WithTimeout(ctx, leavePatience)
 	defer cancel()
 	r := &s.claims.requests
@@ -134,6 +136,11 @@ func (s *Session) settleClaims(ctx context.Context) {
 	}
 	known := s.claims.jobs()
 	claims := append(blameless(known), s.undelivered(ctx, open, known)...)
+	for _, g := range busy {
+		if key := s.grants.keyOf(g); key.kind == conclavev1.Lost_KIND_CLAIM {
+			claims = slices.DeleteFunc(claims, func(c unstarted) bool { return c == unstarted{key.name, key.job, key.token} })
+		}
+	}
 	s.returnClaims(ctx, claims, "the worker closed its session")
 }
 

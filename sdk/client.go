@@ -26,6 +26,7 @@ type Client struct {
 	callerLog      *slog.Logger
 	requestTimeout time.Duration
 	jobHeaders     jobs.Hook
+	exitOnLoss     bool
 
 	user        *credentials // nil without WithUser
 	connections *connection.Pool
@@ -61,6 +62,8 @@ type Client struct {
 // does not connect yet, unless WaitForAnswer is set, so it fails only if an endpoint or
 // option is invalid (ErrInvalid). ctx bounds Dial, not the client.
 //
+// With FromEnv, endpoints may be nil.
+//
 // List all endpoints: the client uses one for as long as it answers, and then
 // switches to the next. In a cluster with placement, it also calls the leader of its
 // namespace directly; see WithFixedEndpoints.
@@ -72,9 +75,18 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	if cfg.tlsErr != nil {
 		return nil, invalid("%v", cfg.tlsErr)
 	}
+	if cfg.envErr != nil {
+		return nil, cfg.envErr
+	}
+	if len(endpoints) == 0 {
+		endpoints = cfg.endpoints
+	}
 	urls, err := parseEndpoints(endpoints, cfg.scheme())
 	if err != nil {
 		return nil, err
+	}
+	if i := slices.IndexFunc(urls, func(url string) bool { return strings.HasPrefix(url, "http://") }); i >= 0 && cfg.httpsOnly {
+		return nil, invalid("the TLS settings in the environment require https endpoints, not %s", urls[i])
 	}
 	if i := slices.IndexFunc(urls, connection.IsSocket); i >= 0 && cfg.httpClient != nil {
 		return nil, invalid("WithHTTPClient cannot connect to %s: specify an http or https endpoint", urls[i])
@@ -88,6 +100,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		callerLog:      cfg.logger,
 		requestTimeout: cfg.requestTimeout,
 		jobHeaders:     cfg.jobHeaders,
+		exitOnLoss:     cfg.exitOnLoss,
 		scheme:         cfg.scheme(),
 		user:           cfg.user,
 		hints:          hints{off: cfg.fixed},

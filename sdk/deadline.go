@@ -30,6 +30,7 @@ type deadline struct {
 
 	mu    sync.Mutex // protects the fields below
 	sent  stamp
+	ttl   time.Duration
 	span  time.Duration // between sent and hold-until
 	ended bool
 	timer *time.Timer
@@ -39,7 +40,7 @@ type deadline struct {
 // returns a child of parent that is canceled at hold-until.
 func newDeadline(parent context.Context, sent stamp, ttl, grace time.Duration, expired func() error) (*deadline, context.Context) {
 	ctx, cancel := context.WithCancelCause(parent)
-	d := &deadline{expired: expired, cancel: cancel, grace: grace, sent: sent, span: ttl - margin(ttl, grace)}
+	d := &deadline{expired: expired, cancel: cancel, grace: grace, sent: sent, ttl: ttl, span: ttl - margin(ttl, grace)}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.timer = time.AfterFunc(d.leftLocked(), d.ring)
@@ -68,7 +69,7 @@ func (d *deadline) extend(sent stamp, ttl time.Duration) bool {
 	if sent.age() > d.sent.age() {
 		return true // a later one was acknowledged first
 	}
-	d.sent, d.span = sent, ttl-margin(ttl, d.grace)
+	d.sent, d.ttl, d.span = sent, ttl, ttl-margin(ttl, d.grace)
 	if d.endLocked() {
 		return false
 	}
@@ -91,6 +92,25 @@ func (d *deadline) left() time.Duration {
 		return 0
 	}
 	return max(0, d.leftLocked())
+}
+
+// lapsed reports whether hold-until has passed, also after stop.
+func (d *deadline) lapsed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.leftLocked() <= 0
+}
+
+// timeToStop returns how long code may still run. It gets all of the margin but the drift and half of the
+// slack, from hold-until, or from now if the service has ended its grant.
+func (d *deadline) timeToStop(ended bool) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	left := d.leftLocked()
+	if ended {
+		left = min(left, 0)
+	}
+	return left + d.ttl - d.span - drift(d.ttl) - slack(d.ttl)/2
 }
 
 // stop cancels the context early.

@@ -37,7 +37,9 @@ type Error struct {
 	notConclave  bool  // the response is not from a Conclave node, or from one that lacks the call
 	unknownCall  bool  // the node lacks the call
 	circle       *[]Blocked
-	tooManyConns bool // the node has too many connections; another one may have room
+	tooManyConns bool  // the node has too many connections; another one may have room
+	givenUp      bool  // the SDK has stopped renewing a session that the service still has
+	stage        error // ErrNotStarted, ErrLostAfterBlock or nil
 }
 
 // Blocked is a session that waits for a mutex while it holds another one.
@@ -61,6 +63,9 @@ func (e *Error) Error() string {
 	if e.cause != nil {
 		text += ": " + e.cause.Error()
 	}
+	if e.stage == ErrLostAfterBlock {
+		text += "; the function ran to its end"
+	}
 	return text
 }
 
@@ -80,7 +85,8 @@ func (e *Error) Unwrap() error { return e.cause }
 // reason.
 func (e *Error) Is(target error) bool {
 	s, ok := target.(*sentinel)
-	return ok && (slices.Contains(s.reasons, e.Reason) || e.unknownCall && target == ErrNotUpgraded)
+	return ok && (e.stage == target || e.stage == ErrLostAfterBlock && target == ErrLost ||
+		slices.Contains(s.reasons, e.Reason) || e.unknownCall && target == ErrNotUpgraded)
 }
 
 // sentinel is the type of the Err variables: it matches errors with one of its

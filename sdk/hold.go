@@ -63,7 +63,7 @@ func (h *Hold) Guard() Guard { return h.Ref().Guard() }
 // Unlock cancels the hold's context and passes the mutex to the next in line. If
 // the hold was lost, Unlock releases nothing and returns the loss. Unlocking
 // twice does nothing. If ctx ends before the service has answered, Unlock
-// continues in the background; if it fails there, the session is lost.
+// continues in the background. If the service rejects it, the session is lost.
 func (h *Hold) Unlock(ctx context.Context) error {
 	return withOp(h.finish(ctx, h.release(h.Ref())), "unlock mutex %q", h.mutex.name)
 }
@@ -74,7 +74,7 @@ func (h *Hold) Unlock(ctx context.Context) error {
 func (h *Hold) OpUnlock() Op {
 	ref := h.Ref()
 	op := &conclavev1.TxnOp{Op: &conclavev1.TxnOp_ReleaseLocks{ReleaseLocks: &conclavev1.ReleaseLocksRequest{Holds: []*conclavev1.HoldRef{ref.proto()}}}}
-	return Op{op: op, releases: []txnRelease{{&h.tenure, op, func(ctx context.Context, id *requestID) error { return h.release(h.Ref())(ctx, id) }}}}
+	return Op{op: op, releases: []txnRelease{{&h.tenure, op, ref.Guard(), func(ctx context.Context, id *requestID) error { return h.release(h.Ref())(ctx, id) }}}}
 }
 
 func (h *Hold) release(ref HoldRef) func(context.Context, *requestID) error {

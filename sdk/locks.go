@@ -66,31 +66,35 @@ func (s *Session) All(mutexes ...*Mutex) *Locks {
 
 // Lock waits in line for all mutexes. See Mutex.Lock.
 func (l *Locks) Lock(ctx context.Context) (Holds, error) {
-	holds, err := l.acquire(ctx, true)
+	return l.lock(ctx, true)
+}
+
+func (l *Locks) lock(ctx context.Context, wait bool) (Holds, error) {
+	holds, err := l.acquire(ctx, wait)
+	for _, hold := range holds {
+		hold.watchUntilReleased()
+	}
 	return holds, withOp(err, "lock %s", l)
 }
 
 // TryLock locks the mutexes if all have room. Otherwise it fails with ErrHeld.
 func (l *Locks) TryLock(ctx context.Context) (Holds, error) {
-	holds, err := l.acquire(ctx, false)
-	return holds, withOp(err, "lock %s", l)
+	return l.lock(ctx, false)
 }
 
 // Do runs fn while it holds all mutexes. The context passed to fn also ends if one
 // of them is lost. See Mutex.Do.
 func (l *Locks) Do(ctx context.Context, fn func(ctx context.Context, h Holds) error) error {
-	holds, err := l.Lock(ctx)
+	holds, err := l.acquire(ctx, true)
 	if err != nil {
-		return err
+		return notStarted(withOp(err, "lock %s", l))
 	}
-	return holds[0].run(holds[0].keptBy(ctx), func(ctx context.Context) error {
-		for _, h := range holds[1:] {
-			both, stop := h.deriveContext(h.keptBy(ctx))
-			defer stop()
-			ctx = both
-		}
-		return fn(ctx, holds)
-	}, holds.Unlock)
+	for _, h := range holds {
+		ctx = h.keptBy(ctx)
+	}
+	err, _ = runUnder(ctx, func(ctx context.Context) error { return fn(ctx, holds) }, holds.Unlock,
+		each(holds, func(h *Hold) *tenure { return &h.tenure })...)
+	return err
 }
 
 func (l *Locks) String() string {
@@ -126,7 +130,7 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 	defer stop()
 	var held []*conclavev1.HoldRef
 	for _, hold := range h {
-		hold.once.Do(func() {
+		hold.settle(func() {
 			if lost := hold.lost(); lost != nil {
 				err = lost
 			} else if hold.grant.err() == nil {
@@ -150,7 +154,10 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 
 func (s *Session) releaseLocks(ctx context.Context, id *requestID, holds []*conclavev1.HoldRef) error {
 	req := &conclavev1.ReleaseLocksRequest{Namespace: s.client.namespaceAddress(), Holds: holds}
-	_, err := mutateAs(ctx, s.client, id, procedures.ReleaseLocks, req, &req.RequestId)
+	res, err := mutateAs(ctx, s.client, id, procedures.ReleaseLocks, req, &req.RequestId)
+	if lost := res.GetLost(); err == nil && len(lost) > 0 {
+		return &Error{Reason: reasonLost, Message: fmt.Sprintf("mutex %q was lost before its release", lost[0].GetName()), Token: Token(lost[0].GetToken())}
+	}
 	return err
 }
 
@@ -220,9 +227,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 	for _, hold := range holds {
 		if err := hold.grant.err(); err != nil {
 			others := slices.DeleteFunc(holds, func(h *Hold) bool { return h.grant.err() != nil })
-			if failed := others.Unlock(ctx); ctx.Err() == nil {
-				s.undone(hold.Name(), failed)
-			}
+			_ = others.Unlock(ctx) // it is retried, or the session is given up
 			return nil, err
 		}
 	}

@@ -17,7 +17,7 @@ const (
 	requestTimeoutDefault = 5 * time.Second
 )
 
-// Option configures a Client. Options: WithDialTimeout, WithFixedEndpoints, WithHTTPClient,
+// Option configures a Client. Options: FromEnv, WithDialTimeout, WithExitOnLoss, WithFixedEndpoints, WithHTTPClient,
 // WaitForAnswer, WithJobHeaders, WithLogger, WithNamespace, WithRequestTimeout, WithTLS, WithTLSFiles,
 // WithUser and WithoutPipeline.
 type Option interface {
@@ -36,16 +36,24 @@ type config struct {
 	rootCAs        func() *x509.CertPool
 	tlsErr         error
 	https          bool
+	httpsOnly      bool // the environment has asked for TLS
 	httpClient     *http.Client
 	unary          bool
 	fixed          bool
 	jobHeaders     func(context.Context, map[string]string)
+	exitOnLoss     bool
+	fromEnv        bool
+	endpoints      []string // for a Dial without any
+	envErr         error
 }
 
 func newConfig(opts []Option) config {
 	var cfg config
 	for _, opt := range opts {
 		opt.apply(&cfg)
+	}
+	if cfg.fromEnv {
+		cfg.envErr = cfg.readEnv()
 	}
 	cfg.dialTimeout = cmp.Or(cfg.dialTimeout, dialTimeoutDefault)
 	cfg.requestTimeout = cmp.Or(cfg.requestTimeout, requestTimeoutDefault)
@@ -79,8 +87,8 @@ func WithNamespace(name string) Option {
 
 // WithLogger sets the logger for background events: failovers, failed renewals,
 // and lost sessions and holds. Default: slog.Default gets a warning if no endpoint
-// serves, or if an ack, nack or extension that no caller waits for fails; nothing else is
-// logged. Background events are logged asynchronously, so a blocked logger delays no renewal and no loss.
+// serves, or if a release, ack, nack or extension that no caller waits for fails, and an error if code
+// keeps running under a lost grant; nothing else is logged. Background events are logged asynchronously, so a blocked logger delays no renewal and no loss.
 // Client.Close waits up to 1 s for pending records.
 func WithLogger(logger *slog.Logger) Option {
 	return optionFunc(func(cfg *config) { cfg.logger = logger })
@@ -117,14 +125,17 @@ func WithTLS(cfg *tls.Config) Option {
 // without a scheme is https then.
 func WithTLSFiles(caFile, certFile, keyFile string) Option {
 	return optionFunc(func(c *config) {
-		c.https = true
-		c.tls, c.tlsErr = secure.ForClient(secure.Files{CA: caFile, Cert: certFile, Key: keyFile},
-			secure.Files{CA: "WithTLSFiles: caFile", Cert: "WithTLSFiles: certFile", Key: "WithTLSFiles: keyFile"})
-		c.rootCAs = nil
-		if c.tlsErr == nil && secure.Reloadable(caFile) {
-			c.rootCAs = secure.ReloadingCAs(caFile, c.tls.RootCAs)
-		}
+		c.loadTLS(caFile, certFile, keyFile, "WithTLSFiles: caFile", "WithTLSFiles: certFile", "WithTLSFiles: keyFile")
 	})
+}
+
+// loadTLS reads TLS files. The names are those of their settings, for error messages.
+func (cfg *config) loadTLS(ca, cert, key, caName, certName, keyName string) {
+	cfg.https, cfg.rootCAs = true, nil
+	cfg.tls, cfg.tlsErr = secure.ForClient(secure.Files{CA: ca, Cert: cert, Key: key}, secure.Files{CA: caName, Cert: certName, Key: keyName})
+	if cfg.tlsErr == nil && secure.Reloadable(ca) {
+		cfg.rootCAs = secure.ReloadingCAs(ca, cfg.tls.RootCAs)
+	}
 }
 
 // WithHTTPClient replaces the SDK's own connections, e.g. by in-memory ones. The

@@ -59,8 +59,15 @@ func (s *Session) Partitions(name string, of int, opts ...GroupOption) *Group {
 //
 // If fn returns before a change, Do leaves the group and returns its error. It also ends with ctx,
 // with the session, and if an administrator takes the session out of the group; the *Error of
-// a loss matches ErrLost.
+// a loss matches ErrLost. An error matches ErrNotStarted if fn has never run. A failure to leave is
+// logged, and retried.
 func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partitions) error) (err error) {
+	ran := false
+	defer func() {
+		if !ran {
+			err = notStarted(err)
+		}
+	}()
 	// The service accepts a second join after a break, but the first Do has yet to leave.
 	if _, running := g.session.groups.LoadOrStore(g.name, nil); running {
 		return withOp(&Error{Reason: "ALREADY_HELD", Message: "this session is already a member"}, "join group %q", g.name)
@@ -75,8 +82,11 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 		}
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
 		defer cancel()
-		if left := g.depart(bounded); err == nil {
-			err = withOp(left, "leave group %q", g.name)
+		switch left := withOp(g.depart(bounded), "leave group %q", g.name); {
+		case left != nil && !isLoss(left):
+			g.session.client.warnings.Warn(releaseFailed, "session", g.session.id, "error", left)
+		case err == nil:
+			err = blockError(nil, left)
 		}
 	}()
 	patience := sharePatience
@@ -85,7 +95,11 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 		if err != nil {
 			return withOp(err, "get the partitions of %q", g.name)
 		}
-		if changed, err := g.work(ctx, share, t, &patience, fn); !changed {
+		run := func(ctx context.Context, mine Partitions) error {
+			ran = true
+			return fn(ctx, mine)
+		}
+		if changed, err := g.work(ctx, share, t, &patience, run); !changed {
 			return err
 		}
 	}
@@ -107,17 +121,19 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 		*patience -= time.Since(began)
 		err = interrupted(both, nil, false)
 	default:
-		err = fn(both, mine)
+		if skipped := under(func() { err = fn(both, mine) }, t.block()); skipped != nil {
+			err = skipped
+		}
 		*patience = sharePatience
 	}
 	lost := t.lost()
 	switch {
 	case ctx.Err() == nil && errors.Is(lost, ErrPartitionsChanged):
 		return true, nil
-	case lost == nil, ctx.Err() != nil, errors.Is(err, lost):
-		return false, err
+	case ctx.Err() != nil && err != nil, errors.Is(lost, ErrPartitionsChanged):
+		lost = nil
 	}
-	return false, errors.Join(err, lost)
+	return false, blockError(err, lost)
 }
 
 // admitShare returns the member's share, and records it as a grant.
@@ -198,9 +214,7 @@ func (g *Group) depart(ctx context.Context) error {
 	undone, left := s.lines.abandon(g.line()), make(chan error, 1)
 	leave := func() {
 		defer undone()
-		err := s.leave(s.ctx, g.leave, g.line())
-		s.undone(g.name, err) // Do may return another error
-		left <- err
+		left <- s.leave(s.ctx, g.leave, g.line())
 	}
 	if !s.start(leave) {
 		undone()

@@ -50,6 +50,7 @@ const (
 
 	reasonClusterReplaced   Reason = "CLUSTER_REPLACED"
 	reasonPartitionsChanged Reason = "PARTITIONS_CHANGED"
+	reasonHandlersAbandoned Reason = "HANDLERS_ABANDONED"
 )
 
 // Errors of requests, namespaces and members.

@@ -12,6 +12,9 @@ import (
 // election and works, and all of that begins anew. The context passed to fn is ctx, also canceled
 // when the session ends.
 //
+// That includes what fn had completed, even a Mutex.Do that returned nil. Use NewSession for work
+// that must not be repeated.
+//
 // WithSession returns what fn returned otherwise, or the error of ctx. While no session can be
 // opened, because the service does not answer, it tries again.
 func (c *Client) WithSession(ctx context.Context, fn func(ctx context.Context, s *Session) error, opts ...SessionOption) error {

@@ -82,6 +82,9 @@ func (s *Session) lose(lost *conclavev1.Lost) {
 	} else {
 		s.grants.lose(keyOfLost(lost), cause)
 	}
+	if lost.GetKind() == conclavev1.Lost_KIND_PARTITIONS && errors.Is(cause, ErrLost) {
+		s.removedFrom(keyOfLost(lost), cause)
+	}
 	s.logLoss(lost, cause)
 }
 

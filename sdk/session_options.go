@@ -14,6 +14,7 @@ const ttlDefault = 10 * time.Second
 // SessionOption configures a session. Options: WithGrace, WithIdentity,
 // WithLabels, WithLeaseID, WithPurpose and WithTTL.
 type SessionOption interface {
+	RunOption
 	applySession(*sessionConfig)
 }
 

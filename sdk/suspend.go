@@ -80,5 +80,6 @@ func (s *Session) checkDeadlines() {
 	s.deadline.ring()
 	for _, j := range s.claims.jobs() {
 		j.deadline.ring()
+		_ = j.ctx.Err() // checks the time limit
 	}
 }

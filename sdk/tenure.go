@@ -3,6 +3,8 @@ package conclave
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -11,12 +13,16 @@ import (
 // already done.
 const leavePatience = 5 * time.Second
 
+const releaseFailed = "conclave: a release failed; it is retried, or the session expires"
+
 // tenure is the common part of Hold and Term.
 type tenure struct {
 	session *Session
 	grant   *grant
 
 	once *sync.Once // guards the release
+	// implicit is its block if it has no function; see watchUntilReleased.
+	implicit *block
 }
 
 func (s *Session) tenure(of *grant) tenure {
@@ -33,22 +39,61 @@ func (t *tenure) Context() context.Context { return t.grant.ctx }
 // sends nothing.
 func (t *tenure) Held() bool { return t.grant.ctx.Err() == nil }
 
-// run calls fn with a context that also ends with the tenure, and leave
-// afterwards.
-func (t *tenure) run(ctx context.Context, fn func(context.Context) error, leave func(context.Context) error) (err error) {
-	both, stop := t.deriveContext(ctx)
-	defer stop()
-	defer func() {
+// watchUntilReleased applies WithExitOnLoss to a hold or term that the application releases itself.
+func (t *tenure) watchUntilReleased() {
+	if t.session.client.exitOnLoss {
+		t.implicit = t.block()
+		t.implicit.implicit = true
+		t.implicit.begin()
+	}
+}
+
+func (t *tenure) stopWatching() {
+	if t.implicit != nil {
+		t.implicit.end()
+	}
+}
+
+// settle calls release, unless that was done before.
+func (t *tenure) settle(release func()) {
+	t.stopWatching()
+	t.once.Do(release)
+}
+
+// runUnder calls fn with a context that also ends with the tenures, and leave afterwards. It returns the
+// error for the application, and the loss that is part of it, if any.
+func runUnder(ctx context.Context, fn, leave func(context.Context) error, all ...*tenure) (err, loss error) {
+	s, both := all[0].session, ctx
+	for _, t := range all {
+		var stop func()
+		both, stop = t.deriveContext(both)
+		defer stop()
+	}
+	var skipped error
+	defer func() { // also after a panic
+		overran := errors.Is(s.err(), ErrSessionClosed) && s.deadline.lapsed()
+		overran = overran && slices.ContainsFunc(all, func(t *tenure) bool { return !errors.Is(t.grant.err(), ErrReleased) })
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
 		defer cancel()
 		switch left := leave(bounded); {
-		case left == nil, errors.Is(err, left):
-		case errors.Is(err, ErrLost) && errors.Is(left, ErrLost):
-		default:
-			err = errors.Join(err, left)
+		case isLoss(left), errors.Is(left, ErrClosed):
+			loss = left
+		case left != nil:
+			s.client.warnings.Warn(releaseFailed, "session", s.id, "error", left)
+		case overran:
+			loss = &Error{Reason: reasonSessionExpired, Message: "the session was closed, and expired before the function returned"}
+		}
+		if err = blockError(err, loss); skipped != nil {
+			err = notStarted(skipped)
 		}
 	}()
-	return fn(both)
+	skipped = under(func() { err = fn(both) }, each(all, (*tenure).block)...)
+	return err, nil
+}
+
+// isLoss reports whether the error of a release means that the grant had ended before.
+func isLoss(err error) bool {
+	return errors.Is(err, ErrLost) || isReason(err, reasonNoLeader, reasonLeaseNotFound, reasonNoNamespace)
 }
 
 // deriveContext returns a copy of ctx that is also canceled when the tenure ends.
@@ -62,6 +107,7 @@ func within(ctx, life context.Context) (both context.Context, stop func()) {
 	end := func() { cancel(context.Cause(life)) }
 	leave := context.AfterFunc(life, end)
 	ask := func() {
+		_ = ctx.Err() // that of an enclosing block reads the clock, too
 		if life.Err() != nil {
 			end()
 		}
@@ -75,7 +121,7 @@ func within(ctx, life context.Context) (both context.Context, stop func()) {
 // finish releases the grant, once. It cancels the grant's context first. If the
 // outcome of leave is unknown, leave is called again with the same request ID.
 func (t *tenure) finish(ctx context.Context, leave func(ctx context.Context, id *requestID) error) (err error) {
-	t.once.Do(func() {
+	t.settle(func() {
 		if t.grant.err() != nil {
 			err = t.lost()
 			return
@@ -97,12 +143,14 @@ func (t *tenure) lost() error {
 	return nil
 }
 
-// leave releases what has ended in this process.
+// leave releases what has ended in this process. If that fails, the session does not keep it: the release
+// continues in the background, or the session is given up.
 func (s *Session) leave(ctx context.Context, leave func(ctx context.Context, id *requestID) error, lines ...lineKey) error {
 	id := s.client.quickIDs.begin()
 	err := leave(ctx, id)
 	if err == nil || ctx.Err() == nil {
 		id.end()
+		s.released(lines[0].name, err)
 		return err
 	}
 	// Do not keep the next in line waiting for the TTL.
@@ -116,13 +164,25 @@ func (s *Session) leave(ctx context.Context, leave func(ctx context.Context, id 
 	return err
 }
 
+// released gives the session up unless the result of a release shows that the grant has ended.
+func (s *Session) released(name string, err error) {
+	if _, ended := errors.AsType[endedAnyway](err); err != nil && !ended && !isLoss(err) {
+		s.giveUp(fmt.Sprintf("releasing %q failed: %v", name, err))
+	}
+}
+
+// endedAnyway is the error of a release that has ended the grant.
+type endedAnyway struct{ error }
+
+func (e endedAnyway) Unwrap() error { return e.error }
+
 // releaseInBackground starts a release, unless the session has ended. Later requests for its wait queues
 // wait for it, because they would find the session's own grant.
 func (s *Session) releaseInBackground(release func() error, lines ...lineKey) (started bool) {
 	unblock := s.lines.block(lines...)
 	started = s.start(func() {
 		defer unblock()
-		s.undone(lines[0].name, release())
+		s.released(lines[0].name, release())
 	})
 	if !started {
 		unblock()

@@ -10,6 +10,8 @@ type Op struct {
 	op *conclavev1.TxnOp
 	// finishes is the job whose claim ends when the operation is committed.
 	finishes *Job
+	// nested has the jobs whose claims a nested transaction may end.
+	nested []*Job
 	// releases has the holds and terms that the operation ends, with those of nested ones.
 	releases []txnRelease
 }
@@ -39,7 +41,7 @@ func OpEnqueue(queue string, body []byte, opts ...EnqueueOption) Op {
 // outermost transaction can have guards.
 func OpTxn(t *Txn) Op {
 	nested := t.request()
-	return Op{op: &conclavev1.TxnOp{Op: &conclavev1.TxnOp_Txn{Txn: nested}}, releases: t.releases()}
+	return Op{op: &conclavev1.TxnOp{Op: &conclavev1.TxnOp_Txn{Txn: nested}}, nested: t.claims(), releases: t.releases()}
 }
 
 // PreviousOption is an option of OpPut, Delete, OpDelete and Watch.

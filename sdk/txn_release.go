@@ -13,7 +13,8 @@ import (
 // txnRelease is an operation that ends a hold or a term.
 type txnRelease struct {
 	*tenure
-	op *conclavev1.TxnOp
+	op    *conclavev1.TxnOp
+	guard Guard
 	// leave ends it without the transaction.
 	leave func(context.Context, *requestID) error
 }
@@ -28,6 +29,11 @@ func (t *Txn) releases() (all []txnRelease) {
 		all = append(all, op.releases...)
 	}
 	return all
+}
+
+// branches reports whether the transaction can commit without one of its operations.
+func (t *Txn) branches() bool {
+	return len(t.req.GetCompares()) > 0 || len(t.orElse) > 0 || slices.ContainsFunc(t.then, func(op Op) bool { return op.op.GetTxn() != nil })
 }
 
 // send commits the transaction. What it may release ends here first, as with Unlock.
@@ -50,40 +56,47 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 		lost = cmp.Or(lost, r.grant.err())
 	}
 	for _, r := range all {
-		if r.grant.err() == nil { // otherwise Unlock reports the loss
-			r.once.Do(func() {
-				s.grants.remove(r.grant, ErrReleased)
-				ending = append(ending, r)
-			})
+		if r.grant.err() != nil { // Unlock reports the loss, too
+			r.stopWatching()
+			continue
 		}
+		r.settle(func() {
+			s.grants.remove(r.grant, ErrReleased)
+			if ending = append(ending, r); t.branches() {
+				r.guard.applyIf(req) // the branch without the release is fenced, too
+			}
+		})
 	}
 	ops := t.request()
-	leaveRest := func(ctx context.Context, res *conclavev1.TxnResponse) {
+	// leaveRest returns the loss of a grant, if it finds one.
+	leaveRest := func(ctx context.Context, res *conclavev1.TxnResponse) (loss error) {
 		for _, e := range ending {
 			if !slices.ContainsFunc(all, func(r txnRelease) bool { return r.tenure == e.tenure && ran(r.op, ops, res) }) {
-				if err := s.leave(ctx, e.leave, e.line()); ctx.Err() == nil {
-					s.undone(e.line().name, err)
+				if err := s.leave(ctx, e.leave, e.line()); isLoss(err) {
+					loss = err
 				}
 			}
 		}
+		return loss
 	}
 	if lost != nil {
-		leaveRest(ctx, nil)
+		_ = leaveRest(ctx, nil) // one loss is enough
 		return nil, lost
 	}
 	id := t.client.quickIDs.begin()
 	res, err := mutateAs(ctx, t.client, id, procedures.Txn, req, &req.RequestId)
 	if !errors.Is(err, ErrOutcomeUnknown) || len(ending) == 0 {
 		id.end()
-		leaveRest(ctx, res)
-		return res, err
+		loss := leaveRest(ctx, res)
+		return res, explained(err, loss)
 	}
 	// A second release could end another count of a reentrant hold, so learn the outcome first.
 	resolve := func() error {
 		defer id.end()
 		res, err := mutateAs(s.ctx, t.client, id, procedures.Txn, req, &req.RequestId)
 		if err == nil || isOutcome(err) {
-			leaveRest(s.ctx, res)
+			_ = leaveRest(s.ctx, res) // the caller has left
+			return nil
 		}
 		return err
 	}
@@ -91,6 +104,50 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 		id.end()
 	}
 	return nil, err
+}
+
+// explained returns the error of a transaction. If a guard has failed because of a loss, it matches both.
+func explained(err, loss error) error {
+	e, ok := errors.AsType[*Error](loss)
+	if !ok || !errors.Is(err, ErrGuardFailed) {
+		return err
+	}
+	both := *e
+	both.Op, both.cause = "", err
+	return &both
+}
+
+// guardClaims fences both branches of a transaction with the claims that one of them ends. It returns their jobs.
+func (t *Txn) guardClaims(req *conclavev1.TxnRequest) (jobs []*Job) {
+	if !t.branches() {
+		return nil
+	}
+	for _, j := range t.claims() {
+		if !slices.Contains(jobs, j) {
+			jobs = append(jobs, j)
+			j.Guard().applyIf(req)
+		}
+	}
+	return jobs
+}
+
+func (t *Txn) claims() (jobs []*Job) {
+	for _, op := range slices.Concat(t.then, t.orElse) {
+		if jobs = append(jobs, op.nested...); op.finishes != nil {
+			jobs = append(jobs, op.finishes)
+		}
+	}
+	return jobs
+}
+
+// staleClaim returns an error if one of the jobs is no longer claimed.
+func staleClaim(ctx context.Context, jobs []*Job) error {
+	for _, j := range jobs {
+		if err := j.extend(ctx, ""); isGone(err) || j.ctx.Err() != nil {
+			return &Error{Reason: reasonStaleReceipt, Message: "the claim is no longer valid", Token: j.Receipt}
+		}
+	}
+	return nil
 }
 
 // ran reports whether an operation of a transaction, or of a nested one, has a response.

@@ -29,7 +29,8 @@ var errStopping = &Error{Reason: reasonReleased, Message: "the worker is stoppin
 //     trace of a panic, or of an error that prints one with %+v.
 //
 // A handler may also finish the job itself, e.g. in a transaction with Job.OpAck. Its context
-// ends when the job is lost, and it has to return then: another worker may get the job.
+// ends when the job is lost, and it has to return then: another worker may get the job. A handler
+// that still runs 2 s later is abandoned, and no longer counts against the limit of Work.
 type Handler func(ctx context.Context, job *Job) error
 
 // WorkOption configures Work. Option: FinishWithin.
@@ -65,10 +66,13 @@ func (v *verdict) Error() string {
 
 func (v *verdict) Unwrap() error { return v.err }
 
-// Work runs handle for each job of the queue, up to n at a time, until ctx ends. Then it takes
-// no more jobs, and waits for the handlers. Jobs that they do not finish in time go back to the
-// queue, without an attempt used up. Work then returns nil, and otherwise why it cannot go on,
-// e.g. ErrSessionLost. An outcome that the service does not record is logged; see WithLogger.
+// Work runs handle for each job of the queue, up to n at a time, until ctx ends. It then claims no
+// more jobs, and cancels the contexts of the handlers after a grace period; see FinishWithin. The job
+// of a handler that returns after that goes back to the queue, and keeps its attempt, even if the handler
+// returns nil. Work does not wait for abandoned handlers, whose claims expire.
+//
+// Work returns nil after ctx has ended. Otherwise it stops in the same way and returns why, for example
+// ErrSessionLost or ErrHandlersAbandoned. An outcome that the service does not record is logged; see WithLogger.
 func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOption) error {
 	if n < 1 {
 		return invalid("work on %q: requires at least 1 handler, not %d", w.name, n)
@@ -77,25 +81,25 @@ func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOp
 	for _, opt := range opts {
 		opt.applyWork(&cfg)
 	}
-	life, stop := outlast(ctx, cfg.grace)
+	work, fail := context.WithCancelCause(ctx)
+	life, stop := outlast(work, cfg.grace)
 	defer stop()
 
-	p := &handlerPool{worker: w, cfg: w.cfg, work: ctx, life: life, handle: handle, busy: make(chan struct{}, n)}
-	p.cfg.confirmLater = true
+	p := newHandlerPool(w, n, work, life, fail, handle)
 	defer p.stop()
-	for {
-		free := reserve(ctx, p.busy)
-		if free == 0 {
-			return w.ended()
-		}
-		jobs, err := w.claim(ctx, free, p.cfg)
-		if p.start(jobs, free); ctx.Err() != nil {
-			return w.ended()
-		}
-		if err != nil {
-			return withOp(err, "work on %q", w.name)
+	for work.Err() == nil {
+		if free := reserve(work, p.busy); free > 0 {
+			jobs, err := w.claim(work, free, p.cfg)
+			if p.start(jobs, free); err != nil {
+				fail(err)
+			}
 		}
 	}
+	fail(nil)
+	if ctx.Err() != nil {
+		return w.ended()
+	}
+	return withOp(context.Cause(work), "work on %q", w.name)
 }
 
 // ended returns nil after the context of Work has ended, unless that ended with the session.
@@ -127,18 +131,17 @@ func reserve(ctx context.Context, busy chan struct{}) (free int) {
 // do runs a handler and reports its outcome. work is the context of Work, and life outlasts it by
 // the time to finish. If do returns true, the handler has succeeded, and the caller acks the job.
 func (j *Job) do(work, life context.Context, handle Handler) (ack bool) {
-	if j.ctx.Err() != nil {
-		j.worker.session.giveBack([]*Job{j}, tooLate)
-		return false
-	}
-	j.mu.Lock()
-	j.started, j.work = true, work
-	j.mu.Unlock()
-
 	ctx, stop := within(life, j.ctx)
-	failure := errHandlerExited
+	failure, started := errHandlerExited, false
 	defer func() {
 		stop()
+		if !started {
+			j.worker.session.giveBack([]*Job{j}, tooLate)
+			return
+		}
+		if life.Err() != nil { // it may have returned early
+			failure = errStopping
+		}
 		if ack = failure == nil && j.ctx.Err() == nil && !j.isFinished(); ack {
 			return
 		}
@@ -147,7 +150,12 @@ func (j *Job) do(work, life context.Context, handle Handler) (ack bool) {
 			j.worker.client.warnOfJob(outcomeLost, j.worker.name, j.ID, err)
 		}
 	}()
-	failure = j.handle(ctx, handle)
+	_ = under(func() { // the error is that of j.ctx
+		j.mu.Lock()
+		j.started, j.work, started = true, work, true
+		j.mu.Unlock()
+		failure = j.handle(ctx, handle)
+	}, j.block())
 	return false
 }
 

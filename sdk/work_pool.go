@@ -2,26 +2,48 @@ package conclave
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 	"sync"
-	"sync/atomic"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/pause"
 )
+
+// stopTimeout is how long a handler may outlast its context before it is abandoned.
+const stopTimeout = 2 * time.Second
+
+// minAbandoned is how many abandoned handlers Work tolerates at least: one for each of the
+// default attempts of a job that hangs.
+const minAbandoned = 10
+
+// ErrHandlersAbandoned ends Work when more handlers ignore their canceled contexts than it runs at a time,
+// and more than 10. Only a restart of the process frees what they hold.
+var ErrHandlersAbandoned = newSentinel("too many handlers ignore their canceled contexts", reasonHandlersAbandoned)
 
 // handlerPool runs the handlers of one Work call. A handler that succeeds keeps its slot: its ack claims
 // the next job. Only the slots that get none that way return to Work, which waits for jobs.
 type handlerPool struct {
 	worker *Worker
 	cfg    claimConfig
-	// work is the context of Work, and life outlasts it by the time to finish.
+	// work ends when Work stops, which fail causes. life outlasts it by the time to finish.
 	work, life context.Context
+	fail       context.CancelCauseFunc
 	handle     Handler
-	busy       chan struct{} // has an element for each slot in use
-	handlers   sync.WaitGroup
-	stopped    atomic.Bool
+	busy       chan struct{}  // has an element for each slot in use
+	handlers   sync.WaitGroup // without the abandoned ones
 
-	mu   sync.Mutex // protects done
-	done []*Job     // waiting for their acks
+	mu        sync.Mutex // protects the fields below
+	abandoned int        // handlers that still run
+	done      []*Job     // waiting for their acks
+}
+
+func newHandlerPool(w *Worker, n int, work, life context.Context, fail context.CancelCauseFunc, handle Handler) *handlerPool {
+	p := &handlerPool{worker: w, cfg: w.cfg, work: work, life: life, fail: fail, handle: handle, busy: make(chan struct{}, n)}
+	p.cfg.confirmLater = true
+	return p
 }
 
 // start runs the jobs that were claimed for a number of slots, and frees the other slots.
@@ -31,27 +53,78 @@ func (p *handlerPool) start(jobs []*Job, slots int) {
 		jobs = nil
 	}
 	for _, job := range jobs {
-		p.handlers.Go(func() { p.run(job) })
+		p.handlers.Add(1)
+		go p.run(job)
 	}
 	for range slots - len(jobs) {
 		<-p.busy
 	}
 }
 
-// stop waits for the handlers, whose acks then claim no more jobs.
-func (p *handlerPool) stop() {
-	p.stopped.Store(true)
-	p.handlers.Wait()
+// stop waits for the handlers that are not abandoned.
+func (p *handlerPool) stop() { p.handlers.Wait() }
+
+// supervise calls the handler, and abandons it if it outlasts its context by stopTimeout.
+func (p *handlerPool) supervise(ctx context.Context, job *Job, abandoned *bool) error {
+	ended, watched := make(chan struct{}), make(chan struct{})
+	unwatch := context.AfterFunc(ctx, func() {
+		defer close(watched)
+		if errors.Is(context.Cause(job.ctx), ErrReleased) { // the handler has finished its job, and may go on
+			select {
+			case <-p.life.Done():
+			case <-ended:
+				return
+			}
+		}
+		if pause.Unless(context.Background(), ended, stopTimeout) {
+			*abandoned = true
+			p.abandon(job)
+		}
+	})
+	defer func() {
+		if close(ended); !unwatch() {
+			<-watched
+		}
+		if *abandoned {
+			p.count(-1)
+		}
+	}()
+	return p.handle(ctx, job)
+}
+
+// abandon frees the slot of a handler that still runs, and lets its claim expire.
+func (p *handlerPool) abandon(job *Job) {
+	w := p.worker
+	w.session.claims.remove(job)
+	n := p.count(1)
+	w.client.warnings.Error("conclave: abandoning a handler that ignores its canceled context", "queue", w.name, "job", job.ID, "abandoned", n)
+	if n > max(cap(p.busy), minAbandoned) {
+		p.fail(&Error{Reason: reasonHandlersAbandoned, Message: fmt.Sprintf("%d handlers ignore their canceled contexts; restart the process", n)})
+	}
+	<-p.busy
+	p.handlers.Done()
+}
+
+// count changes the number of abandoned handlers, and returns it.
+func (p *handlerPool) count(change int) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.abandoned += change
+	return p.abandoned
 }
 
 func (p *handlerPool) run(job *Job) {
-	ack := false
+	var ack, abandoned bool
 	defer func() { // the handler may exit its goroutine
+		if abandoned {
+			return
+		}
 		if !ack {
 			<-p.busy
 		}
+		p.handlers.Done()
 	}()
-	if ack = job.do(p.work, p.life, p.handle); !ack {
+	if ack = job.do(p.work, p.life, func(ctx context.Context, job *Job) error { return p.supervise(ctx, job, &abandoned) }); !ack {
 		return
 	}
 	p.mu.Lock()
@@ -81,7 +154,7 @@ func (p *handlerPool) ack(done []*Job) {
 	defer stop()
 	var next []*Job
 	errs := make([]error, len(done))
-	if p.work.Err() == nil && !p.stopped.Load() {
+	if p.work.Err() == nil {
 		next, errs = w.ackAndClaim(ctx, done, p.cfg, nil)
 	} else {
 		inParallel(done, func(j *Job) { errs[slices.Index(done, j)] = j.Ack(ctx) })

@@ -1,0 +1,59 @@
+package conclave
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func setEnv(t *testing.T, settings string) {
+	for _, name := range []string{"ENDPOINTS", "NAMESPACE", "USER", "PASSWORD", "CACERT", "CERT", "KEY", "INSECURE_TRANSPORT"} {
+		t.Setenv("CONCLAVE_"+name, "")
+	}
+	for setting := range strings.SplitSeq(settings, ";") {
+		name, value, _ := strings.Cut(setting, "=")
+		t.Setenv("CONCLAVE_"+name, value)
+	}
+}
+
+func TestFromEnv(t *testing.T) {
+	for _, test := range []struct {
+		env       string
+		endpoints []string
+		opts      []Option
+		want      string
+	}{
+		{"USER=", nil, nil, "http://127.0.0.1:7400 default"},
+		{"ENDPOINTS=a:1, b:2;NAMESPACE=billing;USER=app:p:w", nil, nil, "http://a:1 http://b:2 billing app p:w"},
+		{"ENDPOINTS=a:1;INSECURE_TRANSPORT=false;USER=app;PASSWORD=p", nil, nil, "https://a:1 default app p"},
+		{"ENDPOINTS=a:1;NAMESPACE=billing;USER=app", []string{"c:3"}, []Option{WithNamespace("mail"), WithUser("ada", "q")}, "http://c:3 mail ada q"},
+	} {
+		setEnv(t, test.env)
+		c, err := Dial(t.Context(), test.endpoints, append(test.opts, FromEnv())...)
+		if err != nil {
+			t.Fatalf("%s: %v", test.env, err)
+		}
+		got := append(c.Endpoints(), c.Namespace())
+		if c.user != nil {
+			got = append(got, c.user.name, c.user.password)
+		}
+		if err := c.Close(); err != nil || !slices.Equal(got, strings.Fields(test.want)) {
+			t.Errorf("%s: got %q, %v", test.env, got, err)
+		}
+	}
+}
+
+func TestInvalidEnv(t *testing.T) {
+	for env, want := range map[string]string{
+		"USER=app":           "CONCLAVE_PASSWORD",
+		"CACERT=missing.pem": "CONCLAVE_CACERT",
+		"KEY=missing.pem":    "CONCLAVE_CERT",
+		"ENDPOINTS=http://a:1;INSECURE_TRANSPORT=false": "require https",
+	} {
+		setEnv(t, env)
+		if _, err := Dial(t.Context(), nil, FromEnv()); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", env, err, want)
+		}
+	}
+}
