@@ -3,14 +3,12 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log"
 	"os"
 	"os/signal"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -22,35 +20,20 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx)
-	if stop(); err != nil && !errors.Is(err, context.Canceled) {
+	if stop(); err != nil {
 		log.Fatal(err)
 	}
 }
 
 func run(ctx context.Context) error {
-	opts := []conclave.Option{conclave.WithNamespace(cmp.Or(os.Getenv("CONCLAVE_NAMESPACE"), "default"))}
-	if ca := os.Getenv("CONCLAVE_CACERT"); ca != "" {
-		opts = append(opts, conclave.WithTLSFiles(ca, os.Getenv("CONCLAVE_CERT"), os.Getenv("CONCLAVE_KEY")))
-	}
-	if name, password, _ := strings.Cut(os.Getenv("CONCLAVE_USER"), ":"); name != "" {
-		opts = append(opts, conclave.WithUser(name, cmp.Or(password, os.Getenv("CONCLAVE_PASSWORD"))))
-	}
-	client, err := conclave.Dial(ctx, strings.Split(cmp.Or(os.Getenv("CONCLAVE_ENDPOINTS"), "http://127.0.0.1:7400"), ","), opts...)
+	// The process exits if a job outlasts the term, because gocron cannot interrupt it.
+	client, err := conclave.Dial(ctx, nil, conclave.FromEnv(), conclave.WithExitOnLoss())
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return client.WithSession(ctx, func(ctx context.Context, s *conclave.Session) error {
-		for ctx.Err() == nil {
-			err := s.Election("scheduler").Lead(ctx, "", func(ctx context.Context, term *conclave.Term) error {
-				return schedule(ctx, client, term)
-			})
-			if !errors.Is(err, conclave.ErrLost) {
-				return err
-			}
-			log.Print("campaigning again: ", err)
-		}
-		return ctx.Err()
+	return client.Election("scheduler").Run(ctx, "", func(ctx context.Context, term *conclave.Term) error {
+		return schedule(ctx, client, term)
 	})
 }
 

@@ -7,7 +7,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -15,7 +14,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 
 	_ "github.com/go-sql-driver/mysql"
@@ -55,21 +53,10 @@ func run(ctx context.Context, name string, dialect sqlfence.Dialect, source stri
 		return err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	client, err := dial(ctx)
+	client, err := conclave.Dial(ctx, nil, conclave.FromEnv())
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
 	return outbox.New(db, dialect).Relay(ctx, client, name)
-}
-
-func dial(ctx context.Context) (*conclave.Client, error) {
-	opts := []conclave.Option{conclave.WithNamespace(cmp.Or(os.Getenv("CONCLAVE_NAMESPACE"), "default"))}
-	if ca, cert := os.Getenv("CONCLAVE_CACERT"), os.Getenv("CONCLAVE_CERT"); ca != "" || cert != "" {
-		opts = append(opts, conclave.WithTLSFiles(ca, cert, os.Getenv("CONCLAVE_KEY")))
-	}
-	if user, password, _ := strings.Cut(os.Getenv("CONCLAVE_USER"), ":"); user != "" {
-		opts = append(opts, conclave.WithUser(user, cmp.Or(password, os.Getenv("CONCLAVE_PASSWORD"))))
-	}
-	return conclave.Dial(ctx, strings.Split(cmp.Or(os.Getenv("CONCLAVE_ENDPOINTS"), "127.0.0.1:7400"), ","), opts...)
 }

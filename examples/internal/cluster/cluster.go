@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log"
@@ -32,7 +31,7 @@ func Connect(ctx context.Context, endpoints string, out *log.Logger) (client *co
 		}
 		out.Printf("no -endpoints given: started a node at %s", urls[0])
 	} else {
-		opts = append(opts, credentials()...)
+		opts = append(opts, conclave.FromEnv())
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -44,17 +43,6 @@ func Connect(ctx context.Context, endpoints string, out *log.Logger) (client *co
 		_ = client.Close()
 		stop()
 	}, nil
-}
-
-// credentials returns the TLS files and the user that the CLI's environment variables name.
-func credentials() (opts []conclave.Option) {
-	if ca, cert := os.Getenv("CONCLAVE_CACERT"), os.Getenv("CONCLAVE_CERT"); ca != "" || cert != "" {
-		opts = append(opts, conclave.WithTLSFiles(ca, cert, os.Getenv("CONCLAVE_KEY")))
-	}
-	if name, password, _ := strings.Cut(os.Getenv("CONCLAVE_USER"), ":"); name != "" {
-		opts = append(opts, conclave.WithUser(name, cmp.Or(password, os.Getenv("CONCLAVE_PASSWORD"))))
-	}
-	return opts
 }
 
 func ownNode(ctx context.Context) (urls []string, stop func(), err error) {
