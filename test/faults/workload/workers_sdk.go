@@ -112,11 +112,7 @@ func (w *sdkWorker) turn(ctx, wait context.Context) error {
 		_, err := w.sdk.Txn().Then(conclave.OpPut("committed", ""), g.end()).Commit(ctx)
 		return cmp.Or(lost, err)
 	}
-	// Only an interrupted release continues in the background. That of a block, such as Lead's, ignores ctx.
-	if err = g.release(ctx); err != nil && lost == nil && (ctx.Err() == nil || errors.Is(err, conclave.ErrPermissionDenied)) {
-		_ = w.session.Close(ctx) // the session expires otherwise
-	}
-	return cmp.Or(lost, err)
+	return cmp.Or(lost, g.release(ctx))
 }
 
 // endsWait has the reasons for which a wait may fail although its context and its session are live.
