@@ -9,7 +9,6 @@ import (
 	"log"
 	"log/slog"
 	"os"
-	"strings"
 	"sync"
 
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -18,6 +17,8 @@ import (
 type request struct {
 	ID, Of, Session, Inside, Guard int
 	Op, Name, Key, Value, Trace    string
+	Grant, Form                    string
+	Linger                         int64 `json:"linger_ms"`
 	Check, CA                      string
 	Every                          int64 `json:"every_ms"`
 	Shared, Txn, Direct            bool
@@ -41,8 +42,10 @@ type operation struct {
 	session *conclave.Session
 	hold    *conclave.Hold
 	release func() error
-	// handlers has a channel for the outcome of each running job.
+	// handlers has each running job.
 	handlers sync.Map
+	// finish has the outcome for the code of a block.
+	finish chan string
 }
 
 var (
@@ -63,6 +66,19 @@ func (b blockable) Enabled(ctx context.Context, level slog.Level) bool {
 	return b.Handler.Enabled(ctx, level)
 }
 
+// Handle also emits errors as events.
+func (b blockable) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level >= slog.LevelError {
+		text := r.Message
+		r.Attrs(func(a slog.Attr) bool {
+			text += " " + a.String()
+			return true
+		})
+		new(operation).emit(fields{"event": "logged", "message": text}, nil)
+	}
+	return b.Handler.Handle(ctx, r)
+}
+
 func (b blockable) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return blockable{b.Handler.WithAttrs(attrs)}
 }
@@ -80,6 +96,8 @@ func (o *operation) emit(out fields, err error) {
 		out["error"], out["message"] = "CANCELED", err.Error()
 		if e, ok := errors.AsType[*conclave.Error](err); ok && (o.ctx.Err() == nil || out["event"] != nil) {
 			out["error"] = e.Reason
+		} else if errors.Is(err, errApplication) {
+			out["error"] = "APPLICATION"
 		}
 	}
 	writing.Lock()
@@ -91,19 +109,18 @@ func (o *operation) emit(out fields, err error) {
 
 func main() {
 	// The proxy needs to see each call.
-	opts := []conclave.Option{conclave.WithNamespace(os.Getenv("CONCLAVE_NAMESPACE")), conclave.WithoutPipeline(), conclave.WithJobHeaders(inject),
+	opts := []conclave.Option{conclave.FromEnv(), conclave.WithoutPipeline(), conclave.WithJobHeaders(inject),
 		conclave.WithLogger(slog.New(blockable{slog.NewTextHandler(os.Stderr, nil)}))}
-	if user := os.Getenv("CONCLAVE_USER"); user != "" {
-		opts = append(opts, conclave.WithUser(user, os.Getenv("CONCLAVE_PASSWORD")),
-			conclave.WithTLSFiles(os.Getenv("CONCLAVE_CACERT"), os.Getenv("CONCLAVE_CERT"), os.Getenv("CONCLAVE_KEY")))
+	if os.Getenv("DRIVER_EXIT_ON_LOSS") != "" {
+		opts = append(opts, conclave.WithExitOnLoss())
 	}
 	var err error
-	if client, err = conclave.Dial(context.Background(), strings.Split(os.Getenv("CONCLAVE_ENDPOINTS"), ","), opts...); err != nil {
+	if client, err = conclave.Dial(context.Background(), nil, opts...); err != nil {
 		log.Fatal(err)
 	}
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Buffer(nil, 4<<20); lines.Scan(); {
-		o := &operation{}
+		o := &operation{finish: make(chan string, 1)}
 		if err := json.Unmarshal(lines.Bytes(), &o.request); err != nil {
 			log.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,9 +42,19 @@ func (o *operation) run() (fields, error) {
 		return nil, o.openSession()
 	case "lock", "enter":
 		return o.lock()
+	case "block":
+		return o.block()
+	case "close":
+		return nil, earlier(o.Of).session.Close(o.ctx)
+	case "progress":
+		return nil, o.running().Progress(o.ctx, o.Value)
 	case "stall":
+		job := o.running()
 		if err := stall(); err != nil {
 			return nil, err
+		}
+		if job != nil {
+			return fields{"held": job.ctx.Err() == nil}, nil
 		}
 		fallthrough
 	case "check":
@@ -63,15 +74,17 @@ func (o *operation) run() (fields, error) {
 		earlier(o.Of).cancel()
 		return nil, nil
 	case "lead":
-		return nil, client.WithSession(o.ctx, o.lead, o.sessionOptions()...)
+		return nil, client.Election(o.Name).Run(o.ctx, o.Value, o.lead, conclave.WithTTL(cmp.Or(millis(o.TTL), 10*time.Second)))
 	case "work":
 		return nil, client.WithSession(o.ctx, func(ctx context.Context, s *conclave.Session) error {
 			o.release = func() error { return s.Close(o.ctx) }
 			return s.Worker(o.Name, conclave.WithClaimFor(millis(o.Claim))).Work(ctx, o.Concurrency, o.handle, conclave.FinishWithin(millis(o.Grace)))
 		}, o.sessionOptions()...)
 	case "finish":
-		if outcome, running := earlier(o.Of).handlers.LoadAndDelete(o.Job); running {
-			outcome.(chan string) <- o.Value
+		if earlier(o.Of).Op == "block" {
+			earlier(o.Of).finish <- o.Value
+		} else if h, running := earlier(o.Of).handlers.LoadAndDelete(o.Job); running {
+			h.(*handler).outcome <- o.Value
 		}
 		return nil, nil
 	case "register":
@@ -179,23 +192,30 @@ func (o *operation) lock() (_ fields, err error) {
 	return fields{"token": o.hold.Token()}, nil
 }
 
-func (o *operation) lead(ctx context.Context, s *conclave.Session) error {
-	for {
-		err := s.Election(o.Name).Lead(ctx, o.Value, func(ctx context.Context, term *conclave.Term) error {
-			o.emit(fields{"event": "elected", "token": term.Number()}, nil)
-			o.reportLoss(term.Context())
-			<-ctx.Done()
-			return nil
-		})
-		if ctx.Err() != nil || !errors.Is(err, conclave.ErrLost) {
-			return err
-		}
-	}
+func (o *operation) lead(ctx context.Context, term *conclave.Term) error {
+	o.emit(fields{"event": "elected", "token": term.Number()}, nil)
+	o.reportLoss(term.Context())
+	<-ctx.Done()
+	return nil
+}
+
+// handler is a running job.
+type handler struct {
+	*conclave.Job
+	ctx     context.Context
+	outcome chan string
+}
+
+// running returns the handler that the request names, or nil.
+func (o *operation) running() *handler {
+	found, _ := earlier(o.Of).handlers.Load(o.Job)
+	h, _ := found.(*handler)
+	return h
 }
 
 func (o *operation) handle(ctx context.Context, job *conclave.Job) error {
 	outcome := make(chan string, 1)
-	o.handlers.Store(job.ID, outcome)
+	o.handlers.Store(job.ID, &handler{job, ctx, outcome})
 	o.emit(fields{"event": "job", "job": job.ID, "value": string(job.Body), "attempt": job.Attempt, "token": job.Receipt}, nil)
 	select {
 	case failure := <-outcome:

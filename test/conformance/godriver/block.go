@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/signal"
+	"syscall"
+	"time"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+var errApplication = errors.New("the application has failed")
+
+// block runs code under a grant. Its session stays open, so that a grant that the SDK forgets is noticed.
+func (o *operation) block() (_ fields, err error) {
+	ctx, _ := signal.NotifyContext(o.ctx, syscall.SIGTERM) // for the rest of the process
+	if o.session, err = client.NewSession(ctx, o.sessionOptions()...); err != nil {
+		return nil, err
+	}
+	code := o.form()
+	switch s := o.session; o.Grant {
+	case "lock":
+		err = s.Mutex(o.Name).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error { return code(ctx) })
+	case "term":
+		err = s.Election(o.Name).Run(ctx, "", func(ctx context.Context, _ *conclave.Term) error { return code(ctx) })
+	case "job":
+		err = s.Worker(o.Name, conclave.WithClaimFor(millis(o.TTL))).Work(ctx, o.Concurrency,
+			func(ctx context.Context, _ *conclave.Job) error { return code(ctx) }, conclave.FinishWithin(millis(o.Grace)))
+	case "partitions":
+		err = s.Partitions(o.Name, 1).Do(ctx, func(ctx context.Context, _ conclave.Partitions) error { return code(ctx) })
+	default:
+		err = fmt.Errorf("unknown grant %q", o.Grant)
+	}
+	return fields{"ran": !errors.Is(err, conclave.ErrNotStarted), "completed": errors.Is(err, conclave.ErrLostAfterBlock)}, err
+}
+
+// form returns the application's code. A Go function returns only an error, so its lazy form is an iterator
+// that it consumes itself.
+func (o *operation) form() func(context.Context) error {
+	switch o.Form {
+	case "wrapped": // as by tracing
+		return func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Hour)
+			defer cancel()
+			if err := o.code(ctx); err != nil {
+				return fmt.Errorf("span: %w", err)
+			}
+			return nil
+		}
+	case "lazy":
+		return func(ctx context.Context) (err error) {
+			for err = range func(yield func(error) bool) { yield(o.code(ctx)) } {
+			}
+			return err
+		}
+	case "elsewhere":
+		return func(ctx context.Context) error {
+			result := make(chan error)
+			go func() { result <- o.code(ctx) }()
+			return <-result
+		}
+	}
+	return o.code
+}
+
+func (o *operation) code(ctx context.Context) error {
+	o.emit(fields{"event": "enter"}, nil)
+	defer o.emit(fields{"event": "exit"}, nil)
+	select {
+	case failure := <-o.finish:
+		if failure != "" {
+			return fmt.Errorf("%w: %s", errApplication, failure)
+		}
+		return nil
+	case <-ctx.Done():
+	}
+	o.emit(fields{"event": "signaled"}, nil)
+	if o.Form == "never" || o.Form == "blocking" {
+		select {}
+	}
+	if time.Sleep(millis(o.Linger)); o.Form == "swallowing" {
+		return nil
+	}
+	return context.Cause(ctx)
+}
