@@ -139,9 +139,45 @@ def test_balancer_follows_weights(client):
         balancer.pick()
     client.register("web", "a:1", id="light")
     client.register("web", "a:2", id="heavy", weight=9)
-    until(lambda: len(balancer._usable) == 2)
+    until(lambda: len(balancer._listing.usable) == 2)
     assert 800 < sum(balancer.pick().id == "heavy" for _ in range(1000)) < 970
     assert client.balancer("web") is balancer and balancer.pick(exclude=["heavy"]).id == "light"
+
+
+@pytest.mark.parametrize(
+    ("method", "error", "arrivals", "avoided"),
+    [
+        ("GET", httpx.RemoteProtocolError, 3, 2),
+        ("POST", httpx.ReadError, 1, 0),
+        ("GET", httpx.LocalProtocolError, 1, 0),
+    ],
+)
+def test_transport_limits_arrivals_and_blames_no_instance_for_the_caller(
+    client, method, error, arrivals, avoided
+):
+    def fail(request):
+        seen.append(request.url.port)
+        raise error("failed")
+
+    seen, balancer = [], client.balancer("web")
+    for port in range(1, 6):
+        client.register("web", f"a:{port}")
+    with pytest.raises(error):
+        httpx.Client(transport=Transport(balancer, httpx.MockTransport(fail))).request(method, "http://web")
+    assert (len(set(seen)), len(seen), len(balancer._avoided)) == (arrivals, arrivals, avoided)
+
+
+def test_watch_keeps_its_lists_sorted_and_separate(client):
+    with client.watch_instances("web") as lists:
+        seen, registrations = [next(lists)], {}
+        for name in "bca":
+            registrations[name] = client.register("web", "a:1", id=name)
+            seen.append(next(lists))
+        registrations["c"].drain()
+        assert next(lists)[2].status == "draining" and seen[-1][2].status == "serving"
+        registrations["b"].close()
+        seen.append(next(lists))
+    assert ["".join(each.id for each in found) for found in seen] == ["", "b", "bc", "abc", "ac"]
 
 
 def test_transport_keeps_to_the_callers_timeout(client):

@@ -2,6 +2,8 @@
 
 import os
 from collections.abc import Callable, Collection
+from functools import cached_property
+from itertools import accumulate
 from typing import Literal
 
 from ._call import Caller
@@ -19,6 +21,27 @@ _MAX_REPLAYS = 2
 _RANKS = {"serving": 2, "warning": 1}
 
 
+class _Listing:
+    """One version of a service's list. Its first request indexes it, so that an update costs little."""
+
+    def __init__(self, instances: list[Instance]) -> None:
+        self.instances = instances
+
+    @cached_property
+    def usable(self) -> list[Instance]:
+        return [each for each in self.instances if each.weight and each.status in _RANKS]
+
+    @cached_property
+    def _serving(self) -> tuple[list[Instance], list[int]]:
+        serving = [each for each in self.usable if each.status == "serving"]
+        return serving, list(accumulate(each.weight for each in serving))
+
+    def draw(self) -> Instance | None:
+        """Returns a serving instance, by weight."""
+        serving, weights = self._serving
+        return jitter.choices(serving, cum_weights=weights)[0] if serving else None
+
+
 class Balancer:
     """Spreads requests over the instances of a service, by weight. See also conclave.httpx.
 
@@ -29,7 +52,7 @@ class Balancer:
     def __init__(self, caller: Caller, service: str) -> None:
         self.service = service
         self._caller = caller
-        self._usable: dict[str, Instance] | None = None
+        self._listing: _Listing | None = None
         self._avoided: dict[str, float] = {}  # until when, by address
         self._error: Error | None = None  # why there is no list yet
         self._known: dict[int, Signal] = {}  # by process ID; fires with the first list or error
@@ -80,17 +103,20 @@ class Balancer:
             known.fire()
 
     def _apply(self, instances: list[Instance]) -> None:
-        before = self._usable or {}
-        self._usable = {each.id: each for each in instances if each.weight and each.status in _RANKS}
-        # An instance that has changed may have been restarted.
-        unchanged = {each.address for each in self._usable.values() if before.get(each.id) == each}
-        self._avoided = {key: until for key, until in self._avoided.copy().items() if key in unchanged}
+        before, self._listing = self._listing, _Listing(instances)
+        if before is not None and (avoided := self._avoided.copy()):
+            # An instance that has changed may have been restarted.
+            known = {each.id: each for each in before.usable if each.address in avoided}
+            unchanged = {each.address for each in instances if each.id in known and known[each.id] == each}
+            self._avoided = {key: until for key, until in avoided.items() if key in unchanged}
 
     def _choose(self, eligible: Callable[[Instance], bool]) -> Instance | None:
-        if (usable := self._usable) is None:
+        if (listing := self._listing) is None:
             raise Unavailable(f"cannot list service {self.service!r}: {self._error}") from self._error
         ranked, time = dict[tuple[bool, int], list[Instance]](), now()
-        for each in filter(eligible, usable.values()):
+        if (drawn := listing.draw()) and eligible(drawn) and self._avoided.get(drawn.address, time) <= time:
+            return drawn
+        for each in filter(eligible, listing.usable):
             reachable = self._avoided.get(each.address, time) <= time
             ranked.setdefault((reachable, _RANKS[each.status]), []).append(each)
         if not ranked:

@@ -1,7 +1,9 @@
 """Service discovery."""
 
+from bisect import bisect_left
 from collections.abc import Iterator
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import Literal, cast, get_args
 
 from . import api
@@ -61,19 +63,23 @@ class _View:
     """The instances of a service, according to the responses of a stream."""
 
     def __init__(self) -> None:
-        self._instances: dict[str, Instance] | None = None
+        self._instances: list[Instance] | None = None  # sorted by ID
 
     def apply(self, response: api.WatchInstancesResponse) -> Iterator[list[Instance]]:
-        instances = {} if response.get("snapshot") else dict(self._instances or {})
-        for change in response.get("changes", []):
-            instance = instance_from(change["instance"])
-            if change.get("removed"):
-                instances.pop(instance.id, None)
-            else:
-                instances[instance.id] = instance
-        if instances != self._instances:
-            self._instances = instances
-            yield [instances[key] for key in sorted(instances)]
+        before, snapshot = self._instances, response.get("snapshot")
+        instances = self._instances = [] if snapshot or before is None else before
+        changed = [_change(instances, change) for change in response.get("changes", [])]
+        if any(changed) if instances is before else instances != before:
+            yield instances.copy()
+
+
+def _change(instances: list[Instance], change: api.InstanceChange) -> bool:
+    """Applies a change to a sorted list, and reports whether it had an effect."""
+    instance = instance_from(change["instance"])
+    start = bisect_left(instances, instance.id, key=attrgetter("id"))
+    old = [each for each in instances[start : start + 1] if each.id == instance.id]
+    new = instances[start : start + len(old)] = [] if change.get("removed") else [instance]
+    return old != new
 
 
 def watch_instances(caller: Caller, service: str, stop: Signal) -> Stream[list[Instance]]:
