@@ -6,7 +6,7 @@ from apscheduler.schedulers.background import BackgroundScheduler
 
 import conclave
 
-client = conclave.Client()
+client = conclave.Client(exit_on_loss=True)  # a running job cannot be interrupted
 
 
 def report(term: conclave.Term) -> None:

@@ -22,7 +22,8 @@ def main() -> None:
             except conclave.Canceled:
                 pass  # stop was set during the wait
             except (conclave.Lost, conclave.Unavailable, conclave.OutcomeUnknown) as error:
-                print(f"retrying: {error}", file=sys.stderr)
+                # If the block ran, it may have written its count. The next round reads the key again.
+                print(f"{'continuing' if error.ran else 'retrying'}: {error}", file=sys.stderr)
             stop.wait(1)
 
 

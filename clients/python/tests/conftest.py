@@ -1,3 +1,4 @@
+import asyncio
 import atexit
 import faulthandler
 import os
@@ -6,11 +7,13 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 import threading
 import time
 import uuid
 from concurrent.futures import Future
 from contextlib import ExitStack, suppress
+from pathlib import Path
 
 import pytest
 
@@ -37,6 +40,16 @@ def mutex(client, name="m"):
 
 def leases(client):
     return [int(lease["leaseId"]) for lease in client.call(api.LIST_LEASES, {}).get("leases", [])]
+
+
+def run_program(program, settings, wrapper=()):
+    """Runs Python code in a process of its own, and returns when that has ended."""
+    env = os.environ | {f"CONCLAVE_{name.upper()}": value for name, value in settings.items()}
+    env["PYTHONPATH"] = str(Path(__file__).parents[1] / "src")
+    command = [*wrapper, sys.executable, "-c", "import conclave, os, signal, sys, time\n" + program]
+    done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=80)
+    assert "Traceback" not in done.stderr, done.stderr
+    return done
 
 
 def reserved_ports():
@@ -133,6 +146,17 @@ def settings(node):
 def client(settings):
     with conclave.Client(**settings) as opened:
         yield opened
+
+
+@pytest.fixture
+def run(settings):
+    """Runs a coroutine function with a client."""
+
+    async def main(test):
+        async with conclave.aio.Client(**settings) as client:
+            await test(client)
+
+    return lambda test: asyncio.run(main(test))
 
 
 @pytest.fixture

@@ -12,9 +12,10 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, block_log, emit, inject, locks, skip, stall
+from driver_blocks import Block
+from wire import Request, block_log, emit, locks, settings, skip, stall
 
-client = conclave.Client(job_headers=inject)
+client = conclave.Client(**settings())
 operations = {}
 
 
@@ -117,7 +118,7 @@ class Operation(Request):
         return {"held": self.earlier().hold.held}
 
     def do_stall(self):
-        return stall(self.earlier().hold)
+        return stall(self.owner())
 
     def do_skip(self):
         return skip(self.earlier().hold, **self.seconds(seconds="skip_ms"))
@@ -171,8 +172,20 @@ class Operation(Request):
         self.release = client.close
         client.queue(self.name).work(handle, stop=self.stop, **self.work_options())
 
+    def do_progress(self):
+        self.owner().progress(self.value)
+
+    def do_block(self):
+        self.block = Block(self)
+        self.block.run(client)
+
+    def do_close(self):
+        client.close()
+
     def do_finish(self):
-        if outcome := self.earlier().handlers.pop(self.fields["job"], None):
+        if self.earlier().op == "block":
+            self.earlier().block.finish(self.value)
+        elif outcome := self.earlier().handlers.pop(self.fields["job"], None):
             outcome.set_result(self.value)
 
     def do_register(self):

@@ -5,17 +5,19 @@ It reports the loss of a lock, term or job only when the client cancels the code
 
 import asyncio
 import contextvars
+import signal
 import sys
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from functools import cache
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 import conclave
-from wire import Request, block_log, emit, inject, locks, skip, stall
+from driver_blocks_aio import Block, input_ended
+from wire import Request, block_log, emit, locks, settings, skip, stall
 
-client = conclave.aio.Client(job_headers=inject)
+client = conclave.aio.Client(**settings())
 operations = {}
 
 
@@ -113,7 +115,7 @@ class Operation(Request):
         return {"held": self.earlier().hold.held}
 
     async def do_stall(self):
-        return stall(self.earlier().hold)
+        return stall(self.owner())
 
     async def do_skip(self):
         return skip(self.earlier().hold, **self.seconds(seconds="skip_ms"))
@@ -152,7 +154,21 @@ class Operation(Request):
         self.release = client.close
         await client.queue(self.name).work(handle, **self.work_options())
 
+    async def do_progress(self):
+        await self.owner().progress(self.value)
+
+    async def do_block(self):
+        self.block = Block(self)
+        with suppress(asyncio.CancelledError):  # by SIGTERM
+            await self.block.run(client)
+
+    async def do_close(self):
+        await client.close()
+
     async def do_finish(self):
+        if self.earlier().op == "block":
+            self.earlier().block.finish(self.value)
+            return
         outcome = self.earlier().handlers.pop(self.fields["job"], None)
         if outcome and not outcome.done():
             outcome.set_result(self.value)
@@ -179,11 +195,19 @@ class Operation(Request):
             self.emit_instances(instances)
 
 
+def stop_blocks():
+    for operation in operations.values():
+        if operation.op == "block":
+            operation.task.cancel()
+
+
 async def main():
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop_blocks)
     async with client:
         while line := await asyncio.to_thread(sys.stdin.readline):
             operation = Operation(line)
             operations[operation.id] = operation
+        input_ended.set()
 
 
 asyncio.run(main())

@@ -11,17 +11,6 @@ from conclave.txn import Get
 from conftest import mutex, until
 
 
-@pytest.fixture
-def run(settings):
-    """Runs a coroutine function with a client."""
-
-    async def main(test):
-        async with aio.Client(**settings) as client:
-            await test(client)
-
-    return lambda test: asyncio.run(main(test))
-
-
 @pytest.mark.parametrize("name", sorted(set(aio.__all__) - {"Opening", "Stream"}))
 def test_both_clients_have_the_same_methods(name):
     def methods(cls):
@@ -125,15 +114,8 @@ def test_canceled_read_does_not_end_a_watch(run):
         assert [event async for event in events] == []
 
 
-def generator(job):
-    yield
-
-
-@pytest.mark.parametrize(
-    ("result", "dead"),
-    [(lambda job: None, 0), (lambda job: asyncio.sleep(0), 0), (generator, 1)],
-)
-def test_plain_function_as_handler(settings, client, result, dead):
+@pytest.mark.parametrize("result", [lambda job: None, lambda job: asyncio.sleep(0), lambda job: iter([])])
+def test_plain_function_as_handler(settings, client, result):
     def handle(job):
         attempts.append(job.attempt)
         return result(job)
@@ -152,7 +134,7 @@ def test_plain_function_as_handler(settings, client, result, dead):
     attempts, queue = [], client.queue("q")
     queue.enqueue("job", max_attempts=1)
     asyncio.run(main())
-    assert (attempts, queue.stats().dead) == ([1], dead)
+    assert (attempts, queue.stats().dead) == ([1], 0)
 
 
 def test_exit_of_the_loop_costs_a_job_no_attempt(settings, client):

@@ -1,22 +1,14 @@
 """Signals, forks and gevent. Each program runs in a process of its own."""
 
-import os
-import subprocess
-import sys
 import textwrap
-from pathlib import Path
 
 import pytest
 
-from conftest import Node
+from conftest import Node, run_program
 
 
-def run(program, settings, *arguments):
-    env = os.environ | {f"CONCLAVE_{name.upper()}": value for name, value in settings.items()}
-    env["PYTHONPATH"] = str(Path(__file__).parents[1] / "src")
-    command = [sys.executable, "-c", "import conclave, os, signal, sys, time\n" + textwrap.dedent(program)]
-    done = subprocess.run([*command, *arguments], env=env, capture_output=True, text=True, timeout=60)
-    assert "Traceback" not in done.stderr, done.stderr
+def run(program, settings):
+    done = run_program(textwrap.dedent(program), settings)
     return done.returncode, done.stdout.split()
 
 
@@ -82,6 +74,62 @@ def test_close_in_a_signal_handler_does_not_wait_for_its_own_thread(settings):
             print("closed")
     """
     assert run(program, settings) == (0, ["closed"])
+
+
+@pytest.mark.parametrize("owner", ["client", "client.session()"])
+def test_no_interruption_leaks_a_lock(settings, owner):
+    program = f"""
+        import contextlib, itertools
+        class Interrupted(Exception): pass
+        def profile(frame, event, _):  # a signal handler runs when a function starts, or a built-in returns
+            if event in ("call", "c_return") and next(steps) == step:
+                places[f"m/{{step}}"] = f"{{frame.f_code.co_qualname}}:{{frame.f_lineno}}"
+                raise Interrupted
+        sys.unraisablehook = lambda _: None  # finalizers are interrupted too
+        client, places = conclave.Client(), {{}}
+        owner = {owner}
+        for step in itertools.count():
+            with owner.lock("warm"):
+                lock, steps = owner.lock(f"m/{{step}}"), itertools.count()
+            with contextlib.suppress(Interrupted):
+                sys.setprofile(profile)
+                with lock:
+                    pass
+                sys.setprofile(None)
+            if next(steps) <= step:
+                break
+        for name, place in places.items():
+            for _ in range(100):
+                with contextlib.suppress(conclave.AlreadyHeld, conclave.Held), owner.lock(name, timeout=0):
+                    break
+                time.sleep(0.05)
+            else:
+                print(place)
+        print(len(places) > 100)
+    """
+    assert run(program, settings) == (0, ["True"])
+
+
+def test_close_in_a_signal_handler_at_any_step(settings):
+    program = """
+        import itertools
+        conclave._core.REVOKE_TIMEOUT = conclave._core._CLEANUP_TIMEOUT = 3600
+        def profile(frame, event, _):
+            if event == "c_return" and next(steps) == step:
+                client.close()
+        for step in range(0, 900, 9):
+            client, steps = conclave.Client(), itertools.count()
+            client.lock(f"other/{step}").acquire()
+            sys.setprofile(profile)
+            try:
+                with client.lock(f"m/{step}"):
+                    pass
+            except conclave.Closed:
+                pass
+            sys.setprofile(None)
+            client.close()
+    """
+    assert run(program, settings) == (0, [])
 
 
 def test_signal_waits_for_the_drain(settings):

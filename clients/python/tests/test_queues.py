@@ -7,7 +7,7 @@ import pytest
 import conclave
 import conclave.testing
 from conclave import api
-from conftest import until
+from conftest import leases, until
 
 
 def job_info(client, job_id):
@@ -77,10 +77,28 @@ def test_handler_that_returns_after_the_grace_period_is_not_acked(client):
 def test_stuck_handler_does_not_block_the_shutdown(client, monkeypatch):
     monkeypatch.setattr("conclave._job.STOP_PATIENCE", 0.05)
     queue, stop, unstuck = client.queue("q"), conclave.Stop(), threading.Event()
-    queue.enqueue("stuck")
+    job = queue.enqueue("stuck")
     queue.work(lambda job: (stop.set(), unstuck.wait()), grace=0, stop=stop)
+    assert queue.get(job).state == "claimed"
     unstuck.set()
-    assert queue.stats().ready == 1
+    until(lambda: not leases(client))
+    assert (queue.get(job).state, queue.get(job).attempt) == ("ready", 0)
+
+
+def test_abandoned_handlers_count_only_while_they_run(client, background, monkeypatch):
+    monkeypatch.setattr("conclave._job.STOP_PATIENCE", 0.01)
+    monkeypatch.setattr("conclave._worker._MIN_ABANDONED", 2)
+    queue, gates = client.queue("q"), {name: threading.Event() for name in "ab"}
+    worker = background(queue.work, lambda job: gates[job.text].wait())
+    for body in "aabb":
+        queue.enqueue(body, job_timeout=0.1, max_attempts=1)
+        until(lambda: queue.stats().ready + queue.stats().claimed == 0)
+        if queue.stats().dead == 2:
+            gates["a"].set()
+    assert not worker.done()
+    queue.enqueue("b", job_timeout=0.1, max_attempts=1)
+    assert isinstance(worker.exception(), conclave.HandlersAbandoned) and queue.stats().dead >= 4
+    gates["b"].set()
 
 
 def test_closing_the_client_costs_a_job_no_attempt(client, settings, background):

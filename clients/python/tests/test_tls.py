@@ -22,6 +22,17 @@ def test_misconfiguration_is_explained(node):
             client.get("k")
 
 
+def test_invalid_files_do_not_replace_valid_ones(node, tmp_path, caplog):
+    cacert = tmp_path / "ca.pem"
+    cacert.write_bytes((node.directory / "data/fixtures/client/cert.pem").read_bytes())
+    with conclave.Client(node.url, cacert=cacert) as client:
+        for damage in (lambda: cacert.write_text("half"), cacert.unlink):
+            damage()
+            client.watch("k").close()  # a stream does not return its connection
+            assert client.get("k") is None
+    assert "using the previous certificates" in caplog.text
+
+
 def test_interrupted_write_does_not_break_other_connections(node, monkeypatch):
     stop, sendall = conclave.Stop(), ssl.SSLSocket.sendall
 

@@ -1,8 +1,11 @@
 """The JSON lines that both conformance drivers read and write."""
 
 import contextvars
+import ctypes
+import functools
 import json
 import logging
+import os
 import signal
 import sys
 import threading
@@ -18,8 +21,24 @@ def emit(request_id, fields=None, error=None):
     message = {"id": request_id, **(fields or {})}
     if error is not None:
         message |= {"error": getattr(error, "reason", type(error).__name__), "message": str(error)}
+        message |= {
+            "ran": getattr(error, "ran", False),
+            "completed": isinstance(error, conclave.LostAfterBlock),
+        }
     with _writing:
         print(json.dumps(message), flush=True)
+
+
+class _ErrorEvents(logging.Handler):
+    def emit(self, record):
+        emit(0, {"event": "logged", "message": record.getMessage()})
+
+
+def settings():
+    """Sets up the logger, and returns the arguments for the client."""
+    for handler in (_ErrorEvents(logging.ERROR), logging.StreamHandler()):
+        logging.getLogger("conclave").addHandler(handler)
+    return {"job_headers": inject, "exit_on_loss": "DRIVER_EXIT_ON_LOSS" in os.environ}
 
 
 def stall(hold):
@@ -57,11 +76,51 @@ locks = {}
 """The lock objects that blocks share, by name."""
 
 
+def wrapped(function):
+    @functools.wraps(function)
+    def wrapper(owner):
+        return function(owner)
+
+    return wrapper
+
+
+def keep_the_gil():
+    while True:
+        ctypes.PyDLL(None).sleep(3600)
+
+
+class ApplicationError(Exception):
+    reason = "APPLICATION"
+
+
+class BlockRequest:
+    def __init__(self, request):
+        self.request, self.name = request, request.name
+        self.grant, self.form = request.fields["grant"], request.fields["form"]
+        self.ttl, self.linger = (request.fields.get(field, 0) / 1000 for field in ("ttl_ms", "linger_ms"))
+        self.finished, self.failure = threading.Event(), ""
+
+    def worker_options(self):
+        return self.request.work_options() | {"claim_for": self.ttl}
+
+    def emit(self, event):
+        emit(self.request.id, {"event": event})
+
+    def finish(self, failure):
+        self.failure = failure
+        self.finished.set()
+
+    def result(self):
+        if self.failure:
+            raise ApplicationError(self.failure)
+
+
 class Request:
     def __init__(self, line):
         self.fields = json.loads(line)
         self.id, self.op = self.fields["id"], self.fields["op"]
         self.name, self.key, self.value = (self.fields.get(field, "") for field in ("name", "key", "value"))
+        self.jobs = {}
 
     def seconds(self, **fields):
         return {name: self.fields[field] / 1000 for name, field in fields.items() if field in self.fields}
@@ -81,6 +140,10 @@ class Request:
             return client.txn(then=[conclave.txn.Enqueue(self.name, self.value)])
         headers = {"traceparent": self.key} if self.key else None
         return client.queue(self.name).enqueue(self.value, headers=headers)
+
+    def owner(self):
+        """Returns the hold or job that `of` and `job` name."""
+        return self.earlier().jobs[self.fields["job"]] if "job" in self.fields else self.earlier().hold
 
     def job_of(self, result):
         return {"job": result.results[0] if self.fields.get("txn") else result}
@@ -104,6 +167,7 @@ class Request:
             emit(self.id, {"event": "lost"}, error)
 
     def emit_job(self, job):
+        self.jobs[job.id] = job
         fields = {"job": job.id, "value": job.text, "attempt": job.attempt, "token": job.token}
         emit(self.id, {"event": "job", **fields})
 

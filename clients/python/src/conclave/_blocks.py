@@ -13,13 +13,18 @@ until all have exited.
 
 import contextlib
 import os
+import sys
 import threading
+import weakref
+from collections.abc import Callable
 from dataclasses import dataclass
 from dis import opname
+from functools import partial
 from types import FrameType
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar, cast
 
 T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
 
 _STACK_ENTRIES = (
     contextlib.ExitStack.enter_context.__code__,
@@ -97,6 +102,11 @@ class Blocks(Generic[T]):
         with _lock:
             self._open.append(entry)
 
+    def discard(self, value: T) -> None:
+        """Forgets a block whose entry was interrupted."""
+        with _lock:
+            self._open[:] = [entry for entry in self._open if entry.value is not value]
+
     def exit(self, caller: FrameType | None) -> tuple[list[T], bool]:
         """Returns the values of the blocks that may be exiting, and whether all of them have exited now."""
         with _lock:
@@ -130,6 +140,38 @@ class Blocks(Generic[T]):
                 break
             wrappers, caller = (*wrappers, _receiver(caller)), caller.f_back
         return None
+
+
+_lookup = threading.local()
+
+
+class _ObservedExit:
+    def __init__(self, method: Callable[..., Any]) -> None:
+        self._method = method
+
+    def __get__(self, instance: object, owner: object = None) -> Callable[..., Any]:
+        if instance is None:
+            return self._method
+        bound = partial(self._method, instance)
+        _lookup.last = id(sys._getframe().f_back), weakref.ref(bound)
+        return bound
+
+
+def observed(method: F) -> F:
+    """Decorates an `__exit__`, so that `end_of_statement` works.
+
+    An exception from a signal handler can end the method before its first line. But a `with` statement
+    looks the method up right before it calls `__enter__`, and drops the result when it ends.
+    """
+    return cast(F, _ObservedExit(method))
+
+
+def end_of_statement(caller: FrameType | None) -> Callable[[], bool] | None:
+    """Returns a function that reports whether the `with` statement that `caller` is entering has ended."""
+    frame, bound = vars(_lookup).pop("last", (None, None))
+    if caller is None or frame != id(caller) or bound() is None or not _enters_with(caller):
+        return None
+    return lambda: bound() is None
 
 
 def caller_of(frame: FrameType | None) -> FrameType | None:

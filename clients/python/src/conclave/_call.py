@@ -36,6 +36,7 @@ class Call(Generic[Req, Res]):
         self.sends = 0
         self.in_doubt = False
         """Whether the request may have taken effect, although no response says so."""
+        self.succeeded = False
         self._end_id: Callable[[], None] = lambda: None
         self._core = core
         self._method = method
@@ -133,7 +134,7 @@ class Call(Generic[Req, Res]):
             if had_no_effect(error) and not (self._wait and queued):
                 self.in_doubt = doubted
             raise
-        self.in_doubt = False
+        self.succeeded, self.in_doubt = True, False
         if leader:
             self._core.nodes.follow(node, leader)
         return cast(Res, response)

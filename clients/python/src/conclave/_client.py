@@ -17,6 +17,7 @@ from ._counter import Counter
 from ._discovery import Instance, Status, to_status
 from ._election import Election
 from ._enqueue import JobHeaders, check_hook
+from ._exit import load_timers
 from ._health import Check, to_function
 from ._kv import Event, Guards, KeyValue, Snapshot, key_value, to_guards
 from ._lease import DEFAULT_TTL, MIN_TTL
@@ -56,6 +57,8 @@ class Client:
 
     `job_headers(headers)` adds headers, such as a trace context, to each job that the client enqueues, also
     in a transaction. A job's own headers take precedence. It does not apply to schedules.
+
+    With `exit_on_loss`, the process exits with code 4 if code keeps running under a lost lock or term.
     """
 
     def __init__(
@@ -72,11 +75,15 @@ class Client:
         timeout: Seconds = 10,
         job_headers: JobHeaders | None = None,
         identity: str | None = None,
+        exit_on_loss: bool = False,
     ) -> None:
         self._job_headers = check_hook(job_headers)
+        files = (cacert, cert, key)
         self._core = Core(
-            configure(endpoints, namespace, user, password, (cacert, cert, key), ssl_context, identity)
+            configure(endpoints, namespace, user, password, files, ssl_context, identity, exit_on_loss)
         )
+        if exit_on_loss:
+            load_timers()  # which warns if there are none
         self._caller = Caller(self._core, check_seconds("timeout", timeout, 0.001))
         self._pool = Pool(self._core)
         self._balancers: dict[str, Balancer] = {}
@@ -88,7 +95,11 @@ class Client:
         return view
 
     def close(self) -> None:
-        """Releases everything that the client holds, interrupts its calls, and stops its threads."""
+        """Releases everything that the client holds, interrupts its calls, and stops its threads.
+
+        Open blocks are signaled, and get 2 s to end. The grant of one that takes longer is no longer
+        renewed, and is released when the block ends.
+        """
         self._core.close()
 
     def __enter__(self) -> Self:

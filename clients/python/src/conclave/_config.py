@@ -3,10 +3,11 @@
 import os
 import ssl
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
+from ._tls import Certificates
 from .errors import InvalidArgument
 
 FilePath = str | os.PathLike[str]
@@ -50,8 +51,10 @@ class Config:
     namespace: str
     user: str
     password: str = field(repr=False)
-    tls: ssl.SSLContext | None
+    tls: Callable[[], ssl.SSLContext] | None
+    """Returns the context for a new connection."""
     identity: str
+    exit_on_loss: bool
 
 
 def _setting(value: FilePath | None, name: str) -> str:
@@ -64,16 +67,18 @@ def configure(
     user: str | None,
     password: str | None,
     files: tuple[FilePath | None, FilePath | None, FilePath | None],
-    tls: ssl.SSLContext | None,
+    context: ssl.SSLContext | None,
     identity: str | None,
+    exit_on_loss: bool,
 ) -> Config:
-    if tls is not None and any(files):
+    if context is not None and any(files):
         raise InvalidArgument("set either ssl_context, or cacert, cert and key")
     cacert, cert, key = map(_setting, files, ("CACERT", "CERT", "KEY"))
+    tls = None if context is None else _fixed(context)
     if tls is None and (cacert or cert or key):
-        tls = load_tls(cacert, cert, key)
+        tls = Certificates(cacert, cert, key)
     if tls is None and _setting(None, "INSECURE_TRANSPORT").lower() in ("false", "f", "0"):
-        tls = ssl.create_default_context()
+        tls = _fixed(ssl.create_default_context())
 
     if endpoints is None:
         endpoints = _setting(None, "ENDPOINTS") or "127.0.0.1:7400"
@@ -85,7 +90,7 @@ def configure(
         if tls and endpoint.url.startswith("http://"):
             raise InvalidArgument(f"the TLS settings require https:// endpoints, not {endpoint.url}")
     if tls is None and any(endpoint.secure for endpoint in parsed):
-        tls = ssl.create_default_context()
+        tls = _fixed(ssl.create_default_context())
 
     name, secret = _setting(user, "USER"), _setting(password, "PASSWORD")
     if not secret:
@@ -96,8 +101,14 @@ def configure(
         raise InvalidArgument("a password requires a user; set user or CONCLAVE_USER")
     if not isinstance(identity, str | None):
         raise TypeError(f"identity must be a str, not {type(identity).__name__}")
+    if not isinstance(exit_on_loss, bool):
+        raise TypeError(f"exit_on_loss must be a bool, not {type(exit_on_loss).__name__}")
     namespace = _setting(namespace, "NAMESPACE") or "default"
-    return Config(parsed, namespace, name, secret, tls, identity or _program_name())
+    return Config(parsed, namespace, name, secret, tls, identity or _program_name(), exit_on_loss)
+
+
+def _fixed(context: ssl.SSLContext) -> Callable[[], ssl.SSLContext]:
+    return lambda: context
 
 
 def _program_name() -> str:
@@ -106,20 +117,3 @@ def _program_name() -> str:
     else:
         name = os.path.basename(sys.argv[0]) if sys.argv else ""
     return name[:60] if name.isprintable() and name not in ("", "-", "-c") else "python"
-
-
-def load_tls(cacert: str, cert: str, key: str) -> ssl.SSLContext:
-    if key and not cert:
-        raise InvalidArgument("a key requires a client certificate; set cert or CONCLAVE_CERT")
-    try:
-        context = ssl.create_default_context(cafile=cacert or None)
-    except OSError as error:
-        raise InvalidArgument(f"cannot load the CA file {cacert!r}: {error}") from None
-    # Python 3.13 sets this flag, which rejects many private CAs that the CLI accepts.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    try:
-        if cert:
-            context.load_cert_chain(cert, key or None, password="")
-    except OSError as error:
-        raise InvalidArgument(f"cannot load the certificate {cert!r} with key {key!r}: {error}") from None
-    return context

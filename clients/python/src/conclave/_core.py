@@ -3,8 +3,10 @@
 import math
 import os
 import socket
+import threading
 import weakref
-from threading import get_ident
+from contextvars import ContextVar
+from functools import partial
 from typing import Protocol
 
 from . import api
@@ -17,10 +19,14 @@ from ._nodes import Nodes
 from ._signal import Signal, scope
 from ._threads import Threads
 from ._transport import close_inherited_connections
-from .errors import Closed, SessionLost
+from .errors import Closed, Error, SessionLost
 
 _CLOSE_TIMEOUT = 3.0
 _CLEANUP_TIMEOUT = 2.0
+REVOKE_TIMEOUT = 3.0
+
+outlives_close: ContextVar[bool] = ContextVar("conclave.outlives_close", default=False)
+"""Whether the current call gives up a grant of a closed session. Nothing interrupts such a call."""
 
 _cores: weakref.WeakSet["Core"] = weakref.WeakSet()
 
@@ -29,9 +35,11 @@ class OpenLease(Protocol):
     """What the client needs to end a lease when it closes or forks."""
 
     ended: Signal
+    claims_jobs: bool
 
     def alive(self) -> bool: ...
-    def close(self) -> None: ...
+    def end(self, error: Error) -> None: ...
+    def close(self, patience: float, thread: int) -> None: ...
 
 
 class Core:
@@ -65,41 +73,58 @@ class Core:
 
     def signals(self) -> tuple[Signal, ...]:
         """Returns the signals that interrupt a call of the current thread."""
-        return (*scope.get(), self.closed)
+        return () if outlives_close.get() else (*scope.get(), self.closed)
 
     def delay_close(self, done: Signal, *, in_this_thread: bool = False) -> None:
         """Makes `close` wait briefly for a task that needs its session to clean up after `closing`."""
-        self._cleanups[done] = get_ident() if in_this_thread else None
+        self._cleanups[done] = threading.get_ident() if in_this_thread else None
         done.subscribe(lambda: self._cleanups.pop(done, None))
 
     def close(self) -> None:
         error = Closed("the client is closed; create a new one")
         if not self.closing.fire(error):
             return
+        deadline, closed = now() + _CLEANUP_TIMEOUT, dict[OpenLease, Signal]()
         try:
             try:
-                deadline = now() + _CLEANUP_TIMEOUT
-                # A task may add another: an ack that is in flight claims the next job.
-                while (pending := self._cleanups.copy()) and now() < deadline:
-                    for done, thread in pending.items():
-                        if thread != get_ident():  # a signal handler blocks the task that it interrupted
-                            done.wait(deadline - now())
-                        self._cleanups.pop(done, None)
+                # A worker needs its session to return its jobs, and their handlers may be in other blocks.
+                closed |= self._close_leases({each for each in self.leases.copy() if not each.claims_jobs})
+                self._await_cleanups(deadline)
             finally:  # also after a KeyboardInterrupt
-                leases = self.leases.copy()
-                for lease in leases:
-                    if lease.alive():  # reads the clock, because an expired session must not be revoked
-                        lease.ended.fire(error)
-            for revoked in [self.threads.spawn(lease.close) for lease in leases]:
-                revoked.wait()
+                closed |= self._close_leases(self.leases - closed.keys(), deadline - now())
+            for done in closed.values():
+                done.wait(deadline + REVOKE_TIMEOUT - now())
         finally:
             self.closed.fire(error)
             for node in self.nodes.all:
                 node.transport.close()
-        deadline = now() + _CLOSE_TIMEOUT
-        for pool in (self.handlers, self.threads):
-            pool.close(max(deadline - now(), 0.1))
+        deadline = now() + (0 if self.leases else _CLOSE_TIMEOUT)  # open blocks have had their time
+        if running := sum(pool.close(max(deadline - now(), 0.1)) for pool in (self.handlers, self.threads)):
+            log.warning("%d threads, such as those of open blocks, are still running after close()", running)
         log.flush()
+
+    def _close_leases(
+        self, leases: set[OpenLease], patience: float = _CLEANUP_TIMEOUT
+    ) -> dict[OpenLease, Signal]:
+        """Ends sessions in this process, and starts to revoke them."""
+        for lease in leases:
+            lease.end(self.closing.error or Closed("the client is closed"))
+        closed = {}
+        for lease in leases:
+            close = partial(lease.close, patience, threading.get_ident())
+            try:
+                closed[lease] = self.threads.spawn(close)
+            except RuntimeError:  # some versions of Python start no thread in an atexit function
+                close()
+        return closed
+
+    def _await_cleanups(self, deadline: float) -> None:
+        # A task may add another: an ack that is in flight claims the next job.
+        while (pending := self._cleanups.copy()) and now() < deadline:
+            for done, thread in pending.items():
+                if thread != threading.get_ident():  # a signal handler blocks the task that it interrupted
+                    done.wait(deadline - now())
+                self._cleanups.pop(done, None)
 
     def _reset_in_child(self) -> None:
         inherited = self.leases

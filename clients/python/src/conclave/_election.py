@@ -11,11 +11,13 @@ from ._grants import Key
 from ._lease import Lease
 from ._log import log
 from ._method import Unary
+from ._owned import mark_ran
+from ._results import finished, outcome
 from ._signal import Signal, Stop, pause, signal_of
 from ._stream import REOPEN_IDLE, Feed, Stream
 from ._tenure import Ask, Source, Tenure
 from ._values import Data, Payload, Seconds, check_name, check_seconds, from_value, number, to_value
-from .errors import Canceled, Error, LimitExceeded, Lost, OutcomeUnknown, Unavailable
+from .errors import Canceled, Error, LimitExceeded, Lost, Unavailable
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +51,7 @@ class Term(Tenure):
 
     def resign(self) -> None:
         """Ends the term. Raises LockLost if it was lost before. Further calls do nothing."""
-        self._leave()
+        self._give_up()
 
 
 class _Campaign(Ask[api.CampaignRequest, api.CampaignResponse]):
@@ -103,19 +105,40 @@ class Election:
         """Calls `lead(term)` whenever this process is elected, and campaigns again after a loss or outage.
 
         `lead` must return when `term.lost` is set, which `stop` also does. If it returns or raises while
-        it still leads, `run` resigns and does the same.
+        it still leads, `run` resigns and does the same. It raises TypeError if `lead` returns an awaitable
+        or a generator.
         """
         if inspect.iscoroutinefunction(lead):
             raise TypeError("lead is a coroutine function; use conclave.aio.Client")
-        encoded, stopped, backoff = to_value(value), signal_of(stop), Backoff()
+        terms = list[Term]()
+        try:
+            self._run(lead, to_value(value), priority, signal_of(stop), terms)
+        except Error as error:
+            if terms:
+                mark_ran(error)
+            raise
+
+    def _run(
+        self,
+        lead: Callable[[Term], object],
+        value: api.Value,
+        priority: int,
+        stopped: Signal,
+        led: list[Term],
+    ) -> None:
+        def serve(term: Term) -> object:
+            led[:] = [term]
+            return lead(term)
+
+        backoff = Backoff()
         while not stopped.fired:
             began = now()
             try:
-                term = self._campaign(encoded, priority, None, stopped)
+                term = self._campaign(value, priority, None, stopped)
             except (Lost, Unavailable, LimitExceeded, Canceled) as error:
                 setback: Error | None = error
             else:
-                setback = _serve(term, lead, stopped)
+                setback = _serve(term, serve, stopped)
             if setback is None or stopped.fired:
                 return
             log.warning("campaigning again for %r: %s", self.name, setback)
@@ -151,23 +174,13 @@ def _serve(term: Term, lead: Callable[[Term], object], stopped: Signal) -> Error
     # The term lasts until `lead` has returned, so that the next leader does not overlap with it.
     unsubscribe = stopped.subscribe(lambda: term.lost._signal.fire(Canceled("the leader is stopping")))
     try:
-        lead(term)
+        with term:
+            finished(outcome(lead(term)))
     except Error as error:
-        loss = _resign(term)
-        if loss is None and not (stopped.fired and isinstance(error, Canceled)):
+        if isinstance(loss := term._loss or term.lost.error, Lost):
+            return loss
+        if not (stopped.fired and isinstance(error, Canceled)):
             raise
-        return loss
-    except BaseException as error:
-        term._exit(error)
-        raise
     finally:
         unsubscribe()
-    return _resign(term)
-
-
-def _resign(term: Term) -> Error | None:
-    try:
-        term.resign()
-    except (Lost, Unavailable, OutcomeUnknown) as error:
-        return error
     return None

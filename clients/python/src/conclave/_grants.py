@@ -2,11 +2,12 @@
 
 import math
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from . import api
 from ._clock import margin, now
 from ._log import log
+from ._method import Unary
 from ._signal import Signal
 from ._values import number
 from .errors import ClaimLost, Error, LockLost, Lost, SessionLost
@@ -86,6 +87,10 @@ class Grant(Expiring):
     def __init__(self, key: Key, session: Expiring) -> None:
         super().__init__()
         self.key = key
+        self.time_limit = math.inf
+        """When a job's attempt ends, however long its claim lasts."""
+        self.release: tuple[Unary[Any, Any], dict[str, Any]] | None = None
+        """The call that gives up a lock or term."""
         self._session = session
 
     def expired(self, late: float) -> Error:
@@ -94,6 +99,8 @@ class Grant(Expiring):
     def alive(self) -> bool:
         if not self._session.alive():
             self.end_with_session()  # the thread that ended the session may not have got this far
+        if now() >= self.time_limit:
+            end_lost(self, self.key.loss("timed out"))
         return super().alive()
 
     def end_with_session(self) -> None:

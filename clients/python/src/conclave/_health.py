@@ -2,14 +2,16 @@
 
 import inspect
 import socket
+import ssl
 from collections.abc import Callable
-from functools import partial
+from functools import lru_cache, partial
 from urllib.parse import urlsplit
 
-from ._config import FilePath, load_tls
+from ._config import FilePath
 from ._core import Core
 from ._discovery import Status
 from ._signal import Signal, interrupted_by, wait_any
+from ._tls import Certificates
 from .errors import Canceled, InvalidArgument
 
 Check = str | Callable[[], object]
@@ -41,12 +43,15 @@ def to_function(check: Check, address: str, every: float, cacert: FilePath | Non
 def _http_check(url: str, timeout: float, cacert: FilePath | None) -> Callable[[], None]:
     from urllib import error, request  # it takes long to import
 
-    tls = load_tls(str(cacert), "", "") if cacert else None
-    opener = request.build_opener(request.ProxyHandler({}), request.HTTPSHandler(context=tls))
+    tls = Certificates(str(cacert), "", "") if cacert else lambda: None
+
+    @lru_cache(1)
+    def opener(context: ssl.SSLContext | None) -> request.OpenerDirector:
+        return request.build_opener(request.ProxyHandler({}), request.HTTPSHandler(context=context))
 
     def get() -> None:
         try:
-            opener.open(url, timeout=timeout).close()
+            opener(tls()).open(url, timeout=timeout).close()
         except error.HTTPError as response:
             response.close()
             if response.code >= 400 or "location" in response.headers:  # the latter is a redirect loop

@@ -1,7 +1,7 @@
 """Request IDs, which make retries idempotent."""
 
+import itertools
 import os
-import threading
 from collections.abc import Callable
 
 from . import api
@@ -9,36 +9,41 @@ from . import api
 _MAX_LAG = 1024
 
 
-class RequestIDs:
-    """Issues IDs, and tracks the lowest one that is still open."""
+class _Series:
+    """The requests of one client ID."""
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()  # protects the fields below
-        self._restart()
+        self.client = os.urandom(12).hex()
+        self.sequences = itertools.count(1)
+        self.issued = 0  # at most the highest sequence
+        self.open: dict[object, int] = {}
 
-    def _restart(self) -> None:
-        self._client = os.urandom(12).hex()
-        self._sequence = 0
-        self._open: dict[int, None] = {}  # in ascending order
+
+class RequestIDs:
+    """Issues IDs, and tracks the lowest one that is still open.
+
+    Like Signal, it takes no lock, because a signal handler or the garbage collector may make a call.
+    """
+
+    def __init__(self) -> None:
+        self._series = _Series()
 
     def retire(self, used: api.RequestId) -> None:
         """Makes later requests use another client ID than that of an earlier one."""
-        with self._lock:
-            if self._client == used["client"]:
-                self._restart()
+        if self._series.client == used["client"]:
+            self._series = _Series()
 
     def begin(self) -> tuple[api.RequestId, Callable[[], None]]:
         """Returns a new ID, and the function to call once it will not be sent again."""
-        with self._lock:
-            if self._open and self._sequence - next(iter(self._open)) >= _MAX_LAG:
-                self._restart()
-            sequence = self._sequence = self._sequence + 1
-            client, pending = self._client, self._open
-            pending[sequence] = None
-            lowest = next(iter(pending))
+        series, key = self._series, object()
+        series.open[key] = series.issued + 1  # a lower bound, so that no later request declares it done
+        series.open[key] = series.issued = sequence = next(series.sequences)
+        lowest = min(series.open.copy().values())
 
         def end() -> None:
-            with self._lock:
-                pending.pop(sequence, None)
+            series.open.pop(key, None)
 
-        return {"client": client, "sequence": sequence, "doneBelow": lowest}, end
+        request_id: api.RequestId = {"client": series.client, "sequence": sequence, "doneBelow": lowest}
+        if sequence - lowest >= _MAX_LAG - 1:
+            self.retire(request_id)
+        return request_id, end

@@ -1,19 +1,19 @@
 """A claimed job, and the run of its handler."""
 
-import inspect
 import math
 import traceback
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Protocol
 
 from . import api
 from ._call import call
 from ._clock import MAX_SLEEP, margin, now
 from ._grants import Grant, end_lost
-from ._lease import Lease
 from ._log import log
 from ._method import Unary
 from ._owned import Fenced
+from ._results import rejection
+from ._running import Running, Unrunnable
 from ._signal import Signal, interrupted_by, wait_any
 from ._values import (
     Data,
@@ -26,10 +26,11 @@ from ._values import (
     to_duration,
     to_value,
 )
-from .errors import Canceled, Closed, Error, InvalidArgument
+from ._waits import Wait
+from .errors import Canceled, Closed, Error, InvalidArgument, Lost, PermissionDenied, Unauthenticated
 
 STOP_PATIENCE = 2.0
-"""How long a handler may take to return after its grace period, before its job is returned anyway."""
+"""How long a handler may take to return after its signal, before it is abandoned."""
 
 _MAX_REASON = 1024
 _MAX_STACK = 8 << 10
@@ -73,9 +74,9 @@ class Job(Fenced, Payload):
         self._report = report
 
     def progress(self, note: str) -> None:
-        """Stores a note of up to 1,024 bytes, which the console and `Queue.get` show."""
+        """Stores a note, which the console and `Queue.get` show. It is cut to 1,024 printable bytes."""
         self.check()
-        self._report(note)
+        self._report(_truncate(str(note)))
 
     def set_result(self, result: Data) -> None:
         """Sets up to 64 KiB that are stored with the ack, if the job is retained."""
@@ -111,71 +112,94 @@ AckAndClaim = Callable[[api.AckJobRequest], bool]
 """Acks a job and claims the next one in one commit. It returns False if the job still needs its ack."""
 
 
+class Owner(Protocol):
+    """What a run needs of its worker."""
+
+    handler: Callable[[Job], object]
+    stopping: Signal
+    grace_over: Signal
+
+    def fail(self, error: Exception) -> None: ...
+    def abandon(self, finished: Signal) -> None: ...
+
+
 class Run:
     """Supervises one job: it keeps the claim while the handler runs, and reports the outcome."""
 
-    def __init__(
-        self, lease: Lease, grant: Grant, claimed: api.ClaimedJob, sent: float, claim_for: float
-    ) -> None:
+    def __init__(self, wait: Wait[Any, Any], grant: Grant, claimed: api.ClaimedJob, claim_for: float) -> None:
+        lease, sent = wait.lease, wait.sent
         grant.until = sent + claim_for - margin(claim_for)
+        if "timeout" in claimed:
+            grant.time_limit = wait.received + from_duration(claimed["timeout"])
         self._lease = lease
         self._grant = grant
         self._claim_for = claim_for
         self._job = Job(grant, claimed, self._send_extension)
+        self._running = self._job._running = Running(lease.supervisor, grant, claim_for)
         unconfirmed, may_start = claimed.get("unconfirmed", False), claimed.get("mayStart", False)
         self._doubtful = (unconfirmed and not may_start) or now() - sent > claim_for / 3
         self._confirm_at = now() + _CONFIRM_AFTER if unconfirmed else math.inf
-        self._timeout_at = now() + from_duration(claimed["timeout"]) if "timeout" in claimed else math.inf
         self._failure: BaseException | None = None
+        self._unrunnable: Exception | None = None
         self._settled = Signal()  # the outcome is reported or discarded
         lease.core.delay_close(self._settled)  # revoking the session would cost the job an attempt
 
-    def supervise(
-        self, handler: Callable[[Job], object], ack: AckAndClaim, stopping: Signal, grace_over: Signal
-    ) -> None:
+    def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
+        """Runs the job. Returns when its slot is free: its handler has ended, or is abandoned."""
         grant, closing = self._grant, self._lease.core.closing
-        stopped = stopping.fired or closing.fired
-        if stopped or (self._doubtful and not self._extend(grace_over)) or not grant.alive():
+        stopped = worker.stopping.fired or closing.fired
+        if stopped or (self._doubtful and not self._extend(worker.grace_over)) or not grant.alive():
             self._return("the worker could not start the job")
             return
-        finished = self._lease.core.handlers.spawn(lambda: self._handle(handler))
-        self._keep_claim(finished, grace_over, closing)
-        if not grant.alive():
-            self._settled.fire()
-            log.warning("the outcome of a job is discarded: %s", grant.ended.error)
-            wait_any((finished, grace_over))  # the handler still occupies its slot
-            finished.wait(STOP_PATIENCE)
-        elif finished.fired:
-            self._report(ack, stopping)
-        else:
+        finished = self._lease.core.handlers.spawn(lambda: self._handle(worker.handler))
+        self._keep_claim(math.inf, finished, worker.grace_over, closing)
+        patience = now() + STOP_PATIENCE
+        if signaled := grant.alive() and not finished.fired:
             why = closing.error or Canceled("the worker is stopping, and the grace period is over")
             self._job.lost._signal.fire(why)
-            if not wait_any((finished, closing), STOP_PATIENCE):
-                log.warning("the handler of %s ignores job.lost, and is still running", grant.key)
-            self._return("the worker was stopped")
+            self._keep_claim(patience, finished)
+        if self._unrunnable is not None:
+            worker.fail(self._unrunnable)
+        if grant.alive() and finished.fired:
+            if signaled or self._unrunnable is not None:  # even a success may be an early end
+                self._return("the worker was stopped")
+            else:
+                self._report(ack, worker.stopping.fired or closing.fired)
+            return
+        self._settled.fire()
+        if isinstance(loss := grant.ended.error, Lost):
+            log.warning("the outcome of a job is discarded: %s", loss)
+        if not finished.wait(patience - now()):
+            log.warning("the handler of %s ignores job.lost, and is abandoned", grant.key)
+            worker.abandon(finished)
 
     def _handle(self, handler: Callable[[Job], object]) -> None:
+        lease, key = self._lease, self._grant.key
+        lease.core.delay_close(self._settled, in_this_thread=True)  # the handler may close the client
         try:
-            if inspect.iscoroutine(result := handler(self._job)):
-                result.close()
-                raise TypeError("the handler returned a coroutine; use conclave.aio.Client")
+            if self._running.begin():
+                self._unrunnable = rejection(handler(self._job))
+        except Unrunnable as error:
+            self._unrunnable = error
         except BaseException as error:
             self._failure = error
+        self._running.stop()
+        if isinstance(self._grant.ended.error, Closed):  # the session was closed first
+            lease.give_up(api.NACK_JOB, self._request(reason="the worker was stopped", notFailed=True), key)
+        self._running.finish()
 
-    def _keep_claim(self, *until: Signal) -> None:
+    def _keep_claim(self, deadline: float, *until: Signal) -> None:
         """Extends the claim at half of its time. This thread does no I/O, so it signals an expiry on time."""
         grant, extension, not_before = self._grant, None, 0.0
-        while grant.alive() and not any(signal.fired for signal in until):
-            if now() >= self._timeout_at:
-                end_lost(grant, grant.key.loss("timed out", "LOST"))
-                return
+        while grant.alive() and now() < deadline and not any(signal.fired for signal in until):
             half = grant.until + margin(self._claim_for) - self._claim_for / 2
             due = max(min(half, self._confirm_at), not_before)
             if now() >= due:
                 if extension is None or extension.fired:
                     extension = self._lease.core.threads.spawn(self._extend)
                 due = not_before = now() + self._claim_for / 10
-            wait_any((grant.ended, *until), min(min(due, grant.until, self._timeout_at) - now(), MAX_SLEEP))
+            wake = min(due, deadline, grant.until, grant.time_limit)
+            wait_any((grant.ended, *until), min(wake - now(), MAX_SLEEP))
 
     def _extend(self, *signals: Signal) -> bool:
         try:
@@ -206,7 +230,7 @@ class Run:
         grant.extend(sent, self._claim_for)
         self._confirm_at = math.inf
 
-    def _report(self, ack: AckAndClaim, stopping: Signal) -> None:
+    def _report(self, ack: AckAndClaim, stopping: bool) -> None:
         match self._failure:
             case None if self._job._result is not None:
                 self._finish(api.ACK_JOB, ack, result=to_value(self._job._result))
@@ -218,7 +242,7 @@ class Run:
             case Bury() as bury:
                 reason = _truncate(str(bury) or "buried by its handler")
                 self._finish(api.BURY_JOB, reason=reason, stack=_stack(bury))
-            case Canceled() if stopping.fired:
+            case Canceled() | Closed() if stopping:
                 self._return("the worker was stopped")
             case failure:
                 log.error("%s failed in attempt %d", self._grant.key, self._job.attempt, exc_info=failure)
@@ -227,15 +251,20 @@ class Run:
     def _return(self, reason: str) -> None:
         self._finish(api.NACK_JOB, reason=reason, notFailed=True)
 
-    def _finish(self, method: Unary[Any, Any], ack: AckAndClaim | None = None, **fields: object) -> None:
+    def _request(self, **fields: object) -> Any:
         key = self._grant.key
-        request: Any = {"queue": key.name, "jobId": key.job, "receipt": key.token, **fields}
+        return {"queue": key.name, "jobId": key.job, "receipt": key.token, **fields}
+
+    def _finish(self, method: Unary[Any, Any], ack: AckAndClaim | None = None, **fields: object) -> None:
+        key, request = self._grant.key, self._request(**fields)
         self._grant.ended.fire(Closed(f"{key} is finished", "RELEASED"))
         try:
             if ack is None or not ack(request):
                 self._send_outcome(method, request)
         except Error as error:
             log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)
+            if isinstance(error, PermissionDenied | Unauthenticated):
+                self._lease.abandon(f"the outcome of {key} could not be recorded: {error}")
         finally:
             self._settled.fire()
 

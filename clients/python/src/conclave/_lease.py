@@ -2,25 +2,29 @@
 
 import itertools
 import math
+import threading
 from collections.abc import Hashable
+from typing import Any
 
 from . import api
 from ._call import Caller, call
 from ._clock import Backoff, margin, now, slack
-from ._core import Core
+from ._core import REVOKE_TIMEOUT, Core, outlives_close
 from ._grants import Expiring, Grant, Grants, Key, end_lost, loss_of
 from ._keeper import MAX_CHECKED, Keeper
 from ._line import Line
 from ._log import log
-from ._signal import interrupted_by, pause, raise_if_fired, wait_any
+from ._method import Unary
+from ._running import Supervisor
+from ._signal import interrupted_by, isolated, pause, raise_if_fired, wait_any
 from ._stream import Feed
 from ._values import from_duration, number, to_duration
-from .errors import Closed, Error, NotUpgraded, OutcomeUnknown, SessionLost, Unavailable
+from .errors import Closed, Error, Lost, NotFound, NotUpgraded, OutcomeUnknown, SessionLost, Unavailable
 
 DEFAULT_TTL = 10.0
 MIN_TTL = 0.1
 
-_REVOKE_TIMEOUT = 3.0
+_BLOCK_PATIENCE = 2.0
 
 
 class Lease(Expiring):
@@ -31,12 +35,15 @@ class Lease(Expiring):
         self.ttl = from_duration(granted["ttl"])
         self.cluster = number(granted, "clusterId")
         self.grants = Grants(self)
+        self.supervisor = Supervisor(core, self, self.ttl, self._settle)
+        self.claims_jobs = False
         self.lines: dict[Hashable, Line] = {}
         self.asks = itertools.count(1)
         self.extend(sent, self.ttl)
         self.keeper = Keeper(self, sent)
         self._admissions = itertools.count()
         self._listening = False
+        self._unreleased: dict[Grant, bool] = {}  # what it held when it was closed
 
     @classmethod
     def open(cls, caller: Caller, ttl: float) -> "Lease":
@@ -85,6 +92,15 @@ class Lease(Expiring):
     def check(self) -> None:
         if not self.alive():
             raise_if_fired([self.ended])
+
+    def tend(self) -> None:
+        self.supervisor.tend()
+
+    def abandon(self, why: str) -> None:
+        """Stops the renewals, which would otherwise keep a grant that nobody uses."""
+        if self.alive():
+            self.supervisor.abandoned = True
+            self.ended.fire(SessionLost(why))
 
     def end_if_gone(self, error: Error) -> None:
         if error.reason in ("LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND", "SESSION_LOST"):
@@ -161,25 +177,55 @@ class Lease(Expiring):
         except Error as error:
             log.debug("cannot check the grants; the next renewal does: %s", error)
 
-    def close(self) -> None:
-        """Ends the session in this process, and then revokes its lease. A lost lease is left to expire."""
-        self._end()
-        if self not in self.core.leases or isinstance(self.ended.error, SessionLost):
-            return
-        try:
-            deadline = min(now() + _REVOKE_TIMEOUT, self.until + margin(self.ttl))
-            call(self.core, api.REVOKE_LEASE, api.RevokeLeaseRequest(leaseId=self.id), deadline)
-        except Error as error:
-            if not isinstance(error, Closed) and not error.reason.endswith("_NOT_FOUND"):
-                log.warning("cannot revoke session %d; it expires within %g s: %s", self.id, self.ttl, error)
-        self.core.leases.discard(self)
+    def close(self, patience: float = _BLOCK_PATIENCE, thread: int | None = None) -> None:
+        """Ends the session in this process, and revokes its lease once no block runs under its grants.
+
+        It waits for the blocks for `patience`, except for those of `thread`, by default the current one.
+        """
+        deadline = now() + patience
+        self.end()
+        self._settle()
+        if self in self.core.leases:
+            self.supervisor.await_blocks(deadline, thread or threading.get_ident())
 
     def discard(self) -> None:
         """Closes the session without waiting for the server."""
-        self._end()
+        self.end()
         if self in self.core.leases:
-            self.core.threads.spawn(self.close)
+            self.core.threads.spawn(self._settle)
 
-    def _end(self) -> None:
-        if self.alive():
-            self.ended.fire(Closed("the session is closed", "SESSION_CLOSED"))
+    def end(self, error: Error | None = None) -> None:
+        """Stops the renewals, and signals the blocks."""
+        if self.alive():  # reads the clock, because an expired session must not be revoked
+            self._unreleased = dict.fromkeys(self.grants.list(), True)
+            self.ended.fire(error or Closed("the session is closed", "SESSION_CLOSED"))
+        self.supervisor.closed.fire()
+
+    def _settle(self) -> None:
+        """Revokes a closed session. While it has open blocks, this releases only its other grants."""
+        if not (in_use := {block.grant for block in self.supervisor.blocks()}):
+            self.give_up(api.REVOKE_LEASE, {"leaseId": self.id}, f"session {self.id}")
+            self.core.leases.discard(self)
+            return
+        for grant in self._unreleased.copy():
+            unused = grant not in in_use and self._unreleased.pop(grant, False)
+            if unused and grant.release and not self.give_up(*grant.release, grant.key):
+                return
+
+    def give_up(self, method: Unary[Any, Any], request: dict[str, Any], what: object) -> bool:
+        """Makes a call for a closed session, even if the client is closed. A lost one is left to expire."""
+
+        def send() -> None:
+            outlives_close.set(True)
+            call(self.core, method, request, min(now() + REVOKE_TIMEOUT, self.until + margin(self.ttl)))
+
+        if self not in self.core.leases or isinstance(self.ended.error, SessionLost) or now() >= self.until:
+            return False
+        try:
+            isolated(send)
+        except (Lost, NotFound):
+            pass  # it has already ended
+        except Error as error:
+            log.warning("cannot give up %s; it expires within %g s: %s", what, self.ttl, error)
+            return False
+        return True

@@ -5,14 +5,15 @@ from contextvars import ContextVar
 from functools import wraps
 from inspect import currentframe, isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from types import TracebackType
-from typing import Any, ParamSpec, Self, TypeVar, cast
+from typing import Any, ParamSpec, TypeVar, cast
 
 from . import api
-from ._blocks import Blocks, caller_of
+from ._blocks import Blocks, caller_of, end_of_statement, observed
 from ._grants import Key
 from ._lease import Lease
 from ._method import Req, Res, Unary
 from ._owned import Candidates
+from ._results import finished
 from ._signal import Stop, signal_of
 from ._tenure import Ask, Source, Tenure
 from ._values import Seconds, check_count, check_name, check_seconds, number, to_duration
@@ -37,11 +38,11 @@ class Hold(Tenure):
 
     def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before. Further calls do nothing."""
-        self._leave()
+        self._give_up()
 
-    def __enter__(self) -> Self:
+    def _begin(self, gone: Callable[[], bool] | None) -> None:
+        super()._begin(gone)
         _enclosing.set((*(hold for hold in _enclosing.get() if not hold._left), self))
-        return self
 
 
 def _reference(key: Key) -> api.HoldRef:
@@ -144,26 +145,40 @@ class Lock:
         return self._source.acquire(Hold, lambda lease: self._ask(lease, self), self._timeout, self._stop)
 
     def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
-        """As a decorator, it holds the lock during each call. Use `with` if the function needs the hold."""
+        """As a decorator, it holds the lock during each call. Use `with` if the function needs the hold.
+
+        If the function returns a concurrent.futures.Future, the call waits for it. It raises TypeError for
+        a result whose code would run later: an awaitable, a generator, or a `contextmanager`.
+        """
         if iscoroutinefunction(function) or isgeneratorfunction(function) or isasyncgenfunction(function):
             raise TypeError("the function would run after the release; use `with`, or conclave.aio.Client")
 
         @wraps(function)
         def locked(*args: P.args, **kwargs: P.kwargs) -> T:
-            with self.acquire():
-                return function(*args, **kwargs)
+            with self:
+                return finished(function(*args, **kwargs))
 
         return locked
 
     def __enter__(self) -> Hold:
+        caller = caller_of(currentframe())
+        gone = end_of_statement(caller)
         hold = self.acquire()
-        self._blocks.enter(hold, caller_of(currentframe()))
-        return hold.__enter__()
+        try:
+            hold._begin(gone)
+            self._blocks.enter(hold, caller)
+            return hold
+        except BaseException:
+            hold._recover()
+            self._blocks.discard(hold)
+            raise
 
+    @observed
     def __exit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        Candidates(*self._blocks.exit(caller_of(currentframe())))._exit(raised)
+        holds, last = self._blocks.exit(caller_of(currentframe()))
+        (holds[0] if len(holds) == 1 else Candidates(holds, last))._exit(raised)
 
     def __repr__(self) -> str:
         return f"<Lock {self.name!r}>"

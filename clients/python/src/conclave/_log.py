@@ -49,9 +49,9 @@ class _Log:
     def error(self, message: str, *args: object, exc_info: BaseException | None = None) -> None:
         self._add(logging.ERROR, message, args, exc_info)
 
-    def flush(self) -> None:
+    def flush(self, timeout: float = _FLUSH_TIMEOUT) -> None:
         """Waits briefly until the pending records are written."""
-        if (writing := self._writing.get()).acquire(timeout=_FLUSH_TIMEOUT):
+        if (writing := self._writing.get()).acquire(timeout=timeout):
             writing.release()
             self._start()
 
@@ -79,6 +79,8 @@ class _Log:
         self._start()
 
     def _start(self) -> None:
+        if sys.is_finalizing():  # starting a thread would hang
+            return
         if self._pending and (writing := self._writing.get()).acquire(blocking=False):
             try:
                 threading.Thread(

@@ -8,7 +8,6 @@ from ._clock import Backoff, now
 from ._config import Config
 from ._log import log
 from ._nodes import Node
-from ._patching import Mutex
 from ._signal import Signal, wait_any
 from ._threads import Threads
 from ._transport import no_response
@@ -26,7 +25,6 @@ class Login:
         self._config = config
         self._threads = threads
         self._closed = closed
-        self._lock = Mutex()  # protects the fields below
         self._state = (0, "")  # the number of logins, and the token
         # One for each node, so that a silent node does not delay the requests that have failed over.
         self._pending: dict[Node, Signal] = {}
@@ -57,12 +55,15 @@ class Login:
             self._refresh(node, logins, deadline, signals)
 
     def _refresh(self, node: Node, logins: int, deadline: float, signals: tuple[Signal, ...]) -> None:
-        with self._lock.get():
-            if self._state[0] != logins:
-                return
-            if (done := self._pending.get(node)) is None:
-                done = self._pending[node] = Signal()
+        if self._state[0] != logins:
+            return
+        # No lock is taken, because a signal handler or the garbage collector may make a call.
+        if (done := self._pending.setdefault(node, own := Signal())) is own:
+            try:
                 self._threads.spawn(lambda: self._log_in(node, done))
+            except BaseException:
+                self._pending.pop(node, None)
+                raise
         wait_any((done, *signals), min(deadline - now(), _LOGIN_TIMEOUT))
         if not done.fired:
             raise no_response(f"{node.url}: the login timed out")
@@ -83,8 +84,7 @@ class Login:
             failure.reason = error.reason if isinstance(error, Unavailable) else failure.reason
         except Error as error:
             failure = None if error.reason == "AUTH_DISABLED" else error
-        with self._lock.get():
-            del self._pending[node]
-            if failure is None:
-                self._state = (self._state[0] + 1, token)
+        if failure is None:
+            self._state = (self._state[0] + 1, token)
+        self._pending.pop(node, None)
         done.fire(failure)

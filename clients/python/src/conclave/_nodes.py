@@ -48,11 +48,12 @@ class Nodes:
                 return
 
     def _move(self, source: Node, target: Node) -> None:
-        with self._lock:
+        moved = (target, Signal())
+        with self._lock:  # makes no call, so no signal handler or garbage collection runs under the lock
             node, left = self.current
             if node is not source or target is source:
                 return
-            self.current = (target, Signal())
+            self.current = moved
         log.debug("moving from %s to %s", source.url, target.url)
         left.fire()
         source.transport.close_idle()

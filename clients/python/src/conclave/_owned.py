@@ -1,15 +1,26 @@
 """What sessions, holds, terms and jobs have in common."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from inspect import currentframe
 from types import TracebackType
 from typing import Self
 
 from . import api
+from ._blocks import caller_of, end_of_statement, observed
 from ._clock import MAX_SLEEP, now
 from ._grants import Expiring, Grant
+from ._running import Running
 from ._signal import Signal, raise_if_fired
 from ._values import Seconds, to_timeout
-from .errors import Error, Lost
+from .errors import (
+    Error,
+    LockLost,
+    LockLostAfterBlock,
+    Lost,
+    LostAfterBlock,
+    SessionLost,
+    SessionLostAfterBlock,
+)
 
 
 class Loss:
@@ -59,6 +70,8 @@ class Owned:
 class Fenced(Owned):
     """A hold, term or job: something that can be the `guard` of a write."""
 
+    _running: Running
+
     def __init__(self, grant: Grant) -> None:
         super().__init__(grant)
         self._grant = grant
@@ -71,6 +84,9 @@ class Fenced(Owned):
     def _guard(self) -> api.Guard:
         if not self._grant.alive():
             raise_if_fired([self._grant.ended])
+        return self._unchecked_guard()
+
+    def _unchecked_guard(self) -> api.Guard:
         key = self._grant.key
         if key.kind == "KIND_MUTEX":
             return {"mutex": {"name": key.name, "token": key.token, "slot": key.slot}}
@@ -82,29 +98,57 @@ class Fenced(Owned):
         return f"<{type(self).__name__}: {self._grant.key}, token {self.token}, held={self.held}>"
 
 
+def mark_ran(error: BaseException | None) -> None:
+    """Records that an error leaves a block that had started. Each raise has its own copy of a loss."""
+    if isinstance(error, Error):
+        error.ran = True
+    elif isinstance(error, BaseExceptionGroup):
+        for each in error.exceptions:
+            mark_ran(each)
+
+
+def _after_block(error: Error) -> Error:
+    """Returns the error for the exit of a block that has returned normally."""
+    mark_ran(error)
+    if not isinstance(error, Lost) or isinstance(error, LostAfterBlock):
+        return error
+    kinds = {LockLost: LockLostAfterBlock, SessionLost: SessionLostAfterBlock}
+    return kinds.get(type(error), LostAfterBlock)(str(error), error.reason, error.info)
+
+
 class Block:
     """A context manager whose exit reports a loss, unless the block has raised an exception itself."""
 
     lost: Loss
     _left = False
     """Whether the block has ended, or may have."""
+    _loss: Error | None = None
+    """What its exit has found."""
+
+    def _begin(self, gone: Callable[[], bool] | None) -> None:
+        """Raises unless the block may start. `gone` reports that it has ended without an exit."""
 
     def _leave(self) -> None:
+        """Gives up what the block has held. Raises if that had ended before."""
         raise NotImplementedError
 
     def _exit(self, raised: BaseException | None) -> None:
         self._left = True
+        mark_ran(raised)
         try:
             self._leave()
         except Error as error:
+            self._loss = error
             if raised is None:
-                raise
+                raise _after_block(error) from None
             if str(error) != str(raised):
                 raised.add_note(f"conclave: {error}")
 
     def __enter__(self) -> Self:
+        self._begin(end_of_statement(caller_of(currentframe())))
         return self
 
+    @observed
     def __exit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:

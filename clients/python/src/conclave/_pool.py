@@ -6,34 +6,25 @@ from ._call import Caller
 from ._clock import now
 from ._core import Core
 from ._lease import Lease
-from ._patching import Mutex
 
 _IDLE_SECONDS = 5.0
 
 
 class Pool:
+    """Like Signal, it takes no lock, because a signal handler or the garbage collector may end a hold."""
+
     def __init__(self, core: Core) -> None:
         self._core = core
-        self._reset()
-
-    def _reset(self) -> None:
-        self._lock = Mutex()  # protects the fields below
-        self._idle: dict[float, list[tuple[Lease, float]]] = {}  # by TTL, oldest first
-        self._reaping = False
-        self._pid = os.getpid()
+        self._idle: dict[Lease, float] = {}  # since when; the caller that removes a session owns it
+        self._reapers: dict[int, object] = {}  # by process ID
 
     def take(self, caller: Caller, ttl: float) -> tuple[Lease, bool]:
         """Returns a session that nothing else uses, and whether it was used before."""
-        if self._pid != os.getpid():
-            self._reset()
-        while True:
-            with self._lock.get():
-                if not (idle := self._idle.get(round(ttl, 3))):
-                    break
-                lease, _ = idle.pop()
-            if lease.alive() and lease.until - now() > ttl / 3:
-                return lease, True
-            lease.discard()
+        for lease in reversed(self._idle.copy()):
+            if round(lease.ttl, 3) == round(ttl, 3) and self._idle.pop(lease, None) is not None:
+                if lease.alive() and lease.until - now() > ttl / 3:
+                    return lease, True
+                lease.discard()
         return Lease.open(caller, ttl), False
 
     def give_back(self, lease: Lease, clean: bool) -> None:
@@ -41,22 +32,19 @@ class Pool:
         if not (clean and lease.alive()) or lease.lines:
             lease.discard()
             return
-        with self._lock.get():
-            self._idle.setdefault(round(lease.ttl, 3), []).append((lease, now()))
-            if not self._reaping:
-                self._core.threads.spawn(self._reap)
-                self._reaping = True
+        self._idle[lease] = now()
+        self._start_reaper()
+
+    def _start_reaper(self) -> None:
+        if self._idle and self._reapers.setdefault(os.getpid(), own := object()) is own:
+            self._core.threads.spawn(self._reap)
 
     def _reap(self) -> None:
-        while not self._core.closing.wait(_IDLE_SECONDS / 5):
-            expired, oldest = list[Lease](), now() - _IDLE_SECONDS
-            with self._lock.get():
-                for idle in self._idle.values():
-                    while idle and idle[0][1] < oldest:
-                        expired.append(idle.pop(0)[0])
-                self._idle = {ttl: idle for ttl, idle in self._idle.items() if idle}
-                self._reaping = more = bool(self._idle)
-            for lease in expired:
-                lease.discard()
-            if not more:
+        while self._idle:
+            if self._core.closing.wait(_IDLE_SECONDS / 5):
                 return
+            for lease, since in self._idle.copy().items():
+                if now() - since > _IDLE_SECONDS and self._idle.pop(lease, None) is not None:
+                    lease.discard()
+        self._reapers.clear()
+        self._start_reaper()  # for a session that was added just before

@@ -11,6 +11,7 @@ from ._enqueue import JobHeaders, job_request, with_headers
 from ._job import Job
 from ._kv import Guards, to_guards
 from ._lease import DEFAULT_TTL, MIN_TTL
+from ._results import outcome
 from ._signal import Stop, signal_of
 from ._values import (
     Data,
@@ -250,8 +251,12 @@ class Queue:
 
         A job is acked when its handler returns, and retried when it raises; see also Later and Bury. Its
         claim, which lasts `claim_for` seconds, is extended meanwhile. After `stop` or KeyboardInterrupt,
-        handlers have `grace` seconds to finish. Then `job.lost` is set, and the unfinished jobs return to
-        the queue without losing an attempt.
+        handlers have `grace` seconds to finish. Then `job.lost` is set, and the job of each handler that
+        ends within 2 s returns to the queue without losing an attempt.
+
+        A handler that still runs 2 s after `job.lost` was set is abandoned, and frees its slot. With more
+        of those than `concurrency`, and more than 10, this raises HandlersAbandoned. It raises TypeError
+        if a handler returns an awaitable or a generator.
 
         With `around`, each handler runs within `with around(job):`, in the handler's thread.
         """
@@ -264,14 +269,24 @@ class Queue:
 
         def handle(job: Job) -> object:
             with around(job) if around else nullcontext():
-                return handler(job)
+                return outcome(handler(job))
 
-        Worker(
+        self._worker(handle, concurrency, claim_for, grace, ttl).run(signal_of(stop))
+
+    def _worker(
+        self,
+        handler: Callable[[Job], object],
+        concurrency: int,
+        claim_for: Seconds,
+        grace: Seconds,
+        ttl: Seconds,
+    ) -> Worker:
+        return Worker(
             self._caller,
             self.name,
-            handle,
+            handler,
             concurrency=check_count("concurrency", concurrency),
             claim_for=check_seconds("claim_for", claim_for, MIN_TTL),
             grace=check_seconds("grace", grace),
             ttl=check_seconds("ttl", ttl, MIN_TTL),
-        ).run(signal_of(stop))
+        )

@@ -5,15 +5,17 @@ import math
 import signal
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from queue import Empty, SimpleQueue
 from threading import TIMEOUT_MAX
-from typing import Self
+from typing import Self, TypeVar
 
 from ._os_signals import Handlers
 from ._patching import simple_queue
 from ._values import Seconds, to_timeout
 from .errors import Canceled, Error
+
+T = TypeVar("T")
 
 
 class Signal:
@@ -99,7 +101,15 @@ def interrupted_by(*signals: Signal) -> Iterator[None]:
     try:
         yield
     finally:
-        scope.reset(token)
+        with suppress(ValueError):  # after an interruption, this may run in another context
+            scope.reset(token)
+
+
+def isolated(function: Callable[[], T], *signals: Signal) -> T:
+    """Calls a function like `interrupted_by`. No exception from a signal handler can leave the scope set."""
+    context = copy_context()
+    context.run(scope.set, scope.get() + signals)
+    return context.run(function)
 
 
 @contextmanager

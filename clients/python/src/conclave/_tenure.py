@@ -1,8 +1,11 @@
 """The acquisition and release that locks and elections share."""
 
 import itertools
+import math
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, TypeVar
 
 from ._call import Caller
@@ -14,14 +17,16 @@ from ._method import Req, Res, Unary
 from ._owned import Block, Fenced
 from ._pool import Pool
 from ._retry import ATTEMPT_TIMEOUT
-from ._signal import Signal, interrupted_by, raise_if_fired
+from ._running import Running
+from ._signal import Signal, isolated, raise_if_fired
 from ._waits import Wait, wait_fields
-from .errors import Closed, Deadlock, Error, Lost, SessionLost, WaitTimeout
+from .errors import Closed, ClosedAfterBlock, Deadlock, Error, Lost, SessionLost, WaitTimeout
 
 T = TypeVar("T", bound="Tenure")
 
 _MIN_OPEN = 3.0
 """The minimum time for opening a session, which may include a TLS handshake and a login."""
+_NOT_HELD = ("STALE_TOKEN", "NOT_HELD", "NO_LEADER")
 
 
 class Ask(Wait[Req, Res]):
@@ -38,6 +43,22 @@ class Ask(Wait[Req, Res]):
     def give_back(self, key: Key) -> None:
         self.call(*self.release_call(key))
 
+    def drop(self) -> None:
+        """Releases a grant that an exception keeps from reaching the application."""
+        for grant in self.granted:
+            if grant.alive():
+                self.line.leaving = True
+                grant.ended.fire(_released(grant.key))
+                self.lease.core.threads.spawn(partial(self.release_quietly, grant.key))
+
+    def release_quietly(self, key: Key) -> None:
+        with suppress(Error):  # it has ended, or its release continues in the background
+            self.release(*self.release_call(key), math.inf)
+
+
+def _released(key: Key) -> Closed:
+    return Closed(f"{key} was released", "RELEASED")
+
 
 @dataclass(frozen=True)
 class Source:
@@ -53,30 +74,34 @@ class Source:
         began, opener = now(), self.caller
         if timeout:
             opener = Caller(opener.core, min(opener.timeout, max(timeout, _MIN_OPEN)))
-        with interrupted_by(stop):
-            while True:
-                raise_if_fired(self.caller.core.signals())
-                if isinstance(self.sessions, Pool):
-                    lease, reused = self.sessions.take(opener, self.ttl)
-                else:
-                    lease, reused = self.sessions, False
-                try:
-                    left = timeout and max(timeout - (now() - began), 0.001)
-                    return self._ask(tenure, ask(lease), left)
-                except BaseException as error:
-                    self.give_back(lease, clean=isinstance(error, WaitTimeout | Deadlock))
-                    revoked = isinstance(error, SessionLost) and error.reason != "SESSION_EXPIRED"
-                    # NOT_OWNER means that the session's user was deleted.
-                    revoked |= isinstance(error, Error) and error.reason == "NOT_OWNER"
-                    if not (reused and revoked and now() - began < ATTEMPT_TIMEOUT):
-                        raise
-                    log.debug("the idle session %d was revoked; using another", lease.id)
+        while True:
+            raise_if_fired((*self.caller.core.signals(), stop))
+            if isinstance(self.sessions, Pool):
+                lease, reused = isolated(partial(self.sessions.take, opener, self.ttl), stop)
+            else:
+                lease, reused = self.sessions, False
+            asked = None
+            try:
+                asked, left = ask(lease), timeout and max(timeout - (now() - began), 0.001)
+                return isolated(partial(self._ask, tenure, asked, left), stop)
+            except BaseException as error:
+                if asked is not None:
+                    asked.drop()
+                self.give_back(lease, clean=isinstance(error, WaitTimeout | Deadlock))
+                revoked = isinstance(error, SessionLost) and error.reason != "SESSION_EXPIRED"
+                # NOT_OWNER means that the session's user was deleted.
+                revoked |= isinstance(error, Error) and error.reason == "NOT_OWNER"
+                if not (reused and revoked and now() - began < ATTEMPT_TIMEOUT):
+                    raise
+                log.debug("the idle session %d was revoked; using another", lease.id)
 
     def _ask(self, tenure: type[T], ask: Ask[Any, Any], timeout: float | None) -> T:
         fields, wait, deadline = wait_fields(timeout, self.caller.deadline())
         _, (grant,) = ask.run(ask.request(fields), wait, deadline)
         granted = tenure(self, ask, grant)
-        granted.check()
+        if error := granted.lost.error:
+            granted._running.stop()
+            raise error
         return granted
 
     def give_back(self, lease: Lease, clean: bool) -> None:
@@ -92,6 +117,10 @@ class Tenure(Fenced, Block):
         self._source = source
         self._ask = ask
         self._releases = itertools.count()
+        self._overdue = False  # whether it has ended after hold-until
+        self._returns = itertools.count()
+        self._running = Running(ask.lease.supervisor, grant)
+        grant.release = ask.release_call(grant.key)
         grant.ended.subscribe(self._free_line)
 
     def _free_line(self) -> None:
@@ -128,9 +157,50 @@ class Tenure(Fenced, Block):
     def _releasable(self) -> "Tenure":
         return self
 
+    def _begin(self, gone: Callable[[], bool] | None) -> None:
+        try:
+            if not self._running.begin(gone, self._recover):
+                raise self._grant.ended.error or _released(self._grant.key)
+        except BaseException:
+            self._recover()
+            raise
+
+    def _exit(self, raised: BaseException | None) -> None:
+        if not self._is_collected(raised):
+            super()._exit(raised)
+
+    def _is_collected(self, raised: BaseException | None) -> bool:
+        """Ends the block of a generator that is collected on a thread that may guard a deadline."""
+        if collected := isinstance(raised, GeneratorExit) and self._ask.lease.core.threads.is_current():
+            self._recover()
+        return collected
+
     def _leave(self) -> None:
-        if self._end():
-            self._release()
+        """Ends the block. Its work is done, so only a loss is raised, not the failure of the release."""
+        supervisor = self._ask.lease.supervisor
+        try:
+            self._give_up()
+        except Error as error:
+            ended = self._grant.ended.error
+            if ended is None or ended.reason != "RELEASED":
+                if isinstance(error, Closed) and self._overdue:
+                    raise ClosedAfterBlock(str(error), error.reason) from None
+                raise
+            if isinstance(error, Lost) and (error.reason in _NOT_HELD or not supervisor.will_expire):
+                raise
+            if not supervisor.will_expire or not isinstance(error, Closed):
+                log.warning("the release of %s failed; it is retried or expires: %s", self._grant.key, error)
+
+    def _give_up(self, release: Callable[[], object] | None = None) -> None:
+        """Ends and releases it. A transaction passes `release`, which must lead to a call of `_release`."""
+        try:
+            if self._end():
+                (release or self._release)()
+        except Error:
+            raise
+        except BaseException:
+            self._recover()
+            raise
 
     def _end(self) -> bool:
         """Ends it in this process, unless that was done before. The caller must then call `_release`.
@@ -140,23 +210,48 @@ class Tenure(Fenced, Block):
         if next(self._releases):
             return False
         grant, ask = self._grant, self._ask
+        self._running.stop()
         ask.line.leaving = True
-        if not (grant.alive() and grant.ended.fire(Closed(f"{grant.key} was released", "RELEASED"))):
+        if not (grant.alive() and grant.ended.fire(_released(grant.key))):
+            self._overdue = now() >= ask.lease.until
             ask.line.leave()
-            self._source.give_back(ask.lease, False)
+            self._return_session(clean=False)
             raise_if_fired([grant.ended])
         return True
 
     def _release(self, done: bool = False) -> None:
         """Sends the release, unless a transaction has `done` it."""
-        key, ask, clean = self._grant.key, self._ask, False
+        key, ask = self._grant.key, self._ask
         try:
             if done:
                 ask.line.leave()
             else:
-                ask.release(*ask.release_call(key), self._source.caller.deadline())
-            clean = True
-        except Lost as error:
-            raise key.loss(error, error.reason) from None
-        finally:
-            self._source.give_back(ask.lease, clean)
+                isolated(partial(ask.release, *ask.release_call(key), self._source.caller.deadline()))
+        except Error as error:
+            self._return_session(clean=False)
+            if isinstance(error, Lost):
+                raise key.loss(error, error.reason) from None
+            raise
+        except BaseException:
+            self._recover()
+            raise
+        self._return_session(clean=True)
+
+    def _return_session(self, clean: bool) -> None:
+        self._running.finish()
+        if not next(self._returns):
+            self._source.give_back(self._ask.lease, clean)
+
+    def _recover(self) -> None:
+        """Ends it at any step at which an exception has interrupted its entry or exit. It does not block."""
+
+        def release() -> None:
+            if not self._running.finished.fired:
+                self._ask.release_quietly(self._grant.key)
+            self._return_session(clean=False)
+
+        next(self._releases)
+        self._left = self._ask.line.leaving = True
+        self._running.stop()
+        self._grant.ended.fire(_released(self._grant.key))
+        self._ask.lease.core.threads.spawn(release)

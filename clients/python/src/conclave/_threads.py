@@ -1,13 +1,15 @@
 """The background threads of a client."""
 
+import sys
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from contextvars import Context
 from queue import Empty, SimpleQueue
 
 from ._clock import now
 from ._log import log
-from ._patching import Mutex, simple_queue
+from ._patching import simple_queue
 from ._signal import Signal
 
 _IDLE_SECONDS = 10.0
@@ -16,27 +18,41 @@ _Inbox = SimpleQueue[tuple[Callable[[], object], Signal] | None]
 
 
 class Threads:
-    """An unbounded pool of daemon threads, so that a renewal never queues behind a wait."""
+    """An unbounded pool of daemon threads, so that a renewal never queues behind a wait.
+
+    Like Signal, it takes no lock, because a signal handler or the garbage collector may reenter it.
+    """
 
     def __init__(self) -> None:
-        self._lock = Mutex()  # protects the fields below
-        self._idle: list[_Inbox] = []
-        self._threads: list[threading.Thread] = []
+        self._idle: dict[_Inbox, bool] = {}  # the caller that removes an inbox owns its thread
+        self._threads: set[threading.Thread] = set()
         self._closed = False
 
     def spawn(self, task: Callable[[], object]) -> Signal:
         """Runs a task outside the caller's cancellation scope. Returns a signal for its end."""
         done = Signal()
-        with self._lock.get():
-            if self._idle:
-                self._idle.pop().put((task, done))
-                return done
-            inbox: _Inbox = simple_queue()
-            inbox.put((task, done))
-            thread = threading.Thread(target=self._serve, args=(inbox,), name="conclave", daemon=True)
-            thread.start()
-            self._threads = [*(each for each in self._threads if each.is_alive()), thread]
+        if sys.is_finalizing():  # no other thread runs anymore, and starting one would hang
+            done.fire()
+        else:
+            (self._take_idle() or self._start()).put((task, done))
         return done
+
+    def is_current(self) -> bool:
+        """Reports whether the caller runs on one of these threads."""
+        return threading.current_thread() in self._threads
+
+    def _take_idle(self) -> _Inbox | None:
+        with suppress(KeyError):
+            return self._idle.popitem()[0]
+        return None
+
+    def _start(self) -> _Inbox:
+        inbox: _Inbox = simple_queue()
+        thread = threading.Thread(target=self._serve, args=(inbox,), name="conclave", daemon=True)
+        thread.start()
+        self._threads.difference_update([each for each in self._threads.copy() if not each.is_alive()])
+        self._threads.add(thread)
+        return inbox
 
     def _serve(self, inbox: _Inbox) -> None:
         while work := self._next(inbox):
@@ -49,32 +65,23 @@ class Threads:
                 raise
             done = work[1]
             del work
-            with self._lock.get():
-                if not (closed := self._closed):
-                    self._idle.append(inbox)
+            self._idle[inbox] = True
             done.fire()  # last, so that the next task of whoever waits gets this thread
-            if closed:
+            if self._closed and self._idle.pop(inbox, False):
                 return
 
     def _next(self, inbox: _Inbox) -> tuple[Callable[[], object], Signal] | None:
         try:
             return inbox.get(timeout=_IDLE_SECONDS)
         except Empty:
-            with self._lock.get():
-                if inbox in self._idle:
-                    self._idle.remove(inbox)
-                    return None
-            return inbox.get()
+            return None if self._idle.pop(inbox, False) else inbox.get()
 
-    def close(self, timeout: float) -> None:
-        """Waits for the threads to exit. A task that is spawned later gets a thread of its own."""
-        with self._lock.get():
-            self._closed = True
-            while self._idle:
-                self._idle.pop().put(None)
-            others = [each for each in self._threads if each is not threading.current_thread()]
-        deadline = now() + timeout
+    def close(self, timeout: float) -> int:
+        """Waits for the threads to exit, and returns how many have not. Later tasks get new threads."""
+        self._closed = True
+        while inbox := self._take_idle():
+            inbox.put(None)
+        others, deadline = self._threads - {threading.current_thread()}, now() + timeout
         for thread in others:
             thread.join(max(deadline - now(), 0))
-        if running := sum(thread.is_alive() for thread in others):
-            log.warning("%d threads, such as job handlers, are still running after close()", running)
+        return sum(thread.is_alive() for thread in others)

@@ -4,7 +4,7 @@ import json
 import math
 import ssl
 import weakref
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
@@ -57,7 +57,7 @@ def no_response(message: str, *, sent: bool = False, misconfigured: bool = False
 class Transport:
     """Sends requests to one node. It takes no locks: appending to and popping from a list are atomic."""
 
-    def __init__(self, endpoint: Endpoint, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, endpoint: Endpoint, tls: Callable[[], ssl.SSLContext] | None) -> None:
         self._endpoint = endpoint
         self._tls = tls
         self._idle: list[Connection] = []
@@ -111,7 +111,7 @@ class Transport:
             if idle < 0.05 or (idle < _MAX_IDLE_SECONDS and connection.is_open()):
                 return connection
             connection.close()
-        connection = Connection(self._endpoint, self._tls)
+        connection = Connection(self._endpoint, self._tls() if self._tls else None)
         _connections[id(connection)] = connection
         return connection
 

@@ -14,7 +14,7 @@ from ._log import log
 from ._method import Req, Res, Unary
 from ._signal import interrupted_by
 from ._values import to_duration
-from .errors import Error, Lost, NotFound, OutcomeUnknown, SessionLost, Unavailable, WaitTimeout
+from .errors import Error, Lost, NotFound, OutcomeUnknown, Unavailable, WaitTimeout
 
 _MAX_SERVER_WAIT = 600.0
 _RESPONSE_TIME = 2.0
@@ -32,7 +32,8 @@ class Wait(Generic[Req, Res]):
         self.lease = lease
         self.what = what
         self.line = Line(lease.core, lease.lines, line)
-        self.sent = 0.0
+        self.sent = self.received = 0.0
+        self.granted: list[Grant] = []
 
     def keys(self, response: Res) -> list[Key]:
         raise NotImplementedError
@@ -58,19 +59,20 @@ class Wait(Generic[Req, Res]):
         lease = self.lease
         lease.check()
         pending: Call[Req, Res] | None = None
-        response: Res | None = None
         try:
             with interrupted_by(lease.ended):
                 self.line.enter(self.what, deadline)
                 pending, self.sent = Call(lease.core, self.method, request, deadline, wait), now()
                 response = pending.send(deadline)
+                self.received = now()
                 grants = lease.admit(self.keys(response), self.sent, resent=pending.sends > 1)
             pending.close()
+            self.granted = grants
             return response, grants
         except BaseException as error:
             if isinstance(error, Error):
                 lease.end_if_gone(error)
-            if pending is not None and (pending.in_doubt or response is not None) and lease.alive():
+            if pending is not None and (pending.in_doubt or pending.succeeded) and lease.alive():
                 self.line.leaving = True
                 lease.core.threads.spawn(lambda: self._undo(pending, wait)).wait(_UNDO_PATIENCE)
             else:
@@ -112,8 +114,7 @@ class Wait(Generic[Req, Res]):
             self.line.leave()
 
     def _abandon_session(self, why: object) -> None:
-        """Stops the renewals, which would otherwise keep a grant that nobody uses."""
-        self.lease.ended.fire(SessionLost(f"a request for {self.what} could not be undone: {why}"))
+        self.lease.abandon(f"a request for {self.what} could not be undone: {why}")
 
     def release(self, method: Unary[Any, Any], request: dict[str, Any], deadline: float) -> None:
         """Releases a grant that has ended in this process. After an interruption or a timeout, the

@@ -16,10 +16,12 @@ from ._method import Req, Res
 from ._signal import Signal, interrupted_by, pause, raise_if_fired, wait_any
 from ._values import number, to_duration
 from ._waits import Wait
-from .errors import Canceled, Error, LimitExceeded, Lost, Unavailable, WaitTimeout
+from .errors import Canceled, Error, HandlersAbandoned, LimitExceeded, Lost, Unavailable, WaitTimeout
 
 _MAX_BATCH = 1000
 _MAX_WAIT = 200.0
+_MIN_ABANDONED = 10
+"""How many abandoned handlers a worker tolerates even if its concurrency is lower."""
 
 
 class _JobWait(Wait[Req, Res]):
@@ -74,28 +76,51 @@ class Worker:
     ) -> None:
         self._caller = caller
         self._queue = queue
-        self._handler = handler
+        self.handler = handler
         self._concurrency = concurrency
         self._claim_for = claim_for
         self._grace = grace
         self._ttl = ttl
         self._lease: Lease | None = None
         self._running: list[Signal] = []  # the ends of the runs, including those of lost sessions
-        self._stopping = Signal()
-        self._grace_over = Signal()
+        self.stopping = Signal()
+        self.grace_over = Signal()
+        self._abandoned: set[Signal] = set()  # the ends of the handlers
+        self._started = False
+        self._failure: Exception | None = None
 
     def run(self, stop: Signal) -> None:
         core = self._caller.core
-        unsubscribe = stop.subscribe(self._stopping.fire)
+        unsubscribe = stop.subscribe(self.stopping.fire)
         try:
-            with interrupted_by(stop, core.closing):
+            with interrupted_by(self.stopping, core.closing):
                 self._claim_forever()
         except Canceled:
-            if not stop.fired:
+            if not self.stopping.fired:
                 raise
+        except Error as error:
+            error.ran = error.ran or self._started
+            raise
         finally:
             unsubscribe()
             self._shut_down()
+        if self._failure is not None:
+            raise self._failure
+
+    def fail(self, error: Exception) -> None:
+        """Stops the worker, which then raises the first such error."""
+        self._failure = self._failure or error
+        self.stopping.fire()
+
+    def abandon(self, finished: Signal) -> None:
+        """Counts a handler that no longer has a slot, until it has finished."""
+        self._abandoned.add(finished)
+        finished.subscribe(lambda: self._abandoned.discard(finished))
+        count = len(self._abandoned)
+        if count > max(self._concurrency, _MIN_ABANDONED) and not self.stopping.fired:
+            message = f"{count} handlers of queue {self._queue!r} ignore job.lost; restart the process"
+            log.error("%s", message)
+            self.fail(HandlersAbandoned(message))
 
     def _claim_forever(self) -> None:
         backoff, signals = Backoff(), self._caller.core.signals()
@@ -104,6 +129,7 @@ class Worker:
             try:
                 if self._lease is None or not self._lease.alive():
                     self._lease = Lease.open(self._caller, self._ttl)
+                    self._lease.claims_jobs = True
                 self._claim(self._lease, free)
                 backoff.failures = 0
             except (Lost, Unavailable, WaitTimeout, LimitExceeded, Canceled) as error:
@@ -136,6 +162,7 @@ class Worker:
         finally:
             settled.fire()
         for run in runs:
+            self._started = True
             self._running.append(lease.core.threads.spawn(partial(self._fill_slot, lease, run)))
 
     def _request(self, lease: Lease, jobs: int) -> api.ClaimJobsRequest:
@@ -150,14 +177,14 @@ class Worker:
     def _runs(self, claim: _JobWait[Any, Res], response: Res, grants: list[Grant]) -> list[Run]:
         claim.line.leave()
         granted = zip(grants, claim.jobs(response), strict=True)
-        return [Run(claim.lease, grant, job, claim.sent, self._claim_for) for grant, job in granted]
+        return [Run(claim, grant, job, self._claim_for) for grant, job in granted]
 
     def _fill_slot(self, lease: Lease, first: Run) -> None:
         """Runs a job, and then each one that an ack claims."""
         runs = [first]
 
         def ack(request: api.AckJobRequest) -> bool:
-            if self._stopping.fired or lease.core.closing.fired:
+            if self.stopping.fired or lease.core.closing.fired:
                 return False
             both = _AckAndClaim(lease, self._queue, object())  # no cancellation can hit it
             ops: list[api.TxnOp] = [{"ackJob": request}, {"claimJobs": self._request(lease, 1)}]
@@ -168,19 +195,19 @@ class Worker:
             return both.acked
 
         while runs:
-            runs.pop().supervise(self._handler, ack, self._stopping, self._grace_over)
+            runs.pop().supervise(self, ack)
 
     def _shut_down(self) -> None:
-        self._stopping.fire()
+        self.stopping.fire()
         try:
             try:
-                self._await_runs(self._grace, self._caller.core.closing)
+                self._await_runs(self._grace, self._caller.core.closing, self.grace_over)
             finally:  # a KeyboardInterrupt ends the grace period early
-                self._grace_over.fire()
+                self.grace_over.fire()
                 self._await_runs(STOP_PATIENCE + self._caller.timeout)
         finally:
             if self._lease is not None:
-                self._lease.close()
+                self._lease.close(patience=0)
 
     def _await_runs(self, seconds: float, *signals: Signal) -> None:
         deadline = now() + seconds

@@ -7,6 +7,8 @@ class Error(Exception):
     """The base class. `reason` is stable; messages may change between versions."""
 
     reason = "INTERNAL"
+    ran = False
+    """Whether the error has left a block that had started. If so, a retry repeats what the block has done."""
 
     def __init__(self, message: str, reason: str | None = None, info: api.ErrorInfo | None = None) -> None:
         super().__init__(message)
@@ -21,7 +23,7 @@ class Error(Exception):
 
 
 class Unavailable(Error):
-    """No node served the request in time. It had no effect, so it is safe to retry."""
+    """No node served the request in time. That request had no effect; see also `ran`."""
 
     reason = "UNAVAILABLE"
 
@@ -122,6 +124,38 @@ class SessionLost(Lost):
 
 class GuardFailed(Lost):
     """A fencing check failed, so nothing was written."""
+
+
+class LostAfterBlock(Lost):
+    """A block ran to its end, but what it held had been lost, so it may have overlapped with a successor.
+
+    The error is also an instance of the loss's own class, such as LockLost.
+    """
+
+    ran = True
+
+
+class LockLostAfterBlock(LostAfterBlock, LockLost):
+    """The block of a lock or term."""
+
+
+class SessionLostAfterBlock(LostAfterBlock, SessionLost):
+    """The block of a session."""
+
+
+class ClosedAfterBlock(LostAfterBlock, Closed):
+    """The session was closed during the block, and its hold-until time passed before the block's end."""
+
+
+class ReleaseGuardFailed(GuardFailed, LockLost):
+    """A fencing check failed in a transaction that releases a hold or term, which is one of its guards."""
+
+
+class HandlersAbandoned(Error):
+    """Too many handlers ignore `job.lost`, so the worker has stopped. Restart the process."""
+
+    reason = "HANDLERS_ABANDONED"
+    ran = True
 
 
 class Unauthenticated(Error):

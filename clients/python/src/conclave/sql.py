@@ -39,7 +39,7 @@ _advancing: dict[Tenure, Signal] = {}
 
 
 class Stale(LockLost):
-    """The hold or term was lost, so the transaction was not started."""
+    """The hold or term was lost, so the transaction was not started, or was rolled back."""
 
 
 class OriginMismatch(Error):
@@ -67,6 +67,7 @@ class Fence:
 
         The block gets a cursor (with asyncpg, the connection). It commits unless it raises, and must not
         end the transaction itself. Entering raises Stale or OriginMismatch if the fence rejects the holder.
+        Leaving rolls back and raises Stale if the hold is known to be lost.
         """
         tenure = getattr(hold, "_sync", hold)
         if not isinstance(tenure, Tenure):
@@ -117,6 +118,12 @@ class _Transaction:
 
     async def _exit(self, raised: BaseException | None) -> None:
         try:
+            try:
+                if raised is None:
+                    self._raise_if_ended()
+            except Error as error:
+                await self._db.end(error)
+                raise
             await self._db.end(raised)
         finally:
             self._db.free()

@@ -6,6 +6,7 @@ client.txn(when=[Key("color").value == "blue"], then=[Put("color", "green")], ot
 from collections.abc import Iterable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Generic, TypeVar, Unpack
 
 from . import api
@@ -15,7 +16,7 @@ from ._kv import Guards, KeyValue, key_value, to_guards
 from ._signal import uninterrupted
 from ._tenure import Tenure
 from ._values import Data, number, to_span, to_value
-from .errors import Error
+from .errors import Error, GuardFailed, ReleaseGuardFailed
 
 __all__ = ["Compare", "Delete", "Enqueue", "Get", "Key", "Op", "Put", "Release", "Result"]
 
@@ -105,15 +106,15 @@ class Enqueue(Op):
 class Release(Op):
     """Releases a hold or resigns a term, so that a last write and the release are one commit.
 
-    The transaction fails unless it is current. It ends whatever the outcome: if this operation does not
-    run, it is released separately. The result is None.
+    It is a guard of the transaction, so neither branch runs unless it is current. It ends whatever the
+    outcome: if this operation does not run, it is released separately. The result is None.
     """
 
     def __init__(self, held: Any) -> None:
         tenure = getattr(held, "_sync", held)
         if not isinstance(tenure, Tenure):
             raise TypeError(f"Release needs a hold or a term, not {type(held).__name__}")
-        key, self._held = tenure._grant.key, held
+        key, self._held, self._guard = tenure._grant.key, held, tenure._unchecked_guard()
         if key.kind == "KIND_ELECTION":
             self._message = {"resign": {"name": key.name, "term": key.token}}
         else:
@@ -163,6 +164,9 @@ def _commit(
     }
     if not (releases := [op for op in (*then, *otherwise) if isinstance(op, Release)]):
         return _result(caller(api.TXN, request))
+    for op in releases:
+        if op._guard not in request["guards"]:
+            request["guards"].append(op._guard)
     released = list[Tenure]()
 
     def release(tenure: Tenure) -> None:
@@ -172,9 +176,12 @@ def _commit(
     # The end of a term interrupts its function, which may be the caller.
     with uninterrupted(), ExitStack() as ending:
         for op in releases:
-            if (tenure := op._held._releasable())._end():
-                ending.callback(release, tenure)
-        result = _result(caller(api.TXN, request))
+            tenure = op._held._releasable()
+            tenure._give_up(partial(ending.callback, release, tenure))
+        try:
+            result = _result(caller(api.TXN, request))
+        except GuardFailed as error:
+            raise ReleaseGuardFailed(str(error), error.reason, error.info) from None
         released += [op._held._releasable() for op in releases if op in (then if result else otherwise)]
     return result
 

@@ -3,9 +3,9 @@
 import asyncio
 import contextvars
 import functools
-from collections.abc import Awaitable, Callable, Coroutine, Generator
+from collections.abc import Callable, Coroutine, Generator
 from contextlib import suppress
-from inspect import currentframe, isasyncgen, isawaitable, isgenerator
+from inspect import currentframe, isawaitable
 from types import TracebackType
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
 
@@ -13,7 +13,7 @@ from .. import _stream
 from .._blocks import Blocks, caller_of
 from .._core import Core
 from .._log import log
-from .._signal import Signal, Stop, interrupted_by, wait_any
+from .._signal import Signal, interrupted_by, wait_any
 from ..errors import Canceled, Error
 
 P = ParamSpec("P")
@@ -32,9 +32,9 @@ def call_soon(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -
     return False
 
 
-async def fired(signal: Signal) -> None:
-    """Waits for a signal."""
-    if signal.fired:
+async def fired(*signals: Signal) -> None:
+    """Waits for one of the signals."""
+    if any(signal.fired for signal in signals):
         return
     loop = asyncio.get_running_loop()
     future = loop.create_future()
@@ -43,11 +43,12 @@ async def fired(signal: Signal) -> None:
         if not future.done():
             future.set_result(None)
 
-    unsubscribe = signal.subscribe(lambda: call_soon(loop, wake))
+    subscriptions = [signal.subscribe(lambda: call_soon(loop, wake)) for signal in signals]
     try:
         await future
     finally:
-        unsubscribe()
+        for unsubscribe in subscriptions:
+            unsubscribe()
 
 
 async def _briefly(done: Signal) -> None:
@@ -57,7 +58,7 @@ async def _briefly(done: Signal) -> None:
             await fired(done)
 
 
-class _Background(Generic[T]):
+class Background(Generic[T]):
     """A function that runs on a thread, with the caller's context variables."""
 
     def __init__(self, core: Core, function: Callable[[], T]) -> None:
@@ -94,7 +95,7 @@ async def run(core: Core, function: Callable[[], T], undo: Callable[[T], object]
         except Error as error:
             log.warning("cannot undo a canceled call: %s", error)
 
-    call = _Background(core, interruptible)
+    call = Background(core, interruptible)
     try:
         await fired(call.done)
     except asyncio.CancelledError:
@@ -106,63 +107,13 @@ async def run(core: Core, function: Callable[[], T], undo: Callable[[T], object]
 
 async def run_to_end(core: Core, function: Callable[[], T]) -> T:
     """Runs a call that continues in the background if the task is canceled, such as a release."""
-    call = _Background(core, function)
+    call = Background(core, function)
     try:
         await fired(call.done)
     except asyncio.CancelledError:
         await _briefly(call.done)
         raise
     return call.result()
-
-
-async def run_loop(core: Core, function: Callable[[Stop], None]) -> None:
-    """Runs a loop. Cancellation stops it, and waits for its shutdown."""
-    stop = Stop()
-    call = _Background(core, lambda: function(stop))
-    try:
-        await fired(call.done)
-    except asyncio.CancelledError:
-        stop.set()
-        await fired(call.done)
-        raise
-    call.result()
-
-
-async def complete(function: Callable[[T], Awaitable[object]], argument: T) -> None:
-    """Calls an application's function, and awaits its result."""
-    # A plain function cannot be rejected beforehand, because it may return an awaitable. If it does
-    # not, its work is done, and an error would have it repeated.
-    result: object = function(argument)
-    if isawaitable(result):
-        await result
-    elif isgenerator(result) or isasyncgen(result):
-        raise TypeError("the function is a generator, so it never ran; remove its `yield`")
-
-
-def as_blocking(function: Callable[[T], Awaitable[object]], closed: Signal) -> Callable[[T, Signal], None]:
-    """Returns a function with which a thread runs `function` as a task, until a signal cancels it."""
-    loop, context = asyncio.get_running_loop(), contextvars.copy_context()
-
-    def blocking(argument: T, lost: Signal) -> None:
-        done, tasks = Signal(), list[asyncio.Task[None]]()
-
-        def start() -> None:
-            tasks.append(loop.create_task(complete(function, argument), context=context.copy()))
-            tasks[0].add_done_callback(lambda _: done.fire())
-            if lost.fired:
-                tasks[0].cancel()
-
-        if not call_soon(loop, start):
-            raise Canceled("the event loop is closed")
-        wait_any((done, lost))
-        if not done.fired:
-            call_soon(loop, lambda: tasks[0].cancel())
-            wait_any((done, closed))
-        if not done.fired or tasks[0].cancelled():
-            raise lost.error or Canceled("the task was canceled")
-        tasks[0].result()
-
-    return blocking
 
 
 def on_loop(core: Core, function: Callable[[], object]) -> Callable[[], object]:
@@ -223,9 +174,9 @@ class Opening(Generic[M]):
         return self._start().__await__()
 
     async def __aenter__(self) -> M:
-        opened = await self._start()
+        opened = await (await self._start()).__aenter__()
         self._blocks.enter(opened, caller_of(currentframe()))
-        return await opened.__aenter__()
+        return opened
 
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None

@@ -42,6 +42,7 @@ class Client(Bridge[_client.Client]):
         timeout: Seconds = 10,
         job_headers: JobHeaders | None = None,
         identity: str | None = None,
+        exit_on_loss: bool = False,
     ) -> None:
         sync = _client.Client(
             endpoints,
@@ -55,6 +56,7 @@ class Client(Bridge[_client.Client]):
             timeout=timeout,
             job_headers=job_headers,
             identity=identity,
+            exit_on_loss=exit_on_loss,
         )
         super().__init__(sync._core, sync)
 

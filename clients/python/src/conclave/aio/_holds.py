@@ -3,18 +3,20 @@
 import signal
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import wraps
-from inspect import currentframe, iscoroutinefunction
+from inspect import currentframe, isasyncgenfunction, isgeneratorfunction
 from types import TracebackType
-from typing import Any
+from typing import Any, cast
 
 from .. import _election, _lock, _registration, _session
 from .._blocks import Blocks, caller_of
 from .._core import Core
 from .._discovery import Instance
 from .._election import Leader
+from .._results import finished, is_lazy
 from .._values import Data, Seconds
-from ._bridge import Bridge, Opening, P, Stream, T, as_blocking, bridged, run, run_loop, run_to_end
+from ._bridge import Bridge, Opening, P, Stream, T, bridged, run, run_to_end
 from ._owned import Block, Fenced, Loss, Owned
+from ._tasks import Canceler, Tasks, complete
 
 
 class Hold(Fenced[_lock.Hold], Block):
@@ -58,21 +60,25 @@ class Lock(Bridge[_lock.Lock]):
         return Hold(self._core, await run(self._core, self._sync.acquire, _lock.Hold.release))
 
     def __call__(self, function: Callable[P, Awaitable[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
-        """As a decorator, it holds the lock during each call of a coroutine function."""
-        if not iscoroutinefunction(function):
-            raise TypeError("the function must be a coroutine function; otherwise use conclave.Client")
+        """As a decorator, it holds the lock during each call, until the function's result is awaited.
+
+        The call raises TypeError for a result whose code would run later: a generator or a `contextmanager`.
+        """
+        if isgeneratorfunction(function) or isasyncgenfunction(function):
+            raise TypeError("the function would run after the release; use `async with` inside it")
 
         @wraps(function)
         async def locked(*args: P.args, **kwargs: P.kwargs) -> T:
             async with await self.acquire():
-                return await function(*args, **kwargs)
+                result = await complete(function(*args, **kwargs))
+                return cast(T, finished(result) if is_lazy(result) else result)
 
         return locked
 
     async def __aenter__(self) -> Hold:
-        hold = await self.acquire()
+        hold = await (await self.acquire()).__aenter__()
         self._blocks.enter(hold, caller_of(currentframe()))
-        return await hold.__aenter__()
+        return hold
 
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
@@ -130,12 +136,18 @@ class Election(Bridge[_election.Election]):
         A loss cancels `lead`. If it returns or raises while it still leads, or the caller is canceled, `run`
         resigns and does the same.
         """
-        blocking = as_blocking(lead, self._core.closed)
+        tasks = Tasks(self._core)
 
-        def serve(term: _election.Term) -> None:
-            blocking(Term(self._core, term), term.lost._signal)
+        def serve(term: _election.Term) -> object:
+            def cancel(canceler: Canceler) -> None:
+                canceler.patience = term._ttl / 2  # a stopped leader keeps its term while it cleans up
+                canceler.follow(term.lost._signal)
+                unsubscribe = canceler.follow(tasks.stop._signal)  # it may have resigned
+                canceler.task.add_done_callback(lambda _: unsubscribe())
 
-        await run_loop(self._core, lambda stop: self._sync.run(serve, value, priority=priority, stop=stop))
+            return tasks.run(lambda: lead(Term(self._core, term)), term, cancel)
+
+        await tasks.serve(lambda: self._sync.run(serve, value, priority=priority, stop=tasks.stop))
 
     def observe(self) -> Stream[Leader | None]:
         """Yields the current leader or None, and then each change of the leader or its value."""

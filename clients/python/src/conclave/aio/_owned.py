@@ -2,15 +2,19 @@
 
 import asyncio
 from collections.abc import Sequence
+from concurrent import futures
 from contextlib import suppress
 from types import TracebackType
 from typing import Self, TypeVar
 
 from .. import _owned, api
 from .._core import Core
+from .._log import log
+from .._running import Running
 from .._values import Seconds, to_timeout
-from ..errors import Error
-from ._bridge import Bridge, call_soon, fired, run_to_end
+from ..errors import Canceled, Error
+from ._bridge import Bridge, fired, run_to_end
+from ._tasks import Canceler, enter, left_behind
 
 O = TypeVar("O", bound=_owned.Owned)  # noqa: E741
 F = TypeVar("F", bound=_owned.Fenced)
@@ -70,8 +74,7 @@ class Block:
     _core: Core
     _sync: _owned.Block
     lost: Loss
-    _task: asyncio.Task[object] | None = None
-    _interrupted = False
+    _canceler: Canceler | None = None
     _closing = False
     """Whether the application has ended it, which cancels nothing."""
 
@@ -80,46 +83,77 @@ class Block:
         self._closing = True
         return self._sync
 
+    @property
+    def _running(self) -> Running | None:
+        return self._sync._running if isinstance(self._sync, _owned.Fenced) else None
+
     async def __aenter__(self) -> Self:
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
-        if task is None or self._task is not None:
+        if task is None or self._canceler is not None:
             raise RuntimeError("the block must run in a task, and cannot be entered twice")
-        self._task, self._cancelling = task, task.cancelling()
-        self._sync.__enter__()
-        self.lost._sync._signal.subscribe(lambda: self._closing or call_soon(loop, self._interrupt))
+        self._sync._begin(lambda: loop.is_closed() and not task.done())
+        self._canceler = Canceler(task, self._running, lambda: not self._closing)
+        self._canceler.follow(self.lost._sync._signal)
+        if self._running is not None:
+            enter(self._running)
+            task.add_done_callback(self._warn_of_orphan)
         return self
 
-    def _interrupt(self) -> None:
-        if self._task is not None and not self._closing:
-            self._interrupted = self._task.cancel()
+    def _warn_of_orphan(self, _: object) -> None:
+        if not self._closing and self._running is not None:
+            log.warning(
+                "the task that entered the block of %s has ended, so a loss cannot cancel the block; "
+                "enter it in the task that runs it, or watch `lost`",
+                self._running.grant.key,
+            )
 
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
         await self._exit_one_of([self], True, raised)
 
+    def _is_in(self, task: object) -> bool:
+        return self._canceler is not None and self._canceler.task is task
+
+    def _stop_canceling(self) -> None:
+        self._closing = True
+        if self._canceler is not None:
+            self._canceler.task.remove_done_callback(self._warn_of_orphan)
+
     def _take_interruption(self, raised: BaseException | None) -> Error | None:
-        """Withdraws the cancellation that a loss has caused. Returns the loss if the block ends with it."""
+        """Withdraws the cancellations that a loss has caused. Returns the loss if the block ends with it."""
         loss = None
-        if self._interrupted and self._task is not None:
-            self._interrupted = False
-            only_ours = self._task.uncancel() <= self._cancelling
-            if only_ours and isinstance(raised, asyncio.CancelledError):
-                loss = self.lost.error
+        if self._canceler and self._canceler.withdraw() and isinstance(raised, asyncio.CancelledError):
+            loss = self.lost.error
         return loss
 
     @staticmethod
     async def _exit_one_of(blocks: Sequence["Block"], last: bool, raised: BaseException | None) -> None:
         """Handles an exit that belongs to one of the blocks. They end with the `last` exit."""
-        own = [block for block in blocks if block._task is asyncio.current_task() and not block._closing]
+        core, task, loss = blocks[0]._core, asyncio.current_task(), None
+        own = [block for block in blocks if block._is_in(task) and not block._closing]
         # A task that has left its only block must not be canceled while the hold is kept for others.
         for block in blocks if last else own if len(own) == 1 else ():
-            block._closing = True
-        loss = None
+            block._stop_canceling()
         for block in blocks:
-            if last or block._task is asyncio.current_task():
+            if last or block._is_in(task):
                 loss = block._take_interruption(raised) or loss
+        _owned.mark_ran(loss or raised)
         ending = _owned.Candidates([block._sync for block in blocks], last)
-        await run_to_end(blocks[0]._core, lambda: ending._exit(loss or raised))
+        runs = [block._running for block in blocks if last and block._running is not None]
+
+        def end() -> None:
+            if threads:
+                futures.wait(threads)
+            ending._exit(loss or raised)
+
+        if threads := [thread for running in runs for thread in left_behind(running, raised)]:
+            for block in blocks:
+                block.lost._sync._signal.fire(Canceled("the block has ended, except for its threads"))
+            core.threads.spawn(end)
+        else:
+            for running in runs:
+                running.stop()
+            await run_to_end(core, end)
         if loss is not None:
             raise loss from raised

@@ -7,9 +7,11 @@ from .. import _balancer, _counter, _job, _queue, _rate, _schedule
 from .._core import Core
 from .._discovery import Instance
 from .._lease import DEFAULT_TTL
+from .._results import outcome
 from .._values import Data, Payload, Seconds
-from ._bridge import Bridge, as_blocking, bridged, complete, run, run_loop
+from ._bridge import Bridge, bridged, run
 from ._owned import Fenced
+from ._tasks import Tasks, complete
 
 
 class Job(Fenced[_job.Job], Payload):
@@ -28,7 +30,7 @@ class Job(Fenced[_job.Job], Payload):
         self.lane = sync.lane
 
     async def progress(self, note: str) -> None:
-        """Stores a note of up to 1,024 bytes, which the console and `Queue.get` show."""
+        """Stores a note, which the console and `Queue.get` show. It is cut to 1,024 printable bytes."""
         await run(self._core, lambda: self._sync.progress(note))
 
     def set_result(self, result: Data) -> None:
@@ -64,7 +66,8 @@ class Queue(Bridge[_queue.Queue]):
 
         A job is acked when its handler returns, and retried when it raises; see also Later and Bury. The
         loss of its claim cancels the handler. After `work` is canceled, handlers have `grace` seconds to
-        finish. Then they are canceled, and their jobs return to the queue without losing an attempt.
+        finish. Then they are canceled, and their jobs return to the queue without losing an attempt. A
+        second cancellation ends the grace period. See conclave.Queue.work for handlers that do not end.
 
         With `around`, each handler runs within `async with around(job):`.
         """
@@ -73,21 +76,16 @@ class Queue(Bridge[_queue.Queue]):
         if around is not None and not callable(around):
             raise TypeError("around must be a function that takes a job, and returns a context manager")
 
-        async def within(job: Job) -> None:
+        async def within(job: Job) -> object:
             async with around(job) if around else nullcontext():
-                await complete(handler, job)
+                return outcome(await complete(handler(job)))
 
-        blocking = as_blocking(within, self._core.closed)
+        def handle(job: _job.Job) -> object:
+            return tasks.run(lambda: within(Job(self._core, job)), job, lambda c: c.follow(job.lost._signal))
 
-        def handle(job: _job.Job) -> None:
-            blocking(Job(self._core, job), job.lost._signal)
-
-        await run_loop(
-            self._core,
-            lambda stop: self._sync.work(
-                handle, concurrency=concurrency, claim_for=claim_for, grace=grace, ttl=ttl, stop=stop
-            ),
-        )
+        tasks, worker = Tasks(self._core), self._sync._worker(handle, concurrency, claim_for, grace, ttl)
+        tasks.hurry.subscribe(worker.grace_over.fire)
+        await tasks.serve(lambda: worker.run(tasks.stop._signal))
 
 
 class Schedule(Bridge[_schedule.Schedule]):

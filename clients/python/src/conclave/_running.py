@@ -1,0 +1,174 @@
+"""The supervision of application code that runs under a lock, a term or a claim.
+
+Every form of block has a Running, which applies the rules of docs/client-protocol.md, "Application code":
+it keeps a closed session from being revoked, and reports code that outlasts its grant.
+"""
+
+import math
+import os
+import threading
+from collections.abc import Callable
+
+from ._clock import MAX_SLEEP, now, slack
+from ._core import Core
+from ._exit import ExitTimer, exit_process
+from ._grants import Expiring, Grant
+from ._log import log
+from ._signal import Signal
+from .errors import Closed
+
+_MAX_EXIT_DELAY = 0.1
+_LOCAL_ENDS = ("SESSION_EXPIRED", "SESSION_CLOSED", Closed.reason)
+
+
+class Unrunnable(Closed):
+    """Raised in place of a handler that can no longer run in this process."""
+
+
+class Supervisor:
+    """The code that runs under the grants of one session. Like Signal, it takes no lock."""
+
+    def __init__(self, core: Core, session: Expiring, ttl: float, settle: Callable[[], None]) -> None:
+        """`settle` gives up what a closed session no longer needs."""
+        self.core = core
+        self.session = session
+        self.ttl = ttl
+        self.settle = settle
+        self.closed = Signal()
+        """Fires when the application closes the session, even if it is lost."""
+        self.abandoned = False
+        """Whether the client has stopped renewing a session that the server still has."""
+        self.running: set[Running] = set()
+
+    @property
+    def will_expire(self) -> bool:
+        """Whether the session has ended in this process only, so that its grants last until hold-until."""
+        error = self.session.ended.error
+        return error is not None and (self.abandoned or error.reason in _LOCAL_ENDS)
+
+    def blocks(self) -> list["Running"]:
+        return [each for each in self.running.copy() if each.is_block]
+
+    def await_blocks(self, deadline: float, thread: int) -> None:
+        """Waits for the open blocks, except for those of the thread that closes the session."""
+        for block in self.blocks():
+            if block.thread != thread:
+                block.finished.wait(deadline - now())
+
+    def tend(self) -> None:
+        """Must be called after each renewal, and about once a second."""
+        for each in self.running.copy():
+            each.tend()
+
+
+class Running:
+    """The code under one grant. A hold without a block is supervised only for `exit_on_loss`."""
+
+    def __init__(self, supervisor: Supervisor, grant: Grant, claim_for: float = math.inf) -> None:
+        self.grant = grant
+        self.is_block = False
+        self.thread: int | None = None
+        self.slack = slack(min(supervisor.ttl, claim_for))
+        self.safe_until = math.inf
+        """When the time to stop begins. It is known once the grant has ended."""
+        self.stopped = Signal()
+        """Fires when the code has ended, or the application has released the grant."""
+        self.finished = Signal()
+        """Fires when the session no longer has to wait for it."""
+        self._supervisor = supervisor
+        self._pid = os.getpid()
+        self._gone: Callable[[], bool] | None = None
+        self._recover: Callable[[], None] = self.stop
+        self._timer: ExitTimer | None = None
+        self._exit_delay = min(self.slack / 8, _MAX_EXIT_DELAY)
+        if supervisor.core.config.exit_on_loss and grant.key.kind != "KIND_CLAIM":
+            self._arm()
+        grant.ended.subscribe(self._on_end)
+
+    def _arm(self) -> None:
+        supervisor = self._supervisor
+        self._timer = ExitTimer(self._exit_reason("it has ended"), self._exit_delay)
+        self.stopped.subscribe(self._timer.close)
+        supervisor.running.add(self)
+        for closed in (supervisor.closed, supervisor.core.closing):
+            self.stopped.subscribe(closed.subscribe(self._on_close))
+        self._set_timer()
+
+    def begin(
+        self, gone: Callable[[], bool] | None = None, recover: Callable[[], None] | None = None
+    ) -> bool:
+        """Opens the block, and reports whether its code may start. In any case, `finish` must follow.
+
+        `gone` reports that the code has ended even if nothing has called `stop`. Then `recover` is called.
+        """
+        self._gone, self._recover = gone, recover or self.stop
+        self.is_block, self.thread = True, threading.get_ident()
+        self._supervisor.running.add(self)  # first, so that either a close sees the block, or this the close
+        return self.grant.alive() and not self.stopped.fired
+
+    def stop(self) -> None:
+        """Records that the code has ended. It does not block."""
+        self.stopped.fire()
+        if self._timer is not None:
+            self._timer.close()  # also if an exception has interrupted an earlier call
+        if not self.is_block:
+            self._supervisor.running.discard(self)
+
+    def finish(self) -> None:
+        """Ends the block. If its session was closed meanwhile, this gives up the grant."""
+        self.stop()
+        self._supervisor.running.discard(self)
+        try:
+            if self.is_block and self._supervisor.closed.fired:
+                self._supervisor.settle()
+        finally:
+            self.finished.fire()
+
+    def tend(self) -> None:
+        if (gone := self._gone) is not None and gone():
+            self._gone = None
+            self._recover()
+        self._set_timer()
+
+    def _hold_until(self) -> float:
+        return min(self.safe_until, self.grant.until, self._supervisor.session.until)
+
+    def _set_timer(self) -> None:
+        """The timer is due after `_watch`, which explains more, and before a successor can start."""
+        if self._timer is not None:
+            self._timer.set(lambda: self._hold_until() + self.slack / 2 + self._exit_delay)
+
+    def _on_close(self) -> None:
+        if not self.is_block:
+            self.stop()
+
+    def _on_end(self) -> None:
+        if self.stopped.fired:
+            return
+        error = self.grant.ended.error
+        if self._pid != os.getpid() or (error is not None and error.reason == "RELEASED"):
+            self.stop()
+            return
+        self.safe_until = min(self._hold_until(), math.inf if self._supervisor.will_expire else now())
+        self._set_timer()
+        if self.is_block or self._timer is not None:
+            try:
+                self._supervisor.core.threads.spawn(self._watch)
+            except RuntimeError as failure:  # the other callbacks still have to signal the code
+                log.error("cannot supervise the code under %s: %s", self.grant.key, failure)
+
+    def _watch(self) -> None:
+        """Reports code that outlasts its time to stop."""
+        while not self.stopped.fired and (left := self.safe_until + self.slack / 2 - now()) > 0:
+            self.stopped.wait(min(left, MAX_SLEEP))
+            self.tend()
+        self.tend()
+        if self.stopped.fired:
+            return
+        key, error = self.grant.key, self.grant.ended.error
+        log.error("the code under %s is still running, although a successor may start: %s", key, error)
+        if self._timer is not None:
+            exit_process(self._supervisor.core.threads, self._exit_reason(error), self._exit_delay)
+
+    def _exit_reason(self, why: object) -> str:
+        return f"exiting (exit_on_loss), because code is still running under {self.grant.key}: {why}"

@@ -1,0 +1,78 @@
+"""The operation `block` of the asyncio driver. The library's signal is a cancellation."""
+
+import asyncio
+import functools
+import time
+from contextlib import suppress
+
+from wire import BlockRequest, keep_the_gil, wrapped
+
+input_ended = asyncio.Event()
+"""Ends even the code that never ends, because asyncio.run waits for it."""
+
+
+class Block(BlockRequest):
+    async def run(self, client):
+        form = getattr(self, self.form, self.code)
+        if self.grant == "job":
+            await client.queue(self.name).work(form, **self.worker_options())
+        elif self.grant == "term":
+            await client.election(self.name, ttl=self.ttl).run(form)
+        elif self.form in ("wrapped", "lazy"):
+            if generator := await client.lock(self.name, ttl=self.ttl)(form)(None):
+                await anext(generator)
+        else:
+            async with client.lock(self.name, ttl=self.ttl) as hold:
+                await form(hold)
+
+    async def code(self, _):
+        self.emit("enter")
+        if self.form == "blocking":
+            keep_the_gil()
+        try:
+            await self.until_finished()
+        except asyncio.CancelledError:
+            self.emit("signaled")
+            while self.form == "never" and not input_ended.is_set():
+                with suppress(asyncio.CancelledError):
+                    await input_ended.wait()
+            if self.form != "swallowing":
+                await asyncio.sleep(self.linger)
+                raise
+            with suppress(asyncio.CancelledError):
+                await self.until_finished()
+        finally:
+            self.emit("exit")
+
+    async def until_finished(self):
+        while not self.finished.is_set():
+            await asyncio.sleep(0.005)
+        self.result()
+
+    @functools.cached_property
+    def wrapped(self):
+        return wrapped(self.code)
+
+    @functools.cached_property
+    def lazy(self):
+        async def generator(owner):
+            yield await self.code(owner)
+
+        return wrapped(generator)
+
+    def elsewhere(self, owner):
+        """A cancellation ends the wait for the thread, but only `lost` reaches the thread."""
+
+        def code():
+            self.emit("enter")
+            try:
+                while owner.held:
+                    if self.finished.wait(0.005):
+                        return self.result()
+                self.emit("signaled")
+                time.sleep(self.linger)
+                return owner.check()
+            finally:
+                self.emit("exit")
+
+        return asyncio.to_thread(code)
