@@ -90,6 +90,25 @@ def test_lock_is_kept_until_the_thread_of_a_canceled_call_ends(run, client, wait
         await aio_client.lock("m").acquire()
 
 
+def test_failed_handler_keeps_its_job_until_its_threads_end(run, client):
+    queue, started, proceed = client.queue("q"), threading.Event(), threading.Event()
+    job, jobs = queue.enqueue("job", max_attempts=1), asyncio.Queue()
+
+    async def handle(claimed):
+        jobs.put_nowait(claimed)
+        slow = asyncio.to_thread(lambda: (started.set(), proceed.wait(PATIENCE)))
+        await asyncio.gather(slow, asyncio.to_thread(lambda: started.wait() / 0))
+
+    @run
+    async def _(aio_client):
+        working = asyncio.create_task(aio_client.queue("q").work(handle))
+        assert await (await jobs.get()).lost.wait(PATIENCE) and queue.get(job).state == "claimed"
+        proceed.set()
+        await asyncio.to_thread(until, lambda: queue.get(job).state == "dead")
+        working.cancel()
+        await asyncio.wait([working])
+
+
 def test_decorator_inspects_the_result(run, client):
     async def held():
         await asyncio.sleep(0.05)

@@ -118,12 +118,9 @@ class _Transaction:
 
     async def _exit(self, raised: BaseException | None) -> None:
         try:
-            try:
-                if raised is None:
-                    self._raise_if_ended()
-            except Error as error:
-                await self._db.end(error)
-                raise
+            if raised is None and (stale := self._stale()):
+                await self._db.end(stale)
+                raise stale
             await self._db.end(raised)
         finally:
             self._db.free()
@@ -155,11 +152,16 @@ class _Transaction:
             await self._explain(db, found)
         raise Error(f"the token of {self._key} disappears from the table conclave_fence")
 
-    def _raise_if_ended(self) -> None:
+    def _stale(self) -> Stale | None:
         grant = self._tenure._grant
-        if not grant.alive() and (error := grant.ended.error):
-            if isinstance(error, Lost):
-                raise Stale(f"the fencing token is stale: {error}", error.reason) from error
+        if grant.alive() or not isinstance(loss := grant.ended.error, Lost):
+            return None
+        stale = Stale(f"the fencing token is stale: {loss}", loss.reason)
+        stale.__cause__ = loss
+        return stale
+
+    def _raise_if_ended(self) -> None:
+        if error := self._stale() or self._tenure._grant.ended.error:
             raise error
 
     async def _advance(self, db: Connection, missing: bool) -> None:

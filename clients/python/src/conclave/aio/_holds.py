@@ -1,5 +1,6 @@
 """Locks, elections, sessions and registrations."""
 
+import math
 import signal
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import wraps
@@ -14,6 +15,7 @@ from .._discovery import Instance
 from .._election import Leader
 from .._results import finished, is_lazy
 from .._values import Data, Seconds
+from ..errors import Lost
 from ._bridge import Bridge, Opening, P, Stream, T, bridged, run, run_to_end
 from ._owned import Block, Fenced, Loss, Owned
 from ._tasks import Canceler, Tasks, complete
@@ -162,6 +164,9 @@ class Session(Owned[_session.Session], Block):
 
     _sync: _session.Session
 
+    def _pace(self, canceler: Canceler) -> None:
+        canceler.urgent = lambda: isinstance(self.lost.error, Lost)
+
     @property
     def id(self) -> int:
         """The ID of the lease."""
@@ -203,6 +208,9 @@ class Registration(Bridge[_registration.Registration], Block):
     def __init__(self, core: Core, sync: _registration.Registration) -> None:
         super().__init__(core, sync)
         self.lost = Loss(sync.lost)
+
+    def _pace(self, canceler: Canceler) -> None:
+        canceler.patience = math.inf  # it has no successor, and its server may drain for long
 
     @property
     def registered(self) -> bool:

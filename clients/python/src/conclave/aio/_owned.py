@@ -12,7 +12,7 @@ from .._core import Core
 from .._log import log
 from .._running import Running
 from .._values import Seconds, to_timeout
-from ..errors import Canceled, Error
+from ..errors import Error
 from ._bridge import Bridge, fired, run_to_end
 from ._tasks import Canceler, enter, left_behind
 
@@ -93,11 +93,15 @@ class Block:
             raise RuntimeError("the block must run in a task, and cannot be entered twice")
         self._sync._begin(lambda: loop.is_closed() and not task.done())
         self._canceler = Canceler(task, self._running, lambda: not self._closing)
+        self._pace(self._canceler)
         self._canceler.follow(self.lost._sync._signal)
         if self._running is not None:
             enter(self._running)
             task.add_done_callback(self._warn_of_orphan)
         return self
+
+    def _pace(self, canceler: Canceler) -> None:
+        """Sets how often a block without a grant of its own is canceled."""
 
     def _warn_of_orphan(self, _: object) -> None:
         if not self._closing and self._running is not None:
@@ -140,19 +144,18 @@ class Block:
                 loss = block._take_interruption(raised) or loss
         _owned.mark_ran(loss or raised)
         ending = _owned.Candidates([block._sync for block in blocks], last)
-        runs = [block._running for block in blocks if last and block._running is not None]
+        runs = [(block._running, block.lost._sync._signal) for block in blocks if last and block._running]
+        threads = [thread for run in runs if raised is not None for thread in left_behind(*run)]
 
         def end() -> None:
             if threads:
                 futures.wait(threads)
             ending._exit(loss or raised)
 
-        if threads := [thread for running in runs for thread in left_behind(running, raised)]:
-            for block in blocks:
-                block.lost._sync._signal.fire(Canceled("the block has ended, except for its threads"))
+        if threads:
             core.threads.spawn(end)
         else:
-            for running in runs:
+            for running, _ in runs:
                 running.stop()
             await run_to_end(core, end)
         if loss is not None:

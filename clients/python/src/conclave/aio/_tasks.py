@@ -2,6 +2,7 @@
 
 import asyncio
 import sys
+import threading
 import traceback
 from collections.abc import Callable
 from concurrent import futures
@@ -35,7 +36,8 @@ class Canceler:
     def __init__(self, task: asyncio.Task[Any], running: Running | None, wanted: Callable[[], bool]) -> None:
         self.task = task
         self.patience = _PATIENCE
-        self._running = running
+        self.urgent: Callable[[], bool] = lambda: running is not None and now() >= running.safe_until
+        """Reports whether a successor may start soon. Until then, cancellations are `patience` apart."""
         self._wanted = wanted
         self._tick = min(max(running.slack / 10, _MIN_TICK), _MAX_TICK) if running else _MAX_TICK
         self._before = task.cancelling()
@@ -55,8 +57,7 @@ class Canceler:
         self._ticking = self._wanted() and not self.task.done()
         if not self._ticking:
             return
-        urgent = self._running is not None and now() >= self._running.safe_until
-        if urgent or self._last is None or now() - self._last >= self.patience:
+        if self.urgent() or self._last is None or now() - self._last >= self.patience:
             self._last = now()
             self._count += self.task.cancel()
         self.task.get_loop().call_later(self._tick, self._cancel)
@@ -74,23 +75,24 @@ def enter(running: Running) -> None:
     _inside.set((*(each for each in _inside.get() if not each.stopped.fired), running))
 
 
-def left_behind(running: Running, raised: BaseException | None) -> list[futures.Future[Any]]:
-    """Returns the block's calls of `asyncio.to_thread` that still run after it was canceled or timed out.
+def left_behind(running: Running, lost: Signal) -> list[futures.Future[Any]]:
+    """Signals and returns the calls of `asyncio.to_thread` that still run after their block has failed.
 
     Canceling such a call does not end its thread, and asyncio keeps no reference to it. So this looks for
     the work items of ThreadPoolExecutor that run in a copy of the block's context.
     """
-    if not isinstance(raised, asyncio.CancelledError | TimeoutError | BaseExceptionGroup):
-        return []
+    ours = {thread.ident for thread in threading.enumerate() if thread.name == "conclave"}
     found = []
-    for top in sys._current_frames().values():
-        for frame, _ in traceback.walk_stack(top):
+    for thread, top in sys._current_frames().items():
+        for frame, _ in () if thread in ours else traceback.walk_stack(top):
             if frame.f_code.co_qualname == "_WorkItem.run":
                 item: Any = frame.f_locals.get("self")
                 function = getattr(item, "fn", None) or getattr(item, "task", [None])[0]  # since Python 3.14
                 context = getattr(getattr(function, "func", function), "__self__", None)
                 if isinstance(context, Context) and running in context.get(_inside, ()):
                     found.append(item.future)
+    if found and lost.fire(Canceled("the block has ended, except for its threads")):
+        log.warning("%s is kept until the threads of its block have ended", running.grant.key)
     return found
 
 
@@ -166,8 +168,8 @@ class Tasks:
             enter(running)
             try:
                 return outcome(await complete(code()))
-            except BaseException as error:
-                threads.extend(left_behind(running, error))
+            except BaseException:
+                threads.extend(left_behind(running, owner.lost._signal))
                 raise
 
         def start() -> None:
