@@ -305,8 +305,8 @@ func (s *scene) close() {
 	closing := s.start("close", fields{"of": s.operation})
 	s.expires()
 	s.require(s.happened("exit") || s.gaveUp() == "", "%s was sent while the code was running", s.gaveUp())
+	closing.response() // a returned job passes on before its session is revoked
 	s.require(!s.first("exit", "") || len(s.Calls("RevokeLease")) > 0, "the session was left to expire, although its code had ended")
-	closing.response()
 }
 
 // stop sends SIGTERM. That ends no grant, so a lock or a term may be kept for as long as its code runs.
