@@ -46,6 +46,9 @@ CONTENDERS := benchmarks/contenders/node_modules/bullmq
 # A prefix for commands that need Python and its tools.
 PYTHON = PATH="$$($(CURDIR)/.ci/python):$$PATH"
 
+# A further prefix for the tests that also run in the newest version of Python.
+NEWEST_PYTHON = CONCLAVE_TEST_NEWEST_PYTHON=$$($(CURDIR)/.ci/newest-python)/python3
+
 # Prefixes for tests that need Kubernetes, and Helm, rclone or SeaweedFS.
 KUBERNETES   = CONCLAVE_TEST_KUBERNETES=$$($(CURDIR)/.ci/kubernetes)
 DEPLOY_TOOLS = CONCLAVE_TEST_DEPLOY_TOOLS=$$($(CURDIR)/.ci/deploy-tools)
@@ -118,7 +121,7 @@ DEBIAN := TestSameAsEtcd|TestEtcdctl
 RELEASED := TestUpgradeAlerts|TestUpgradeAddRemoveAndReplace|TestMixedWithTheLastRelease|TestStreamThatCannotOpenFails|TestReleasedClientStreamsOnTheEtcdPort
 
 # The tests of the clients that run for every commit.
-CLIENTS := TestProduction|TestWire|TestPackages
+CLIENTS := TestProduction|TestSampleOfBlocks|TestWire|TestPackages
 
 # The tests with databases that do not run for every commit.
 DATABASE := TestCasesWithOtherDrivers|TestWeakerMethodsLoseUpdates|TestOutboxUnderFaults
@@ -177,11 +180,11 @@ test-console: build $(VITE) ## Test the web console in a browser; needs Node.js 
 test-clients: build $(BUF) $(TSC) ## Test the Python and TypeScript clients, and all clients' conformance; needs Node.js and micromamba
 	$(PYTHON) CONCLAVE_TEST_BINARY=$(BINARY) clients/python/check
 	cd clients/typescript && npm run --silent generate && CONCLAVE_TEST_BINARY=$(BINARY) npm --silent test
-	$(PYTHON) $(TEST) -run='^($(CLIENTS))$$' ./test/conformance
+	$(PYTHON) $(NEWEST_PYTHON) $(TEST) -run='^($(CLIENTS))$$' ./test/conformance
 
 test-clients-full: build $(TSC) ## Test the clients on an open cluster, together under faults, and their mutants
 	cd clients/typescript && npm run --silent generate
-	$(PYTHON) $(TEST) -timeout=30m -skip='^($(CLIENTS))$$' ./test/conformance
+	$(PYTHON) $(NEWEST_PYTHON) $(TEST) -timeout=45m -skip='^($(CLIENTS))$$' ./test/conformance
 
 # These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
 test-database: build $(TSC) ## Test the SQL fence, the outbox and tracing; needs Node.js, micromamba, and Debian's PostgreSQL, MariaDB and Python drivers
