@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -162,18 +161,19 @@ func TestHandlerContinuesAfterItsAck(t *testing.T) {
 	ids := fillQueue(t, c, "q", 2)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	var running atomic.Int32
+	second := make(chan struct{})
 	check(t, open(t, c).Worker("q").Work(ctx, 1, func(ctx context.Context, job *conclave.Job) error {
-		if running.Add(1) > 1 {
-			t.Error("two handlers share one slot")
-		}
-		defer running.Add(-1)
 		if job.ID == ids[1] {
+			close(second)
 			cancel()
 			return nil
 		}
 		err := job.Ack(ctx)
-		<-time.After(2500 * time.Millisecond)
+		select {
+		case <-second:
+			t.Error("two handlers share one slot")
+		case <-time.After(2500 * time.Millisecond):
+		}
 		return err
 	}))
 }
@@ -273,7 +273,7 @@ func TestExitOnLossWithoutAFunction(t *testing.T) {
 func loseAHold(t *testing.T, after string) {
 	c := dial(t, conclave.WithExitOnLoss())
 	s := open(t, c)
-	hold, err := s.Mutex("m").Lock(t.Context())
+	hold, err := s.Mutex("m", conclave.WithLockDelay(time.Second)).Lock(t.Context())
 	check(t, err)
 	_, err = c.BreakMutex(t.Context(), "m", "deploy", "ada")
 	check(t, err)
@@ -285,5 +285,6 @@ func loseAHold(t *testing.T, after string) {
 	case "close":
 		check(t, s.Close(t.Context()))
 	}
-	<-time.After(time.Second)
+	_, err = open(t, c).Mutex("m").Lock(t.Context()) // the lock-delay exceeds the time to stop
+	check(t, err)
 }
