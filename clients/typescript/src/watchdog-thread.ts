@@ -53,6 +53,20 @@ function awaitAlarm() {
   }
 }
 
+// JavaScript that runs during the exit would crash the process, which changes its exit code. The inspector
+// interrupts any JavaScript, and opens no port. Native code, such as execSync, does not respond.
+function haltMainThread(inspector, waitMs) {
+  return new Promise((resolve) => {
+    const session = new inspector.Session();
+    session.connectToMainThread();
+    session.on("Runtime.bindingCalled", resolve);
+    session.post("Runtime.addBinding", { name: "conclaveHalted" });
+    const halt = "{ const never = new Int32Array(new SharedArrayBuffer(4)); conclaveHalted(''); Atomics.wait(never, 0, 0); }";
+    session.post("Runtime.evaluate", { expression: halt });
+    setTimeout(resolve, waitMs);
+  });
+}
+
 const roles = {
   watch() {
     const v8 = require("node:v8");
@@ -82,10 +96,12 @@ const roles = {
       // Standard error is full or closed, which must not prevent the exit.
     }
     raise(control.written);
+    Atomics.wait(words, control.written, 1); // a thread that ends during the exit crashes the process
   },
 
   // In a thread, process.exit ends only that thread. WASI's exit ends the process, and runs no JavaScript.
-  exit() {
+  async exit() {
+    const inspector = process.features.inspector && require("node:inspector");
     let exit = () => {};
     try {
       const { WASI } = require("node:wasi");
@@ -97,7 +113,10 @@ const roles = {
     }
     parentPort.postMessage("ready");
     Atomics.wait(words, control.fired, 0);
-    Atomics.wait(words, control.written, 0, words[control.killMs] / 3);
+    const waitMs = words[control.killMs] / 3;
+    const until = performance.now() + waitMs;
+    await haltMainThread(inspector, waitMs).catch(() => {}); // without the inspector, only the exit code is uncertain
+    Atomics.wait(words, control.written, 0, until - performance.now());
     exit();
   },
 };

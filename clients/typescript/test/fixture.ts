@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { after, before } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ClientOptions, Conclave, ConclaveError, type Reason } from "../src/index.js";
@@ -120,4 +121,44 @@ export function failure(reason: Reason, type = ConclaveError, message = /./): (e
 export async function aborted(signal: AbortSignal): Promise<unknown> {
   if (!signal.aborted) await once(signal, "abort");
   return signal.reason;
+}
+
+/** Blocks the event loop. */
+export function block(ms: number): undefined {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
+/** Returns a promise, and the function that resolves it. */
+export function gate(): { opened: Promise<void>; open(): void } {
+  let open = (): void => {};
+  const opened = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  return { opened, open };
+}
+
+export interface ProgramOptions {
+  /** The command that runs Node.js, with its flags. */
+  command?: string[];
+  /** A file descriptor for standard error. */
+  stderr?: number;
+}
+
+/** Runs an ES module that can use `Conclave`, for at most 30 s. The code is the exit code, or the name of a signal. */
+export async function runProgram(node: TestNode, source: string, options: ProgramOptions = {}) {
+  const [command = process.execPath, ...flags] = options.command ?? [];
+  const program = `import { Conclave } from "${new URL("../src/index.js", import.meta.url)}";\n${source}`;
+  const child = spawn(command, [...flags, "--input-type=module", "-e", program], {
+    env: { PATH: process.env.PATH, CONCLAVE_ENDPOINTS: node.url },
+    stdio: ["ignore", "pipe", options.stderr ?? "pipe"],
+    timeout: 30_000,
+    killSignal: "SIGKILL",
+  });
+  const [stdout, stderr, [code, signal]] = await Promise.all([
+    child.stdout && text(child.stdout),
+    child.stderr && text(child.stderr),
+    once(child, "exit"),
+  ]);
+  assert(!child.killed, `the program has timed out: ${stderr}`);
+  return { code: code ?? signal, stdout: stdout ?? "", stderr: stderr ?? "" };
 }
