@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { codecs } from "../src/codecs.js";
 import { toValue } from "../src/values.js";
-import { TestNode, until } from "./fixture.js";
+import { block, TestNode, until } from "./fixture.js";
 
 const node = TestNode.forFile();
 
@@ -114,8 +114,6 @@ test("a job that was canceled does not prevent the acks of the others", async ()
   const args = ["--endpoints", node.url, "queue", "cancel", "canceled", "2"];
   await inRounds("canceled", 5, 1, () => execFileSync(process.env.CONCLAVE_TEST_BINARY as string, args));
 });
-
-const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
 test("a synchronous handler does not use up the time limits of other jobs", async () => {
   await using c = node.connect();
