@@ -49,10 +49,12 @@ class Operation(Request):
         except Exception as error:
             emit(self.id, error=error)
 
-    def report_loss(self, owner):
+    def report_loss(self, owner, closed=lambda: None):
         def wait():
             owner.lost.wait()
             self.emit_loss(owner.lost.error)
+            if isinstance(owner.lost.error, conclave.Closed):
+                closed()
 
         spawn(wait)
 
@@ -87,6 +89,7 @@ class Operation(Request):
                     self.context = contextvars.copy_context()
                     granted.set_result(self.hold.token)
                     leave.wait()
+                    self.hold.release()  # unlike the exit, it reports a failed request
                 left.set_result(None)
             except Exception as error:
                 (left if granted.done() else granted).set_exception(error)
@@ -98,7 +101,7 @@ class Operation(Request):
         self.release = release
         spawn((lambda: outer.context.copy().run(block)) if outer else block)
         token = granted.result()
-        self.report_loss(self.hold)
+        self.report_loss(self.hold, closed=leave.set)
         return {"token": token}
 
     def do_enter(self):

@@ -59,6 +59,8 @@ class Operation(Request):
                     self.context = contextvars.copy_context()
                     entered.set_result(owner)
                     await leave.wait()
+                    if isinstance(owner, conclave.aio.Hold):
+                        await owner.release()  # unlike the exit, it reports a failed request
             except conclave.Lost as error:
                 if entered.done() and not leave.is_set():
                     self.emit_loss(error)

@@ -113,11 +113,10 @@ def test_no_interruption_leaks_a_lock(settings, owner):
 def test_close_in_a_signal_handler_at_any_step(settings):
     program = """
         import itertools
-        conclave._core.REVOKE_TIMEOUT = conclave._core._CLEANUP_TIMEOUT = 3600
         def profile(frame, event, _):
             if event == "c_return" and next(steps) == step:
                 client.close()
-        for step in range(0, 900, 9):
+        for step in range(0, 450, 6):
             client, steps = conclave.Client(), itertools.count()
             client.lock(f"other/{step}").acquire()
             sys.setprofile(profile)

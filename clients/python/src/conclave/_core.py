@@ -92,7 +92,7 @@ class Core:
                 self._await_cleanups(deadline)
             finally:  # also after a KeyboardInterrupt
                 closed |= self._close_leases(self.leases - closed.keys(), deadline - now())
-            for done in closed.values():
+            for done in closed.values():  # bounded, because a signal handler may keep a thread from starting
                 done.wait(deadline + REVOKE_TIMEOUT - now())
         finally:
             self.closed.fire(error)

@@ -68,6 +68,7 @@ class Lease(Expiring):
                 lease.discard()
                 raise
             lease.discard()
+            raise_if_fired([core.closing])
             if now() >= deadline:
                 raise Unavailable("cannot open a session: the cluster responds too slowly for its ttl")
             log.warning("a new session expired before its first renewal; opening another")
