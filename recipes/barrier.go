@@ -107,18 +107,26 @@ func CancelBarrier(tx Tx, cmd *logv1.CancelBarrier) (*logv1.CancelBarrierResult,
 	if refusal := checkHolder(tx, leaseID); refusal != nil {
 		return nil, refusal
 	}
-	for _, r := range loadBarrier(tx, name).GetRounds() {
-		for _, kind := range barrierPlaces {
-			if ticket == 0 {
-				ticket = kind.ticketOf(tx, name, leaseID, r.GetRound())
-			}
-		}
+	if ticket == 0 {
+		ticket = barrierTicket(tx, name, leaseID)
 	}
 	if ticket == 0 || !ticketKnown(tx, ticket) {
 		return nil, refuse(logv1.Reason_REASON_TICKET_NOT_FOUND, "the session does not wait at the barrier")
 	}
 	dropPlace(tx, name, ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, "")
 	return &logv1.CancelBarrierResult{}, nil
+}
+
+// barrierTicket returns the ticket of a session's first wait at a barrier, 0 if it has none.
+func barrierTicket(r Reader, name string, leaseID int64) int64 {
+	for _, round := range loadBarrier(r, name).GetRounds() {
+		for _, kind := range barrierPlaces {
+			if ticket := kind.ticketOf(r, name, leaseID, round.GetRound()); ticket != 0 {
+				return ticket
+			}
+		}
+	}
+	return 0
 }
 
 // BreakBarrier ends all rounds of a barrier for everybody.

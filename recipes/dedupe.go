@@ -85,6 +85,20 @@ func FindRequest(r Reader, q *queryv1.FindRequest) (*queryv1.FindRequestResult, 
 	return &queryv1.FindRequestResult{Decided: kept || q.GetSequence() < client.GetDoneBelow()}, nil
 }
 
+// storedResult returns the result with which Once would answer a retry by the same user, nil if there is none.
+func storedResult(r Reader, cmd *logv1.Command) *logv1.Result {
+	name, sequence := cmd.GetRequestId().GetClient(), cmd.GetRequestId().GetSequence()
+	var client storagev1.DedupeClientRecord
+	if strings.IndexByte(name, 0) >= 0 || !load(r, dedupeClientKey(r, name), &client) ||
+		client.GetUser() != cmd.GetUser() || sequence < client.GetDoneBelow() {
+		return nil
+	}
+	if stored := resultIn(r, r.Get(dedupeGroupKey(r, name, sequence)), name, sequence); stored != nil {
+		return replay(r, cmd, stored)
+	}
+	return nil
+}
+
 // expireDedupeClient removes a client that sent no request for an hour.
 func expireDedupeClient(tx Tx, name string) {
 	c := openDedupeClient(tx, name)

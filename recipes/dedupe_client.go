@@ -58,8 +58,12 @@ func (c *dedupeClient) groupKey(sequence uint64) []byte {
 	return dedupeGroupKey(c.tx, c.name, sequence)
 }
 
+func dedupeLargeKey(r Reader, client string, sequence uint64) []byte {
+	return keys.U64(keys.Name(keys.Prefix(r.Namespace(), keys.DedupeLarge), client), sequence)
+}
+
 func (c *dedupeClient) largeKey(sequence uint64) []byte {
-	return keys.U64(keys.Name(keys.Prefix(c.tx.Namespace(), keys.DedupeLarge), c.name), sequence)
+	return dedupeLargeKey(c.tx, c.name, sequence)
 }
 
 // find returns the encoded result of a sequence, nil if there is none, as for nearly
@@ -67,9 +71,14 @@ func (c *dedupeClient) largeKey(sequence uint64) []byte {
 func (c *dedupeClient) find(sequence uint64) []byte {
 	c.group.key = c.groupKey(sequence)
 	c.group.record = c.tx.Get(c.group.key)
-	kept, found := keptIn(c.group.record, sequence%dedupeGroup)
+	return resultIn(c.tx, c.group.record, c.name, sequence)
+}
+
+// resultIn returns the encoded result of a sequence, given the record of its group.
+func resultIn(r Reader, record []byte, client string, sequence uint64) []byte {
+	kept, found := keptIn(record, sequence%dedupeGroup)
 	if found && kept.large {
-		return c.tx.Get(c.largeKey(sequence))
+		return r.Get(dedupeLargeKey(r, client, sequence))
 	}
 	return kept.result
 }

@@ -119,25 +119,32 @@ func (g *Guard) latest(ctx context.Context) (*table, error) {
 // on the latest: what was granted a moment ago on another node counts here, too. If there are
 // later rights that the node cannot read, it permits nothing.
 func (g *Guard) decide(ctx context.Context, decision func(*table) *logv1.Refusal) (*table, *logv1.Refusal) {
-	t := g.table.Load()
-	refusal := decision(t)
+	t, refusal, current := g.evaluate(ctx, decision)
+	if refusal != nil && current {
+		g.refused(ctx, t, refusal)
+	}
+	return t, refusal
+}
+
+// evaluate is decide without the audit record. current is false if the latest table was needed, but
+// could not be read.
+func (g *Guard) evaluate(ctx context.Context, decision func(*table) *logv1.Refusal) (t *table, refusal *logv1.Refusal, current bool) {
+	t = g.table.Load()
+	refusal = decision(t)
 	if refusal == nil && !t.behind(g.cluster.Floor(cluster.SystemShard)) {
-		return t, nil
+		return t, nil, true
 	}
 	now, err := g.latest(ctx)
 	if err != nil {
 		if refusal == nil {
 			refusal = &logv1.Refusal{Reason: logv1.Reason_REASON_STALE_RIGHTS}
 		}
-		return t, refusal
+		return t, refusal, false
 	}
 	if now != t {
 		refusal = decision(now)
 	}
-	if refusal != nil {
-		g.refused(ctx, now, refusal)
-	}
-	return now, refusal
+	return now, refusal, true
 }
 
 // allow decides whether the caller has some rights in a namespace.

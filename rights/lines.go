@@ -17,7 +17,7 @@ import (
 )
 
 // A place in line outlives the call that waits for it, so it is given up where it is recorded:
-// otherwise a lock could be granted to a session whose user may not release it. Who changes the
+// otherwise a lock could be granted to a session whose user may not have it. Who changes the
 // rights sees to it before the change returns. If that node fails meanwhile, the others do.
 
 // settleEvery is how often a node looks whether places were left behind.

@@ -12,7 +12,8 @@ import (
 
 // An outsider is a user without any permission in a namespace. None of its commands may reach the
 // log: even a rejected one counts against the write quota, and stores its response. The exception is
-// a session that it opened before it lost its permissions, which it can renew and revoke.
+// a session that it opened before it lost its permissions, which it can renew and revoke, and whose
+// grants it can release.
 
 // anyPermission is the need that every user but an outsider meets. A transaction has it by its marks.
 var anyPermission = entry.Need{Right: logv1.Right_RIGHT_USER, Thing: logv1.Thing_THING_KEY}

@@ -42,6 +42,8 @@ type proposal struct {
 	late []int
 	// insisted has the commands that carry what their user may write.
 	insisted map[*logv1.Command]bool
+	// released has the commands that were admitted without a permission; see admitRelease.
+	released map[*logv1.Command]bool
 }
 
 // attempt proposes the open commands once, and reports whether it has to be done again.
@@ -81,6 +83,9 @@ func (p *proposal) deliver(outcomes []cluster.Outcome) {
 		default:
 			p.withhold(&o)
 			p.withholdCycle(&o)
+			if o.Result != nil && p.released[p.cmds[o.Index]] {
+				o.Result = releaseResult(o.Result)
+			}
 			kept = append(kept, o)
 			p.record(o)
 		}
@@ -151,23 +156,9 @@ func (p *proposal) admit(ctx context.Context, cmds []*logv1.Command, indexes []i
 		if indexes != nil {
 			place = indexes[i]
 		}
-		by, refusal := p.guard.stamp(ctx, cmd)
-		if refusal == nil {
-			var err error
-			if refusal, err = p.checkOutsider(ctx, by, cmd); refusal == nil && err == nil {
-				refusal, err = p.checkRun(ctx, by, cmd)
-			}
-			if err != nil {
-				refused = append(refused, cluster.Outcome{Index: place, Err: err})
-				continue
-			}
-		}
-		if refusal != nil {
-			refused = append(refused, cluster.Outcome{Index: place, Result: &logv1.Result{Refusal: refusal}})
+		if result, err := p.admitOne(ctx, cmd); result != nil || err != nil {
+			refused = append(refused, cluster.Outcome{Index: place, Result: result, Err: err})
 			continue
-		}
-		if p.insisted[cmd] {
-			cmd.Writes = by.writes(cmd.GetNamespaceId())
 		}
 		admitted, places = append(admitted, cmd), append(places, place)
 	}
@@ -175,6 +166,29 @@ func (p *proposal) admit(ctx context.Context, cmds []*logv1.Command, indexes []i
 		p.decided(refused)
 	}
 	return admitted, places
+}
+
+// admitOne stamps a command. It returns nil if the command may be proposed, and otherwise its result.
+func (p *proposal) admitOne(ctx context.Context, cmd *logv1.Command) (_ *logv1.Result, err error) {
+	by, refusal := p.guard.stamp(ctx, cmd)
+	if refusal != nil && cmd.GetUser() != 0 {
+		return p.admitRelease(ctx, cmd, refusal)
+	}
+	if refusal == nil {
+		refusal, err = p.checkOutsider(ctx, by, cmd)
+	}
+	if refusal == nil && err == nil {
+		refusal, err = p.checkRun(ctx, by, cmd)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case refusal != nil:
+		return &logv1.Result{Refusal: refusal}, nil
+	case p.insisted[cmd]:
+		cmd.Writes = by.writes(cmd.GetNamespaceId())
+	}
+	return nil, nil
 }
 
 // encodings are buffers for commands whose needs are looked up.
@@ -185,7 +199,8 @@ func clearStamp(cmd *logv1.Command) {
 	cmd.User, cmd.UserName, cmd.Rights, cmd.Others, cmd.Sessions, cmd.Writes = 0, "", 0, false, false, nil
 }
 
-// stamp marks a command with its user and the rights by which it is let in.
+// stamp marks a command with its user and the rights by which it is let in. A denied command stays
+// unmarked, except for a release by a known user, on which admitRelease decides.
 func (g *Guard) stamp(ctx context.Context, cmd *logv1.Command) (by *user, refusal *logv1.Refusal) {
 	clearStamp(cmd)
 	buffer := encodings.Get().(*[]byte)
@@ -201,10 +216,17 @@ func (g *Guard) stamp(ctx context.Context, cmd *logv1.Command) (by *user, refusa
 			found(anyPermission)
 		}
 	}
-	t, refusal := g.decide(ctx, func(t *table) (refusal *logv1.Refusal) {
+	t, refusal, current := g.evaluate(ctx, func(t *table) (refusal *logv1.Refusal) {
 		by, refusal = t.allow(ctx, cmd.GetNamespaceId(), needs)
 		return refusal
 	})
+	if refusal != nil && current {
+		if by != nil && isRelease(cmd) {
+			cmd.User, cmd.Rights = by.GetId(), t.GetRevision()
+		} else {
+			g.refused(ctx, t, refusal)
+		}
+	}
 	if refusal != nil || !t.GetEnabled() {
 		return by, refusal
 	}

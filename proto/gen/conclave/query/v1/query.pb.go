@@ -105,6 +105,7 @@ type Query struct {
 	//	*Query_ListWaits
 	//	*Query_CountLeases
 	//	*Query_ListPossessions
+	//	*Query_CheckRelease
 	//	*Query_GetMutex
 	//	*Query_ListMutexes
 	//	*Query_GetWaitGraph
@@ -302,6 +303,15 @@ func (x *Query) GetListPossessions() *ListPossessions {
 	if x != nil {
 		if x, ok := x.Body.(*Query_ListPossessions); ok {
 			return x.ListPossessions
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetCheckRelease() *CheckRelease {
+	if x != nil {
+		if x, ok := x.Body.(*Query_CheckRelease); ok {
+			return x.CheckRelease
 		}
 	}
 	return nil
@@ -702,6 +712,10 @@ type Query_ListPossessions struct {
 	ListPossessions *ListPossessions `protobuf:"bytes,24,opt,name=list_possessions,json=listPossessions,proto3,oneof"`
 }
 
+type Query_CheckRelease struct {
+	CheckRelease *CheckRelease `protobuf:"bytes,25,opt,name=check_release,json=checkRelease,proto3,oneof"`
+}
+
 type Query_GetMutex struct {
 	GetMutex *GetMutex `protobuf:"bytes,30,opt,name=get_mutex,json=getMutex,proto3,oneof"`
 }
@@ -878,6 +892,8 @@ func (*Query_CountLeases) isQuery_Body() {}
 
 func (*Query_ListPossessions) isQuery_Body() {}
 
+func (*Query_CheckRelease) isQuery_Body() {}
+
 func (*Query_GetMutex) isQuery_Body() {}
 
 func (*Query_ListMutexes) isQuery_Body() {}
@@ -977,6 +993,7 @@ type Answer struct {
 	//	*Answer_ListWaits
 	//	*Answer_CountLeases
 	//	*Answer_ListPossessions
+	//	*Answer_CheckRelease
 	//	*Answer_GetMutex
 	//	*Answer_ListMutexes
 	//	*Answer_GetWaitGraph
@@ -1188,6 +1205,15 @@ func (x *Answer) GetListPossessions() *ListPossessionsResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_ListPossessions); ok {
 			return x.ListPossessions
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetCheckRelease() *CheckReleaseResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_CheckRelease); ok {
+			return x.CheckRelease
 		}
 	}
 	return nil
@@ -1587,6 +1613,10 @@ type Answer_ListPossessions struct {
 	ListPossessions *ListPossessionsResult `protobuf:"bytes,24,opt,name=list_possessions,json=listPossessions,proto3,oneof"`
 }
 
+type Answer_CheckRelease struct {
+	CheckRelease *CheckReleaseResult `protobuf:"bytes,25,opt,name=check_release,json=checkRelease,proto3,oneof"`
+}
+
 type Answer_GetMutex struct {
 	GetMutex *GetMutexResult `protobuf:"bytes,30,opt,name=get_mutex,json=getMutex,proto3,oneof"`
 }
@@ -1762,6 +1792,8 @@ func (*Answer_ListWaits) isAnswer_Body() {}
 func (*Answer_CountLeases) isAnswer_Body() {}
 
 func (*Answer_ListPossessions) isAnswer_Body() {}
+
+func (*Answer_CheckRelease) isAnswer_Body() {}
 
 func (*Answer_GetMutex) isAnswer_Body() {}
 
@@ -2630,7 +2662,7 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xab\x1e\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a\x1fconclave/query/v1/release.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xfd\x1e\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2650,7 +2682,8 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
 	"list_waits\x18\x16 \x01(\v2\x1c.conclave.query.v1.ListWaitsB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\tlistWaits\x12M\n" +
 	"\fcount_leases\x18\x17 \x01(\v2\x1e.conclave.query.v1.CountLeasesB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\vcountLeases\x12Y\n" +
-	"\x10list_possessions\x18\x18 \x01(\v2\".conclave.query.v1.ListPossessionsB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\x0flistPossessions\x12D\n" +
+	"\x10list_possessions\x18\x18 \x01(\v2\".conclave.query.v1.ListPossessionsB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\x0flistPossessions\x12P\n" +
+	"\rcheck_release\x18\x19 \x01(\v2\x1f.conclave.query.v1.CheckReleaseB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\fcheckRelease\x12D\n" +
 	"\tget_mutex\x18\x1e \x01(\v2\x1b.conclave.query.v1.GetMutexB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetMutex\x12M\n" +
 	"\flist_mutexes\x18\x1f \x01(\v2\x1e.conclave.query.v1.ListMutexesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vlistMutexes\x12Q\n" +
 	"\x0eget_wait_graph\x18  \x01(\v2\x1f.conclave.query.v1.GetWaitGraphB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\fgetWaitGraph\x12G\n" +
@@ -2703,7 +2736,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"\xab\x1d\n" +
+	"\x04body\"\xf9\x1d\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2724,7 +2757,8 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
 	"list_waits\x18\x16 \x01(\v2\".conclave.query.v1.ListWaitsResultH\x00R\tlistWaits\x12I\n" +
 	"\fcount_leases\x18\x17 \x01(\v2$.conclave.query.v1.CountLeasesResultH\x00R\vcountLeases\x12U\n" +
-	"\x10list_possessions\x18\x18 \x01(\v2(.conclave.query.v1.ListPossessionsResultH\x00R\x0flistPossessions\x12@\n" +
+	"\x10list_possessions\x18\x18 \x01(\v2(.conclave.query.v1.ListPossessionsResultH\x00R\x0flistPossessions\x12L\n" +
+	"\rcheck_release\x18\x19 \x01(\v2%.conclave.query.v1.CheckReleaseResultH\x00R\fcheckRelease\x12@\n" +
 	"\tget_mutex\x18\x1e \x01(\v2!.conclave.query.v1.GetMutexResultH\x00R\bgetMutex\x12I\n" +
 	"\flist_mutexes\x18\x1f \x01(\v2$.conclave.query.v1.ListMutexesResultH\x00R\vlistMutexes\x12M\n" +
 	"\x0eget_wait_graph\x18  \x01(\v2%.conclave.query.v1.GetWaitGraphResultH\x00R\fgetWaitGraph\x12C\n" +
@@ -2888,102 +2922,104 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*ListWaits)(nil),              // 21: conclave.query.v1.ListWaits
 	(*CountLeases)(nil),            // 22: conclave.query.v1.CountLeases
 	(*ListPossessions)(nil),        // 23: conclave.query.v1.ListPossessions
-	(*GetMutex)(nil),               // 24: conclave.query.v1.GetMutex
-	(*ListMutexes)(nil),            // 25: conclave.query.v1.ListMutexes
-	(*GetWaitGraph)(nil),           // 26: conclave.query.v1.GetWaitGraph
-	(*ListHolds)(nil),              // 27: conclave.query.v1.ListHolds
-	(*GetElection)(nil),            // 28: conclave.query.v1.GetElection
-	(*ListElections)(nil),          // 29: conclave.query.v1.ListElections
-	(*GetJob)(nil),                 // 30: conclave.query.v1.GetJob
-	(*PeekJobs)(nil),               // 31: conclave.query.v1.PeekJobs
-	(*GetQueue)(nil),               // 32: conclave.query.v1.GetQueue
-	(*ListQueues)(nil),             // 33: conclave.query.v1.ListQueues
-	(*SearchJobs)(nil),             // 34: conclave.query.v1.SearchJobs
-	(*GroupDeadJobs)(nil),          // 35: conclave.query.v1.GroupDeadJobs
-	(*ListWorkers)(nil),            // 36: conclave.query.v1.ListWorkers
-	(*ListLanes)(nil),              // 37: conclave.query.v1.ListLanes
-	(*ListInstances)(nil),          // 38: conclave.query.v1.ListInstances
-	(*ListServices)(nil),           // 39: conclave.query.v1.ListServices
-	(*ListNodes)(nil),              // 40: conclave.query.v1.ListNodes
-	(*ListNamespaces)(nil),         // 41: conclave.query.v1.ListNamespaces
-	(*GetPlacement)(nil),           // 42: conclave.query.v1.GetPlacement
-	(*GetUsage)(nil),               // 43: conclave.query.v1.GetUsage
-	(*FindRequest)(nil),            // 44: conclave.query.v1.FindRequest
-	(*GetStatus)(nil),              // 45: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 46: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 47: conclave.query.v1.GetHead
-	(*GetImport)(nil),              // 48: conclave.query.v1.GetImport
-	(*ExportKeys)(nil),             // 49: conclave.query.v1.ExportKeys
-	(*GetRate)(nil),                // 50: conclave.query.v1.GetRate
-	(*ListRates)(nil),              // 51: conclave.query.v1.ListRates
-	(*GetCounter)(nil),             // 52: conclave.query.v1.GetCounter
-	(*ListCounters)(nil),           // 53: conclave.query.v1.ListCounters
-	(*GetBarrier)(nil),             // 54: conclave.query.v1.GetBarrier
-	(*ListBarriers)(nil),           // 55: conclave.query.v1.ListBarriers
-	(*GetSchedule)(nil),            // 56: conclave.query.v1.GetSchedule
-	(*ListSchedules)(nil),          // 57: conclave.query.v1.ListSchedules
-	(*ListDueSchedules)(nil),       // 58: conclave.query.v1.ListDueSchedules
-	(*GetGroup)(nil),               // 59: conclave.query.v1.GetGroup
-	(*ListGroups)(nil),             // 60: conclave.query.v1.ListGroups
-	(*v1.Refusal)(nil),             // 61: conclave.log.v1.Refusal
-	(*v1.RangeResult)(nil),         // 62: conclave.log.v1.RangeResult
-	(*v1.TxnResult)(nil),           // 63: conclave.log.v1.TxnResult
-	(*HashKeysResult)(nil),         // 64: conclave.query.v1.HashKeysResult
-	(*CountKeysResult)(nil),        // 65: conclave.query.v1.CountKeysResult
-	(*ListKeysResult)(nil),         // 66: conclave.query.v1.ListKeysResult
-	(*GetKeyHistoryResult)(nil),    // 67: conclave.query.v1.GetKeyHistoryResult
-	(*DiffKeysResult)(nil),         // 68: conclave.query.v1.DiffKeysResult
-	(*GetLeaseResult)(nil),         // 69: conclave.query.v1.GetLeaseResult
-	(*ListLeasesResult)(nil),       // 70: conclave.query.v1.ListLeasesResult
-	(*ListWaitsResult)(nil),        // 71: conclave.query.v1.ListWaitsResult
-	(*CountLeasesResult)(nil),      // 72: conclave.query.v1.CountLeasesResult
-	(*ListPossessionsResult)(nil),  // 73: conclave.query.v1.ListPossessionsResult
-	(*GetMutexResult)(nil),         // 74: conclave.query.v1.GetMutexResult
-	(*ListMutexesResult)(nil),      // 75: conclave.query.v1.ListMutexesResult
-	(*GetWaitGraphResult)(nil),     // 76: conclave.query.v1.GetWaitGraphResult
-	(*ListHoldsResult)(nil),        // 77: conclave.query.v1.ListHoldsResult
-	(*GetElectionResult)(nil),      // 78: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 79: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 80: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 81: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 82: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 83: conclave.query.v1.ListQueuesResult
-	(*SearchJobsResult)(nil),       // 84: conclave.query.v1.SearchJobsResult
-	(*GroupDeadJobsResult)(nil),    // 85: conclave.query.v1.GroupDeadJobsResult
-	(*ListWorkersResult)(nil),      // 86: conclave.query.v1.ListWorkersResult
-	(*ListLanesResult)(nil),        // 87: conclave.query.v1.ListLanesResult
-	(*ListInstancesResult)(nil),    // 88: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 89: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 90: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 91: conclave.query.v1.ListNamespacesResult
-	(*GetPlacementResult)(nil),     // 92: conclave.query.v1.GetPlacementResult
-	(*GetUsageResult)(nil),         // 93: conclave.query.v1.GetUsageResult
-	(*FindRequestResult)(nil),      // 94: conclave.query.v1.FindRequestResult
-	(*GetStatusResult)(nil),        // 95: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 96: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 97: conclave.query.v1.GetHeadResult
-	(*GetImportResult)(nil),        // 98: conclave.query.v1.GetImportResult
-	(*ExportKeysResult)(nil),       // 99: conclave.query.v1.ExportKeysResult
-	(*GetRateResult)(nil),          // 100: conclave.query.v1.GetRateResult
-	(*ListRatesResult)(nil),        // 101: conclave.query.v1.ListRatesResult
-	(*GetCounterResult)(nil),       // 102: conclave.query.v1.GetCounterResult
-	(*ListCountersResult)(nil),     // 103: conclave.query.v1.ListCountersResult
-	(*GetBarrierResult)(nil),       // 104: conclave.query.v1.GetBarrierResult
-	(*ListBarriersResult)(nil),     // 105: conclave.query.v1.ListBarriersResult
-	(*GetScheduleResult)(nil),      // 106: conclave.query.v1.GetScheduleResult
-	(*ListSchedulesResult)(nil),    // 107: conclave.query.v1.ListSchedulesResult
-	(*ListDueSchedulesResult)(nil), // 108: conclave.query.v1.ListDueSchedulesResult
-	(*GetGroupResult)(nil),         // 109: conclave.query.v1.GetGroupResult
-	(*ListGroupsResult)(nil),       // 110: conclave.query.v1.ListGroupsResult
-	(v1.TicketOutcome)(0),          // 111: conclave.log.v1.TicketOutcome
-	(*v1.ClaimedJob)(nil),          // 112: conclave.log.v1.ClaimedJob
-	(*KVEvent)(nil),                // 113: conclave.query.v1.KVEvent
-	(*EndedHold)(nil),              // 114: conclave.query.v1.EndedHold
-	(*Leader)(nil),                 // 115: conclave.query.v1.Leader
-	(*v1.Instance)(nil),            // 116: conclave.log.v1.Instance
-	(*MutexHold)(nil),              // 117: conclave.query.v1.MutexHold
-	(*v1.Namespace)(nil),           // 118: conclave.log.v1.Namespace
-	(*v1.Node)(nil),                // 119: conclave.log.v1.Node
+	(*CheckRelease)(nil),           // 24: conclave.query.v1.CheckRelease
+	(*GetMutex)(nil),               // 25: conclave.query.v1.GetMutex
+	(*ListMutexes)(nil),            // 26: conclave.query.v1.ListMutexes
+	(*GetWaitGraph)(nil),           // 27: conclave.query.v1.GetWaitGraph
+	(*ListHolds)(nil),              // 28: conclave.query.v1.ListHolds
+	(*GetElection)(nil),            // 29: conclave.query.v1.GetElection
+	(*ListElections)(nil),          // 30: conclave.query.v1.ListElections
+	(*GetJob)(nil),                 // 31: conclave.query.v1.GetJob
+	(*PeekJobs)(nil),               // 32: conclave.query.v1.PeekJobs
+	(*GetQueue)(nil),               // 33: conclave.query.v1.GetQueue
+	(*ListQueues)(nil),             // 34: conclave.query.v1.ListQueues
+	(*SearchJobs)(nil),             // 35: conclave.query.v1.SearchJobs
+	(*GroupDeadJobs)(nil),          // 36: conclave.query.v1.GroupDeadJobs
+	(*ListWorkers)(nil),            // 37: conclave.query.v1.ListWorkers
+	(*ListLanes)(nil),              // 38: conclave.query.v1.ListLanes
+	(*ListInstances)(nil),          // 39: conclave.query.v1.ListInstances
+	(*ListServices)(nil),           // 40: conclave.query.v1.ListServices
+	(*ListNodes)(nil),              // 41: conclave.query.v1.ListNodes
+	(*ListNamespaces)(nil),         // 42: conclave.query.v1.ListNamespaces
+	(*GetPlacement)(nil),           // 43: conclave.query.v1.GetPlacement
+	(*GetUsage)(nil),               // 44: conclave.query.v1.GetUsage
+	(*FindRequest)(nil),            // 45: conclave.query.v1.FindRequest
+	(*GetStatus)(nil),              // 46: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 47: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 48: conclave.query.v1.GetHead
+	(*GetImport)(nil),              // 49: conclave.query.v1.GetImport
+	(*ExportKeys)(nil),             // 50: conclave.query.v1.ExportKeys
+	(*GetRate)(nil),                // 51: conclave.query.v1.GetRate
+	(*ListRates)(nil),              // 52: conclave.query.v1.ListRates
+	(*GetCounter)(nil),             // 53: conclave.query.v1.GetCounter
+	(*ListCounters)(nil),           // 54: conclave.query.v1.ListCounters
+	(*GetBarrier)(nil),             // 55: conclave.query.v1.GetBarrier
+	(*ListBarriers)(nil),           // 56: conclave.query.v1.ListBarriers
+	(*GetSchedule)(nil),            // 57: conclave.query.v1.GetSchedule
+	(*ListSchedules)(nil),          // 58: conclave.query.v1.ListSchedules
+	(*ListDueSchedules)(nil),       // 59: conclave.query.v1.ListDueSchedules
+	(*GetGroup)(nil),               // 60: conclave.query.v1.GetGroup
+	(*ListGroups)(nil),             // 61: conclave.query.v1.ListGroups
+	(*v1.Refusal)(nil),             // 62: conclave.log.v1.Refusal
+	(*v1.RangeResult)(nil),         // 63: conclave.log.v1.RangeResult
+	(*v1.TxnResult)(nil),           // 64: conclave.log.v1.TxnResult
+	(*HashKeysResult)(nil),         // 65: conclave.query.v1.HashKeysResult
+	(*CountKeysResult)(nil),        // 66: conclave.query.v1.CountKeysResult
+	(*ListKeysResult)(nil),         // 67: conclave.query.v1.ListKeysResult
+	(*GetKeyHistoryResult)(nil),    // 68: conclave.query.v1.GetKeyHistoryResult
+	(*DiffKeysResult)(nil),         // 69: conclave.query.v1.DiffKeysResult
+	(*GetLeaseResult)(nil),         // 70: conclave.query.v1.GetLeaseResult
+	(*ListLeasesResult)(nil),       // 71: conclave.query.v1.ListLeasesResult
+	(*ListWaitsResult)(nil),        // 72: conclave.query.v1.ListWaitsResult
+	(*CountLeasesResult)(nil),      // 73: conclave.query.v1.CountLeasesResult
+	(*ListPossessionsResult)(nil),  // 74: conclave.query.v1.ListPossessionsResult
+	(*CheckReleaseResult)(nil),     // 75: conclave.query.v1.CheckReleaseResult
+	(*GetMutexResult)(nil),         // 76: conclave.query.v1.GetMutexResult
+	(*ListMutexesResult)(nil),      // 77: conclave.query.v1.ListMutexesResult
+	(*GetWaitGraphResult)(nil),     // 78: conclave.query.v1.GetWaitGraphResult
+	(*ListHoldsResult)(nil),        // 79: conclave.query.v1.ListHoldsResult
+	(*GetElectionResult)(nil),      // 80: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 81: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 82: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 83: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 84: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 85: conclave.query.v1.ListQueuesResult
+	(*SearchJobsResult)(nil),       // 86: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobsResult)(nil),    // 87: conclave.query.v1.GroupDeadJobsResult
+	(*ListWorkersResult)(nil),      // 88: conclave.query.v1.ListWorkersResult
+	(*ListLanesResult)(nil),        // 89: conclave.query.v1.ListLanesResult
+	(*ListInstancesResult)(nil),    // 90: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 91: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 92: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 93: conclave.query.v1.ListNamespacesResult
+	(*GetPlacementResult)(nil),     // 94: conclave.query.v1.GetPlacementResult
+	(*GetUsageResult)(nil),         // 95: conclave.query.v1.GetUsageResult
+	(*FindRequestResult)(nil),      // 96: conclave.query.v1.FindRequestResult
+	(*GetStatusResult)(nil),        // 97: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 98: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 99: conclave.query.v1.GetHeadResult
+	(*GetImportResult)(nil),        // 100: conclave.query.v1.GetImportResult
+	(*ExportKeysResult)(nil),       // 101: conclave.query.v1.ExportKeysResult
+	(*GetRateResult)(nil),          // 102: conclave.query.v1.GetRateResult
+	(*ListRatesResult)(nil),        // 103: conclave.query.v1.ListRatesResult
+	(*GetCounterResult)(nil),       // 104: conclave.query.v1.GetCounterResult
+	(*ListCountersResult)(nil),     // 105: conclave.query.v1.ListCountersResult
+	(*GetBarrierResult)(nil),       // 106: conclave.query.v1.GetBarrierResult
+	(*ListBarriersResult)(nil),     // 107: conclave.query.v1.ListBarriersResult
+	(*GetScheduleResult)(nil),      // 108: conclave.query.v1.GetScheduleResult
+	(*ListSchedulesResult)(nil),    // 109: conclave.query.v1.ListSchedulesResult
+	(*ListDueSchedulesResult)(nil), // 110: conclave.query.v1.ListDueSchedulesResult
+	(*GetGroupResult)(nil),         // 111: conclave.query.v1.GetGroupResult
+	(*ListGroupsResult)(nil),       // 112: conclave.query.v1.ListGroupsResult
+	(v1.TicketOutcome)(0),          // 113: conclave.log.v1.TicketOutcome
+	(*v1.ClaimedJob)(nil),          // 114: conclave.log.v1.ClaimedJob
+	(*KVEvent)(nil),                // 115: conclave.query.v1.KVEvent
+	(*EndedHold)(nil),              // 116: conclave.query.v1.EndedHold
+	(*Leader)(nil),                 // 117: conclave.query.v1.Leader
+	(*v1.Instance)(nil),            // 118: conclave.log.v1.Instance
+	(*MutexHold)(nil),              // 119: conclave.query.v1.MutexHold
+	(*v1.Namespace)(nil),           // 120: conclave.log.v1.Namespace
+	(*v1.Node)(nil),                // 121: conclave.log.v1.Node
 }
 var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	12,  // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
@@ -2998,117 +3034,119 @@ var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	21,  // 9: conclave.query.v1.Query.list_waits:type_name -> conclave.query.v1.ListWaits
 	22,  // 10: conclave.query.v1.Query.count_leases:type_name -> conclave.query.v1.CountLeases
 	23,  // 11: conclave.query.v1.Query.list_possessions:type_name -> conclave.query.v1.ListPossessions
-	24,  // 12: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
-	25,  // 13: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
-	26,  // 14: conclave.query.v1.Query.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraph
-	27,  // 15: conclave.query.v1.Query.list_holds:type_name -> conclave.query.v1.ListHolds
-	28,  // 16: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
-	29,  // 17: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
-	30,  // 18: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
-	31,  // 19: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
-	32,  // 20: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
-	33,  // 21: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
-	34,  // 22: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
-	35,  // 23: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
-	36,  // 24: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
-	37,  // 25: conclave.query.v1.Query.list_lanes:type_name -> conclave.query.v1.ListLanes
-	38,  // 26: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
-	39,  // 27: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
-	40,  // 28: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
-	41,  // 29: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
-	42,  // 30: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
-	43,  // 31: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
-	44,  // 32: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
-	45,  // 33: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	46,  // 34: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	47,  // 35: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
-	3,   // 36: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
-	48,  // 37: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
-	49,  // 38: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
-	50,  // 39: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
-	51,  // 40: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
-	52,  // 41: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
-	53,  // 42: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
-	54,  // 43: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
-	55,  // 44: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
-	56,  // 45: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
-	57,  // 46: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
-	58,  // 47: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
-	59,  // 48: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
-	60,  // 49: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
-	61,  // 50: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
-	62,  // 51: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
-	63,  // 52: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
-	64,  // 53: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
-	65,  // 54: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
-	66,  // 55: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
-	67,  // 56: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
-	68,  // 57: conclave.query.v1.Answer.diff_keys:type_name -> conclave.query.v1.DiffKeysResult
-	69,  // 58: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
-	70,  // 59: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
-	71,  // 60: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
-	72,  // 61: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
-	73,  // 62: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
-	74,  // 63: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
-	75,  // 64: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
-	76,  // 65: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
-	77,  // 66: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
-	78,  // 67: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	79,  // 68: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	80,  // 69: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	81,  // 70: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	82,  // 71: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	83,  // 72: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	84,  // 73: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
-	85,  // 74: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
-	86,  // 75: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
-	87,  // 76: conclave.query.v1.Answer.list_lanes:type_name -> conclave.query.v1.ListLanesResult
-	88,  // 77: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	89,  // 78: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	90,  // 79: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	91,  // 80: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	92,  // 81: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
-	93,  // 82: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
-	94,  // 83: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
-	95,  // 84: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	96,  // 85: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	97,  // 86: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
-	4,   // 87: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
-	98,  // 88: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
-	99,  // 89: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
-	100, // 90: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
-	101, // 91: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
-	102, // 92: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
-	103, // 93: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
-	104, // 94: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
-	105, // 95: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
-	106, // 96: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
-	107, // 97: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
-	108, // 98: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
-	109, // 99: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
-	110, // 100: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
-	111, // 101: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
-	112, // 102: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
-	113, // 103: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
-	4,   // 104: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
-	6,   // 105: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
-	7,   // 106: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
-	8,   // 107: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
-	9,   // 108: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
-	10,  // 109: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
-	11,  // 110: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	114, // 111: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
-	0,   // 112: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
-	115, // 113: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
-	116, // 114: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
-	117, // 115: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
-	118, // 116: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
-	119, // 117: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
-	118, // [118:118] is the sub-list for method output_type
-	118, // [118:118] is the sub-list for method input_type
-	118, // [118:118] is the sub-list for extension type_name
-	118, // [118:118] is the sub-list for extension extendee
-	0,   // [0:118] is the sub-list for field type_name
+	24,  // 12: conclave.query.v1.Query.check_release:type_name -> conclave.query.v1.CheckRelease
+	25,  // 13: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
+	26,  // 14: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
+	27,  // 15: conclave.query.v1.Query.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraph
+	28,  // 16: conclave.query.v1.Query.list_holds:type_name -> conclave.query.v1.ListHolds
+	29,  // 17: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
+	30,  // 18: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
+	31,  // 19: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
+	32,  // 20: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
+	33,  // 21: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
+	34,  // 22: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
+	35,  // 23: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
+	36,  // 24: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
+	37,  // 25: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
+	38,  // 26: conclave.query.v1.Query.list_lanes:type_name -> conclave.query.v1.ListLanes
+	39,  // 27: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
+	40,  // 28: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
+	41,  // 29: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
+	42,  // 30: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
+	43,  // 31: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
+	44,  // 32: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
+	45,  // 33: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
+	46,  // 34: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	47,  // 35: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	48,  // 36: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	3,   // 37: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
+	49,  // 38: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
+	50,  // 39: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
+	51,  // 40: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
+	52,  // 41: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
+	53,  // 42: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
+	54,  // 43: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
+	55,  // 44: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
+	56,  // 45: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
+	57,  // 46: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
+	58,  // 47: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
+	59,  // 48: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
+	60,  // 49: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
+	61,  // 50: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
+	62,  // 51: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
+	63,  // 52: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
+	64,  // 53: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
+	65,  // 54: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
+	66,  // 55: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
+	67,  // 56: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
+	68,  // 57: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
+	69,  // 58: conclave.query.v1.Answer.diff_keys:type_name -> conclave.query.v1.DiffKeysResult
+	70,  // 59: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
+	71,  // 60: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
+	72,  // 61: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
+	73,  // 62: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
+	74,  // 63: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
+	75,  // 64: conclave.query.v1.Answer.check_release:type_name -> conclave.query.v1.CheckReleaseResult
+	76,  // 65: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
+	77,  // 66: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
+	78,  // 67: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
+	79,  // 68: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
+	80,  // 69: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	81,  // 70: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	82,  // 71: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	83,  // 72: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	84,  // 73: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	85,  // 74: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	86,  // 75: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
+	87,  // 76: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
+	88,  // 77: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
+	89,  // 78: conclave.query.v1.Answer.list_lanes:type_name -> conclave.query.v1.ListLanesResult
+	90,  // 79: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	91,  // 80: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	92,  // 81: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	93,  // 82: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	94,  // 83: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
+	95,  // 84: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
+	96,  // 85: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
+	97,  // 86: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	98,  // 87: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	99,  // 88: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	4,   // 89: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
+	100, // 90: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
+	101, // 91: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
+	102, // 92: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
+	103, // 93: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
+	104, // 94: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
+	105, // 95: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
+	106, // 96: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
+	107, // 97: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
+	108, // 98: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
+	109, // 99: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
+	110, // 100: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
+	111, // 101: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
+	112, // 102: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
+	113, // 103: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
+	114, // 104: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
+	115, // 105: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
+	4,   // 106: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
+	6,   // 107: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
+	7,   // 108: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
+	8,   // 109: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
+	9,   // 110: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
+	10,  // 111: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
+	11,  // 112: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
+	116, // 113: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
+	0,   // 114: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
+	117, // 115: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
+	118, // 116: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
+	119, // 117: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
+	120, // 118: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
+	121, // 119: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
+	120, // [120:120] is the sub-list for method output_type
+	120, // [120:120] is the sub-list for method input_type
+	120, // [120:120] is the sub-list for extension type_name
+	120, // [120:120] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_query_proto_init() }
@@ -3127,6 +3165,7 @@ func file_conclave_query_v1_query_proto_init() {
 	file_conclave_query_v1_queue_proto_init()
 	file_conclave_query_v1_rate_proto_init()
 	file_conclave_query_v1_registry_proto_init()
+	file_conclave_query_v1_release_proto_init()
 	file_conclave_query_v1_schedule_proto_init()
 	file_conclave_query_v1_system_proto_init()
 	file_conclave_query_v1_transfer_proto_init()
@@ -3143,6 +3182,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_ListWaits)(nil),
 		(*Query_CountLeases)(nil),
 		(*Query_ListPossessions)(nil),
+		(*Query_CheckRelease)(nil),
 		(*Query_GetMutex)(nil),
 		(*Query_ListMutexes)(nil),
 		(*Query_GetWaitGraph)(nil),
@@ -3195,6 +3235,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_ListWaits)(nil),
 		(*Answer_CountLeases)(nil),
 		(*Answer_ListPossessions)(nil),
+		(*Answer_CheckRelease)(nil),
 		(*Answer_GetMutex)(nil),
 		(*Answer_ListMutexes)(nil),
 		(*Answer_GetWaitGraph)(nil),
