@@ -20,7 +20,6 @@ const (
 	maxValueBytes    = 1 << 20
 	maxSmallBytes    = 64 << 10 // values that observers and readers carry around
 	maxTextBytes     = 1024     // reasons, purposes, notes
-	maxStackBytes    = 8 << 10
 	maxClientBytes   = 64
 	maxMapEntries    = 64
 	maxMapBytes      = 4 << 10

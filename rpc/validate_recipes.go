@@ -72,8 +72,8 @@ func (c *check) ackJob(req *conclavev1.AckJobRequest) {
 func (c *check) nackJob(req *conclavev1.NackJobRequest) {
 	c.claim(req)
 	c.duration("delay", req.GetDelay(), 0, maxJobDelay)
-	c.text("reason", req.GetReason(), maxTextBytes)
-	c.text("stack", req.GetStack(), maxStackBytes)
+	c.utf8("reason", req.GetReason())
+	c.utf8("stack", req.GetStack())
 }
 
 // claim validates the fields that identify a claimed job.

@@ -121,7 +121,7 @@ func (c *check) txnOp(op *conclavev1.TxnOp, size *txnSize, depth int) {
 		size.bytes += len(translate.ValueBytes(op.AckJob.GetResult()))
 	case *conclavev1.TxnOp_NackJob:
 		c.within("nack_job.", func() { c.inner(op.NackJob, nil); c.nackJob(op.NackJob) })
-		size.bytes += len(op.NackJob.GetStack())
+		size.bytes += len(translate.JobStack(op.NackJob.GetStack()))
 	case *conclavev1.TxnOp_ReleaseLocks:
 		c.within("release_locks.", func() { c.inner(op.ReleaseLocks, nil); c.holds("holds", op.ReleaseLocks.GetHolds()) })
 		size.releases += len(op.ReleaseLocks.GetHolds())

@@ -93,8 +93,8 @@ func NackJobCommand(req *conclavev1.NackJobRequest) *logv1.NackJob {
 		JobId:   req.GetJobId(),
 		Receipt: req.GetReceipt(),
 		DelayMs: -1, // the job's own back-off
-		Reason:  req.GetReason(),
-		Stack:   req.GetStack(),
+		Reason:  JobText(req.GetReason()),
+		Stack:   JobStack(req.GetStack()),
 
 		NotFailed: req.GetNotFailed(),
 	}
