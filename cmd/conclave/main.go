@@ -12,9 +12,12 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
 )
 
 func main() {
+	runner.ReapOrphans()
 	args := arguments(os.Args)
 	ctx, stop := signal.NotifyContext(context.Background(), stopSignals(args)...)
 	code := run(ctx, args, os.Stdin, os.Stdout, os.Stderr)

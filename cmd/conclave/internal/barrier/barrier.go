@@ -141,7 +141,12 @@ func enter(ctx context.Context, a *cli.App, name string, command []string, polic
 		return err // closing the session marks this party as lost
 	}
 	flags.busy = cli.ExitFailed // the command has run
-	return waitForParties(ctx, a, name, "left", flags, round.Leave)
+	// Success means that all parties have left, so a failure here replaces the command's exit code.
+	if err := waitForParties(ctx, a, name, "left", flags, round.Leave); err != nil {
+		message, code := a.Explain(ctx, err)
+		return cli.Exit(code, message+"; the command had already exited with code 0")
+	}
+	return nil
 }
 
 // waitForParties calls wait within --wait. done names the step, entered or left, in an error.

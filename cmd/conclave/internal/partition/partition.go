@@ -101,6 +101,8 @@ func joinGroup(ctx context.Context, a *cli.App, name string, command []string, f
 	member, leave := context.WithCancel(context.WithoutCancel(ctx))
 	defer leave()
 	idle := context.AfterFunc(ctx, leave)
+	child := &runner.Command{}
+	membership := fmt.Sprintf("the membership of %q", name)
 	err = s.Partitions(name, of, conclave.Weight(weight)).Do(member, func(held context.Context, mine conclave.Partitions) error {
 		if command == nil {
 			defer func() { <-held.Done() }()
@@ -110,7 +112,7 @@ func joinGroup(ctx context.Context, a *cli.App, name string, command []string, f
 		if !idle() {
 			return nil
 		}
-		child := runner.Command{Args: command, Stdin: a.Stdin(), Grace: grace.In(s), Env: append(a.Environment(),
+		child = &runner.Command{Args: command, Grant: membership, Stdin: a.Stdin(), Grace: grace.In(s), Env: append(a.Environment(),
 			"CONCLAVE_GROUP="+name, "CONCLAVE_PARTITIONS="+mine.String(), "CONCLAVE_PARTITION_TOKENS="+tokensOf(mine))}
 		code, err := child.Run(held, a)
 		if child.Interrupted(ctx) {
@@ -123,10 +125,15 @@ func joinGroup(ctx context.Context, a *cli.App, name string, command []string, f
 		return err
 	})
 	switch {
-	case errors.Is(err, conclave.ErrLost):
-		return cli.Lost(fmt.Sprintf("the membership of %q was lost", name), err)
+	case errors.Is(err, conclave.ErrLost) && command == nil:
+		return cli.Lost(membership+" was lost", err)
+	case errors.Is(err, conclave.ErrLost), child.Abandoned():
+		return child.Lost(membership, err)
 	case errors.Is(err, context.Canceled):
 		return nil // there was nothing to do
+	case err == nil && s.Context().Err() != nil: // the SDK gives the session up if it cannot leave
+		a.Logf("cannot leave %q: %s; its partitions will be released within %s", name,
+			output.OneLine(cli.Message(context.Cause(s.Context()))), output.FormatDuration(s.TTL()))
 	}
 	return err
 }

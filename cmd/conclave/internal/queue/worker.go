@@ -30,8 +30,10 @@ type worker struct {
 	command []string
 	grace   runner.Grace
 
-	next       *conclave.Job // claimed by the last ack
-	unrecorded int64         // jobs whose outcome the service did not record
+	child      *runner.Command // of the last job
+	rejection  error           // of the last job's outcome
+	next       *conclave.Job   // claimed by the last ack
+	unrecorded int64           // jobs whose outcome the service did not record
 }
 
 // workerError is a failure that is not the job's. The job is returned with its attempt, and the
@@ -39,6 +41,11 @@ type worker struct {
 type workerError struct{ error }
 
 func (e workerError) Unwrap() error { return e.error }
+
+// outcomeError is a failure to record the outcome of a job whose claim is not known to be lost.
+type outcomeError struct{ error }
+
+func (e outcomeError) Unwrap() error { return e.error }
 
 // runWorker runs the command for each job.
 func runWorker(ctx context.Context, a *cli.App, queue string, flags takeFlags, command []string) error {
@@ -81,8 +88,11 @@ func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 			return nil
 		}
 		code, err := w.work(ctx, jobs[0], done+1 != flags.count)
-		if s.Context().Err() != nil {
-			return cli.Lost("the session was lost", context.Cause(s.Context()))
+		if w.child.Abandoned() {
+			return err
+		}
+		if cause := context.Cause(s.Context()); cause != nil && !errors.Is(err, conclave.ErrPermissionDenied) {
+			return w.child.Lost("the session", cause)
 		}
 		if runner.IsTransient(err) && failedStarts+1 < startAttempts {
 			failedStarts++
@@ -91,6 +101,10 @@ func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 			continue
 		}
 		done, failedStarts = done+1, 0
+		if failure, ok := errors.AsType[outcomeError](err); ok && flags.once {
+			w.app.Logf("%s; the command exited with code %d, but the job may run again", output.OneLine(cli.Message(failure)), code)
+			err = nil
+		}
 		if flags.once && err == nil && code != cli.ExitOK {
 			err = cli.Exit(code, "")
 		}
@@ -99,7 +113,7 @@ func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 		}
 		if err != nil {
 			w.app.Logf("%s", output.OneLine(cli.Message(err)))
-			if !w.finishedElsewhere(ctx, jobs[0], err) {
+			if !w.finishedElsewhere(ctx, jobs[0]) {
 				w.unrecorded++
 			}
 		}
@@ -119,13 +133,13 @@ func (w *worker) claim(ctx context.Context) ([]*conclave.Job, error) {
 // finishedElsewhere reports whether a job has an outcome although work failed: an administrator
 // or its time limit ended its claim, or the command did with the receipt. A claim that expires ends here before the
 // service rejects its receipt, so its context has another cause.
-func (w *worker) finishedElsewhere(ctx context.Context, job *conclave.Job, failure error) bool {
+func (w *worker) finishedElsewhere(ctx context.Context, job *conclave.Job) bool {
 	cause := context.Cause(job.Context())
 	if errors.Is(cause, conclave.ErrBroken) || errors.Is(cause, conclave.ErrJobTimeout) {
 		return true
 	}
 	if errors.Is(cause, conclave.ErrReleased) { // by a nack, before it was sent
-		cause = failure
+		cause = w.rejection
 	}
 	if !errors.Is(cause, conclave.ErrStaleReceipt) && !errors.Is(cause, conclave.ErrJobNotFound) {
 		return false
@@ -154,12 +168,13 @@ const interruptedReason = "the worker was interrupted"
 
 // work runs the command for one job, and acks or nacks it. With more, an ack claims the next job.
 func (w *worker) work(ctx context.Context, job *conclave.Job, more bool) (code int, err error) {
+	w.rejection = nil
 	code, interrupted, failed := w.execute(ctx, job)
 	if job.Context().Err() != nil {
-		return code, cli.Lost(fmt.Sprintf("job %d of %q was lost", job.ID, w.queue.Name()), context.Cause(job.Context()))
+		return code, w.child.Lost(w.child.Grant, context.Cause(job.Context()))
 	}
 	switch {
-	case interrupted && (failed != nil || code != cli.ExitOK):
+	case interrupted && (failed != nil || code != cli.ExitOK || w.child.Truncated()):
 		return code, returnJobs(ctx, []*conclave.Job{job}, interruptedReason)
 	case failed != nil:
 		if err := returnJobs(ctx, []*conclave.Job{job}, failed.Error()); err != nil {
@@ -167,30 +182,45 @@ func (w *worker) work(ctx context.Context, job *conclave.Job, more bool) (code i
 		}
 		return code, workerError{failed}
 	}
-	more = more && ctx.Err() == nil
+	w.rejection = w.record(ctx, job, code, more && ctx.Err() == nil)
+	switch err := w.rejection; {
+	case errors.Is(err, conclave.ErrLost), errors.Is(err, conclave.ErrJobNotFound):
+		return code, w.child.Lost(w.child.Grant, err)
+	case err != nil:
+		return code, outcomeError{err}
+	}
+	return code, nil
+}
+
+// record acks or nacks a job by its command's exit code.
+func (w *worker) record(ctx context.Context, job *conclave.Job, code int, more bool) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), runner.ReleaseTimeout)
 	defer cancel()
 	if code == cli.ExitOK && more {
 		w.next, err = job.AckAndClaim(ctx)
-		return code, err
+		return err
 	}
 	if code == cli.ExitOK {
-		return code, job.Ack(ctx)
+		return job.Ack(ctx)
 	}
 	next := "will be retried"
 	if job.Attempt >= job.MaxAttempts {
 		next = "was dead-lettered after its last attempt"
 	}
 	if err := job.Nack(ctx, conclave.WithReason(fmt.Sprintf("exit code %d", code))); err != nil {
-		return code, err
+		return err
 	}
 	w.app.Notef("job %d failed with exit code %d and %s", job.ID, code, next)
-	return code, nil
+	return nil
 }
 
 // execute runs the command. An error means that it failed for a reason other than the job.
 func (w *worker) execute(ctx context.Context, job *conclave.Job) (code int, interrupted bool, err error) {
 	a := w.app
+	w.child = &runner.Command{
+		Args: w.command, Grace: w.grace, Stdin: bytes.NewReader(job.Body), UnsetPrefix: headerPrefix,
+		Grant: fmt.Sprintf("job %d of %q", job.ID, w.queue.Name()),
+	}
 	headers, ambiguous, err := headerEnvironment(job.Headers)
 	if err != nil {
 		return 0, false, err
@@ -198,18 +228,18 @@ func (w *worker) execute(ctx context.Context, job *conclave.Job) (code int, inte
 	for _, variable := range ambiguous {
 		a.Logf("job %d: %s is not set, because several headers map to it; read them from CONCLAVE_HEADERS", job.ID, variable)
 	}
-	command := runner.Command{Args: w.command, Grace: w.grace, Stdin: bytes.NewReader(job.Body), UnsetPrefix: headerPrefix, Env: append(a.Environment(),
+	env := append(a.Environment(),
 		"CONCLAVE_QUEUE="+w.queue.Name(),
 		"CONCLAVE_JOB_ID="+job.ID.String(),
 		"CONCLAVE_RECEIPT="+job.Receipt.String(),
 		"CONCLAVE_LANE="+job.Lane,
-		fmt.Sprintf("CONCLAVE_ATTEMPT=%d", job.Attempt))}
-	command.Env = slices.Concat(command.Env, headers, traceEnvironment(job.Headers))
-	code, err = command.Run(job.Context(), a)
+		fmt.Sprintf("CONCLAVE_ATTEMPT=%d", job.Attempt))
+	w.child.Env = slices.Concat(env, headers, traceEnvironment(job.Headers))
+	code, err = w.child.Run(job.Context(), a)
 	if err == nil && code != cli.ExitOK {
 		err = cmp.Or(runner.MissingInterpreter(w.command[0], code), brokenOutput(a))
 	}
-	return code, command.Interrupted(ctx), err
+	return code, w.child.Interrupted(ctx), err
 }
 
 // brokenOutput returns an error if a command cannot write to the output that it inherits.

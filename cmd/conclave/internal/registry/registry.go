@@ -157,6 +157,7 @@ func register(ctx context.Context, a *cli.App, instance conclave.Instance, check
 		Description: fmt.Sprintf("the registration of %s/%s", instance.Service, instance.ID),
 		Env:         instanceEnv(instance),
 		Command:     command,
+		Advisory:    true,
 	}
 	if flags.background {
 		// Reject the flags that can be checked without the cluster.

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,9 @@ import (
 // signalLag is how much later than its child this program may receive the same signal.
 const signalLag = 100 * time.Millisecond
 
+// killTimeout is how long a process may take to end after SIGKILL. It is a variable for tests.
+var killTimeout = grace
+
 // Command is a child process that runs under a lock, a leadership or a claim, or for a watch event.
 type Command struct {
 	Args []string
@@ -28,9 +32,21 @@ type Command struct {
 	UnsetPrefix string
 	Stdin       io.Reader
 	Grace       Grace
-	// stopped reports, after run, whether this program got a signal to stop.
+	// Grant names what the command runs under, such as `mutex "invoice"`.
+	Grant string
+
+	// stopped reports, after Run, whether this program got a signal to stop.
 	stopped bool
+	// fate says, after Run, how a command that was started has ended. It completes the sentence "the command ...".
+	fate string
+	// truncated reports, after Run, that the command left processes behind when it was told to stop.
+	truncated bool
+	// abandoned reports, after Run, that a process is still running.
+	abandoned bool
 }
+
+// errAbandoned means that a command, or one of its processes, is still running and cannot be killed.
+var errAbandoned = errors.New("a process of the command is still running, and cannot be killed")
 
 // Run runs the command until it exits, and terminates it if ctx is done. It starts nothing if ctx is
 // done already. As in a shell, the exit code is 128 + n if signal n killed the command.
@@ -38,6 +54,9 @@ type Command struct {
 // Stop signals are forwarded, and the command decides how to handle them. If it is terminated, its
 // whole process tree is terminated before Run returns. If it exits by itself, its background
 // processes keep running.
+//
+// If a process cannot be killed, Run waits for it until ctx is done. It then detaches the session, so that
+// nothing is handed over before it expires, and fails with errAbandoned.
 func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 	cmd := exec.Command(c.Args[0], c.Args[1:]...)
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return c.UnsetPrefix != "" && strings.HasPrefix(v, c.UnsetPrefix) })
@@ -56,46 +75,67 @@ func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 	if ctx.Err() != nil {
 		return cli.ExitLost, cli.Lost("the command was not started", context.Cause(ctx))
 	}
-	if err := cmd.Start(); err != nil {
+	wait, err := startChild(cmd, commandChild)
+	if err != nil {
 		return 0, &startError{err}
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	go func() { ended <- wait() }()
+	defer c.Grace.whenOverlapping(ctx, func() { a.Logf("error: %s was lost, and the command is still running", c.Grant) })()
 
-	told, err := c.supervise(ctx, overdue, a, all, ended)
+	if err = c.supervise(ctx, overdue, a, all, ended); errors.Is(err, errAbandoned) {
+		return c.abandon()
+	}
+	code, err = exitCode(cmd, err)
+	c.fate = fmt.Sprintf("%s exited with code %d", cmp.Or(c.fate, "had already"), code)
 	status, _ := cmd.ProcessState.Sys().(syscall.WaitStatus)
-	if told || status.Signaled() || ctx.Err() != nil {
+	remain := all.hasRemaining()
+	if !c.stopped && (status.Signaled() || remain && ctx.Err() == nil) {
+		c.stopped = follows(a.Signals())
+	}
+	if remain && (c.stopped || status.Signaled() || ctx.Err() != nil) {
+		c.truncated = true
 		// The hold may be lost during this wait, which then ends with the grace period.
 		kill, cancel := context.WithTimeout(overdue, grace)
 		defer cancel()
-		all.end(ctx, kill)
+		if !all.end(ctx, kill, func() { go a.Logf("%s; keeping %s until it ends", errAbandoned, c.Grant) }) {
+			return c.abandon()
+		}
 	}
-	if status.Signaled() && !c.stopped {
-		c.stopped = follows(a.Signals())
+	return code, err
+}
+
+// abandon gives up on a command that cannot be killed.
+func (c *Command) abandon() (int, error) {
+	c.abandoned, c.fate = true, "is still running, and cannot be killed"
+	if c.Grace.session != nil {
+		c.Grace.session.Detach()
 	}
-	return exitCode(cmd, err)
+	return cli.ExitFailed, errAbandoned
 }
 
 // supervise forwards signals until the command exits, terminates it when ctx is done, and kills it
-// when overdue is. It reports whether it has forwarded a stop signal. It must never block on output.
-func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *processTree, ended <-chan error) (told bool, err error) {
+// when overdue is. It must never block on output.
+func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *processTree, ended <-chan error) error {
 	defer context.AfterFunc(overdue, all.killGroup)() // this goroutine may be listing processes
 	lost, late := ctx.Done(), overdue.Done()
+	var survived <-chan time.Time
 	for {
 		select {
 		case err := <-ended:
 			c.stopped = c.stopped || len(a.Signals()) > 0
-			return told, err
+			return err
 		case <-lost:
-			lost = nil
+			lost, c.fate = nil, "was told to stop, and"
 			all.send(syscall.SIGTERM)
 		case <-late:
-			late = nil
+			late, survived = nil, time.After(killTimeout+grace) // Wait may take the grace period
 			all.send(syscall.SIGKILL)
+		case <-survived:
+			return errAbandoned
 		case s := <-a.Signals():
 			c.stopped = true
 			if !all.sentByTerminal(s) {
-				told = true
 				all.pass(s.(syscall.Signal))
 			}
 		case <-all.suspends:
@@ -103,13 +143,24 @@ func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *proce
 			if !all.suspend(func() bool { return ctx.Err() != nil && errors.Is(context.Cause(ctx), conclave.ErrLost) }) {
 				go a.Logf("not suspending, because a process of the command cannot be stopped")
 			}
-		case <-all.orphans:
-			all.reap()
 		}
 	}
 }
 
-// follows reports whether this program also receives the signal that just killed the command.
+// Lost returns the error for the loss of a grant, which says whether the command ran. The caller may
+// pass a Command that it has not run.
+func (c *Command) Lost(what string, cause error) error {
+	return cli.Exit(cli.ExitLost, fmt.Sprintf("%s was lost: %s; the command %s", what, cli.Message(cause), cmp.Or(c.fate, "was not started")))
+}
+
+// Abandoned reports whether Run has failed with errAbandoned.
+func (c *Command) Abandoned() bool { return c.abandoned }
+
+// Truncated reports, after Run, whether processes of the command had to be terminated after it had exited.
+// Its exit code then does not show that its work is complete.
+func (c *Command) Truncated() bool { return c.truncated }
+
+// follows reports whether this program also receives a signal that may just have ended the command.
 func follows(signals <-chan os.Signal) bool {
 	select {
 	case <-signals:

@@ -24,6 +24,7 @@ type session interface {
 	Context() context.Context
 	Remaining() time.Duration
 	TTL() time.Duration
+	Detach()
 }
 
 // Grace determines the time between SIGTERM and SIGKILL after a hold is lost. The zero value allows
@@ -76,6 +77,29 @@ func (g Grace) watch(hold context.Context) (over context.Context, stop func()) {
 	}()
 	// After a break, the session may still have other holds, and may lose them too.
 	return over, endAfter(over, end, g.session.Context(), g.period)
+}
+
+// whenOverlapping calls report if hold is lost, and stop has not been called by the time that a successor
+// may be running. After an expiry, that is later than the grace period. Otherwise the cluster has already
+// ended the hold, and the command gets a twentieth of the TTL.
+func (g Grace) whenOverlapping(hold context.Context, report func()) (stop func()) {
+	if g.session == nil {
+		return func() {}
+	}
+	running, end := context.WithCancel(context.Background())
+	forget := context.AfterFunc(hold, func() {
+		cause, wait := context.Cause(hold), g.session.TTL()/20
+		if errors.Is(cause, conclave.ErrSessionExpired) {
+			wait = g.period * 5 / 4
+		}
+		if (errors.Is(cause, conclave.ErrLost) || errors.Is(cause, conclave.ErrJobTimeout)) && pause.For(running, wait) {
+			report()
+		}
+	})
+	return func() {
+		forget()
+		end()
+	}
 }
 
 // endAfter calls end, which cancels ctx, a period after trigger is done or when stop is called.

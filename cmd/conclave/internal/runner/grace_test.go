@@ -30,6 +30,7 @@ type fakeSession struct {
 
 func (s fakeSession) Context() context.Context { return s.ctx }
 func (s fakeSession) Remaining() time.Duration { return max(0, time.Until(s.holdUntil)) }
+func (fakeSession) Detach()                    {}
 func (s fakeSession) TTL() time.Duration       { return s.ttl }
 
 // All times count from the session's last renewal. Its TTL is 10 s, and hold-until is at 7.5 s.
@@ -136,9 +137,9 @@ func TestKillDoesNotWaitForTheProcessList(t *testing.T) {
 	lose()
 	for name, kill := range map[string]func(context.Context, *processTree, <-chan error){
 		"while the command runs": func(overdue context.Context, all *processTree, ended <-chan error) {
-			_, _ = new(Command).supervise(lost, overdue, cli.New(nil, io.Discard, io.Discard, nil), all, ended) // ended has no error
+			_ = new(Command).supervise(lost, overdue, cli.New(nil, io.Discard, io.Discard, nil), all, ended) // ended has no error
 		},
-		"after it has exited": func(overdue context.Context, all *processTree, _ <-chan error) { all.end(lost, overdue) },
+		"after it has exited": func(overdue context.Context, all *processTree, _ <-chan error) { all.end(lost, overdue, func() {}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.Command("sh", "-c", "sleep 20; echo survived")

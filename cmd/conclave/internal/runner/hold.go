@@ -20,12 +20,14 @@ type Hold struct {
 	Env         []string
 	Command     []string // nil: hold until interrupted
 	Grace       Grace
+	// Advisory is set if the hold excludes no other command, so that its loss need not say whether this one ran.
+	Advisory bool
 }
 
 // Keep runs the command, or waits for an interrupt if there is none, and then releases the hold.
 // The error carries the command's exit code, or cli.ExitLost if the hold was lost.
 func (t Hold) Keep(ctx context.Context, a *cli.App) error {
-	code := cli.ExitOK
+	code, lost := cli.ExitOK, func(what string, cause error) error { return cli.Lost(what+" was lost", cause) }
 	if t.Command == nil {
 		select {
 		case <-ctx.Done():
@@ -33,27 +35,30 @@ func (t Hold) Keep(ctx context.Context, a *cli.App) error {
 		}
 	} else {
 		var err error
-		command := Command{Args: t.Command, Env: append(a.Environment(), t.Env...), Stdin: a.Stdin(), Grace: t.Grace}
+		command := Command{Args: t.Command, Env: append(a.Environment(), t.Env...), Stdin: a.Stdin(), Grace: t.Grace, Grant: t.Description}
+		if !t.Advisory {
+			lost = command.Lost
+		}
 		if code, err = command.Run(t.Context, a); err != nil && t.Context.Err() == nil {
 			return err
 		}
 	}
 	if t.Context.Err() != nil {
 		cause := context.Cause(t.Context)
-		if t.Session.Context().Err() != nil {
-			cause = context.Cause(t.Session.Context()) // has the details
+		if detailed := context.Cause(t.Session.Context()); errors.Is(detailed, conclave.ErrLost) {
+			cause = detailed
 		}
-		return cli.Lost(t.Description+" was lost", cause)
+		return lost(t.Description, cause)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReleaseTimeout)
 	defer cancel()
-	err := t.Release(ctx)
-	if errors.Is(err, conclave.ErrLost) || errors.Is(err, conclave.ErrStaleToken) || errors.Is(err, conclave.ErrNotHeld) || errors.Is(err, conclave.ErrNoLeader) {
-		return cli.Lost(t.Description+" was lost", err) // the report of the loss has not arrived
-	}
-	// Closing the session afterwards releases the hold even if the user's permission was revoked.
-	if err != nil && !errors.Is(err, conclave.ErrPermissionDenied) {
-		a.Notef("%s; it will be released at most %s after the cluster recovers", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
+	switch err := t.Release(ctx); {
+	case errors.Is(err, conclave.ErrLost), errors.Is(err, conclave.ErrNoLeader):
+		return lost(t.Description, err) // the report of the loss has not arrived
+	case errors.Is(err, conclave.ErrPermissionDenied): // by a node before 0.5.0
+		a.Logf("%s; it will be released with its session, within %s", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
+	case err != nil:
+		a.Logf("%s; it will be released at most %s after the cluster recovers", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
 		t.Session.Detach() // closing it would fail as well
 	}
 	if code != cli.ExitOK {

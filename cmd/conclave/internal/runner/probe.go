@@ -19,13 +19,6 @@ const (
 	probeOutputDelay = 100 * time.Millisecond
 )
 
-// probes has the process IDs of the running probes. A Command reaps all other children of this program,
-// and would otherwise take their exit codes.
-var probes = struct {
-	sync.Mutex
-	running map[int]bool
-}{running: make(map[int]bool)}
-
 // Probe is a shell command that runs repeatedly as a health check, possibly beside a Command.
 type Probe struct {
 	line   string
@@ -59,7 +52,7 @@ func (p *Probe) Run(ctx context.Context) error {
 	cmd := shellCommand(ctx, p.line)
 	cmd.Env = append(os.Environ(), p.env()...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, probeOutputDelay
-	wait, err := startProbe(cmd)
+	wait, err := startChild(cmd, probeChild)
 	if err == nil {
 		err = wait()
 		endLeftovers(cmd)
@@ -79,24 +72,6 @@ func (p *Probe) Close() {
 	p.cancel()
 	p.running.Lock()
 	defer p.running.Unlock()
-}
-
-// startProbe starts a command that is listed in probes until wait returns.
-func startProbe(cmd *exec.Cmd) (wait func() error, err error) {
-	probes.Lock()
-	defer probes.Unlock()
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	id := cmd.Process.Pid
-	probes.running[id] = true
-	return func() error {
-		err := cmd.Wait()
-		probes.Lock()
-		defer probes.Unlock()
-		delete(probes.running, id)
-		return err
-	}, nil
 }
 
 // limitedBuffer keeps the first maxProbeOutput bytes that are written to it.

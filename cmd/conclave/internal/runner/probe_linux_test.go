@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -31,15 +30,17 @@ func TestProbeResult(t *testing.T) {
 	}
 }
 
-// The reaper of a Command must leave a probe's exit code to the probe.
+// The reaper must leave a probe's exit code to the probe.
 func TestProbeBesideReaper(t *testing.T) {
 	cmd := shellCommand(t.Context(), "true")
-	wait, err := startProbe(cmd)
+	wait, err := startChild(cmd, probeChild)
 	if err != nil {
 		t.Fatal(err)
 	}
 	awaitExit(t, cmd.Process.Pid)
-	(&processTree{cmd: new(exec.Cmd)}).reap()
+	if reap() {
+		t.Error("the reaper does not come back for the zombies behind the probe")
+	}
 	if err := wait(); err != nil {
 		t.Error(err)
 	}
@@ -81,32 +82,11 @@ func TestProbeLeavesNoProcesses(t *testing.T) {
 	}
 }
 
-// A sidecar is process 1, and has no command.
-func TestProbeOfProcess1LeavesNoZombies(t *testing.T) {
-	if os.Getpid() != 1 {
-		if err := exec.Command("unshare", "--pid", "--fork", "--mount-proc", "true").Run(); err != nil {
-			t.Skip("needs a PID namespace:", err)
-		}
-		if out, err := exec.Command("unshare", "--pid", "--fork", "--mount-proc", os.Args[0], "-test.run=^"+t.Name()+"$").CombinedOutput(); err != nil {
-			t.Errorf("%v: %s", err, out)
-		}
-		return
-	}
-	for _, line := range []string{"sleep 50 & exit 0", "(setsid true &); sleep 0.5"} {
-		p := NewProbe(line, func() []string { return nil })
-		err := p.Run(t.Context())
-		p.Close()
-		if left := processes(); err != nil || len(left) != 1 {
-			t.Errorf("%s: processes %+v, %v", line, left, err)
-		}
-	}
-}
-
 // A Command that has ended must not wait for a slow probe.
 func TestProbeIsNotPartOfCommand(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cmd := shellCommand(ctx, "sleep 40")
-	wait, err := startProbe(cmd)
+	wait, err := startChild(cmd, probeChild)
 	if err != nil {
 		t.Fatal(err)
 	}

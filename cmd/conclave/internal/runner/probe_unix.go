@@ -4,7 +4,6 @@ package runner
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"syscall"
 	"time"
@@ -26,6 +25,7 @@ func shellCommand(ctx context.Context, line string) *exec.Cmd {
 		for _, p := range sessionOf(cmd) {
 			signalTo(p.id, syscall.SIGKILL)
 		}
+		signalTo(-cmd.Process.Pid, syscall.SIGKILL) // the system may not list processes
 		return cmd.Process.Kill()
 	}
 	return cmd
@@ -47,8 +47,7 @@ func sessionOf(cmd *exec.Cmd) (members []process) {
 	return members
 }
 
-// endLeftovers kills the processes of a shellCommand that has exited, and reaps those that this program
-// has adopted.
+// endLeftovers kills the processes of a shellCommand that has exited.
 func endLeftovers(cmd *exec.Cmd) {
 	ctx, cancel := context.WithTimeout(context.Background(), endTimeout)
 	defer cancel()
@@ -58,21 +57,14 @@ func endLeftovers(cmd *exec.Cmd) {
 			if !p.ended {
 				running = true
 				signalTo(p.id, syscall.SIGKILL)
-			} else if p.parent == os.Getpid() {
-				_, _ = syscall.Wait4(p.id, nil, syscall.WNOHANG, nil) // a Command may have reaped it
 			}
 		}
-	}
-	// Process 1 adopts all orphans. Without a Command, nothing else reaps them.
-	if os.Getpid() == 1 && commands.TryLock() {
-		defer commands.Unlock()
-		(&processTree{cmd: new(exec.Cmd)}).reap()
 	}
 }
 
 // isProbe reports whether a child process is a probe, whose exit code Probe.Run waits for.
 func isProbe(id int) bool {
-	probes.Lock()
-	defer probes.Unlock()
-	return probes.running[id]
+	children.Lock()
+	defer children.Unlock()
+	return children.kinds[id] == probeChild
 }

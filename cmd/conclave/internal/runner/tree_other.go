@@ -16,6 +16,12 @@ const adoptsOrphans = false
 // tie does nothing: only Linux can kill a command with its parent.
 func tie(*exec.Cmd) (done func()) { return func() {} }
 
+// reap does nothing, because there are no adopted processes.
+func reap() bool { return true }
+
+// hasChildren is true, because only the list of processes can tell.
+func hasChildren() bool { return true }
+
 // processes returns all processes, as ps lists them.
 func processes() []process {
 	ps := exec.Command("ps", "-A", "-o", "pid=,ppid=,stat=")

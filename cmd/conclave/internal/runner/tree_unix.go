@@ -27,8 +27,6 @@ type processTree struct {
 	terminal *os.File // nil if there is none
 	// others are processes that earlier commands left in the background.
 	others map[int]bool
-	// orphans receives a signal when a process may have to be reaped.
-	orphans chan os.Signal
 	// suspends receives the job-control signals that would stop this program.
 	suspends chan os.Signal
 	// terminated reports whether the command's group has been sent SIGTERM, and reachedAll whether every
@@ -36,16 +34,12 @@ type processTree struct {
 	terminated, reachedAll bool
 }
 
-// commands is locked for reading while a command runs.
-var commands sync.RWMutex
-
 // newProcessTree prepares a command that is about to start. The caller must call done when
 // the command has ended.
 func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
-	commands.RLock()
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	released := tie(cmd)
-	t = &processTree{cmd: cmd, orphans: make(chan os.Signal, 1), suspends: make(chan os.Signal, 1), others: map[int]bool{}}
+	t = &processTree{cmd: cmd, suspends: make(chan os.Signal, 1), others: map[int]bool{}}
 	for _, p := range t.descendants() {
 		t.others[p.id] = true
 	}
@@ -54,7 +48,6 @@ func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
 		t.terminal = terminal
 	}
 	cmd.SysProcAttr.Setpgid = t.terminal == nil
-	signal.Notify(t.orphans, syscall.SIGCHLD)
 	// A message to a closed pipe must not kill this program, which would leave the processes running.
 	broken := make(chan os.Signal, 1)
 	signal.Notify(broken, syscall.SIGPIPE)
@@ -62,10 +55,8 @@ func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
 	return t, func() {
 		routeSuspends(nil)
 		signal.Stop(broken)
-		signal.Stop(t.orphans)
-		t.reap()
+		reap() // this program may exit before its reaper runs
 		released()
-		commands.RUnlock()
 		if t.terminal != nil {
 			_ = t.terminal.Close()
 		}
@@ -103,6 +94,21 @@ func (t *processTree) send(s syscall.Signal) {
 	}
 }
 
+// terminateOthers sends SIGTERM to the processes that have not received it. A forwarded one has reached
+// only the command's group.
+func (t *processTree) terminateOthers() {
+	if !t.terminated {
+		t.send(syscall.SIGTERM)
+		return
+	}
+	t.reachedAll = true
+	for _, p := range t.descendants() {
+		if group, err := syscall.Getpgid(p.id); err != nil || group != t.cmd.Process.Pid {
+			signalTo(p.id, syscall.SIGTERM)
+		}
+	}
+}
+
 // killGroup kills the command, and its own process group if it has one. It does not list the processes,
 // which on a busy host can take longer than the time that is left of the hold. Any goroutine may call it.
 func (t *processTree) killGroup() {
@@ -122,47 +128,70 @@ func signalTo(id int, s syscall.Signal) {
 	_ = syscall.Kill(id, syscall.SIGCONT)
 }
 
-// end terminates the processes that outlive the command, and kills them when kill is done. It gives up
-// on processes that this user may not kill.
-func (t *processTree) end(hold, kill context.Context) {
+// end terminates the processes that outlive the command, and kills them when kill is done. It reports
+// whether all have ended. It gives up on those that this user cannot kill, but only after hold has ended;
+// waits is called if it has to wait for that.
+func (t *processTree) end(hold, kill context.Context, waits func()) bool {
 	const poll = grace / 250
 	spareGroup := context.AfterFunc(kill, t.killGroup)
 	defer spareGroup()
-	var left []process
 	for {
 		if syscall.Kill(-t.cmd.Process.Pid, 0) == syscall.ESRCH {
 			spareGroup() // its ID may be reused
 		}
-		if left = t.descendants(); len(left) == 0 {
-			return
+		if len(t.remaining()) == 0 {
+			return true
 		}
-		// A forwarded signal has not reached the processes that left the command's group.
-		if kill.Err() == nil && (!t.terminated || hold.Err() != nil && !t.reachedAll) {
-			t.send(syscall.SIGTERM)
+		if kill.Err() == nil && !t.reachedAll {
+			t.terminateOthers()
 		}
 		if !pause.For(kill, poll) {
 			break
 		}
 	}
-	for began := time.Now(); len(left) > 0 && time.Since(began) < grace; left = t.descendants() {
-		for _, p := range left {
-			signalTo(p.id, syscall.SIGKILL)
+	waits = sync.OnceFunc(waits)
+	for began := time.Now(); ; time.Sleep(poll) {
+		left := t.remaining()
+		if len(left) == 0 {
+			return true
 		}
-		time.Sleep(poll)
+		for _, p := range left {
+			killProcess(p.id)
+		}
+		if time.Since(began) < killTimeout {
+			continue
+		}
+		if hold.Err() != nil || hold.Done() == nil {
+			return false
+		}
+		waits()
+		pause.For(hold, 10*poll)
 	}
 }
 
-// reap removes the zombies of processes whose parents have ended.
-func (t *processTree) reap() {
-	command := 0
-	if t.cmd.Process != nil {
-		command = t.cmd.Process.Pid // Wait reaps it
+// killProcess is a variable so that a test can imitate a process of another user.
+var killProcess = func(id int) { signalTo(id, syscall.SIGKILL) }
+
+// hasRemaining reports whether any process of a command that has exited is running.
+func (t *processTree) hasRemaining() bool { return len(t.remaining()) > 0 }
+
+// remaining returns the running processes of a command that has exited. Where the system does not show
+// them, the command's own process group stands for them, with its negative ID.
+func (t *processTree) remaining() []process {
+	if !hasChildren() {
+		return nil
 	}
-	for _, p := range processes() {
-		if p.ended && p.parent == os.Getpid() && p.id != command && !isProbe(p.id) {
-			_, _ = syscall.Wait4(p.id, nil, syscall.WNOHANG, nil)
+	// A listing misses a process whose parent forks and exits meanwhile.
+	for range 2 {
+		if left := t.descendants(); len(left) > 0 {
+			return left
 		}
 	}
+	group := -t.cmd.Process.Pid
+	if t.terminal == nil && syscall.Kill(group, 0) != syscall.ESRCH && (!adoptsOrphans || len(processes()) == 0) {
+		return []process{{id: group}}
+	}
+	return nil
 }
 
 // process is a row of the system's list of processes.
@@ -178,14 +207,17 @@ var listProcesses = processes
 // descendants returns the running processes that descend from this program, except the others and
 // the probes.
 func (t *processTree) descendants() []process {
-	children := map[int][]process{}
+	if !hasChildren() {
+		return nil
+	}
+	byParent := map[int][]process{}
 	for _, p := range listProcesses() {
-		children[p.parent] = append(children[p.parent], p)
+		byParent[p.parent] = append(byParent[p.parent], p)
 	}
 	var found []process
-	for next := children[os.Getpid()]; len(next) > 0; next = next[1:] {
+	for next := byParent[os.Getpid()]; len(next) > 0; next = next[1:] {
 		if p := next[0]; !t.others[p.id] && !isProbe(p.id) {
-			next = append(next, children[p.id]...)
+			next = append(next, byParent[p.id]...)
 			if !p.ended {
 				found = append(found, p)
 			}

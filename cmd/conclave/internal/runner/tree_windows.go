@@ -10,8 +10,8 @@ import (
 // processTree is a command. Without SIGTERM, it is killed at once, and the processes it
 // started keep running.
 type processTree struct {
-	cmd               *exec.Cmd
-	orphans, suspends chan os.Signal
+	cmd      *exec.Cmd
+	suspends chan os.Signal
 }
 
 func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
@@ -25,9 +25,9 @@ func (t *processTree) pass(s syscall.Signal) { t.send(s) }
 
 func (t *processTree) send(syscall.Signal) { _ = t.cmd.Process.Kill() }
 
-func (t *processTree) end(_, _ context.Context) {}
+func (t *processTree) end(_, _ context.Context, _ func()) bool { return true }
 
-func (t *processTree) reap() {}
+func (t *processTree) hasRemaining() bool { return false }
 
 func (t *processTree) suspend(func() bool) bool { return false }
 

@@ -1,0 +1,79 @@
+package runner
+
+import (
+	"os"
+	"strconv"
+	"strings"
+)
+
+// processes returns all processes that this user can see.
+func processes() []process {
+	link, _ := os.Readlink("/proc/self")
+	self, err := strconv.Atoi(link)
+	if err != nil {
+		return nil // the system does not list this program's processes
+	}
+	entries, _ := os.ReadDir("/proc") // the same
+	var all []process
+	for _, entry := range entries {
+		id, err := strconv.Atoi(entry.Name())
+		if err != nil {
+			continue
+		}
+		line, err := os.ReadFile("/proc/" + entry.Name() + "/stat")
+		if err != nil {
+			continue // it has exited
+		}
+		// ID (NAME) STATE PARENT ...: the name may contain anything.
+		rest := strings.Fields(string(line[strings.LastIndexByte(string(line), ')')+1:]))
+		if len(rest) < 2 {
+			continue
+		}
+		p := process{id: id, ended: rest[0] == "Z" || rest[0] == "X", stopped: rest[0] == "T"}
+		p.parent, _ = strconv.Atoi(rest[1])
+		all = append(all, p)
+	}
+	if self != os.Getpid() {
+		return inOwnNamespace(all, self)
+	}
+	return all
+}
+
+// inOwnNamespace returns this program and its descendants with their IDs in its PID namespace. They are
+// listed by the /proc of an outer namespace, as after `unshare --pid`, where this program's ID is self.
+func inOwnNamespace(listed []process, self int) []process {
+	depth := len(namespaceIDs(self)) - 1
+	if depth < 1 {
+		return nil
+	}
+	byParent := map[int][]process{}
+	for _, p := range listed {
+		byParent[p.parent] = append(byParent[p.parent], p)
+	}
+	own, inner := []process{{id: os.Getpid()}}, map[int]int{self: os.Getpid()}
+	for next := byParent[self]; len(next) > 0; next = next[1:] {
+		p := next[0]
+		next = append(next, byParent[p.id]...)
+		if ids := namespaceIDs(p.id); len(ids) > depth { // otherwise it has exited
+			inner[p.id] = ids[depth]
+			p.id, p.parent = ids[depth], inner[p.parent]
+			own = append(own, p)
+		}
+	}
+	return own
+}
+
+// namespaceIDs returns the IDs of a process, from the namespace of /proc to its own.
+func namespaceIDs(id int) (ids []int) {
+	status, _ := os.ReadFile("/proc/" + strconv.Itoa(id) + "/status") // it may have exited
+	_, line, _ := strings.Cut(string(status), "\nNSpid:")
+	line, _, _ = strings.Cut(line, "\n")
+	for field := range strings.FieldsSeq(line) {
+		n, err := strconv.Atoi(field)
+		if err != nil {
+			return nil
+		}
+		ids = append(ids, n)
+	}
+	return ids
+}
