@@ -124,7 +124,7 @@ RELEASED := TestUpgradeAlerts|TestUpgradeAddRemoveAndReplace|TestMixedWithTheLas
 CLIENTS := TestProduction|TestSampleOfBlocks|TestWire|TestPackages
 
 # The tests with databases that do not run for every commit.
-DATABASE := TestCasesWithOtherDrivers|TestWeakerMethodsLoseUpdates|TestOutboxUnderFaults
+DATABASE := TestCasesWithOtherDrivers|TestWeakerMethodsLoseUpdates|TestOutboxUnderFaults|TestReleasedTables
 
 # The tests of the Helm chart and of the manifest that is rendered from it.
 CHART := TestChart.*|TestNewClusterAndManifest

@@ -14,13 +14,17 @@ import (
 	"github.com/conclavehq/conclave/test/launch"
 )
 
-// clientsRelease is 0.3.0, the first release with Python and TypeScript clients.
-const clientsRelease = "c0d23033"
+// clientsReleases has the releases with Python and TypeScript clients, 0.3.0 and 0.4.0. The values are a name
+// in each language that the release lacks.
+var clientsReleases = map[string]struct{ python, typeScript string }{
+	"c0d23033": {"conclave.Hold.namespace", `"namespace"`},
+	"0a7823b5": {"exit_on_loss", `"exitOnLoss"`},
+}
 
 // releasedSource returns a copy of what the release's packages are built from. It uses the checkout's
 // node_modules.
-func releasedSource(t *testing.T) string {
-	source, root := launch.Source(t, clientsRelease), t.TempDir()
+func releasedSource(t *testing.T, commit string) string {
+	source, root := launch.Source(t, commit), t.TempDir()
 	for _, dir := range []string{"clients", "proto"} {
 		must(t, os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join(source, dir))))
 	}
@@ -32,7 +36,13 @@ func releasedSource(t *testing.T) string {
 // The release's examples run against the current server with the released packages and with the
 // current ones, which have all of the released public names.
 func TestReleasedClients(t *testing.T) {
-	release := releasedSource(t)
+	for commit := range clientsReleases {
+		t.Run(commit, func(t *testing.T) { testReleasedClients(t, commit) })
+	}
+}
+
+func testReleasedClients(t *testing.T, commit string) {
+	release := releasedSource(t, commit)
 	c, _ := productionCluster(t)
 	for name, language := range map[string]struct {
 		install           func(t *testing.T, source, examples string) installation
@@ -40,8 +50,8 @@ func TestReleasedClients(t *testing.T) {
 		// added is a name that the release lacks.
 		added string
 	}{
-		"python":     {installWheel, pythonIncompatibilities, "conclave.Hold.namespace"},
-		"typescript": {installNPM, typeScriptIncompatibilities, `"namespace"`},
+		"python":     {installWheel, pythonIncompatibilities, clientsReleases[commit].python},
+		"typescript": {installNPM, typeScriptIncompatibilities, clientsReleases[commit].typeScript},
 	} {
 		t.Run(name, func(t *testing.T) {
 			old, current := language.install(t, release, release), language.install(t, checkout, release)
@@ -57,7 +67,7 @@ func TestReleasedClients(t *testing.T) {
 			})
 			t.Run("public names", func(t *testing.T) {
 				if found := language.incompatibilities(t, old, current); found != "" {
-					t.Errorf("programs for release %s would break:\n%s", clientsRelease, found)
+					t.Errorf("programs for release %s would break:\n%s", commit, found)
 				}
 				if found := language.incompatibilities(t, current, old); !strings.Contains(found, language.added) {
 					t.Errorf("the check misses that the release lacks %s:\n%s", language.added, found)

@@ -59,9 +59,16 @@ type schema struct {
 	*server
 	*sql.DB
 	database string
+	// checkout has the manual that defines its tables.
+	checkout string
 }
 
 func newSchema(t testing.TB, s *server) *schema {
+	t.Helper()
+	return newSchemaOf(t, s, manual.Root(t))
+}
+
+func newSchemaOf(t testing.TB, s *server, checkout string) *schema {
 	t.Helper()
 	s.require(t)
 	name := unique()
@@ -70,7 +77,7 @@ func newSchema(t testing.TB, s *server) *schema {
 	db, err := s.open(name)
 	must(t, err)
 	t.Cleanup(func() { must(t, db.Close()) })
-	d := &schema{s, db, name}
+	d := &schema{s, db, name, checkout}
 	d.createFence(t)
 	d.exec(t, "CREATE TABLE counter (n bigint NOT NULL, token bigint NOT NULL)")
 	d.exec(t, "INSERT INTO counter VALUES (0, 0)")
@@ -79,7 +86,7 @@ func newSchema(t testing.TB, s *server) *schema {
 
 func (d *schema) createFence(t testing.TB) {
 	t.Helper()
-	tables := manual.Blocks(t, page, "Create the table", 2)
+	tables := manual.BlocksIn(t, d.checkout, page, "Create the table", 2)
 	d.exec(t, pick(d.server, tables[0], tables[1]))
 }
 

@@ -36,7 +36,7 @@ type postbox struct {
 
 func newPostbox(t testing.TB, db *schema, cluster *profile.Cluster) *postbox {
 	t.Helper()
-	tables := manual.Blocks(t, outboxPage, "Create the tables", 2)
+	tables := manual.BlocksIn(t, db.checkout, outboxPage, "Create the tables", 2)
 	for statement := range strings.SplitSeq(strings.TrimSuffix(pick(db.server, tables[0], tables[1]), ";\n"), ";") {
 		db.exec(t, statement)
 	}

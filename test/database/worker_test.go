@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -112,9 +113,14 @@ type worker struct {
 
 func startWorker(t *testing.T, c *profile.Cluster, d driver) *worker {
 	t.Helper()
-	cmd := command(t, d.language)
+	return startCommand(t, c, d, command(t, d.language))
+}
+
+// startCommand starts a worker with further environment variables.
+func startCommand(t *testing.T, c *profile.Cluster, d driver, cmd *exec.Cmd, env ...string) *worker {
+	t.Helper()
 	var stderr strings.Builder
-	cmd.Env, cmd.Stderr = append(launch.Environment(), environment(t, c)...), &stderr
+	cmd.Env, cmd.Stderr = slices.Concat(launch.Environment(), environment(t, c), env), &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	in, err := cmd.StdinPipe()
 	must(t, err)

@@ -34,7 +34,13 @@ func Root(t testing.TB) string {
 // It fails the test unless there are want of them, so that a new block does not go untested.
 func Blocks(t testing.TB, page, heading string, want int) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(Root(t), "docs", page))
+	return BlocksIn(t, Root(t), page, heading, want)
+}
+
+// BlocksIn is Blocks for the manual of another checkout, such as a release.
+func BlocksIn(t testing.TB, root, page, heading string, want int) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, "docs", page))
 	if err != nil {
 		t.Fatal(err)
 	}

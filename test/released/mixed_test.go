@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/conclavehq/conclave/statemachine/entry"
 	"github.com/conclavehq/conclave/test/launch"
 )
 
@@ -63,7 +64,7 @@ func mixVersions(t *testing.T, release string, auth bool) {
 		check(first, first)
 		if node == first && !auth {
 			c.client(first).bulkOperations()
-			if release != rollbackRelease { // which has these conditions
+			if formats[release] < entry.AutomaticFormat { // later ones have these conditions
 				c.client(first).inspectMixed(now)
 			}
 		}

@@ -9,21 +9,35 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/version"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/statemachine/entry"
 	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
 )
 
-// rollbackRelease has the last format that needs no finalization.
-const rollbackRelease = "c0d23033"
+// rollbackReleases has the releases that a cluster can return to, with the versions that they print.
+var rollbackReleases = map[string]string{"c0d23033": "0.3.0-dev", "0a7823b5": "0.4.0-dev"}
+
+// eachRollbackRelease runs a parallel subtest for each of them.
+func eachRollbackRelease(t *testing.T, test func(t *testing.T, release string)) {
+	t.Parallel()
+	for release := range rollbackReleases {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			test(t, release)
+		})
+	}
+}
 
 // A cluster in the production profile is upgraded on all nodes and rolled back, under load. It loses
 // no write and no lock, also where an old node receives the snapshot of a new one.
 //
 // Promises U1, U2.
-func TestRollback(t *testing.T) {
-	t.Parallel()
-	old, now := launch.Release(t, rollbackRelease), launch.Conclave.Path(t)
+func TestRollback(t *testing.T) { eachRollbackRelease(t, testRollback) }
+
+func testRollback(t *testing.T, release string) {
+	old, now := launch.Release(t, release), launch.Conclave.Path(t)
 	c := profile.ForTest(t, profile.Config{Binary: old, Flags: []string{"--snapshot-count=50", "--snapshot-catchup-entries=10"}})
 	ctx, app := t.Context(), c.Client(t, profile.ClientPort, profile.Lock, profile.ReadMutexes, profile.ReadKeys, profile.WriteKeys)
 	check := func(err error) {
@@ -71,21 +85,20 @@ func TestRollback(t *testing.T) {
 		useChangedCommands()
 		equalHashes(n.Name + " is upgraded")
 	}
-	if state, err := c.Root.Upgrade(ctx); err != nil || state.Finalized || state.ActiveFormat != 13 || state.FinalizeIn == nil || *state.FinalizeIn < 23*time.Hour {
+	if state, err := c.Root.Upgrade(ctx); err != nil || state.Finalized || state.ActiveFormat != formats[release] || state.FinalizeIn == nil || *state.FinalizeIn < 23*time.Hour {
 		t.Fatalf("after the upgrade of all nodes: %+v, %v", state, err)
 	}
-	if _, err := c.Root.ProtectNamespace(ctx, "default", true); !errors.Is(err, conclave.ErrNotUpgraded) {
-		t.Fatalf("protection before the upgrade is finalized: %v", err)
-	}
-	queue := c.Root.Queue("jobs")
+	queue := c.Root.Queue("newer")
+	_, protected := c.Root.ProtectNamespace(ctx, "default", true)
 	_, laned := queue.Enqueue(ctx, nil, conclave.WithLane("a"))
 	_, limited := queue.Enqueue(ctx, nil, conclave.WithJobTimeout(time.Minute))
 	_, _, kicked := queue.KickClaimedJobs(ctx, []conclave.JobID{1})
-	for i, err := range []error{laned, limited, kicked, queue.Set(ctx, conclave.MaxRunning(1)), queue.Pause(ctx, "", 0), releaseInTransaction(t, c.Root)} {
-		if !errors.Is(err, conclave.ErrNotUpgraded) {
-			t.Fatalf("new request %d before the upgrade is finalized: %v", i, err)
+	for i, err := range []error{protected, laned, limited, kicked, queue.Set(ctx, conclave.MaxRunning(1)), queue.Pause(ctx, "", 0), releaseInTransaction(t, c.Root)} {
+		if formats[release] < 14 && !errors.Is(err, conclave.ErrNotUpgraded) || formats[release] >= 14 && err != nil {
+			t.Fatalf("request %d of format 14 before the upgrade is finalized: %v", i, err)
 		}
 	}
+	releaseWithoutPermission(t, c)
 	if _, err := app.FinalizeUpgrade(ctx); !errors.Is(err, conclave.ErrPermissionDenied) {
 		t.Fatalf("an application finalizes the upgrade: %v", err)
 	}
@@ -118,6 +131,27 @@ func TestRollback(t *testing.T) {
 	check(hold.Unlock(ctx))
 }
 
+// releaseWithoutPermission checks that a user whose role was revoked can release its lock. That needs no
+// new command format.
+func releaseWithoutPermission(t *testing.T, c *profile.Cluster) {
+	t.Helper()
+	ctx := t.Context()
+	user, err := c.User(ctx, profile.Campaign, profile.Lock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = c.Client(t, profile.ClientPort, profile.Campaign, profile.Lock).WithSession(ctx, func(ctx context.Context, s *conclave.Session) error {
+		hold, err := s.Mutex("revoked").Lock(ctx)
+		if err != nil {
+			return err
+		}
+		return errors.Join(c.Root.RevokeRole(ctx, user.Name, user.Name), hold.Unlock(ctx))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // upgradeStatus returns the output of `conclave upgrade status`.
 func (c *cluster) upgradeStatus() string {
 	c.Helper()
@@ -144,25 +178,29 @@ func (c *cluster) wantOutput(out string, wants ...string) {
 // An upgrade is finalized only while all nodes run the new version, and then stays so.
 //
 // Promises U2, S4.
-func TestFinalize(t *testing.T) {
-	t.Parallel()
-	old, now := launch.Release(t, rollbackRelease), launch.Conclave.Path(t)
+func TestFinalize(t *testing.T) { eachRollbackRelease(t, testFinalize) }
+
+func testFinalize(t *testing.T, release string) {
+	old, now := launch.Release(t, release), launch.Conclave.Path(t)
 	c := startCluster(t, 3, old)
-	c.wantOutput(c.must(now, "status"), "version 0.3.0")
+	c.wantOutput(c.must(now, "status"), "version "+rollbackReleases[release])
 	for node := range 2 {
 		c.nodes[node].Kill()
 		c.start(node, now)
 	}
-	c.wantOutput(c.upgradeStatus(), "a rollback is possible", "n1: version 0.4.0", "n3: version 0.3.0-dev, supports format 13")
+	c.wantOutput(c.upgradeStatus(), "a rollback is possible", "n1: version "+version.Version,
+		fmt.Sprintf("n3: version %s, supports format %d", rollbackReleases[release], formats[release]))
 	c.reject(`node "n3" runs an older version`, "upgrade", "finalize")
 	c.nodes[2].Kill()
 	c.reject(`node "n3" is unreachable`, "upgrade", "finalize")
 	c.start(2, now)
-	c.await("all nodes to be ready", func() bool { return strings.Contains(c.upgradeStatus(), "format 14 becomes active in 2") })
-	c.wantOutput(c.must(now, "status"), "not finalized, format 13 is active; a rollback is possible", "conclave upgrade finalize")
+	c.await("all nodes to be ready", func() bool {
+		return strings.Contains(c.upgradeStatus(), fmt.Sprintf("format %d becomes active in 2", entry.Format))
+	})
+	c.wantOutput(c.must(now, "status"), fmt.Sprintf("not finalized, format %d is active; a rollback is possible", formats[release]), "conclave upgrade finalize")
 
 	for range 2 {
-		c.wantOutput(c.must(now, "upgrade", "finalize"), "finalized, format 14 is active; a rollback is not possible")
+		c.wantOutput(c.must(now, "upgrade", "finalize"), fmt.Sprintf("finalized, format %d is active; a rollback is not possible", entry.Format))
 	}
 	c.must(now, "put", "k", "v")
 	c.nodes[0].Kill()
@@ -187,9 +225,10 @@ func TestFinalize(t *testing.T) {
 // The delay survives restarts and begins again after a rollback. Any node can disable it.
 //
 // Promise U2.
-func TestFinalizeAfter(t *testing.T) {
-	t.Parallel()
-	old, now := launch.Release(t, rollbackRelease), launch.Conclave.Path(t)
+func TestFinalizeAfter(t *testing.T) { eachRollbackRelease(t, testFinalizeAfter) }
+
+func testFinalizeAfter(t *testing.T, release string) {
+	old, now := launch.Release(t, release), launch.Conclave.Path(t)
 	c := startCluster(t, 3, old)
 	restart := func(node int, binary string, flags ...string) {
 		c.nodes[node].Kill()
@@ -207,7 +246,9 @@ func TestFinalizeAfter(t *testing.T) {
 	restart(0, now, "--finalize-after=1ms")
 	restart(1, now, "--finalize-after=1ms")
 	restart(2, now, "--finalize-after=0")
-	c.await("all nodes to be ready", func() bool { return strings.Contains(c.upgradeStatus(), "format 14 becomes active with") })
+	c.await("all nodes to be ready", func() bool {
+		return strings.Contains(c.upgradeStatus(), fmt.Sprintf("format %d becomes active with", entry.Format))
+	})
 
 	restart(2, now, "--finalize-after=10m")
 	c.await("the delay to run", func() bool { return left() <= 10*time.Minute-5*time.Second })
@@ -230,9 +271,10 @@ func TestFinalizeAfter(t *testing.T) {
 // neither a joining node nor --force-new-cluster finalizes an upgrade.
 //
 // Promise U2.
-func TestNothingElseFinalizes(t *testing.T) {
-	t.Parallel()
-	old, now := launch.Release(t, rollbackRelease), launch.Conclave.Path(t)
+func TestNothingElseFinalizes(t *testing.T) { eachRollbackRelease(t, testNothingElseFinalizes) }
+
+func testNothingElseFinalizes(t *testing.T, release string) {
+	old, now := launch.Release(t, release), launch.Conclave.Path(t)
 	c := newCluster(t, 2)
 	both := c.peerURLs
 	c.peerURLs = both[:1]

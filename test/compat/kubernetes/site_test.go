@@ -70,7 +70,8 @@ func newSite(t *testing.T, machines int, release string) *site {
 		machine: m, release: release, server: m.localize("https://10.0.0.1:6443"),
 		images: map[string]string{
 			"conclave": previous, "conclave:0.3.0": previous, "conclave:" + version.Version: rig.Conclave.Path(t),
-			"rclone/rclone:1.73.3": deployTool(t, "rclone"),
+			"conclave:" + chartVersion: launch.Release(t, chartRelease),
+			"rclone/rclone:1.73.3":     deployTool(t, "rclone"),
 		},
 		variables: append(m.env(), strings.Replace(m.path, "=", "="+filepath.Dir(helm)+":", 1),
 			"ROOT_PASSWORD=secret", "IMAGE=conclave", "VERSION=0.3.0", "NEW_VERSION="+version.Version),

@@ -1,0 +1,48 @@
+package kubernetes
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/internal/version"
+	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/manual"
+)
+
+// chartRelease is 0.4.0, the first release with a chart. Its appVersion is chartVersion.
+const chartRelease, chartVersion = "0a7823b5", "0.4.0-dev"
+
+// Promise U1: the release's values are still valid, and change no field of its StatefulSet that is immutable.
+func TestChartTakesReleasedValues(t *testing.T) {
+	env := append(helmEnv(t), "OLD="+launch.Source(t, chartRelease)+"/deploy/helm", "OPTIONS="+allOptions)
+	manual.Run(t, manual.Root(t), env, `
+		immutable() {
+			helm template conclave "$1" -f $OLD/values.yaml -f <(echo "$2") --show-only templates/statefulset.yaml |
+				awk '/^  [a-z]/ { keep = $1 ~ /^(selector|serviceName|podManagementPolicy|volumeClaimTemplates):/ } keep'
+		}
+		for values in '{}' "$OPTIONS"; do
+			immutable $OLD "$values" >~/old
+			grep volumeClaimTemplates ~/old
+			immutable deploy/helm "$values" | diff ~/old -
+		done`)
+}
+
+// Promises U1, U2: an installation of the release's chart upgrades with its values unchanged, and rolls back.
+func TestChartOfTheReleaseUpgrades(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, "conclave")
+	steps := s.blocks("Installing", 3)
+	released := strings.NewReplacer("deploy/helm", launch.Source(t, chartRelease)+"/deploy/helm", ",image.tag=$VERSION", "")
+	s.step(released.Replace(strings.Join(steps, "")))
+	s.step(s.blocks("Authentication", 1)[0])
+	s.wantVersion(chartVersion)
+
+	s.step("helm upgrade conclave deploy/helm --reset-then-reuse-values")
+	s.healthy(3, "hello")
+	s.wantVersion(version.Version)
+	s.step(s.cli(0, "upgrade status"), "upgrade: not finalized")
+
+	s.step("helm rollback conclave")
+	s.healthy(3, "hello")
+	s.wantVersion(chartVersion)
+}
