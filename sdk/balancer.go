@@ -126,7 +126,7 @@ func (b *Balancer) follow() {
 	ctx, first := b.client.ctx, sync.OnceFunc(func() { close(b.known) })
 	listed := false
 	for failures := (backoff{}); ctx.Err() == nil; pause.For(ctx, failures.next(0)) {
-		for update, err := range b.client.instanceChanges(ctx, b.service) {
+		for update, err := range b.client.WatchInstanceChanges(ctx, b.service) {
 			if ctx.Err() != nil {
 				return
 			}

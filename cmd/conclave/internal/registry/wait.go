@@ -60,13 +60,16 @@ func awaitRemoval(ctx context.Context, a *cli.App, instance conclave.Instance) e
 	if err != nil {
 		return err
 	}
-	for update, err := range c.WatchInstances(ctx, instance.Service) {
+	registered := false
+	for update, err := range c.WatchInstanceChanges(ctx, instance.Service) {
 		if err != nil {
 			return err
 		}
-		registered := false
-		for _, i := range update.Instances {
-			registered = registered || i.ID == instance.ID
+		registered = registered && !update.Snapshot
+		for _, change := range update.Changes {
+			if change.Instance.ID == instance.ID {
+				registered = !change.Removed
+			}
 		}
 		if !registered {
 			return nil
