@@ -18,9 +18,10 @@ const (
 type outcome int
 
 const (
-	attemptFinal    outcome = iota // it succeeded, or must not be repeated
-	attemptFailed                  // the instance failed, and another one may be tried
-	attemptTimedOut                // it did not connect in time, and nothing was sent
+	attemptFinal       outcome = iota // it succeeded, or must not be repeated
+	attemptFailed                     // the instance failed, and another one may be tried
+	attemptTimedOut                   // it did not connect in time, and nothing was sent
+	attemptUnexplained                // as attemptFailed, but the request itself may be invalid, so the instance is not avoided
 )
 
 // connectLimit is how long an attempt may take to connect.
@@ -57,8 +58,11 @@ func (b *Balancer) try(ctx context.Context, attempt func(address string, limit c
 		case err == nil:
 			b.reached(address)
 			return nil
-		case result == attemptFinal || ctx.Err() != nil:
+		case result == attemptFinal || pastDeadline(ctx):
 			return err
+		case result == attemptUnexplained:
+			failed, last = append(failed, address), err
+			continue
 		case result == attemptTimedOut:
 			slow, last = append(slow, address), fmt.Errorf("conclave: no connection to %s within %s", address, timeout)
 		default:
@@ -66,6 +70,12 @@ func (b *Balancer) try(ctx context.Context, attempt func(address string, limit c
 		}
 		b.avoid(address, last)
 	}
+}
+
+// pastDeadline reports whether ctx is done. A call may fail at its deadline slightly before ctx does.
+func pastDeadline(ctx context.Context) bool {
+	deadline, bounded := ctx.Deadline()
+	return ctx.Err() != nil || bounded && !time.Now().Before(deadline)
 }
 
 // nextAddress chooses an instance to connect to.

@@ -15,6 +15,7 @@ type lentBody struct {
 	owned     bool // by this attempt, which has read from it or has succeeded
 	closed    bool
 	reclaimed bool
+	broken    bool // a read has failed
 }
 
 func (b *lentBody) Read(p []byte) (int, error) {
@@ -25,7 +26,20 @@ func (b *lentBody) Read(p []byte) (int, error) {
 	if ended {
 		return 0, http.ErrBodyReadAfterClose
 	}
-	return b.body.Read(p)
+	n, err := b.body.Read(p)
+	if err != nil && err != io.EOF {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.broken = true
+	}
+	return n, err
+}
+
+// failed reports whether the caller's body has returned an error.
+func (b *lentBody) failed() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.broken
 }
 
 // Close closes the body if the attempt owns it, and otherwise leaves that to release.

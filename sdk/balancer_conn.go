@@ -42,6 +42,9 @@ func (b *Balancer) dial(ctx context.Context, network string) (conn net.Conn, add
 		if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
 			return attemptTimedOut, err
 		}
+		if _, unknown := errors.AsType[net.UnknownNetworkError](err); unknown {
+			return attemptFinal, err
+		}
 		return attemptFailed, err
 	})
 	return conn, address, err

@@ -2,21 +2,18 @@ package conclave
 
 import (
 	"cmp"
-	"context"
-	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"slices"
-	"sync"
-	"time"
 )
 
-// maxReplays is how often an idempotent request is sent again after it may have reached an
-// instance. It keeps a request that crashes its server from crashing all of them.
-const maxReplays = 2
+// maxArrivals is how often an idempotent request may reach an instance, including net/http's own resends.
+// It keeps a request that crashes its server from crashing all of them.
+const maxArrivals = 3
 
 // Transport returns a transport that chooses an instance of the service for each request. The
 // host of the URL, as in http://web/users, becomes the Host header. base is nil for
@@ -24,7 +21,7 @@ const maxReplays = 2
 //
 // A request goes to the next instance if there is no connection within ConnectTimeout, so that
 // nothing was sent. If the connection fails before a response arrives, only a request that
-// net/http considers idempotent is sent again, at most twice.
+// net/http considers idempotent is sent again, at most twice, which includes the resends of base.
 //
 // With https, the certificate must be valid for the host of the URL or for the instance's address.
 // Set ServerName in base's TLSClientConfig to accept only one name. The host of the URL applies only
@@ -71,13 +68,17 @@ func (t *balanced) CloseIdleConnections() { t.names.closeIdle() }
 type balancedCall struct {
 	req             *http.Request
 	body            io.ReadCloser // unread; nil after an attempt has taken it over
-	replays         int
-	handshakeFailed bool // in the last attempt
+	arrivals        int           // how often an idempotent request may have arrived
+	handshakeFailed bool          // in the last attempt
 }
 
 // send makes one attempt.
 func (c *balancedCall) send(transport http.RoundTripper, address string, limit connectLimit) (*http.Response, outcome, error) {
-	ctx, watch := watchConnect(c.req.Context(), limit)
+	connections := math.MaxInt // net/http resends other requests only if they have not arrived
+	if idempotent(c.req) {
+		connections = maxArrivals - c.arrivals
+	}
+	ctx, watch := watchConnect(c.req.Context(), limit, connections)
 	sent := c.req.Clone(ctx)
 	sent.URL.Host, sent.Host = address, cmp.Or(c.req.Host, c.req.URL.Host)
 	body := &lentBody{body: c.body}
@@ -95,17 +96,11 @@ func (c *balancedCall) send(transport http.RoundTripper, address string, limit c
 	watch.cancel()
 	c.handshakeFailed = progress.handshakeFailed
 
-	result := attemptFinal
-	dial, _ := errors.AsType[*net.OpError](err)
-	switch {
-	case progress.connecting && progress.timedOut:
-		result = attemptTimedOut
-	case progress.connecting, dial != nil && dial.Op == "dial":
-		result = attemptFailed
-	case progress.connected && idempotent(c.req) && c.replays < maxReplays:
-		result = attemptFailed
-		c.replays++
+	if progress.exhausted {
+		err = fmt.Errorf("conclave: the connection to %s failed, and the request may have arrived %d times", address, maxArrivals)
 	}
+	_, direct := transport.(*http.Transport)
+	result := c.judge(progress, direct, err, body.failed())
 	if !hasBody {
 		return nil, result, err
 	}
@@ -124,79 +119,35 @@ func (c *balancedCall) send(transport http.RoundTripper, address string, limit c
 	return nil, result, err
 }
 
+// judge returns the outcome of a failed attempt. direct means that the transport is net/http's own. Any
+// other one may have followed a redirect, or resent a request that had arrived.
+func (c *balancedCall) judge(progress connectProgress, direct bool, err error, bodyFailed bool) outcome {
+	if idempotent(c.req) {
+		if c.arrivals += progress.connections; c.arrivals >= maxArrivals {
+			return attemptFinal
+		}
+	} else if progress.connections > 0 && (!direct || !progress.connecting || progress.answered) {
+		return attemptFinal
+	}
+	network, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case progress.connecting && progress.answered: // the target of a redirect is unreachable
+		return attemptFinal
+	case progress.connecting && progress.timedOut:
+		return attemptTimedOut
+	case progress.connecting, !progress.connected && network != nil && network.Op == "dial":
+		return attemptFailed
+	case !progress.connected:
+		return attemptFinal
+	case !bodyFailed && (progress.written || network != nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)):
+		return attemptFailed
+	}
+	return attemptUnexplained
+}
+
 // idempotent is net/http's rule for the requests that it sends again by itself.
 func idempotent(req *http.Request) bool {
 	_, keyed := req.Header["Idempotency-Key"]
 	_, xKeyed := req.Header["X-Idempotency-Key"]
 	return keyed || xKeyed || slices.Contains([]string{"", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace}, req.Method)
-}
-
-// connectProgress is how far an attempt has come.
-type connectProgress struct {
-	// connecting means that the transport waits for a connection. It has then sent nothing, or
-	// has itself decided that it is safe to send the request again.
-	connecting, connected     bool
-	timedOut, handshakeFailed bool
-}
-
-// connectWatch cancels an attempt that gets no connection in time.
-type connectWatch struct {
-	cancel context.CancelFunc
-
-	mu       sync.Mutex
-	timer    *time.Timer
-	dialed   bool
-	progress connectProgress
-}
-
-// watchConnect starts the watch. The last attempt may wait for a busy pool, as with
-// MaxConnsPerHost, for as long as its context allows: only dialing is limited then.
-func watchConnect(ctx context.Context, limit connectLimit) (context.Context, *connectWatch) {
-	w := &connectWatch{}
-	ctx, w.cancel = context.WithCancel(ctx)
-	expire := func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if w.progress.connecting && (w.dialed || !limit.last) {
-			w.progress.timedOut = true
-			w.cancel()
-		}
-	}
-	enter := func(connecting bool) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.progress.connecting, w.progress.connected = connecting, !connecting
-		if w.timer != nil {
-			w.timer.Stop()
-		}
-		if connecting {
-			w.timer = time.AfterFunc(limit.timeout, expire)
-		}
-	}
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { enter(true) },
-		GotConn: func(httptrace.GotConnInfo) { enter(false) },
-		ConnectStart: func(_, _ string) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.dialed = true
-		},
-		TLSHandshakeDone: func(_ tls.ConnectionState, err error) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.progress.handshakeFailed = err != nil
-		},
-	}), w
-}
-
-// stop ends the watch when the transport has returned.
-func (w *connectWatch) stop() connectProgress {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.timer != nil {
-		w.timer.Stop()
-	}
-	progress := w.progress
-	w.progress.connecting = false
-	return progress
 }

@@ -8,11 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/conformance/proxy"
@@ -54,6 +57,42 @@ func (r *rig) serve(id string, status conclave.InstanceStatus, handler http.Hand
 	registration, err := r.rival().Register(r.brief(), conclave.Instance{Service: "web", ID: id, Address: server.Listener.Addr().String(), Status: status})
 	r.must(err)
 	return registration
+}
+
+// serveWarm registers six instances of a service, and makes the driver open several connections to each.
+// poison handles the path /poison.
+func (r *rig) serveWarm(service string, poison func(*http.Server)) {
+	const instances = 6
+	var used sync.Map
+	session := r.rival()
+	for i := range instances {
+		server := httptest.NewUnstartedServer(nil)
+		server.Config.Handler = http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+			if req.URL.Path == "/poison" {
+				poison(server.Config)
+			}
+			used.Store(i, true)
+			pause.For(req.Context(), 50*time.Millisecond) // so that requests overlap
+		})
+		server.Start()
+		r.t.Cleanup(server.Close)
+		_, err := session.Register(r.brief(), conclave.Instance{Service: service, ID: strconv.Itoa(i), Address: server.Listener.Addr().String()})
+		r.must(err)
+	}
+	r.until("a connection to each instance", func() bool {
+		var requests []*operation
+		for range 4 * instances {
+			requests = append(requests, r.start("request", fields{"name": service, "value": "GET", "key": "/"}))
+		}
+		for _, request := range requests {
+			request.ok()
+		}
+		n := 0
+		for range used.Range {
+			n++
+		}
+		return n == instances
+	})
 }
 
 func (r *rig) request(method string) *operation {
@@ -224,6 +263,27 @@ var registryCases = map[string]func(*rig){
 		_, err = r.root.UpdateInstance(r.brief(), "web", "closed", conclave.SetStatus(conclave.InstanceWarning))
 		r.must(err)
 		r.requireOnly("open")
+	},
+
+	// An HTTP library resends a request by itself if a reused connection fails. Those arrivals count, too.
+	"BalancerCountsResendsOnWarmConnections": func(r *rig) {
+		for service, crashes := range map[string]bool{"crashing": true, "aborting": false} {
+			var arrived atomic.Int64
+			r.serveWarm(service, func(server *http.Server) {
+				if arrived.Add(1); crashes {
+					_ = server.Close() // the case only needs its port to be closed
+				}
+				panic(http.ErrAbortHandler)
+			})
+			for _, c := range []struct {
+				method string
+				most   int64
+			}{{"POST", 1}, {"GET", 3}} {
+				r.start("request", fields{"name": service, "value": c.method, "key": "/poison"}).fails()
+				got := arrived.Swap(0)
+				r.require(got >= 1 && got <= c.most, "a %s arrived %d times at %s instances, want 1 to %d", c.method, got, service, c.most)
+			}
+		}
 	},
 
 	"BalancerResendsOnlyIdempotentRequests": func(r *rig) {
