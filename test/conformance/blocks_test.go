@@ -48,6 +48,7 @@ func cellsOf(client *client) (cells []cell) {
 				c := cell{grant, form, ending, g + f + e}
 				switch {
 				case grant == partitionsGrant && !client.partitions:
+				case client == wrapper && whyNotForWrapper(c) != "":
 				case ending == "limit" && grant != jobGrant:
 				case form == "never" && c.endsWith("return", "exception", "denied"):
 				default:
@@ -62,7 +63,7 @@ func cellsOf(client *client) (cells []cell) {
 // blockClients returns the clients of the matrix. The Python ones also run with the interpreter in
 // CONCLAVE_TEST_NEWEST_PYTHON.
 func blockClients(t *testing.T) []*client {
-	all, newest := slices.Clone(clients), os.Getenv("CONCLAVE_TEST_NEWEST_PYTHON")
+	all, newest := append(slices.Clone(clients), wrapper), os.Getenv("CONCLAVE_TEST_NEWEST_PYTHON")
 	if newest == "" {
 		if os.Getenv("CI") != "" {
 			t.Fatal("CONCLAVE_TEST_NEWEST_PYTHON is not set; run make test-clients")

@@ -16,7 +16,7 @@ import (
 const cliDriver launch.Program = "github.com/conclavehq/conclave/test/conformance/clidriver"
 
 // wrapper is the CLI, whose application is a child process.
-var wrapper = &client{name: "cli", dir: "../../cmd/conclave"}
+var wrapper = &client{name: "cli", dir: "../../cmd/conclave", partitions: true}
 
 // wrapperDriver returns the driver for a conclave binary. Its process group ends with the test.
 func wrapperDriver(t *testing.T, binary string) command {
@@ -43,52 +43,66 @@ const (
 
 // notForWrapper has the cases that cannot apply to the CLI, with the reasons.
 var notForWrapper = map[string]string{
-	"AbandonedHandlersFreeTheirSlots":       killsItsChild,
-	"TooManyAbandonedHandlers":              killsItsChild,
-	"ExitOnLoss/lock/never":                 killsItsChild,
-	"ExitOnLoss/term/never":                 killsItsChild,
-	"ExitOnLoss/lock/blocking":              killsItsChild,
-	"ExitOnLoss/term/blocking":              killsItsChild,
-	"ExitOnLoss/BlockedLogger":              killsItsChild,
-	"ExitOnLoss/Break":                      killsItsChild,
-	"ExitOnLoss/Close":                      killsItsChild,
-	"ExitOnLoss/SparesEndedCode":            killsItsChild,
-	"ExitOnLoss/SparesJobs":                 killsItsChild,
-	"StalledJob":                            "a child cannot check its claim, and a wrapper cannot catch SIGSTOP",
-	"ReplacedCertificates":                  oneCall,
-	"BrokenHoldCommitsNoBranch":             noCommit,
-	"DoneBelow":                             oneCall,
-	"OpenRequestIsNotDone":                  oneCall,
-	"OneLogin":                              oneCall,
-	"UserAddedAgain":                        oneCall,
-	"ClosedSession":                         oneSession,
-	"DeniedBackgroundRelease":               oneSession,
-	"DeniedRelease":                         oneSession,
-	"DeniedResend":                          oneSession,
-	"LockAfterBackgroundRelease":            oneSession,
-	"LateCancel":                            oneSession,
-	"RenewalsPassWaits":                     oneSession,
-	"SlowGrantOfTheLease":                   "a wrapper shows no session without a hold",
-	"BlockReleasesItsOwnSlot":               noLockObject,
-	"LostBlockSparesItsSuccessor":           noLockObject,
-	"UnidentifiedBlocksKeepTheirSlots":      noLockObject,
-	"CommitReleases":                        noCommit,
-	"CommitWithAFalseComparisonReleases":    noCommit,
-	"RejectedCommitReleases":                noCommit,
-	"UnknownCommitReleases":                 noCommit,
-	"BrokenHoldCommitsNothing":              noCommit,
-	"BalancerUsesTheBestInstances":          noBalancer,
-	"BalancerSkipsAClosedPort":              noBalancer,
-	"BalancerResendsOnlyIdempotentRequests": noBalancer,
-	"RegistrationWaitsForItsID":             "a wrapper watches the service instead of repeating its request",
-	"RegistrationTakesOverAfterRejections":  "the Go SDK forgets no lost session, and the wrapper's pauses would exceed the case's time",
-	"CloseReturnsTheJobOfAnAck":             stopsFirst,
-	"CloseReturnsTheJobOfAClaim":            stopsFirst,
-	"ClockDrift":                            "the clock of a released binary cannot be advanced; the margin is the Go SDK's",
-	"Fork":                                  "a child inherits no client",
-	"HugeFailure":                           "the reason of a failure is the child's exit code",
-	"StalledProcess":                        "a child cannot check its hold, and a wrapper cannot catch SIGSTOP",
-	"UnknownDowngrade":                      "the CLI cannot downgrade a hold",
+	"AbandonedHandlersFreeTheirSlots":        killsItsChild,
+	"TooManyAbandonedHandlers":               killsItsChild,
+	"ExitOnLoss/lock/never":                  killsItsChild,
+	"ExitOnLoss/term/never":                  killsItsChild,
+	"ExitOnLoss/lock/blocking":               killsItsChild,
+	"ExitOnLoss/term/blocking":               killsItsChild,
+	"ExitOnLoss/BlockedLogger":               killsItsChild,
+	"ExitOnLoss/Break":                       killsItsChild,
+	"ExitOnLoss/Close":                       killsItsChild,
+	"ExitOnLoss/SparesEndedCode":             killsItsChild,
+	"ExitOnLoss/SparesJobs":                  killsItsChild,
+	"StalledJob":                             "a child cannot check its claim, and a wrapper cannot catch SIGSTOP",
+	"ReplacedCertificates":                   oneCall,
+	"BrokenHoldCommitsNoBranch":              noCommit,
+	"DoneBelow":                              oneCall,
+	"OpenRequestIsNotDone":                   oneCall,
+	"OneLogin":                               oneCall,
+	"UserAddedAgain":                         oneCall,
+	"ClosedSession":                          oneSession,
+	"DeniedBackgroundRelease":                oneSession,
+	"DeniedRelease":                          oneSession,
+	"DeniedResend":                           oneSession,
+	"LockAfterBackgroundRelease":             oneSession,
+	"LateCancel":                             oneSession,
+	"RenewalsPassWaits":                      oneSession,
+	"SlowGrantOfTheLease":                    "a wrapper shows no session without a hold",
+	"BlockReleasesItsOwnSlot":                noLockObject,
+	"LostBlockSparesItsSuccessor":            noLockObject,
+	"UnidentifiedBlocksKeepTheirSlots":       noLockObject,
+	"CommitReleases":                         noCommit,
+	"CommitWithAFalseComparisonReleases":     noCommit,
+	"RejectedCommitReleases":                 noCommit,
+	"UnknownCommitReleases":                  noCommit,
+	"BrokenHoldCommitsNothing":               noCommit,
+	"BalancerUsesTheBestInstances":           noBalancer,
+	"BalancerCountsResendsOnWarmConnections": noBalancer,
+	"BalancerSkipsAClosedPort":               noBalancer,
+	"BalancerResendsOnlyIdempotentRequests":  noBalancer,
+	"RegistrationWaitsForItsID":              "a wrapper watches the service instead of repeating its request",
+	"RegistrationTakesOverAfterRejections":   "the Go SDK forgets no lost session, and the wrapper's pauses would exceed the case's time",
+	"CloseReturnsTheJobOfAnAck":              stopsFirst,
+	"CloseReturnsTheJobOfAClaim":             stopsFirst,
+	"ClockDrift":                             "the clock of a released binary cannot be advanced; the margin is the Go SDK's",
+	"Fork":                                   "a child inherits no client",
+	"HugeFailure":                            "the reason of a failure is the child's exit code",
+	"StalledProcess":                         "a child cannot check its hold, and a wrapper cannot catch SIGSTOP",
+	"UnknownDowngrade":                       "the CLI cannot downgrade a hold",
+}
+
+// whyNotForWrapper returns why a cell of the matrix cannot apply to the CLI, or "".
+func whyNotForWrapper(c cell) string {
+	switch {
+	case c.form == "lazy":
+		return "a process returns no generator"
+	case c.ending == "close":
+		return "a child cannot close its wrapper's client"
+	case c.grant == jobGrant && c.ending == "signal" && (c.form == "swallowing" || c.form == "never"):
+		return "a forwarded signal begins the child's grace period, which only the wrapper's supervisor ends"
+	}
+	return ""
 }
 
 func TestWrapperExemptionsAreCases(t *testing.T) {

@@ -12,13 +12,17 @@ import (
 	"errors"
 	"log"
 	"os"
+	"os/signal"
 	"sync"
 	"sync/atomic"
+	"syscall"
 )
 
 type request struct {
 	ID, Of, Session, Inside, Guard int
 	Op, Name, Key, Value, Trace    string
+	Grant, Form                    string
+	Linger                         int64 `json:"linger_ms"`
 	Check, CA                      string
 	Every                          int64 `json:"every_ms"`
 	Shared, Stubborn, Txn          bool
@@ -46,6 +50,8 @@ type operation struct {
 	released atomic.Bool
 	// jobs has the child of each running job.
 	jobs sync.Map
+	// finished has the exit code that a block's child is told to end with.
+	finished chan int
 }
 
 var (
@@ -83,13 +89,15 @@ func main() {
 	if os.Args[1] == childArgument {
 		runChild()
 	}
+	terminated, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Buffer(nil, 4<<20); lines.Scan(); {
-		o := &operation{}
+		o := &operation{finished: make(chan int, 1)}
 		check(json.Unmarshal(lines.Bytes(), &o.request))
 		o.ctx, o.cancel = context.WithCancel(context.Background())
 		operations.Store(o.ID, o)
-		go func() { o.emit(o.run()) }()
+		go func() { o.emit(o.run(terminated)) }()
 	}
 	check(lines.Err())
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,7 +28,8 @@ var errEnded = errors.New("the child has ended")
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-func (o *operation) run() (fields, error) {
+// run executes a request. terminated is done after the driver has received SIGTERM.
+func (o *operation) run(terminated context.Context) (fields, error) {
 	switch o.Op {
 	case "put":
 		args := []string{"put", o.Key, o.Value}
@@ -77,7 +79,16 @@ func (o *operation) run() (fields, error) {
 		}
 		workers.Wait()
 		return nil, nil
+	case "block":
+		return o.block(terminated)
+	case "progress":
+		c, _ := earlier(o.Of).jobs.Load(o.Job)
+		job := c.(*child)
+		return o.call("queue", "progress", job.variable("QUEUE"), job.variable("JOB_ID"), job.variable("RECEIPT"), o.Value)
 	case "finish":
+		if of := earlier(o.Of); of.Op == "block" {
+			of.finished <- min(len(o.Value), 1) * applicationFailure
+		}
 		if c, runs := earlier(o.Of).jobs.LoadAndDelete(o.Job); runs {
 			c.(*child).exit(min(len(o.Value), 1))
 		}

@@ -5,6 +5,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"net"
@@ -57,6 +58,9 @@ var reasons = [][2]string{
 }
 
 func reason(err error) string {
+	if failed, ok := errors.AsType[*failure](err); ok && failed.code == applicationFailure {
+		return "APPLICATION"
+	}
 	for _, r := range reasons {
 		if strings.Contains(err.Error(), r[0]) {
 			return r[1]
@@ -88,6 +92,9 @@ func start(ctx context.Context, env []string, each func([]byte), args ...string)
 	cmd.Stderr = p.pipe(&readers, func(line []byte) {
 		if log.Printf("%s: %s", args[0], line); strings.HasPrefix(string(line), "conclave: ") {
 			last = string(line)
+		}
+		if strings.HasPrefix(string(line), "conclave: error: ") {
+			new(operation).emit(fields{"event": "logged", "message": string(line)}, nil)
 		}
 	})
 	check(cmd.Start())
@@ -159,8 +166,8 @@ func (o *operation) wrap(env []string, args ...string) *process {
 	if args = append(slices.Clip(args), "--timeout", timeout.String()); o.TTL != 0 {
 		args = append(args, "--ttl", millis(o.TTL).String())
 	}
-	if args = append(args, "--"); o.Stubborn {
-		args = append(args, "sh", "-c", `"$@"; exit`, "sh")
+	if args = slices.Concat(args, []string{"--"}, launchers[o.Form]); o.Stubborn {
+		args = append(args, launchers["wrapped"]...)
 	}
 	p := start(o.ctx, env, nil, append(args, self, childArgument, socket.Addr().String())...)
 	go func() {
@@ -175,7 +182,9 @@ func (o *operation) wrap(env []string, args ...string) *process {
 			}
 			if c := greet(conn); c != nil {
 				inherited.CompareAndSwap(nil, new(c.variable("NAMESPACE")))
-				go o.obey(c)
+				if o.Op != "block" {
+					go o.obey(c)
+				}
 				select {
 				case p.children <- c:
 				case <-p.done:
