@@ -31,7 +31,7 @@ func CheckRelease(r Reader, q *queryv1.CheckRelease) (*queryv1.CheckReleaseResul
 	case !owns(leaseID):
 		return &queryv1.CheckReleaseResult{}, nil
 	case !waits:
-		return &queryv1.CheckReleaseResult{Result: refusedResult(r, logv1.Reason_REASON_TICKET_NOT_FOUND, "the session has no such wait")}, nil
+		return &queryv1.CheckReleaseResult{Result: refusedResult(r, logv1.Reason_REASON_TICKET_NOT_FOUND, "")}, nil
 	}
 	return &queryv1.CheckReleaseResult{Own: true}, nil
 }
