@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { createError, hasReason, LostError } from "./errors.js";
+import { createError } from "./errors.js";
 import {
   CompareOperator,
   type CompareSchema,
@@ -9,7 +9,7 @@ import {
   type TxnOpSchema,
 } from "./gen/conclave/v1/kv_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
-import { Entry, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
+import { Entry, fencesOf, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
 import { type JobHeaders, type NewJob, withHeaders } from "./new-job.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
@@ -82,6 +82,8 @@ const targets = {
   leaseId: CompareTarget.LEASE,
 };
 
+const maxGuards = 16;
+
 const fields = ["compare", "success", "failure", "release", "guard", "guards", "signal", "timeoutMs"];
 const compareFields = ["key", "is", "prefix", "end", ...Object.keys(targets)];
 const operationFields = {
@@ -106,8 +108,11 @@ export async function txn(rpc: Rpc, transaction: Transaction): Promise<Transacti
     ...operations.map((operation) => toOperation(operation, rpc.jobHeaders)),
     ...ends,
   ];
+  const guards = toGuards(transaction);
+  // Those that do not fit are still checked by their releases, which both branches have.
+  const implied = release.filter((tenure) => !fencesOf(transaction).includes(tenure)).map(({ guard }) => guard);
   const request = {
-    guards: toGuards(transaction),
+    guards: [...guards, ...implied.slice(0, Math.max(0, maxGuards - guards.length))],
     compares: transaction.compare?.map(toCompare),
     success: branch(transaction.success),
     failure: branch(transaction.failure),
@@ -131,9 +136,6 @@ async function releasing<T>(tenures: readonly Tenure[], commit: () => Promise<T>
     const response = await commit();
     settle(true);
     return response;
-  } catch (error) {
-    // A term that was lost and has no successor.
-    throw hasReason(error, "NO_LEADER") ? new LostError(error.reason, error.message, { info: error.info }) : error;
   } finally {
     settle(false);
     await Promise.all(ends);

@@ -114,10 +114,9 @@ function lock(request: Request, state: State, emit: Emit): Promise<Fields> {
       new Promise((leave) => {
         state.hold = hold;
         state.within = AsyncResource.bind((run) => run());
-        state.release = () => {
-          leave();
-          return ended;
-        };
+        // Unlike the end of the block, an explicit release reports a failed request.
+        state.release = () => Promise.all([hold.release().finally(leave), ended]);
+        onAbort(hold.signal, () => hasReason(hold.signal.reason, "SESSION_CLOSED") && leave());
         resolve({ token: hold.token });
         reportLoss(hold.signal, emit);
       });
