@@ -154,7 +154,7 @@ class Run:
         finished = self._lease.core.handlers.spawn(lambda: self._handle(worker.handler))
         self._keep_claim(math.inf, finished, worker.grace_over, closing)
         patience = now() + STOP_PATIENCE
-        if signaled := grant.alive() and not finished.fired:
+        if signaled := not finished.fired and grant.alive():
             why = closing.error or Canceled("the worker is stopping, and the grace period is over")
             self._job.lost._signal.fire(why)
             self._keep_claim(patience, finished)

@@ -3,7 +3,6 @@
 import sys
 import threading
 from collections.abc import Callable
-from contextlib import suppress
 from contextvars import Context
 from queue import Empty, SimpleQueue
 
@@ -42,9 +41,10 @@ class Threads:
         return threading.current_thread() in self._threads
 
     def _take_idle(self) -> _Inbox | None:
-        with suppress(KeyError):
+        try:
             return self._idle.popitem()[0]
-        return None
+        except KeyError:
+            return None
 
     def _start(self) -> _Inbox:
         inbox: _Inbox = simple_queue()
