@@ -205,9 +205,10 @@ func (g *Guard) stamp(ctx context.Context, cmd *logv1.Command) (by *user, refusa
 	clearStamp(cmd)
 	buffer := encodings.Get().(*[]byte)
 	defer encodings.Put(buffer) // nobody keeps the names in it
-	*buffer = slices.Grow((*buffer)[:0], cmd.SizeVT())
-	encoded := (*buffer)[:cmd.SizeVT()]
-	if _, err := cmd.MarshalToSizedBufferVT(encoded); err != nil {
+	judged := withoutImpliedGuards(cmd)
+	*buffer = slices.Grow((*buffer)[:0], judged.SizeVT())
+	encoded := (*buffer)[:judged.SizeVT()]
+	if _, err := judged.MarshalToSizedBufferVT(encoded); err != nil {
 		return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_INVALID_ARGUMENT, Detail: "the request cannot be encoded"}
 	}
 	needs := func(found func(entry.Need)) {

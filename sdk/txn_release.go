@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
@@ -36,6 +38,13 @@ func (t *Txn) branches() bool {
 	return len(t.req.GetCompares()) > 0 || len(t.orElse) > 0 || slices.ContainsFunc(t.then, func(op Op) bool { return op.op.GetTxn() != nil })
 }
 
+// addGuard adds a guard unless the application has, because a transaction has at most 16.
+func addGuard(req *conclavev1.TxnRequest, g Guard) {
+	if !slices.ContainsFunc(req.GetGuards(), func(other *conclavev1.Guard) bool { return proto.Equal(other, g.guard) }) {
+		g.applyIf(req)
+	}
+}
+
 // send commits the transaction. What it may release ends here first, as with Unlock.
 func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1.TxnResponse, error) {
 	all := t.releases()
@@ -63,7 +72,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 		r.settle(func() {
 			s.grants.remove(r.grant, ErrReleased)
 			if ending = append(ending, r); t.branches() {
-				r.guard.applyIf(req) // the branch without the release is fenced, too
+				addGuard(req, r.guard) // the branch without the release is fenced, too
 			}
 		})
 	}
@@ -125,7 +134,7 @@ func (t *Txn) guardClaims(req *conclavev1.TxnRequest) (jobs []*Job) {
 	for _, j := range t.claims() {
 		if !slices.Contains(jobs, j) {
 			jobs = append(jobs, j)
-			j.Guard().applyIf(req)
+			addGuard(req, j.Guard())
 		}
 	}
 	return jobs

@@ -175,3 +175,19 @@ func TestOwnerYields(t *testing.T) {
 	s.wantDenied(own.token, call, yield(0, 1))
 	s.expect(own.token, call, "{"+yield(1, 1)+"}", "")
 }
+
+// Promise A1: a role that may release a hold in a transaction may also guard that transaction with it, and with nothing else.
+func TestGuardOfAReleaseNeedsNoRead(t *testing.T) {
+	t.Parallel()
+	s := newGuarded(t)
+	token := s.user("writer", `{"rights":["write"]}`)
+	lease := s.expect(token, "LeaseService/GrantLease", `{"ttl":"3600s"}`, "").text("leaseId")
+	hold := fmt.Sprintf(`{"name":"m","token":%q}`, s.expect(token, "MutexService/AcquireMutex", `{"name":"m","leaseId":"`+lease+`"}`, "").text("token"))
+	term := fmt.Sprintf(`{"name":"e","term":%q}`, s.expect(token, "ElectionService/Campaign", `{"name":"e","leaseId":"`+lease+`"}`, "").text("term"))
+	release, resign := `{"releaseLocks":{"holds":[`+hold+`]}}`, `{"resign":`+term+`}`
+	guards := `"guards":[{"mutex":` + hold + `},{"election":` + term + `}]`
+	s.wantDenied(token, "KVService/Txn", guards+`,"success":[`+release+`]`)
+	s.wantDenied(token, "KVService/Txn", guards+`,"success":[`+resign+`]`)
+	s.wantDenied(token, "KVService/Txn", `"guards":[{"mutex":{"name":"m","token":"1000"}}],"success":[`+release+`]`)
+	s.expect(token, "KVService/Txn", `{`+guards+`,"success":[`+release+`,{"txn":{"success":[`+resign+`]}}]}`, "")
+}
