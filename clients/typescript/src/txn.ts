@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { createError } from "./errors.js";
+import { createError, hasReason } from "./errors.js";
 import {
   CompareOperator,
   type CompareSchema,
@@ -7,13 +7,14 @@ import {
   KVService,
   type TxnOpResponse,
   type TxnOpSchema,
+  type TxnResponse,
 } from "./gen/conclave/v1/kv_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { Entry, fencesOf, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
 import { type JobHeaders, type NewJob, withHeaders } from "./new-job.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
-import { Tenure } from "./tenure.js";
+import { type Fence, Tenure } from "./tenure.js";
 import { checkName, invalid, toInt64 } from "./util/arguments.js";
 import { type Data, toValue } from "./values.js";
 
@@ -109,18 +110,23 @@ export async function txn(rpc: Rpc, transaction: Transaction): Promise<Transacti
     ...ends,
   ];
   const guards = toGuards(transaction);
-  // Those that do not fit are still checked by their releases, which both branches have.
+  // These can be omitted, because both branches have the releases, which check the same.
   const implied = release.filter((tenure) => !fencesOf(transaction).includes(tenure)).map(({ guard }) => guard);
   const request = {
-    guards: [...guards, ...implied.slice(0, Math.max(0, maxGuards - guards.length))],
     compares: transaction.compare?.map(toCompare),
     success: branch(transaction.success),
     failure: branch(transaction.failure),
   };
   // The signals of what it releases abort before the request is sent.
   const signal = release.some((tenure) => tenure.signal === transaction.signal) ? undefined : transaction.signal;
+  const send = (guards: Fence["guard"][]): Promise<TxnResponse> =>
+    rpc.call(KVService.method.txn, { ...request, guards }, { ...callOptions(transaction), signal });
   const { succeeded, revision, responses } = await releasing(release, () =>
-    rpc.call(KVService.method.txn, request, { ...callOptions(transaction), signal }),
+    send([...guards, ...implied.slice(0, Math.max(0, maxGuards - guards.length))]).catch((error) => {
+      // Unlike a release, a guard needs the permission to read.
+      if (implied.length > 0 && hasReason(error, "PERMISSION_DENIED")) return send(guards);
+      throw error;
+    }),
   );
   return { succeeded, revision, results: responses.slice(0, responses.length - ends.length).map(toResult) };
 }
