@@ -122,6 +122,8 @@ class Worker:
                 return await self.lock(request)
             case "unlock":
                 await result(self.hold.resign() if hasattr(self.hold, "resign") else self.hold.release())
+            case "await loss":
+                await result(self.hold.lost.wait())
             case "begin":
                 block = self.unfenced() if request["unfenced"] else self.fenced(self.connection, request)
                 async with block as inner:

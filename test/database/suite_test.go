@@ -60,6 +60,7 @@ var cases = []struct {
 	{"missing table", missingTable},
 	{"wrong dialect", wrongDialect},
 	{"ended hold", endedHold},
+	{"known loss", knownLoss},
 	{"open transaction", openTransaction},
 	{"shared connection", sharedConnection},
 	{"commit inside the block", commitInside},

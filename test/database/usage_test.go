@@ -108,6 +108,19 @@ func endedHold(s *scene) {
 	s.wantRow(s.id(), "default", token+1)
 }
 
+// A commit would be followed by the lock's error, which invites a retry.
+func knownLoss(s *scene) {
+	if s.w.language != "python" {
+		s.Skip("the driver cannot wait for a loss")
+	}
+	s.lock()
+	s.do(begin, add)
+	s.breakLock()
+	s.do(request{Op: "await loss"})
+	s.try(commit).fails(s, "stale")
+	s.wantCounter(0)
+}
+
 // The fence neither commits nor rolls back a transaction that it did not begin.
 func openTransaction(s *scene) {
 	if s.w.pooled() {

@@ -104,13 +104,13 @@ class Connection:
             raise
         return found
 
-    async def end(self, raised: BaseException | None) -> None:
-        """Ends the application's block."""
+    async def end(self, raised: BaseException | None, commit: bool) -> None:
+        """Ends the application's block. Unless that has raised, a failure is the driver's own error."""
         try:
             if self._cursor is not None:
                 await self.result(self._cursor.close())
             if raised is None:
-                await self.commit()
+                await (self.commit() if commit else self.rollback())
                 return
         except BaseException as error:
             if raised is None or not isinstance(error, Exception):

@@ -118,10 +118,10 @@ class _Transaction:
 
     async def _exit(self, raised: BaseException | None) -> None:
         try:
-            if raised is None and (stale := self._stale()):
-                await self._db.end(stale)
+            stale = self._stale()
+            await self._db.end(raised, commit=stale is None)
+            if raised is None and stale is not None:
                 raise stale
-            await self._db.end(raised)
         finally:
             self._db.free()
 
