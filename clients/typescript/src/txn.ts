@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { createError, hasReason } from "./errors.js";
+import { createError, hasReason, LostError } from "./errors.js";
 import {
   CompareOperator,
   type CompareSchema,
@@ -7,14 +7,13 @@ import {
   KVService,
   type TxnOpResponse,
   type TxnOpSchema,
-  type TxnResponse,
 } from "./gen/conclave/v1/kv_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
-import { Entry, fencesOf, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
+import { Entry, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
 import { type JobHeaders, type NewJob, withHeaders } from "./new-job.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
-import { type Fence, Tenure } from "./tenure.js";
+import { Tenure } from "./tenure.js";
 import { checkName, invalid, toInt64 } from "./util/arguments.js";
 import { type Data, toValue } from "./values.js";
 
@@ -83,8 +82,6 @@ const targets = {
   leaseId: CompareTarget.LEASE,
 };
 
-const maxGuards = 16;
-
 const fields = ["compare", "success", "failure", "release", "guard", "guards", "signal", "timeoutMs"];
 const compareFields = ["key", "is", "prefix", "end", ...Object.keys(targets)];
 const operationFields = {
@@ -109,24 +106,16 @@ export async function txn(rpc: Rpc, transaction: Transaction): Promise<Transacti
     ...operations.map((operation) => toOperation(operation, rpc.jobHeaders)),
     ...ends,
   ];
-  const guards = toGuards(transaction);
-  // These can be omitted, because both branches have the releases, which check the same.
-  const implied = release.filter((tenure) => !fencesOf(transaction).includes(tenure)).map(({ guard }) => guard);
   const request = {
+    guards: toGuards(transaction),
     compares: transaction.compare?.map(toCompare),
     success: branch(transaction.success),
     failure: branch(transaction.failure),
   };
   // The signals of what it releases abort before the request is sent.
   const signal = release.some((tenure) => tenure.signal === transaction.signal) ? undefined : transaction.signal;
-  const send = (guards: Fence["guard"][]): Promise<TxnResponse> =>
-    rpc.call(KVService.method.txn, { ...request, guards }, { ...callOptions(transaction), signal });
   const { succeeded, revision, responses } = await releasing(release, () =>
-    send([...guards, ...implied.slice(0, Math.max(0, maxGuards - guards.length))]).catch((error) => {
-      // Unlike a release, a guard needs the permission to read.
-      if (implied.length > 0 && hasReason(error, "PERMISSION_DENIED")) return send(guards);
-      throw error;
-    }),
+    rpc.call(KVService.method.txn, request, { ...callOptions(transaction), signal }),
   );
   return { succeeded, revision, results: responses.slice(0, responses.length - ends.length).map(toResult) };
 }
@@ -142,6 +131,9 @@ async function releasing<T>(tenures: readonly Tenure[], commit: () => Promise<T>
     const response = await commit();
     settle(true);
     return response;
+  } catch (error) {
+    // A term that was lost and has no successor.
+    throw hasReason(error, "NO_LEADER") ? new LostError(error.reason, error.message, { info: error.info }) : error;
   } finally {
     settle(false);
     await Promise.all(ends);

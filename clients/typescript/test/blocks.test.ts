@@ -14,7 +14,6 @@ import {
   LostError,
   SqlFence,
 } from "../src/index.js";
-import { Rpc } from "../src/rpc/rpc.js";
 import { aborted, block, failure, gate, quiet, runProgram, TestNode, until } from "./fixture.js";
 
 const node = TestNode.forFile();
@@ -230,18 +229,6 @@ test("a release in a transaction fences both branches", async () => {
   const write = { compare: [{ key: "branch", version: 1 }], failure: [{ put: "branch", value: "" }], release: [hold] };
   await assert.rejects(c.txn(write), LostError);
   assert.equal(await c.get("branch"), undefined);
-});
-
-test("a role that cannot read its lock can release it in a transaction", async (t) => {
-  await using c = node.connect();
-  const hold = await c.lock("unreadable");
-  const { call } = Rpc.prototype;
-  t.mock.method(Rpc.prototype, "call", async function (this: Rpc, ...args: Parameters<typeof call>) {
-    if (Object(args[1]).guards?.length) throw new ConclaveError("PERMISSION_DENIED", "cannot read");
-    return await call.apply(this, args);
-  });
-  const { succeeded } = await c.txn({ success: [{ put: "unreadable", value: "" }], release: [hold] });
-  assert.deepEqual([succeeded, await isHeld(c, "unreadable")], [true, false]);
 });
 
 test("the SQL fence rolls back if the hold is lost during the callback", async () => {
