@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -136,9 +137,12 @@ var holdCases = map[string]func(*rig){
 		hold := r.lock(longTTL)
 		r.breakHold("m")
 		r.start("commit", fields{"of": hold, "key": "k"}).fails()
+		r.require(len(r.Calls("Txn")) > 0, "the client has learned of the break too early")
 		for _, call := range r.Calls("Txn") {
-			guards := call.Request.(*conclavev1.TxnRequest).GetGuards()
-			r.require(len(guards) == 1 && guards[0].GetMutex().GetName() == "m", "the transaction has the guards %v", guards)
+			txn := call.Request.(*conclavev1.TxnRequest)
+			guarded := slices.ContainsFunc(txn.GetGuards(), func(g *conclavev1.Guard) bool { return g.GetMutex().GetName() == "m" })
+			released := slices.ContainsFunc(txn.GetFailure(), func(op *conclavev1.TxnOp) bool { return op.GetReleaseLocks() != nil })
+			r.require(guarded || released, "the other branch is not fenced: %v", txn)
 		}
 	},
 
