@@ -100,7 +100,7 @@ func (p *program) declared(object *types.TypeName) {
 }
 
 // instance instantiates a generic type or function with strings, or else with the first exported type
-// of its package that satisfies the constraints. It returns other types as they are.
+// of its package that satisfies the constraints, or with the constraint itself. It returns other types as they are.
 func instance(t types.Type) types.Type {
 	generic, ok := t.(interface{ TypeParams() *types.TypeParamList })
 	if !ok || generic.TypeParams().Len() == 0 {
@@ -114,6 +114,9 @@ func instance(t types.Type) types.Type {
 				candidates = append(candidates, other.Type(), types.NewPointer(other.Type()))
 			}
 		}
+	}
+	if methods, ok := generic.TypeParams().At(0).Constraint().Underlying().(*types.Interface); ok && methods.IsMethodSet() {
+		candidates = append(candidates, methods)
 	}
 	for _, candidate := range candidates {
 		arguments := slices.Repeat([]types.Type{candidate}, generic.TypeParams().Len())
