@@ -281,7 +281,7 @@ func (s *scene) expires() {
 		return
 	}
 	s.require(s.deaf() || s.first("signaled", ""), "the successor started before the signal")
-	s.require(s.first("exit", "") || s.first("logged", resource), "the successor started beside the code, and no error names the grant")
+	s.require(s.first("exit", "") || s.client != wrapper && s.first("logged", resource), "the successor started beside the code, and no error names the grant")
 }
 
 // reportsLoss requires that the error of a lock's block says how far its code ran.
