@@ -45,6 +45,8 @@ def describe(path, value, found):
             continue
         found.update({f"{path}.{name}": None for name in attributes(base) if not name.startswith("_")})
         for name, member in vars(base).items():
+            if ours(type(member)) and hasattr(member, "__get__"):  # a method behind a descriptor
+                member = getattr(base, name)
             member = getattr(member, "__func__", member)
             if not name.startswith("_") or (name.endswith("__") and inspect.isfunction(member)):
                 describe(f"{path}.{name}", member, found)
