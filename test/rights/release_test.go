@@ -61,7 +61,9 @@ func TestOwnerReleases(t *testing.T) {
 		next := s.must("LeaseService/GrantLease", `{"ttl":"3600s"}`).text("leaseId")
 		successors := make(chan answer, 2)
 		for call, show := range map[string]string{"MutexService/AcquireMutex": "MutexService/GetMutex", "ElectionService/Campaign": "ElectionService/GetElection"} {
-			go func() { successors <- s.asRoot(call, fmt.Sprintf(`{"name":%q,"leaseId":%q,"waitForever":true}`, user, next)) }()
+			go func() {
+				successors <- s.asRoot(call, fmt.Sprintf(`{"name":%q,"leaseId":%q,"waitForever":true}`, user, next))
+			}()
 			s.until(show, `{"name":"`+user+`"}`, next)
 		}
 		s.must("AuthService/RevokeRole", fmt.Sprintf(`{"user":%q,"role":%[1]q}`, user))

@@ -137,7 +137,7 @@ func TestLossSaysWhetherTheCommandRan(t *testing.T) {
 		before bool
 	}{
 		"the command was not started":                {"true", true},
-		"was told to stop, and exited with code 143":                 {"echo running; exec sleep 100", false},
+		"was told to stop, and exited with code 143": {"echo running; exec sleep 100", false},
 		"the command had already exited with code 3": {"exit 3", false},
 	} {
 		hold, lose := context.WithCancelCause(t.Context())
