@@ -99,8 +99,8 @@ func (b *Barrier) Do(ctx context.Context, fn func(ctx context.Context, r *Round)
 	if skipped := under(func() { err = fn(both, r) }, r.block()); skipped != nil {
 		return notStarted(skipped)
 	}
-	if err != nil {
-		return blockError(err, r.lost())
+	if err != nil || r.outlasted() != nil {
+		return blockError(err, r.lostUnderCode())
 	}
 	done = true
 	if err = r.Leave(ctx); errors.Is(err, ErrLost) {

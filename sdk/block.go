@@ -30,6 +30,9 @@ type block struct {
 	unwatch []func() bool
 	overrun *time.Timer // runs from the signal to the end of the time to stop
 	due     time.Time   // of overrun
+	// finished is set once the code has ended or given the grant up. release, if set, is called then.
+	finished bool
+	release  func()
 }
 
 // blocks are the open blocks of a session.
@@ -45,7 +48,7 @@ func under(code func(), all ...*block) (notStarted error) {
 	// Close cancels the grants before it looks for blocks, so either it finds these, or they find it.
 	for _, b := range all {
 		b.begin()
-		defer b.end()
+		defer b.finish()
 	}
 	for _, b := range all {
 		if b.signal.Err() != nil {
@@ -72,12 +75,42 @@ func (b *block) begin() {
 		all.open = make(map[*block]struct{})
 	}
 	all.open[b] = struct{}{}
+	b.grant.block.Store(b)
 	b.watch(b.signal)
 }
 
 // watch needs blocks.mu.
 func (b *block) watch(ctx context.Context) {
 	b.unwatch = append(b.unwatch, context.AfterFunc(ctx, func() { b.signaled(context.Cause(ctx)) }))
+}
+
+// finish records that the code has ended, or has given the grant up itself. b may be nil.
+func (b *block) finish() {
+	if b == nil {
+		return
+	}
+	all := &b.session.blocks
+	all.mu.Lock()
+	release := b.release
+	b.finished, b.release = true, nil
+	all.mu.Unlock()
+	if b.end(); release != nil {
+		release()
+	}
+}
+
+// afterCode calls release once no function runs under a grant that the SDK has ended.
+func (s *Session) afterCode(g *grant, release func()) {
+	b := g.block.Load()
+	s.blocks.mu.Lock()
+	later := b != nil && !b.implicit && !b.finished
+	if later {
+		b.release = release
+	}
+	s.blocks.mu.Unlock()
+	if !later {
+		release()
+	}
 }
 
 // end closes a block. Further calls do nothing.

@@ -21,7 +21,7 @@ func notStarted(err error) error {
 
 // blockError returns the error of a call whose function has returned err. loss is that of its grant, or nil.
 func blockError(err, loss error) error {
-	if errors.Is(err, ErrNotStarted) { // that was a call within the function
+	if hasStage(err) { // that was a call within the function
 		err = atStage(err, nil)
 	}
 	switch {
@@ -29,15 +29,19 @@ func blockError(err, loss error) error {
 		return err
 	case err != nil:
 		return errors.Join(err, loss)
-	case errors.Is(loss, ErrClosed):
+	case !isLoss(loss): // the client was closed in time
 		return loss
 	}
 	return atStage(loss, ErrLostAfterBlock)
 }
 
+func hasStage(err error) bool {
+	return errors.Is(err, ErrNotStarted) || errors.Is(err, ErrLostAfterBlock)
+}
+
 // atStage returns an error that also matches ErrNotStarted or ErrLostAfterBlock, or with nil neither.
 func atStage(err, stage error) error {
-	if e, ok := err.(*Error); ok && !errors.Is(e.cause, ErrNotStarted) {
+	if e, ok := err.(*Error); ok && !hasStage(e.cause) {
 		staged := *e // other grants of the session may share e
 		staged.stage = stage
 		return &staged
@@ -64,11 +68,11 @@ func (e *stagedError) Timeout() bool {
 	return ok && timeout.Timeout()
 }
 
-// startedError hides ErrNotStarted in an error. It has no Unwrap, through which errors.Is would find it.
+// startedError hides the stage of an error. It has no Unwrap, through which errors.Is would find it.
 type startedError struct{ err error }
 
 func (e *startedError) Error() string { return e.err.Error() }
 func (e *startedError) Is(target error) bool {
-	return target != ErrNotStarted && errors.Is(e.err, target)
+	return target != ErrNotStarted && target != ErrLostAfterBlock && errors.Is(e.err, target)
 }
 func (e *startedError) As(target any) bool { return errors.As(e.err, target) }

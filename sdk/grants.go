@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
@@ -30,6 +31,8 @@ type grant struct {
 	// pending counts the owner's requests in flight that may end or replace the token. It is
 	// protected by grants.mu.
 	pending [intents]int
+	// block is the code that runs or ran under it, if any.
+	block atomic.Pointer[block]
 }
 
 // intent is what a request of its owner does to a grant.

@@ -99,7 +99,7 @@ func (h *Hold) Upgrade(ctx context.Context) error {
 
 // Downgrade lets others share the mutex. The token stays. A downgrade cannot be
 // undone, so if it fails with ErrOutcomeUnknown, the hold is lost: its context is
-// done, and it is released in the background. Other errors leave it unchanged.
+// done, and it is released in the background, in Do after the function has returned. Other errors leave it unchanged.
 func (h *Hold) Downgrade(ctx context.Context) error {
 	return withOp(h.change(ctx, false), "downgrade mutex %q", h.mutex.name)
 }
@@ -169,7 +169,7 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 func (h *Hold) forfeit() {
 	s, ref := h.session, h.Ref()
 	s.grants.remove(h.grant, &Error{Reason: reasonLost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
-	s.discard(ref)
+	s.afterCode(h.grant, func() { s.discard(ref) })
 }
 
 // discard releases a hold that has ended for the application.

@@ -126,7 +126,7 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 		}
 		*patience = sharePatience
 	}
-	lost := t.lost()
+	lost := t.lostUnderCode()
 	switch {
 	case ctx.Err() == nil && errors.Is(lost, ErrPartitionsChanged):
 		return true, nil

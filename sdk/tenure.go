@@ -1,10 +1,10 @@
 package conclave
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 )
@@ -21,8 +21,6 @@ type tenure struct {
 	grant   *grant
 
 	once *sync.Once // guards the release
-	// implicit is its block if it has no function; see watchUntilReleased.
-	implicit *block
 }
 
 func (s *Session) tenure(of *grant) tenure {
@@ -42,21 +40,15 @@ func (t *tenure) Held() bool { return t.grant.ctx.Err() == nil }
 // watchUntilReleased applies WithExitOnLoss to a hold or term that the application releases itself.
 func (t *tenure) watchUntilReleased() {
 	if t.session.client.exitOnLoss {
-		t.implicit = t.block()
-		t.implicit.implicit = true
-		t.implicit.begin()
+		b := t.block()
+		b.implicit = true
+		b.begin()
 	}
 }
 
-func (t *tenure) stopWatching() {
-	if t.implicit != nil {
-		t.implicit.end()
-	}
-}
-
-// settle calls release, unless that was done before.
+// settle calls release, unless that was done before. The code under the grant counts as ended, also after a loss.
 func (t *tenure) settle(release func()) {
-	t.stopWatching()
+	t.grant.block.Load().finish()
 	t.once.Do(release)
 }
 
@@ -71,17 +63,16 @@ func runUnder(ctx context.Context, fn, leave func(context.Context) error, all ..
 	}
 	var skipped error
 	defer func() { // also after a panic
-		overran := errors.Is(s.err(), ErrSessionClosed) && s.deadline.lapsed()
-		overran = overran && slices.ContainsFunc(all, func(t *tenure) bool { return !errors.Is(t.grant.err(), ErrReleased) })
+		for _, t := range all {
+			loss = cmp.Or(loss, t.outlasted())
+		}
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
 		defer cancel()
 		switch left := leave(bounded); {
 		case isLoss(left), errors.Is(left, ErrClosed):
-			loss = left
+			loss = cmp.Or(loss, left)
 		case left != nil:
 			s.client.warnings.Warn(releaseFailed, "session", s.id, "error", left)
-		case overran:
-			loss = &Error{Reason: reasonSessionExpired, Message: "the session was closed, and expired before the function returned"}
 		}
 		if err = blockError(err, loss); skipped != nil {
 			err = notStarted(skipped)
@@ -90,6 +81,18 @@ func runUnder(ctx context.Context, fn, leave func(context.Context) error, all ..
 	skipped = under(func() { err = fn(both) }, each(all, (*tenure).block)...)
 	return err, nil
 }
+
+// outlasted returns a loss if the grant was held until a close, and hold-until has passed since.
+func (t *tenure) outlasted() error {
+	closed := t.grant.err()
+	if !isReason(closed, reasonSessionClosed, reasonClosed) || !t.session.deadline.lapsed() {
+		return nil
+	}
+	return &Error{Reason: reasonSessionExpired, Message: "the session expired before the function returned", cause: closed}
+}
+
+// lostUnderCode returns the loss of a grant whose function has just returned, or nil.
+func (t *tenure) lostUnderCode() error { return cmp.Or(t.outlasted(), t.lost()) }
 
 // isLoss reports whether the error of a release means that the grant had ended before.
 func isLoss(err error) bool {

@@ -38,9 +38,12 @@ func (t *Txn) branches() bool {
 	return len(t.req.GetCompares()) > 0 || len(t.orElse) > 0 || slices.ContainsFunc(t.then, func(op Op) bool { return op.op.GetTxn() != nil })
 }
 
-// addGuard adds a guard unless the application has, because a transaction has at most 16.
+// maxGuards is the service's limit for a transaction.
+const maxGuards = 16
+
+// addGuard adds a guard, unless the transaction has it already or is at the limit.
 func addGuard(req *conclavev1.TxnRequest, g Guard) {
-	if !slices.ContainsFunc(req.GetGuards(), func(other *conclavev1.Guard) bool { return proto.Equal(other, g.guard) }) {
+	if len(req.GetGuards()) < maxGuards && !slices.ContainsFunc(req.GetGuards(), func(other *conclavev1.Guard) bool { return proto.Equal(other, g.guard) }) {
 		g.applyIf(req)
 	}
 }
@@ -66,7 +69,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	}
 	for _, r := range all {
 		if r.grant.err() != nil { // Unlock reports the loss, too
-			r.stopWatching()
+			r.grant.block.Load().finish()
 			continue
 		}
 		r.settle(func() {

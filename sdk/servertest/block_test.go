@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/exec"
 	"strings"
@@ -61,16 +62,37 @@ func TestCloseKeepsTheJobOfALoopBody(t *testing.T) {
 	}
 }
 
-func TestCodeOutlastsItsClosedSession(t *testing.T) {
-	c := alone(t)
-	s, rival := open(t, c, conclave.WithTTL(2*time.Second)), open(t, c)
-	err := s.Mutex("m").Do(t.Context(), func(context.Context, *conclave.Hold) error {
-		check(t, s.Close(t.Context()))
-		_, err := rival.Mutex("m").Lock(t.Context())
-		return err
-	})
-	if !errors.Is(err, conclave.ErrLostAfterBlock) || !errors.Is(err, conclave.ErrLost) {
-		t.Errorf("got %v", err)
+func TestCodeOutlastsAClose(t *testing.T) {
+	for name, block := range map[string]func(s, rival *conclave.Session, closeIt func()) error{
+		"mutex": func(s, rival *conclave.Session, closeIt func()) error {
+			return s.Mutex("m").Do(t.Context(), func(context.Context, *conclave.Hold) error {
+				closeIt()
+				_, err := rival.Mutex("m").Lock(t.Context())
+				return err
+			})
+		},
+		"partitions": func(s, rival *conclave.Session, closeIt func()) error {
+			return s.Partitions("g", 1).Do(t.Context(), func(context.Context, conclave.Partitions) error {
+				closeIt()
+				return rival.Partitions("g", 1).Do(t.Context(), func(context.Context, conclave.Partitions) error { return nil })
+			})
+		},
+	} {
+		for _, whole := range []bool{false, true} {
+			c := alone(t)
+			own := dial(t, conclave.WithNamespace(c.Namespace()))
+			s := open(t, own, conclave.WithTTL(2*time.Second))
+			err := block(s, open(t, c), func() {
+				if whole {
+					check(t, holderOf(own).Close())
+				} else {
+					check(t, s.Close(t.Context()))
+				}
+			})
+			if !errors.Is(err, conclave.ErrLostAfterBlock) || !errors.Is(err, conclave.ErrLost) || errors.Is(err, conclave.ErrClosed) != whole {
+				t.Errorf("%s, closing the client %t: got %v", name, whole, err)
+			}
+		}
 	}
 }
 
@@ -100,6 +122,33 @@ func TestErrorsOfNestedBlocks(t *testing.T) {
 	if err := s.Mutex("m").Do(t.Context(), func(context.Context, *conclave.Hold) error { return own }); err != own {
 		t.Errorf("the function's error became %#v", err)
 	}
+}
+
+func TestInnerLossDoesNotCompleteTheOuterBlock(t *testing.T) {
+	c := alone(t)
+	s := open(t, c)
+	err := s.Mutex("outer").Do(t.Context(), func(ctx context.Context, _ *conclave.Hold) error {
+		return s.Mutex("inner").Do(ctx, func(context.Context, *conclave.Hold) error {
+			_, err := c.BreakMutex(t.Context(), "inner", "deploy", "ada")
+			return err
+		})
+	})
+	if !errors.Is(err, conclave.ErrLost) || errors.Is(err, conclave.ErrLostAfterBlock) || errors.Is(err, conclave.ErrNotStarted) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestConditionalAckOfManyJobs(t *testing.T) {
+	c := alone(t)
+	fillQueue(t, c, "q", 20)
+	jobs, err := open(t, c).Worker("q").Claim(t.Context(), 20)
+	check(t, err)
+	txn := holderOf(c).Txn()
+	for _, job := range jobs {
+		txn.Else(job.OpAck())
+	}
+	_, err = txn.Commit(t.Context())
+	check(t, err)
 }
 
 func TestOneOfSeveralLocksIsLost(t *testing.T) {
@@ -286,5 +335,45 @@ func loseAHold(t *testing.T, after string) {
 		check(t, s.Close(t.Context()))
 	}
 	_, err = open(t, c).Mutex("m").Lock(t.Context()) // the lock-delay exceeds the time to stop
+	check(t, err)
+}
+
+// unanswered lets a downgrade take effect, and never delivers its response.
+type unanswered struct{ http.RoundTripper }
+
+func (u unanswered) RoundTrip(req *http.Request) (*http.Response, error) {
+	res, err := u.RoundTripper.RoundTrip(req)
+	if err != nil || !strings.HasSuffix(req.URL.Path, "/ChangeLock") {
+		return res, err
+	}
+	<-req.Context().Done()
+	return nil, errors.Join(req.Context().Err(), res.Body.Close())
+}
+
+// Promise R10: writers stay out until the function has returned.
+func TestUnknownDowngradeInABlock(t *testing.T) {
+	transport := &http.Transport{}
+	defer transport.CloseIdleConnections()
+	c := alone(t)
+	own, err := conclave.Dial(t.Context(), endpoints, conclave.WithNamespace(c.Namespace()), conclave.WithoutPipeline(),
+		conclave.WithHTTPClient(&http.Client{Transport: unanswered{transport}}))
+	check(t, err)
+	defer own.Close()
+	s, rival := open(t, own), open(t, c)
+	err = s.Mutex("m").Do(t.Context(), func(ctx context.Context, hold *conclave.Hold) error {
+		brief, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+		defer cancel()
+		if err := hold.Downgrade(brief); !errors.Is(err, conclave.ErrOutcomeUnknown) || ctx.Err() == nil {
+			t.Errorf("Downgrade returned %v, and the context has %v", err, ctx.Err())
+		}
+		if _, err := rival.Mutex("m", conclave.WithWait(time.Second)).Lock(t.Context()); !errors.Is(err, conclave.ErrWaitTimeout) {
+			t.Errorf("a writer got %v", err)
+		}
+		return nil
+	})
+	if !errors.Is(err, conclave.ErrLostAfterBlock) {
+		t.Errorf("got %v", err)
+	}
+	_, err = rival.Mutex("m", conclave.WithWait(20*time.Second)).Lock(t.Context())
 	check(t, err)
 }
