@@ -142,6 +142,7 @@ async function releasing<T>(tenures: readonly Tenure[], commit: () => Promise<T>
 
 function toRelease(tenure: Tenure): MessageInitShape<typeof TxnOpSchema> {
   if (!(tenure instanceof Tenure)) throw invalid("release must be a list of holds and terms");
+  if (!tenure.held) void tenure.releaseUnless(Promise.resolve(true)); // the application has given it up
   tenure.check();
   const { kind, name, token, slot } = tenure.fencing.key;
   if (kind === Lost_Kind.ELECTION) return { op: { case: "resign", value: { name, term: token } } };

@@ -283,6 +283,15 @@ test("a stopping worker keeps a claim until its handler has ended, and then retu
   assert.deepEqual([...seen, job?.state, job?.attempt], [false, JobState.CLAIMED, JobState.READY, 0]);
 });
 
+test("a handler that waits for the close of its client keeps its attempt", async () => {
+  await using c = node.connect();
+  const closing = node.connect({ logger: quiet });
+  const { id } = await c.queue("self").enqueue(1);
+  await closing.queue("self").work(() => closing.close());
+  const { job } = await c.api(QueueService).getJob({ queue: "self", jobId: id });
+  assert.deepEqual([job?.state, job?.attempt], [JobState.READY, 0]);
+});
+
 test("abandoned handlers count only until they end", async () => {
   await using c = node.connect();
   const queue = c.queue("abandoned");

@@ -101,6 +101,9 @@ test("exitOnLoss spares healthy grants and code that has ended", async () => {
     const released = await c.lock("released");
     await lose(released);
     await released.release().catch(() => {});
+    const committed = await c.lock("committed");
+    await lose(committed);
+    await c.txn({ release: [committed] }).catch(() => sleep(600));
     const session = await c.session();
     await lose(await session.lock("closed"));
     await session.close();

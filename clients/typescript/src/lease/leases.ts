@@ -17,6 +17,8 @@ const idleMs = 3000;
 const maxIdle = 64;
 /** How long closing the client waits for tasks that return jobs or tokens. A worker first waits for its handlers. */
 const taskWaitMs = stopWaitMs + 1000;
+/** How long it waits for handlers. One of them may be the caller, which must return before it is abandoned. */
+const handlerWaitMs = stopWaitMs - 500;
 
 export function checkTtl(ttlMs: number | undefined): number {
   return checkMs("ttlMs", ttlMs ?? defaultTtlMs, 100, 86_400_000);
@@ -99,8 +101,15 @@ export class Leases {
     return track(this.#tasks, task);
   }
 
-  /** Closes all sessions, and then the connections. */
+  /** Closes all sessions, and then the connections. That continues in the background while a handler runs. */
   async close(): Promise<void> {
+    const closed = this.#close();
+    const handling = (): boolean => [...this.#open].some((lease) => [...lease.blocks].some((block) => block.isJob));
+    if (handling() && !(await settles(closed, handlerWaitMs)) && handling()) return;
+    await closed;
+  }
+
+  async #close(): Promise<void> {
     const { rpc } = this;
     for (const { timer } of this.#idle.splice(0)) clearTimeout(timer);
     // Workers signal their own handlers, and need their sessions to return the jobs.
