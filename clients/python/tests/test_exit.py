@@ -95,3 +95,26 @@ def test_end_of_the_interpreter(settings):
     """
     assert run(program, settings).returncode == 0
     assert run('client.lock("m", timeout=0).acquire()', settings).returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("code", "error"),
+    [
+        ('cut(); client.put("k", "v", guard=hold)', "OutcomeUnknown"),
+        ('cut(); client.queue("q").enqueue("job", guard=iter([hold]))', "OutcomeUnknown"),
+        ('with client.lock("a", ttl=300), client.lock("b", ttl=300): cut()', "LockLostAfterBlock"),
+    ],
+)
+def test_code_that_is_blocked_in_the_client_is_spared(settings, code, error):
+    program = f"""
+        import socket
+        def cut():
+            socket.socket.sendall = lambda *_: None
+        try:
+            with client.lock("m", ttl=6) as hold:
+                {code}
+        except conclave.Error as error:
+            print(type(error).__name__)
+    """
+    done = run(program, settings)
+    assert (done.returncode, done.stdout.split()) == (0, [error]), done.stderr

@@ -19,7 +19,7 @@ from ._election import Election
 from ._enqueue import JobHeaders, check_hook
 from ._exit import load_timers
 from ._health import Check, to_function
-from ._kv import Event, Guards, KeyValue, Snapshot, key_value, to_guards
+from ._kv import Event, Fence, Guards, KeyValue, Snapshot, key_value
 from ._lease import DEFAULT_TTL, MIN_TTL
 from ._lock import Lock
 from ._method import ClientStream, Req, Res, ServerStream, Unary
@@ -124,12 +124,14 @@ class Client:
         With the `id` of a session as `lease_id`, the key is deleted when that session ends.
         """
         request: api.PutRequest = {"key": key, "value": to_value(value), "leaseId": lease_id}
-        return number(self._caller(api.PUT, request | {"guards": to_guards(guard)}), "revision")
+        fence = Fence(guard)
+        return number(fence.call(self._caller, api.PUT, request | {"guards": fence.guards}), "revision")
 
     def delete(self, key: str, *, prefix: bool = False, end: str | None = None, guard: Guards = None) -> int:
         """Deletes a key, all keys with that prefix, or those in [key, end). Returns their number."""
-        request: api.DeleteRequest = {"span": to_span(key, prefix, end), "guards": to_guards(guard)}
-        return number(self._caller(api.DELETE, request), "deleted")
+        span, fence = to_span(key, prefix, end), Fence(guard)
+        request: api.DeleteRequest = {"span": span, "guards": fence.guards}
+        return number(fence.call(self._caller, api.DELETE, request), "deleted")
 
     def range(
         self, key: str, *, end: str | None = None, revision: int = 0, page_size: int = 1000

@@ -8,6 +8,7 @@ from typing import Any, cast
 from . import api
 from ._clock import Backoff, now
 from ._grants import Key
+from ._kv import Fence
 from ._lease import Lease
 from ._log import log
 from ._method import Unary
@@ -45,9 +46,8 @@ class Term(Tenure):
     def proclaim(self, value: Data) -> None:
         """Changes the value that observers see."""
         self.check()
-        self._source.caller(
-            api.PROCLAIM, api.ProclaimRequest(name=self.name, term=self.token, value=to_value(value))
-        )
+        request = api.ProclaimRequest(name=self.name, term=self.token, value=to_value(value))
+        Fence(self).call(self._source.caller, api.PROCLAIM, request)
 
     def resign(self) -> None:
         """Ends the term. Raises LockLost if it was lost before. Further calls do nothing."""

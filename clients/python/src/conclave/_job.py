@@ -27,7 +27,8 @@ from ._values import (
     to_value,
 )
 from ._waits import Wait
-from .errors import Canceled, Closed, Error, InvalidArgument, Lost, PermissionDenied, Unauthenticated
+from ._work import wait_for_all
+from .errors import Canceled, Closed, Error, InvalidArgument, Lost
 
 STOP_PATIENCE = 2.0
 """How long a handler may take to return after its signal, before it is abandoned."""
@@ -152,11 +153,13 @@ class Run:
             self._return("the worker could not start the job")
             return
         finished = self._lease.core.handlers.spawn(lambda: self._handle(worker.handler))
-        self._keep_claim(math.inf, finished, worker.grace_over, closing)
+        lost, signaled = self._job.lost._signal, False
+        self._keep_claim(math.inf, finished, worker.grace_over, closing, lost)
         patience = now() + STOP_PATIENCE
-        if signaled := not finished.fired and grant.alive():
+        if not finished.fired and grant.alive():
+            # If `lost` is already set, the handler has its outcome, and only its threads were signaled.
             why = closing.error or Canceled("the worker is stopping, and the grace period is over")
-            self._job.lost._signal.fire(why)
+            signaled = lost.fire(why)
             self._keep_claim(patience, finished)
         if self._unrunnable is not None:
             worker.fail(self._unrunnable)
@@ -171,6 +174,7 @@ class Run:
             log.warning("the outcome of a job is discarded: %s", loss)
         if not finished.wait(patience - now()):
             log.warning("the handler of %s ignores job.lost, and is abandoned", grant.key)
+            self._running.abandoned = True
             worker.abandon(finished)
 
     def _handle(self, handler: Callable[[Job], object]) -> None:
@@ -183,6 +187,7 @@ class Run:
             self._unrunnable = error
         except BaseException as error:
             self._failure = error
+        wait_for_all(self._job._work_left(returned=self._failure is None))
         self._running.stop()
         if isinstance(self._grant.ended.error, Closed):  # the session was closed first
             lease.give_up(api.NACK_JOB, self._request(reason="the worker was stopped", notFailed=True), key)
@@ -263,8 +268,6 @@ class Run:
                 self._send_outcome(method, request)
         except Error as error:
             log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)
-            if isinstance(error, PermissionDenied | Unauthenticated):
-                self._lease.abandon(f"the outcome of {key} could not be recorded: {error}")
         finally:
             self._settled.fire()
 

@@ -2,15 +2,19 @@
 
 import base64
 from collections.abc import Iterable, Iterator
+from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 from typing import Literal, Protocol
 
 from . import api
-from ._call import Caller
+from ._call import Call, Caller
+from ._method import Req, Res, Unary
+from ._running import Running, cut_short
 from ._signal import Signal
 from ._stream import Feed, Stream
 from ._values import Payload, from_value, number, to_duration
-from .errors import Conflict, InvalidArgument
+from .errors import Closed, Conflict, InvalidArgument, Lost, OutcomeUnknown
 
 _PROGRESS_EVERY = 5.0
 _MAX_KEY_BYTES = 4096
@@ -69,15 +73,30 @@ def key_value(kv: api.KeyValue) -> KeyValue:
     return KeyValue(key, from_value(kv.get("value")), *numbers)
 
 
-def to_guards(guard: Guards) -> list[api.Guard]:
-    if guard is None:
-        return []
-    guards: list[api.Guard] = []
-    for each in guard if isinstance(guard, Iterable) else [guard]:
-        if not hasattr(each, "_guard"):
-            raise TypeError(f"a guard must be a hold, a term or a job, not {type(each).__name__}")
-        guards.append(each._guard())
-    return guards
+class Fence:
+    """The guards of one write."""
+
+    def __init__(self, guard: Guards) -> None:
+        self.guards: list[api.Guard] = []
+        self._under: list[Running] = []
+        for each in () if guard is None else guard if isinstance(guard, Iterable) else [guard]:
+            if not hasattr(each, "_guard"):
+                raise TypeError(f"a guard must be a hold, a term or a job, not {type(each).__name__}")
+            self.guards.append(each._guard())
+            if running := getattr(getattr(each, "_sync", each), "_running", None):  # a fake job has none
+                self._under.append(running)
+
+    def call(self, caller: Caller, method: Unary[Req, Res], request: Req) -> Res:
+        """Makes the write. The loss of a guard interrupts it."""
+        deadline = caller.deadline()
+        with closing(Call(caller.core, method, request, deadline)) as pending:
+            try:
+                return cut_short(partial(pending.send, deadline), self._under)
+            except (Lost, Closed) as error:
+                if not pending.in_doubt or caller.core.closed.fired:
+                    raise
+                message = f"the write may or may not have taken effect before its guard ended: {error}"
+                raise OutcomeUnknown(message) from error
 
 
 def pages(caller: Caller, span: api.Span, page_size: int, revision: int) -> Iterator[Snapshot]:

@@ -44,6 +44,10 @@ class Hold(Tenure):
         super()._begin(gone)
         _enclosing.set((*(hold for hold in _enclosing.get() if not hold._left), self))
 
+    def _is_kept(self) -> bool:
+        """Reports whether its block is still open, so that a wait inside it delays its release."""
+        return self.held and not self._running.is_gone() and not self._left
+
 
 def _reference(key: Key) -> api.HoldRef:
     return {"name": key.name, "slot": key.slot, "token": key.token}
@@ -56,9 +60,7 @@ class _LockAsk(Ask[Req, Res]):
 
     def common(self, wait: dict[str, Any]) -> dict[str, Any]:
         core = self.lease.core
-        kept = [
-            hold for hold in _enclosing.get() if hold._ask.lease.core is core and hold.held and not hold._left
-        ]
+        kept = [hold for hold in _enclosing.get() if hold._ask.lease.core is core and hold._is_kept()]
         request = {"leaseId": self.lease.id, **self.lock._options, **wait}
         if kept:  # lets the server reject a deadlock
             request["keeps"] = [_reference(hold._grant.key) for hold in kept[-_MAX_KEPT:]]

@@ -1,18 +1,21 @@
 """What sessions, holds, terms and jobs have in common."""
 
 from collections.abc import Callable, Sequence
+from concurrent.futures import Future
 from inspect import currentframe
 from types import TracebackType
-from typing import Self
+from typing import Any, Self
 
 from . import api
 from ._blocks import caller_of, end_of_statement, observed
 from ._clock import MAX_SLEEP, now
 from ._grants import Expiring, Grant
+from ._log import log
 from ._running import Running
 from ._signal import Signal, raise_if_fired
 from ._values import Seconds, to_timeout
 from .errors import (
+    Canceled,
     Error,
     LockLost,
     LockLostAfterBlock,
@@ -80,6 +83,19 @@ class Fenced(Owned):
     def token(self) -> int:
         """The fencing token, which is higher than that of every earlier holder."""
         return self._grant.key.token
+
+    def _work_left(self, returned: bool = False) -> list[Future[Any]]:
+        """Decides whether a block whose own code is over has ended: it has once this work is done.
+
+        Every way out of a block must ask before it gives up the grant. The first call, which says whether
+        the code has `returned` undisturbed, fixes the work that counts, and signals it.
+        """
+        if self._running.stopped.fired:
+            return []
+        work = self._running.work.left(orderly=returned and not self.lost.is_set())
+        if work and self.lost._signal.fire(Canceled("the block has ended, except for its threads")):
+            log.warning("%s is kept until the threads of its block have ended", self._grant.key)
+        return work
 
     def _guard(self) -> api.Guard:
         if not self._grant.alive():

@@ -9,7 +9,7 @@ from . import api
 from ._call import Caller
 from ._enqueue import JobHeaders, job_request, with_headers
 from ._job import Job
-from ._kv import Guards, to_guards
+from ._kv import Fence, Guards
 from ._lease import DEFAULT_TTL, MIN_TTL
 from ._results import outcome
 from ._signal import Stop, signal_of
@@ -148,8 +148,9 @@ class Queue:
             headers=headers,
         )
         request = with_headers(request, self._job_headers)
-        if guards := to_guards(guard):
-            done = self._caller(api.TXN, api.TxnRequest(guards=guards, success=[{"enqueue": request}]))
+        if (fence := Fence(guard)).guards:
+            txn = api.TxnRequest(guards=fence.guards, success=[{"enqueue": request}])
+            done = fence.call(self._caller, api.TXN, txn)
             return number(done["responses"][0]["enqueue"], "jobId")
         return number(self._caller(api.ENQUEUE, request), "jobId")
 

@@ -6,9 +6,13 @@ The function's type cannot tell, because any wrapper hides it.
 import contextlib
 import sys
 from collections.abc import AsyncGenerator, Coroutine, Generator
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from inspect import isawaitable
 from typing import Any, TypeVar
+
+from ._running import open_blocks
+from ._signal import Signal
+from ._work import end_of
 
 T = TypeVar("T")
 
@@ -47,10 +51,26 @@ def rejection(result: Any) -> TypeError | None:
     return TypeError(f"the function returned {result!r}, whose code would run after the release; {advice}")
 
 
+def adopt(future: Future[Any]) -> Signal:
+    """Makes a future part of the current blocks, even if the wait for it is interrupted. Returns its end."""
+    for block in open_blocks():
+        block.work.add(future)
+    return end_of(future)
+
+
+def _wait(result: object) -> None:
+    if isinstance(result, Future) and not result.done():
+        try:
+            adopt(result).wait()
+        except BaseException:
+            if not result.cancel():
+                adopt(result)  # the first call may have been interrupted
+            raise
+
+
 def finished(result: T) -> T:
     """Returns a result once its code has ended, or raises TypeError."""
-    if isinstance(result, Future) and not result.done():
-        wait([result])
+    _wait(result)
     if error := rejection(result):
         raise error
     return result
@@ -59,5 +79,6 @@ def finished(result: T) -> T:
 def outcome(result: Any) -> object:
     """Returns the value of a handler's future, or raises its error. No other caller would look at it."""
     while isinstance(result, Future) or (is_future(result) and result.done()):
+        _wait(result)
         result = result.result()
     return result

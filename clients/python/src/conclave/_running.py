@@ -7,18 +7,47 @@ it keeps a closed session from being revoked, and reports code that outlasts its
 import math
 import os
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextvars import ContextVar
+from functools import partial
+from typing import TypeVar
 
 from ._clock import MAX_SLEEP, now, slack
 from ._core import Core
 from ._exit import ExitTimer, exit_process
 from ._grants import Expiring, Grant
 from ._log import log
-from ._signal import Signal
-from .errors import Closed
+from ._signal import Signal, isolated
+from ._work import Work
+from .errors import Closed, Error
+
+T = TypeVar("T")
 
 _MAX_EXIT_DELAY = 0.1
 _LOCAL_ENDS = ("SESSION_EXPIRED", "SESSION_CLOSED", Closed.reason)
+
+_inside: ContextVar[tuple["Running", ...]] = ContextVar("conclave.blocks", default=())
+
+
+def open_blocks() -> list["Running"]:
+    """Returns the blocks that the current thread or task is in."""
+    return [each for each in _inside.get() if not each.stopped.fired]
+
+
+def cut_short(call: Callable[[], T], under: Sequence["Running"], error: Error | None = None) -> T:
+    """Makes a call that must not keep code from stopping after the loss of a grant that it runs `under`.
+
+    An interrupted call raises `error`, or else the loss.
+    """
+    if not under:
+        return call()
+    interrupt, done = Signal(), Signal()
+    try:
+        for each in under:
+            done.subscribe(each.grant.ended.subscribe(partial(each.interrupt_soon, interrupt, error, done)))
+        return isolated(call, interrupt)
+    finally:
+        done.fire()
 
 
 class Unrunnable(Closed):
@@ -68,6 +97,9 @@ class Running:
         self.grant = grant
         self.is_block = False
         self.thread: int | None = None
+        self.work = Work()
+        self.abandoned = False
+        """Whether its worker has stopped waiting for it."""
         self.slack = slack(min(supervisor.ttl, claim_for))
         self.safe_until = math.inf
         """When the time to stop begins. It is known once the grant has ended."""
@@ -104,7 +136,16 @@ class Running:
         self._gone, self._recover = gone, recover or self.stop
         self.is_block, self.thread = True, threading.get_ident()
         self._supervisor.running.add(self)  # first, so that either a close sees the block, or this the close
+        self.enter()
         return self.grant.alive() and not self.stopped.fired
+
+    def enter(self) -> None:
+        """Marks the current thread or task, and those that inherit its context, as part of the block."""
+        _inside.set((*open_blocks(), self))
+
+    def is_gone(self) -> bool:
+        """Reports whether the code has ended without an exit, and has yet to be recovered."""
+        return (gone := self._gone) is not None and gone()
 
     def stop(self) -> None:
         """Records that the code has ended. It does not block."""
@@ -125,13 +166,30 @@ class Running:
             self.finished.fire()
 
     def tend(self) -> None:
-        if (gone := self._gone) is not None and gone():
-            self._gone = None
+        if self.is_gone():
             self._recover()
+            self._gone = None
         self._set_timer()
 
     def _hold_until(self) -> float:
         return min(self.safe_until, self.grant.until, self._supervisor.session.until)
+
+    def _start_of_time_to_stop(self) -> float:
+        return min(self._hold_until(), math.inf if self._supervisor.will_expire else now())
+
+    def interrupt_soon(self, interrupt: Signal, error: Error | None, done: Signal) -> None:
+        """Gives a call half of the time to stop, so that a reachable node can still report its outcome."""
+        loss, start = self.grant.ended.error, self._start_of_time_to_stop()
+        if loss is None or loss.reason == "RELEASED":
+            return
+        if now() > start + self.slack / 2:  # it is too late to hurry
+            start = now()
+        try:
+            self._supervisor.core.threads.spawn(
+                lambda: done.wait(start + self.slack / 4 - now()) or interrupt.fire(error or loss)
+            )
+        except RuntimeError:  # no thread can start
+            interrupt.fire(error or loss)
 
     def _set_timer(self) -> None:
         """The timer is due after `_watch`, which explains more, and before a successor can start."""
@@ -149,7 +207,7 @@ class Running:
         if self._pid != os.getpid() or (error is not None and error.reason == "RELEASED"):
             self.stop()
             return
-        self.safe_until = min(self._hold_until(), math.inf if self._supervisor.will_expire else now())
+        self.safe_until = self._start_of_time_to_stop()
         self._set_timer()
         if self.is_block or self._timer is not None:
             try:

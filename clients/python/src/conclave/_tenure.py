@@ -17,10 +17,11 @@ from ._method import Req, Res, Unary
 from ._owned import Block, Fenced
 from ._pool import Pool
 from ._retry import ATTEMPT_TIMEOUT
-from ._running import Running
+from ._running import Running, cut_short, open_blocks
 from ._signal import Signal, isolated, raise_if_fired
 from ._waits import Wait, wait_fields
-from .errors import Closed, ClosedAfterBlock, Deadlock, Error, Lost, SessionLost, WaitTimeout
+from ._work import wait_for_all
+from .errors import Closed, ClosedAfterBlock, Deadlock, Error, Lost, OutcomeUnknown, SessionLost, WaitTimeout
 
 T = TypeVar("T", bound="Tenure")
 
@@ -166,6 +167,7 @@ class Tenure(Fenced, Block):
             raise
 
     def _exit(self, raised: BaseException | None) -> None:
+        self._work_left(returned=raised is None)
         if not self._is_collected(raised):
             super()._exit(raised)
 
@@ -177,6 +179,10 @@ class Tenure(Fenced, Block):
 
     def _leave(self) -> None:
         """Ends the block. Its work is done, so only a loss is raised, not the failure of the release."""
+        if self._outlasts_its_code():
+            if not self._grant.alive() and (loss := self._grant.ended.error) and loss.reason != "RELEASED":
+                raise loss
+            return
         supervisor = self._ask.lease.supervisor
         try:
             self._give_up()
@@ -190,6 +196,18 @@ class Tenure(Fenced, Block):
                 raise
             if not supervisor.will_expire or not isinstance(error, Closed):
                 log.warning("the release of %s failed; it is retried or expires: %s", self._grant.key, error)
+
+    def _outlasts_its_code(self) -> bool:
+        """Reports whether the block has work left. If so, the end of that work releases the grant."""
+
+        def release() -> None:
+            wait_for_all(work)
+            self._recover()
+
+        if work := self._work_left():
+            self._left = self._ask.line.leaving = True
+            self._ask.lease.core.threads.spawn(release)
+        return bool(work)
 
     def _give_up(self, release: Callable[[], object] | None = None) -> None:
         """Ends and releases it. A transaction passes `release`, which must lead to a call of `_release`."""
@@ -226,7 +244,11 @@ class Tenure(Fenced, Block):
             if done:
                 ask.line.leave()
             else:
-                isolated(partial(ask.release, *ask.release_call(key), self._source.caller.deadline()))
+                send = partial(ask.release, *ask.release_call(key), self._source.caller.deadline())
+                hurry = OutcomeUnknown(
+                    "an enclosing block must stop; the release continues in the background"
+                )
+                cut_short(partial(isolated, send), open_blocks(), hurry)
         except Error as error:
             self._return_session(clean=False)
             if isinstance(error, Lost):
@@ -250,6 +272,8 @@ class Tenure(Fenced, Block):
                 self._ask.release_quietly(self._grant.key)
             self._return_session(clean=False)
 
+        if self._outlasts_its_code():
+            return
         next(self._releases)
         self._left = self._ask.line.leaving = True
         self._running.stop()

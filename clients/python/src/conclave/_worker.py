@@ -86,6 +86,8 @@ class Worker:
         self.stopping = Signal()
         self.grace_over = Signal()
         self._abandoned: set[Signal] = set()  # the ends of the handlers
+        self.starved: Callable[[], bool] = lambda: False
+        """Reports whether abandoned handlers occupy all the threads that other handlers need."""
         self._started = False
         self._failure: Exception | None = None
 
@@ -117,8 +119,12 @@ class Worker:
         self._abandoned.add(finished)
         finished.subscribe(lambda: self._abandoned.discard(finished))
         count = len(self._abandoned)
-        if count > max(self._concurrency, _MIN_ABANDONED) and not self.stopping.fired:
-            message = f"{count} handlers of queue {self._queue!r} ignore job.lost; restart the process"
+        too_many = count > max(self._concurrency, _MIN_ABANDONED)
+        if (too_many or self.starved()) and not self.stopping.fired:
+            effect = "" if too_many else ", and the default executor has no thread left"
+            message = (
+                f"{count} handlers of queue {self._queue!r} ignore job.lost{effect}; restart the process"
+            )
             log.error("%s", message)
             self.fail(HandlersAbandoned(message))
 

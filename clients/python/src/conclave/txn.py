@@ -12,7 +12,7 @@ from typing import Any, Generic, TypeVar, Unpack
 from . import api
 from ._call import Caller
 from ._enqueue import JobHeaders, JobOptions, job_request, with_headers
-from ._kv import Guards, KeyValue, key_value, to_guards
+from ._kv import Fence, Guards, KeyValue, key_value
 from ._signal import uninterrupted
 from ._tenure import Tenure
 from ._values import Data, number, to_span, to_value
@@ -156,14 +156,15 @@ def _commit(
     hook: JobHeaders | None,
 ) -> Result:
     then, otherwise = (list(ops) if isinstance(ops, Iterable) else ops for ops in (then, otherwise))
+    fence = Fence(guard)
     request: api.TxnRequest = {
         "compares": _messages(when, Compare, "when"),
         "success": _ops(then, "then", hook),
         "failure": _ops(otherwise, "otherwise", hook),
-        "guards": to_guards(guard),
+        "guards": fence.guards,
     }
     if not (releases := [op for op in (*then, *otherwise) if isinstance(op, Release)]):
-        return _result(caller(api.TXN, request))
+        return _result(fence.call(caller, api.TXN, request))
     for op in releases:
         if op._guard not in request["guards"]:
             request["guards"].append(op._guard)
@@ -179,7 +180,7 @@ def _commit(
             tenure = op._held._releasable()
             tenure._give_up(partial(ending.callback, release, tenure))
         try:
-            result = _result(caller(api.TXN, request))
+            result = _result(fence.call(caller, api.TXN, request))
         except GuardFailed as error:
             raise ReleaseGuardFailed(str(error), error.reason, error.info) from None
         released += [op._held._releasable() for op in releases if op in (then if result else otherwise)]

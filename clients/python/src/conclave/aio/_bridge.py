@@ -22,6 +22,8 @@ T = TypeVar("T")
 M = TypeVar("M", bound="_Block")
 
 _UNDO_PATIENCE = 2.0
+_LOOP_CHECK = 0.25
+"""How often a result that has not reached its task checks whether the event loop is closed."""
 
 
 def call_soon(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> bool:
@@ -61,17 +63,24 @@ async def _briefly(done: Signal) -> None:
 class Background(Generic[T]):
     """A function that runs on a thread, with the caller's context variables."""
 
-    def __init__(self, core: Core, function: Callable[[], T]) -> None:
+    def __init__(
+        self, core: Core, function: Callable[[], T], then: Callable[[T], object] | None = None
+    ) -> None:
+        """After `done` has fired, the thread passes a result to `then`."""
         self.results: list[T] = []
         self._failure: BaseException | None = None
         context = contextvars.copy_context()
-        self.done = core.threads.spawn(lambda: context.run(self._run, function))
+        self.done = Signal()
+        core.threads.spawn(lambda: context.run(self._run, function, then)).subscribe(self.done.fire)
 
-    def _run(self, function: Callable[[], T]) -> None:
+    def _run(self, function: Callable[[], T], then: Callable[[T], object] | None) -> None:
         try:
             self.results.append(function())
         except BaseException as error:
             self._failure = error
+        if then is not None and self.results:
+            self.done.fire()
+            then(self.results[0])
 
     def result(self) -> T:
         if self._failure is not None:
@@ -80,24 +89,35 @@ class Background(Generic[T]):
 
 
 async def run(core: Core, function: Callable[[], T], undo: Callable[[T], object] | None = None) -> T:
-    """Runs a call. Cancellation interrupts it, and passes a result that comes too late to `undo`."""
-    canceled = Signal()
+    """Runs a call. Cancellation interrupts it, and passes a result that no task takes to `undo`."""
+    loop, canceled, resumed = asyncio.get_running_loop(), Signal(), Signal()
 
     def interruptible() -> T:
         with interrupted_by(canceled):
             return function()
 
-    def clean_up() -> None:
-        call.done.wait()
+    def discard(result: T) -> None:
         try:
-            if undo is not None and call.results:
-                undo(call.results[0])
+            if undo is not None:
+                undo(result)
         except Error as error:
             log.warning("cannot undo a canceled call: %s", error)
 
-    call = Background(core, interruptible)
+    def clean_up() -> None:
+        call.done.wait()
+        for result in call.results:
+            discard(result)
+
+    def hand_over(result: T) -> None:
+        while not wait_any((resumed, canceled, core.closing), _LOOP_CHECK):
+            if loop.is_closed() and not (resumed.fired or canceled.fired):
+                discard(result)
+                return
+
+    call = Background(core, interruptible, hand_over if undo else None)
     try:
         await fired(call.done)
+        resumed.fire()
     except asyncio.CancelledError:
         canceled.fire(Canceled("the task was canceled"))
         await _briefly(core.threads.spawn(clean_up))

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Sequence
-from concurrent import futures
 from contextlib import suppress
 from types import TracebackType
 from typing import Self, TypeVar
@@ -14,7 +13,8 @@ from .._running import Running
 from .._values import Seconds, to_timeout
 from ..errors import Error
 from ._bridge import Bridge, fired, run_to_end
-from ._tasks import Canceler, enter, left_behind
+from ._executor import ThreadCalls
+from ._tasks import Canceler
 
 O = TypeVar("O", bound=_owned.Owned)  # noqa: E741
 F = TypeVar("F", bound=_owned.Fenced)
@@ -96,7 +96,7 @@ class Block:
         self._pace(self._canceler)
         self._canceler.follow(self.lost._sync._signal)
         if self._running is not None:
-            enter(self._running)
+            ThreadCalls.of(loop)
             task.add_done_callback(self._warn_of_orphan)
         return self
 
@@ -144,19 +144,10 @@ class Block:
                 loss = block._take_interruption(raised) or loss
         _owned.mark_ran(loss or raised)
         ending = _owned.Candidates([block._sync for block in blocks], last)
-        runs = [(block._running, block.lost._sync._signal) for block in blocks if last and block._running]
-        threads = [thread for run in runs if raised is not None for thread in left_behind(*run)]
-
-        def end() -> None:
-            if threads:
-                futures.wait(threads)
-            ending._exit(loss or raised)
-
-        if threads:
-            core.threads.spawn(end)
-        else:
-            for running, _ in runs:
-                running.stop()
-            await run_to_end(core, end)
+        returned = raised is None and not (task and task.cancelling())
+        for each in (block._sync for block in blocks if last):
+            if isinstance(each, _owned.Fenced) and not each._work_left(returned):
+                each._running.stop()  # at once, because the thread of the release may start late
+        await run_to_end(core, lambda: ending._exit(loss or raised))
         if loss is not None:
             raise loss from raised

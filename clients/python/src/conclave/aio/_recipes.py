@@ -7,11 +7,10 @@ from .. import _balancer, _counter, _job, _queue, _rate, _schedule
 from .._core import Core
 from .._discovery import Instance
 from .._lease import DEFAULT_TTL
-from .._results import outcome
 from .._values import Data, Payload, Seconds
 from ._bridge import Bridge, bridged, run
 from ._owned import Fenced
-from ._tasks import Tasks, complete
+from ._tasks import Tasks, final_outcome
 
 
 class Job(Fenced[_job.Job], Payload):
@@ -78,12 +77,13 @@ class Queue(Bridge[_queue.Queue]):
 
         async def within(job: Job) -> object:
             async with around(job) if around else nullcontext():
-                return outcome(await complete(handler(job)))
+                return await final_outcome(handler(job))
 
         def handle(job: _job.Job) -> object:
             return tasks.run(lambda: within(Job(self._core, job)), job, lambda c: c.follow(job.lost._signal))
 
         tasks, worker = Tasks(self._core), self._sync._worker(handle, concurrency, claim_for, grace, ttl)
+        worker.starved = tasks.thread_calls.exhausted
         tasks.hurry.subscribe(worker.grace_over.fire)
         await tasks.serve(lambda: worker.run(tasks.stop._signal))
 

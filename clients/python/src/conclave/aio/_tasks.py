@@ -1,13 +1,10 @@
-"""Application code in tasks: its cancellation, its results, and the threads that it leaves behind."""
+"""Application code in tasks: its cancellation and its results."""
 
 import asyncio
-import sys
-import threading
-import traceback
 from collections.abc import Callable
 from concurrent import futures
 from contextlib import suppress
-from contextvars import Context, ContextVar, copy_context
+from contextvars import copy_context
 from inspect import isawaitable, iscoroutine
 from typing import Any
 
@@ -15,19 +12,18 @@ from .._clock import MAX_SLEEP, now
 from .._core import Core
 from .._log import log
 from .._owned import Fenced
-from .._results import is_future, is_lazy, outcome
+from .._results import adopt, is_future, is_lazy, outcome
 from .._running import Running, Unrunnable
 from .._signal import Signal, Stop
+from .._work import wait_for_all
 from ..errors import Canceled
 from ._bridge import Background, call_soon, fired
+from ._executor import ThreadCalls
 
 _MAX_TICK = 0.1
 _MIN_TICK = 0.005
 _PATIENCE = 1.0
 """The time between cancellations while no successor can start, so that the code can clean up."""
-
-_inside: ContextVar[tuple[Running, ...]] = ContextVar("conclave.blocks", default=())
-"""The blocks that the current task is in. `asyncio.to_thread` passes them to its thread."""
 
 
 class Canceler:
@@ -70,32 +66,6 @@ class Canceler:
         return count > 0 and self.task.cancelling() <= self._before
 
 
-def enter(running: Running) -> None:
-    """Marks the current task, and the tasks and threads that it starts, as part of a block."""
-    _inside.set((*(each for each in _inside.get() if not each.stopped.fired), running))
-
-
-def left_behind(running: Running, lost: Signal) -> list[futures.Future[Any]]:
-    """Signals and returns the calls of `asyncio.to_thread` that still run after their block has failed.
-
-    Canceling such a call does not end its thread, and asyncio keeps no reference to it. So this looks for
-    the work items of ThreadPoolExecutor that run in a copy of the block's context.
-    """
-    ours = {thread.ident for thread in threading.enumerate() if thread.name == "conclave"}
-    found = []
-    for thread, top in sys._current_frames().items():
-        for frame, _ in () if thread in ours else traceback.walk_stack(top):
-            if frame.f_code.co_qualname == "_WorkItem.run":
-                item: Any = frame.f_locals.get("self")
-                function = getattr(item, "fn", None) or getattr(item, "task", [None])[0]  # since Python 3.14
-                context = getattr(getattr(function, "func", function), "__self__", None)
-                if isinstance(context, Context) and running in context.get(_inside, ()):
-                    found.append(item.future)
-    if found and lost.fire(Canceled("the block has ended, except for its threads")):
-        log.warning("%s is kept until the threads of its block have ended", running.grant.key)
-    return found
-
-
 async def complete(result: Any) -> Any:
     """Awaits the result of an application's function, and a coroutine or future that this returns."""
     if isawaitable(result):
@@ -110,10 +80,18 @@ async def complete(result: Any) -> Any:
     return result
 
 
+async def final_outcome(result: Any) -> object:
+    """Awaits the result of a handler or leader until nothing awaitable is left. No other caller would."""
+    while isawaitable(value := outcome(await complete(result))):
+        if value is result:  # a connection pool, for example, yields itself
+            return None
+        result = value
+    return value
+
+
 async def _await_thread(future: futures.Future[Any]) -> None:
     """Waits for a future. A cancellation takes effect only when its thread has ended."""
-    done, canceled = Signal(), None
-    future.add_done_callback(lambda _: done.fire())
+    done, canceled = adopt(future), None
     while not done.fired:
         try:
             await fired(done)
@@ -134,6 +112,9 @@ class Tasks:
         """Fires when it is canceled again."""
         self._core = core
         self._loop = asyncio.get_running_loop()
+        self.thread_calls = ThreadCalls.of(self._loop)
+        self._caller = asyncio.current_task()
+        self._cancellations = self._caller.cancelling() if self._caller else 0
         self._context = copy_context()
         self._open: set[Signal] = set()  # the ends of the tasks
 
@@ -154,27 +135,42 @@ class Tasks:
             raise
         call.result()
 
+    def _is_stopping(self) -> bool:
+        """Also notices a cancellation that has yet to reach `serve`."""
+        if self._caller is not None and self._caller.cancelling() > self._cancellations:
+            self.stop.set()
+        return self.stop.is_set()
+
     def run(self, code: Callable[[], object], owner: Fenced, cancel: Callable[[Canceler], object]) -> object:
         """Runs code as a task, and blocks until it has ended. Returns its result if that has code left.
 
         `cancel` is called on the event loop, to choose the signals that cancel the task.
         """
         running, done, tasks = owner._running, Signal(), list[asyncio.Task[object]]()
-        threads = list[futures.Future[Any]]()
+        signaled = Signal()
 
         async def main() -> object:
             if owner.lost.is_set():  # the event loop was busy
                 raise asyncio.CancelledError
-            enter(running)
+            running.enter()
+            task, returned = asyncio.current_task(), False
             try:
-                return outcome(await complete(code()))
-            except BaseException:
-                threads.extend(left_behind(running, owner.lost._signal))
-                raise
+                result = await final_outcome(code())
+                returned = not (task and task.cancelling())
+                return result
+            finally:
+                owner._work_left(returned)
+
+        def end(task: asyncio.Task[object]) -> None:
+            # asyncio.run cancels all tasks directly. The count alone proves nothing, because a TaskGroup
+            # whose child has failed leaves it raised before Python 3.13.
+            if task.cancelling() and self._is_stopping():
+                signaled.fire()
+            done.fire()
 
         def start() -> None:
             tasks.append(task := self._loop.create_task(main(), context=self._context.copy()))
-            task.add_done_callback(lambda _: done.fire())
+            task.add_done_callback(end)
             cancel(Canceler(task, running, lambda: self.stop.is_set() or not running.stopped.fired))
 
         self._open.add(done)
@@ -182,14 +178,16 @@ class Tasks:
             call_soon(self._loop, start)
             while not (self._loop.is_closed() or done.wait(min(running.slack / 4, MAX_SLEEP))):
                 pass
-            if threads:
-                futures.wait(threads)
+            if not done.fired:
+                self.stop.set()
+            wait_for_all(owner._work_left())
         finally:
             self._open.discard(done)
         if not (tasks and tasks[0].done()):
             log.warning("the event loop is closed, so the code under %s cannot run", running.grant.key)
-            self.stop.set()
             raise Unrunnable("the event loop is closed")
-        if tasks[0].cancelled():
+        if signaled.fired and not tasks[0].cancelled() and (failure := tasks[0].exception()):
+            log.warning("the code under %s failed while it was stopped: %r", running.grant.key, failure)
+        if tasks[0].cancelled() or signaled.fired:
             raise owner.lost.error or Canceled("the task was canceled")
         return result if is_lazy(result := tasks[0].result()) else None
