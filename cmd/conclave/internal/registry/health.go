@@ -109,10 +109,11 @@ func logFailures(a *cli.App, check conclave.Check) conclave.Check {
 
 // drainBeforeStop holds back the first signal that would stop the command until the instance has
 // drained for the delay, or until a second one arrives. SIGHUP is not held back: many servers
-// reload on it and continue. The caller must call done when the command has ended.
-func drainBeforeStop(a *cli.App, r *registrant, delay time.Duration) (done func()) {
+// reload on it and continue. began is closed as soon as a signal is held back, because the command may
+// have received it too. The caller must call done when the command has ended.
+func drainBeforeStop(a *cli.App, r *registrant, delay time.Duration) (began <-chan struct{}, done func()) {
 	if len(a.Signals()) > 0 {
-		return func() {} // the command is not going to start
+		return nil, func() {} // the command is not going to start
 	}
 	in, out := a.Signals(), make(chan os.Signal, cap(a.Signals()))
 	restore := a.RedirectSignals(out)
@@ -123,6 +124,7 @@ func drainBeforeStop(a *cli.App, r *registrant, delay time.Duration) (done func(
 		case <-ctx.Done():
 		}
 	}
+	held := make(chan struct{})
 	var tasks sync.WaitGroup
 	tasks.Go(func() {
 		draining, skip := context.WithCancel(ctx)
@@ -140,12 +142,13 @@ func drainBeforeStop(a *cli.App, r *registrant, delay time.Duration) (done func(
 					pass(s)
 				default:
 					stopping = true
+					close(held)
 					tasks.Go(func() { drain(draining, a, r, delay); pass(s) })
 				}
 			}
 		}
 	})
-	return func() {
+	return held, func() {
 		cancel()
 		tasks.Wait()
 		restore()

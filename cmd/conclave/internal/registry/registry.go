@@ -186,7 +186,9 @@ func register(ctx context.Context, a *cli.App, instance conclave.Instance, check
 		r.keepRegistered(ctx)
 	}
 	if command != nil {
-		defer drainBeforeStop(a, r, flags.traffic.drain)()
+		stopping, done := drainBeforeStop(a, r, flags.traffic.drain)
+		defer done()
+		hold.Stopping = stopping
 	}
 	return hold.Keep(ctx, a)
 }

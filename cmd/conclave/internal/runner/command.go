@@ -20,6 +20,10 @@ import (
 // signalLag is how much later than its child this program may receive the same signal.
 const signalLag = 100 * time.Millisecond
 
+// helperTimeout is how long the processes of a command that has succeeded after a stop signal may take to end
+// by themselves. A helper such as a compressor of its output ends shortly after it.
+const helperTimeout = time.Second
+
 // killTimeout is how long a process may take to end after SIGKILL. It is a variable for tests.
 var killTimeout = grace
 
@@ -34,11 +38,15 @@ type Command struct {
 	Grace       Grace
 	// Grant names what the command runs under, such as `mutex "invoice"`.
 	Grant string
+	// Stopping, if set, is closed when this program receives a stop signal that the caller holds back.
+	Stopping <-chan struct{}
 
 	// stopped reports, after Run, whether this program got a signal to stop.
 	stopped bool
 	// fate says, after Run, how a command that was started has ended. It completes the sentence "the command ...".
 	fate string
+	// terminated reports, after Run, that the command was still running when its context ended.
+	terminated bool
 	// truncated reports, after Run, that the command left processes behind when it was told to stop.
 	truncated bool
 	// abandoned reports, after Run, that a process is still running.
@@ -66,7 +74,7 @@ func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 	cmd.WaitDelay = grace
 	all, done := newProcessTree(cmd)
 	defer done()
-	if len(a.Signals()) > 0 {
+	if c.stopPending(a) {
 		c.stopped = true
 		return cli.ExitFailed, cli.Exit(cli.ExitFailed, "interrupted before the command started")
 	}
@@ -91,7 +99,12 @@ func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 	status, _ := cmd.ProcessState.Sys().(syscall.WaitStatus)
 	remain := all.hasRemaining()
 	if !c.stopped && (status.Signaled() || remain && ctx.Err() == nil) {
-		c.stopped = follows(a.Signals())
+		c.stopped = c.stopFollows(a)
+	}
+	if remain && c.stopped && code == cli.ExitOK {
+		patience, cancel := context.WithTimeout(ctx, helperTimeout) // a loss ends it at once
+		defer cancel()
+		remain = !all.await(patience)
 	}
 	if remain && (c.stopped || status.Signaled() || ctx.Err() != nil) {
 		c.truncated = true
@@ -123,10 +136,10 @@ func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *proce
 	for {
 		select {
 		case err := <-ended:
-			c.stopped = c.stopped || len(a.Signals()) > 0
+			c.stopped = c.stopped || c.stopPending(a)
 			return err
 		case <-lost:
-			lost, c.fate = nil, "was told to stop, and"
+			lost, c.terminated, c.fate = nil, true, "was told to stop, and"
 			all.send(syscall.SIGTERM)
 		case <-late:
 			late, survived = nil, time.After(killTimeout+grace) // Wait may take the grace period
@@ -156,14 +169,29 @@ func (c *Command) Lost(what string, cause error) error {
 // Abandoned reports whether Run has failed with errAbandoned.
 func (c *Command) Abandoned() bool { return c.abandoned }
 
+// Terminated reports, after Run, whether the command was told to stop because its context had ended.
+func (c *Command) Terminated() bool { return c.terminated }
+
 // Truncated reports, after Run, whether processes of the command had to be terminated after it had exited.
 // Its exit code then does not show that its work is complete.
 func (c *Command) Truncated() bool { return c.truncated }
 
-// follows reports whether this program also receives a signal that may just have ended the command.
-func follows(signals <-chan os.Signal) bool {
+// stopPending reports whether this program has received a stop signal that it has not forwarded.
+func (c *Command) stopPending(a *cli.App) bool {
 	select {
-	case <-signals:
+	case <-c.Stopping:
+		return true
+	default:
+		return len(a.Signals()) > 0
+	}
+}
+
+// stopFollows reports whether this program also receives a signal that may just have ended the command.
+func (c *Command) stopFollows(a *cli.App) bool {
+	select {
+	case <-a.Signals():
+		return true
+	case <-c.Stopping:
 		return true
 	case <-time.After(signalLag):
 		return false

@@ -70,7 +70,8 @@ func TestSignalAfterTheExitEndsTheTree(t *testing.T) {
 	}
 	defer func() { _, _ = earlier.Cancel(), wait() }()
 	var out strings.Builder
-	c := Command{Args: []string{"sh", "-c", "sleep 100 >/dev/null 2>&1 & echo $!"}}
+	// Only a listing finds a worker outside the command's group.
+	c := Command{Args: []string{"sh", "-c", "setsid sh -c 'sleep 100 >/dev/null 2>&1 & echo $!'; exit"}}
 	if code, err := c.Run(t.Context(), cli.New(nil, &out, io.Discard, signals)); code != 0 || err != nil || !c.stopped {
 		t.Errorf("got %d, %v, stopped %t", code, err, c.stopped)
 	}

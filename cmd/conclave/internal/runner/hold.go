@@ -22,6 +22,8 @@ type Hold struct {
 	Grace       Grace
 	// Advisory is set if the hold excludes no other command, so that its loss need not say whether this one ran.
 	Advisory bool
+	// Stopping is passed to the [Command].
+	Stopping <-chan struct{}
 }
 
 // Keep runs the command, or waits for an interrupt if there is none, and then releases the hold.
@@ -35,7 +37,7 @@ func (t Hold) Keep(ctx context.Context, a *cli.App) error {
 		}
 	} else {
 		var err error
-		command := Command{Args: t.Command, Env: append(a.Environment(), t.Env...), Stdin: a.Stdin(), Grace: t.Grace, Grant: t.Description}
+		command := Command{Args: t.Command, Env: append(a.Environment(), t.Env...), Stdin: a.Stdin(), Grace: t.Grace, Grant: t.Description, Stopping: t.Stopping}
 		if !t.Advisory {
 			lost = command.Lost
 		}

@@ -53,7 +53,9 @@ func endLeftovers(cmd *exec.Cmd) {
 	defer cancel()
 	for running := true; running; running = running && pause.For(ctx, time.Millisecond) {
 		running = false
-		for _, p := range sessionOf(cmd) {
+		members := sessionOf(cmd)
+		signalTo(-cmd.Process.Pid, syscall.SIGKILL) // a listing misses a process that keeps replacing itself
+		for _, p := range members {
 			if !p.ended {
 				running = true
 				signalTo(p.id, syscall.SIGKILL)

@@ -2,9 +2,13 @@ package runner
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 )
+
+// threadsField is the index of num_threads among the fields of /proc/ID/stat that follow the name.
+const threadsField = 17
 
 // processes returns all processes that this user can see.
 func processes() []process {
@@ -26,10 +30,12 @@ func processes() []process {
 		}
 		// ID (NAME) STATE PARENT ...: the name may contain anything.
 		rest := strings.Fields(string(line[strings.LastIndexByte(string(line), ')')+1:]))
-		if len(rest) < 2 {
+		if len(rest) <= threadsField {
 			continue
 		}
-		p := process{id: id, ended: rest[0] == "Z" || rest[0] == "X", stopped: rest[0] == "T"}
+		// The state is that of the main thread, which may exit before the others.
+		threads, _ := strconv.Atoi(rest[threadsField])
+		p := process{id: id, ended: (rest[0] == "Z" || rest[0] == "X") && threads <= 1, stopped: rest[0] == "T"}
 		p.parent, _ = strconv.Atoi(rest[1])
 		all = append(all, p)
 	}
@@ -39,10 +45,31 @@ func processes() []process {
 	return all
 }
 
+// childIDs returns the children of this program, including zombies. It is much faster than processes, but
+// may miss some, and returns none if the kernel does not list them.
+func childIDs() (ids []int) {
+	depth := len(namespaceIDs("self")) - 1
+	threads, _ := os.ReadDir("/proc/self/task")
+	// The main thread, which adopts the orphans, usually comes first. Its list should be the most recent.
+	for _, thread := range slices.Backward(threads) {
+		list, _ := os.ReadFile("/proc/self/task/" + thread.Name() + "/children")
+		for field := range strings.FieldsSeq(string(list)) {
+			if depth > 0 {
+				if inner := namespaceIDs(field); len(inner) > depth {
+					ids = append(ids, inner[depth])
+				}
+			} else if id, err := strconv.Atoi(field); err == nil {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
+}
+
 // inOwnNamespace returns this program and its descendants with their IDs in its PID namespace. They are
 // listed by the /proc of an outer namespace, as after `unshare --pid`, where this program's ID is self.
 func inOwnNamespace(listed []process, self int) []process {
-	depth := len(namespaceIDs(self)) - 1
+	depth := len(namespaceIDs("self")) - 1
 	if depth < 1 {
 		return nil
 	}
@@ -54,7 +81,7 @@ func inOwnNamespace(listed []process, self int) []process {
 	for next := byParent[self]; len(next) > 0; next = next[1:] {
 		p := next[0]
 		next = append(next, byParent[p.id]...)
-		if ids := namespaceIDs(p.id); len(ids) > depth { // otherwise it has exited
+		if ids := namespaceIDs(strconv.Itoa(p.id)); len(ids) > depth { // otherwise it has exited
 			inner[p.id] = ids[depth]
 			p.id, p.parent = ids[depth], inner[p.parent]
 			own = append(own, p)
@@ -63,9 +90,9 @@ func inOwnNamespace(listed []process, self int) []process {
 	return own
 }
 
-// namespaceIDs returns the IDs of a process, from the namespace of /proc to its own.
-func namespaceIDs(id int) (ids []int) {
-	status, _ := os.ReadFile("/proc/" + strconv.Itoa(id) + "/status") // it may have exited
+// namespaceIDs returns the IDs of the process of an entry of /proc, from the namespace of /proc to its own.
+func namespaceIDs(entry string) (ids []int) {
+	status, _ := os.ReadFile("/proc/" + entry + "/status") // it may have exited
 	_, line, _ := strings.Cut(string(status), "\nNSpid:")
 	line, _, _ = strings.Cut(line, "\n")
 	for field := range strings.FieldsSeq(line) {

@@ -33,6 +33,11 @@ func ReapOrphans() {
 func reap() (all bool) {
 	children.Lock()
 	defer children.Unlock()
+	return reapLocked()
+}
+
+// reapLocked is reap for a caller that has locked children.
+func reapLocked() (all bool) {
 	for {
 		id := nextZombie()
 		if _, owned := children.kinds[id]; owned || id == 0 {

@@ -92,6 +92,7 @@ func (t *processTree) suspend(lost func() bool) bool {
 		t.send(syscall.SIGKILL)
 		return true
 	}
+	t.signalGroup(syscall.SIGCONT)
 	for _, p := range t.descendants() {
 		signalTo(p.id, syscall.SIGCONT)
 	}
@@ -104,9 +105,15 @@ func (t *processTree) running() bool {
 
 // freeze sends SIGSTOP until no new process appears, and reports whether all processes received it.
 func (t *processTree) freeze() bool {
+	_ = syscall.Kill(-t.cmd.Process.Pid, syscall.SIGSTOP) // with a terminal, there may be no such group
 	seen := map[int]bool{}
 	for known := -1; known < len(seen); {
 		known = len(seen)
+		for _, id := range t.adopted() {
+			if syscall.Kill(id, syscall.SIGSTOP) == nil { // a failure is handled below
+				seen[id] = true
+			}
+		}
 		for _, p := range t.descendants() {
 			if err := syscall.Kill(p.id, syscall.SIGSTOP); err != nil && err != syscall.ESRCH && !p.stopped {
 				return false

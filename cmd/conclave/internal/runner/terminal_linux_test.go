@@ -101,7 +101,7 @@ func TestUnderAHold(t *testing.T) {
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	c := Command{Args: []string{"sh", "-c", os.Args[len(os.Args)-1]}, Stdin: strings.NewReader("")}
 	code, err := c.Run(t.Context(), cli.New(nil, os.Stdout, os.Stderr, signals))
-	fmt.Printf("code %d %v stopped %t\n", code, err, c.stopped)
+	fmt.Printf("code %d %v stopped %t, children %t\n", code, err, c.stopped, hasChildren())
 }
 
 func TestCommandAsksTheTerminal(t *testing.T) {

@@ -19,6 +19,11 @@ func tie(*exec.Cmd) (done func()) { return func() {} }
 // reap does nothing, because there are no adopted processes.
 func reap() bool { return true }
 
+func reapLocked() bool { return true }
+
+// childIDs returns none, because only the list of processes has them.
+func childIDs() []int { return nil }
+
 // hasChildren is true, because only the list of processes can tell.
 func hasChildren() bool { return true }
 

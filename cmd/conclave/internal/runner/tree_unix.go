@@ -7,7 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,6 +29,10 @@ type processTree struct {
 	terminal *os.File // nil if there is none
 	// others are processes that earlier commands left in the background.
 	others map[int]bool
+	// alone reports whether this program had no children before the command.
+	alone bool
+	// groupEnded reports that the command has exited and its group is gone, so that its ID may be reused.
+	groupEnded atomic.Bool
 	// suspends receives the job-control signals that would stop this program.
 	suspends chan os.Signal
 	// terminated reports whether the command's group has been sent SIGTERM, and reachedAll whether every
@@ -40,6 +46,8 @@ func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	released := tie(cmd)
 	t = &processTree{cmd: cmd, suspends: make(chan os.Signal, 1), others: map[int]bool{}}
+	reap()
+	t.alone = !hasChildren()
 	for _, p := range t.descendants() {
 		t.others[p.id] = true
 	}
@@ -82,16 +90,16 @@ func (t *processTree) pass(s syscall.Signal) {
 	signalTo(id, s)
 }
 
-// send sends a signal to all processes.
+// send sends a signal to all processes. The signal to the command's group also reaches those that a
+// listing misses.
 func (t *processTree) send(s syscall.Signal) {
 	t.terminated, t.reachedAll = true, true
-	members := t.descendants()
-	if len(members) == 0 { // the system does not list them
+	members := t.descendants()                  // first, because some systems cannot find orphans
+	if len(members) == 0 && t.terminal != nil { // the system may not list them
 		t.pass(s)
 	}
-	for _, p := range members {
-		signalTo(p.id, s)
-	}
+	t.signalGroup(s)
+	t.signalOutsideGroup(members, s)
 }
 
 // terminateOthers sends SIGTERM to the processes that have not received it. A forwarded one has reached
@@ -102,9 +110,22 @@ func (t *processTree) terminateOthers() {
 		return
 	}
 	t.reachedAll = true
-	for _, p := range t.descendants() {
+	t.signalOutsideGroup(t.descendants(), syscall.SIGTERM)
+}
+
+// signalGroup sends a signal to the group that has the command's ID. With a terminal, there is one only if the
+// command has created it. Any goroutine may call signalGroup.
+func (t *processTree) signalGroup(s syscall.Signal) {
+	if !t.groupEnded.Load() {
+		signalTo(-t.cmd.Process.Pid, s)
+	}
+}
+
+// signalOutsideGroup sends a signal to the processes that signalGroup does not reach.
+func (t *processTree) signalOutsideGroup(members []process, s syscall.Signal) {
+	for _, p := range members {
 		if group, err := syscall.Getpgid(p.id); err != nil || group != t.cmd.Process.Pid {
-			signalTo(p.id, syscall.SIGTERM)
+			signalTo(p.id, s)
 		}
 	}
 }
@@ -115,9 +136,7 @@ func (t *processTree) killGroup() {
 	if !adoptsOrphans {
 		return // the remaining processes could no longer be found
 	}
-	if t.terminal == nil {
-		signalTo(-t.cmd.Process.Pid, syscall.SIGKILL)
-	}
+	t.signalGroup(syscall.SIGKILL)
 	_ = t.cmd.Process.Kill() // it may have exited
 }
 
@@ -128,41 +147,48 @@ func signalTo(id int, s syscall.Signal) {
 	_ = syscall.Kill(id, syscall.SIGCONT)
 }
 
+// poll is the interval between checks for the processes that outlive a command.
+const poll = grace / 250
+
+// await waits until the processes that outlive the command have ended, and returns false if ctx is done first.
+func (t *processTree) await(ctx context.Context) bool {
+	for t.hasRemaining() {
+		if !pause.For(ctx, poll) {
+			return false
+		}
+	}
+	return true
+}
+
 // end terminates the processes that outlive the command, and kills them when kill is done. It reports
 // whether all have ended. It gives up on those that this user cannot kill, but only after hold has ended;
 // waits is called if it has to wait for that.
 func (t *processTree) end(hold, kill context.Context, waits func()) bool {
-	const poll = grace / 250
-	spareGroup := context.AfterFunc(kill, t.killGroup)
-	defer spareGroup()
-	for {
-		if syscall.Kill(-t.cmd.Process.Pid, 0) == syscall.ESRCH {
-			spareGroup() // its ID may be reused
-		}
-		if len(t.remaining()) == 0 {
-			return true
-		}
-		if kill.Err() == nil && !t.reachedAll {
-			t.terminateOthers()
-		}
-		if !pause.For(kill, poll) {
-			break
-		}
+	defer context.AfterFunc(kill, t.killGroup)()
+	if kill.Err() == nil && !t.reachedAll {
+		t.terminateOthers()
+	}
+	if kill.Err() == nil && t.await(kill) {
+		return true
 	}
 	waits = sync.OnceFunc(waits)
-	for began := time.Now(); ; time.Sleep(poll) {
-		left := t.remaining()
-		if len(left) == 0 {
+	for began, delay := time.Now(), time.Millisecond; ; delay = min(poll, delay+time.Millisecond) {
+		t.signalGroup(syscall.SIGKILL)
+		for _, id := range t.adopted() {
+			killProcess(id)
+		}
+		if !t.hasRemaining() {
 			return true
 		}
-		for _, p := range left {
+		for _, p := range t.descendants() {
 			killProcess(p.id)
 		}
+		time.Sleep(delay)
 		if time.Since(began) < killTimeout {
 			continue
 		}
 		if hold.Err() != nil || hold.Done() == nil {
-			return false
+			return !t.hasRemaining()
 		}
 		waits()
 		pause.For(hold, 10*poll)
@@ -172,26 +198,34 @@ func (t *processTree) end(hold, kill context.Context, waits func()) bool {
 // killProcess is a variable so that a test can imitate a process of another user.
 var killProcess = func(id int) { signalTo(id, syscall.SIGKILL) }
 
-// hasRemaining reports whether any process of a command that has exited is running.
-func (t *processTree) hasRemaining() bool { return len(t.remaining()) > 0 }
+// adopted returns the children of this program that belong to the command. Unlike descendants, it is fast
+// enough to find a process that keeps replacing itself.
+func (t *processTree) adopted() []int {
+	return slices.DeleteFunc(childIDs(), func(id int) bool { return t.others[id] || isProbe(id) })
+}
 
-// remaining returns the running processes of a command that has exited. Where the system does not show
-// them, the command's own process group stands for them, with its negative ID.
-func (t *processTree) remaining() []process {
+// hasRemaining reports whether any process of a command that has exited may be running. Where this
+// program adopts orphans, each such process is its child or descends from one.
+func (t *processTree) hasRemaining() bool {
+	children.Lock() // no child is started or reaped meanwhile
+	defer children.Unlock()
+	reapLocked()
+	if !t.groupEnded.Load() && syscall.Kill(-t.cmd.Process.Pid, 0) != syscall.ESRCH {
+		return true
+	}
+	t.groupEnded.Store(true)
 	if !hasChildren() {
-		return nil
+		return false
 	}
-	// A listing misses a process whose parent forks and exits meanwhile.
-	for range 2 {
-		if left := t.descendants(); len(left) > 0 {
-			return left
-		}
+	if t.alone && len(children.kinds) == 0 {
+		return true
 	}
-	group := -t.cmd.Process.Pid
-	if t.terminal == nil && syscall.Kill(group, 0) != syscall.ESRCH && (!adoptsOrphans || len(processes()) == 0) {
-		return []process{{id: group}}
-	}
-	return nil
+	// A listing misses a process whose parent forks and exits meanwhile, but it has that parent's
+	// ancestor among this program's children, at least as a zombie.
+	self := os.Getpid()
+	return slices.ContainsFunc(listProcesses(), func(p process) bool {
+		return p.parent == self && !t.others[p.id] && children.kinds[p.id] != probeChild
+	})
 }
 
 // process is a row of the system's list of processes.

@@ -27,6 +27,8 @@ func (t *processTree) send(syscall.Signal) { _ = t.cmd.Process.Kill() }
 
 func (t *processTree) end(_, _ context.Context, _ func()) bool { return true }
 
+func (t *processTree) await(context.Context) bool { return true }
+
 func (t *processTree) hasRemaining() bool { return false }
 
 func (t *processTree) suspend(func() bool) bool { return false }
