@@ -37,12 +37,13 @@ receives the body on standard input, and
 Exit code 0 acks the job. Any other code nacks it, and it is retried after its backoff.
 The claim is extended while the command runs. If the claim is lost or the job reaches its
 --job-timeout, the command is terminated as by "conclave lock". With --once, the exit code is
-the command's, or 4 if the claim was lost.
+the command's, or 4 if the claim was lost. A command may finish its job with the receipt,
+as its last step.
 
-Stop signals are forwarded to the command. Unless it then exits with 0 and leaves no
-process running, the job becomes ready immediately and the attempt is not counted. The
-attempt is also not counted if the command cannot be started (exit code 127) or fails while
-the output is closed or full (exit code 1); the worker then exits.
+Stop signals are forwarded to the command. Unless it then exits with 0 and its other
+processes end within 1s, the job becomes ready immediately and the attempt is not counted.
+The attempt is also not counted if the command cannot be started (exit code 127) or fails
+while the output is closed or full (exit code 1); the worker then exits.
 
 A rejected ack or nack is reported immediately. Unless the command or an administrator
 has finished that job, a worker that stops because of --count or --wait exits with 1.

@@ -105,6 +105,10 @@ func (w *worker) run(ctx context.Context, s *conclave.Session) error {
 			w.app.Logf("%s; the command exited with code %d, but the job may run again", output.OneLine(cli.Message(failure)), code)
 			err = nil
 		}
+		if flags.once && err != nil && !affectsAllJobs(err) && w.finishedByCommand(ctx, jobs[0]) {
+			w.app.Logf("%s already has an outcome; the command exited with code %d", w.child.Grant, code)
+			err = nil
+		}
 		if flags.once && err == nil && code != cli.ExitOK {
 			err = cli.Exit(code, "")
 		}
@@ -131,20 +135,32 @@ func (w *worker) claim(ctx context.Context) ([]*conclave.Job, error) {
 }
 
 // finishedElsewhere reports whether a job has an outcome although work failed: an administrator
-// or its time limit ended its claim, or the command did with the receipt. A claim that expires ends here before the
-// service rejects its receipt, so its context has another cause.
+// or its time limit ended its claim, or the command did with the receipt.
 func (w *worker) finishedElsewhere(ctx context.Context, job *conclave.Job) bool {
-	cause := context.Cause(job.Context())
-	if errors.Is(cause, conclave.ErrBroken) || errors.Is(cause, conclave.ErrJobTimeout) {
+	if cause := context.Cause(job.Context()); errors.Is(cause, conclave.ErrBroken) || errors.Is(cause, conclave.ErrJobTimeout) {
 		return true
 	}
+	return w.attemptEnded(ctx, job, "expired", "session lost")
+}
+
+// finishedByCommand reports whether the command ran to its end, and the job has an outcome that the command
+// could have recorded with the receipt. A job that no longer exists counts as acked.
+func (w *worker) finishedByCommand(ctx context.Context, job *conclave.Job) bool {
+	return !w.child.Terminated() && w.attemptEnded(ctx, job, "expired", "session lost", "timed out", "canceled")
+}
+
+// attemptEnded reports whether the service has rejected a job's receipt because the job is gone, or because
+// the attempt has an outcome other than the excluded ones. A claim that expires ends here before the service
+// rejects its receipt, so its context has another cause.
+func (w *worker) attemptEnded(ctx context.Context, job *conclave.Job, excluded ...string) bool {
+	cause := context.Cause(job.Context())
 	if errors.Is(cause, conclave.ErrReleased) { // by a nack, before it was sent
 		cause = w.rejection
 	}
 	if !errors.Is(cause, conclave.ErrStaleReceipt) && !errors.Is(cause, conclave.ErrJobNotFound) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, runner.ReleaseTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), runner.ReleaseTimeout)
 	defer cancel()
 	info, err := w.queue.Get(ctx, job.ID)
 	if err != nil {
@@ -152,7 +168,7 @@ func (w *worker) finishedElsewhere(ctx context.Context, job *conclave.Job) bool 
 	}
 	for _, past := range slices.Backward(info.History) {
 		if past.Attempt == job.Attempt {
-			return past.Outcome != "expired" && past.Outcome != "session lost"
+			return !slices.Contains(excluded, past.Outcome)
 		}
 	}
 	return false
@@ -175,7 +191,11 @@ func (w *worker) work(ctx context.Context, job *conclave.Job, more bool) (code i
 	}
 	switch {
 	case interrupted && (failed != nil || code != cli.ExitOK || w.child.Truncated()):
-		return code, returnJobs(ctx, []*conclave.Job{job}, interruptedReason)
+		if failed == nil && code == cli.ExitOK {
+			w.app.Logf("returning %s, because the command exited with code 0 but left processes that had to be terminated", w.child.Grant)
+		}
+		w.rejection = returnJobs(ctx, []*conclave.Job{job}, interruptedReason)
+		return code, w.rejection
 	case failed != nil:
 		if err := returnJobs(ctx, []*conclave.Job{job}, failed.Error()); err != nil {
 			w.app.Logf("%s", output.OneLine(cli.Message(err)))
