@@ -8,8 +8,9 @@ import (
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// withhold removes from a refusal who holds a thing, and with which token, unless the caller
-// may read the thing. The right to write suffices to be refused because of somebody else.
+// withhold removes the holder from a refusal unless the caller may read the resource. The write
+// permission suffices to be rejected because of another holder. The refusal keeps its revision, which
+// may equal the current token: a token is not a credential.
 func (p *proposal) withhold(o *cluster.Outcome) {
 	refusal := o.Result.GetRefusal()
 	if refusal.GetHolder() == nil {
