@@ -21,10 +21,12 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 var (
-	// ErrStale means that the hold or term has ended, so the transaction was not started. The error
+	// ErrStale means that the hold or term has ended, so the transaction was not started or was rolled back. The error
 	// also wraps the cause if it is known, such as conclave.ErrLost.
 	ErrStale = errors.New("sqlfence: the fencing token is stale")
 	// ErrOrigin means that the database has a token of another namespace or cluster for this name.
@@ -65,7 +67,8 @@ func New(db *sql.DB, dialect Dialect, opts ...Option) *Fence {
 
 // Tx runs fn in a fenced transaction, and commits it if fn returns nil. opts may be nil. The first
 // call for a hold or term runs Advance. If the fence rejects the holder, Tx returns ErrStale or
-// ErrOrigin without calling fn.
+// ErrOrigin without calling fn. If the hold or term is known to be lost when fn returns, Tx rolls back and
+// returns ErrStale.
 //
 // fn runs at most once, and must not end the transaction. Errors of fn and of the driver, such as
 // serialization failures, are returned for the caller to handle.
@@ -92,10 +95,19 @@ func (f *Fence) Tx(ctx context.Context, h Holder, opts *sql.TxOptions, fn func(*
 
 // run returns the row that the check found, and runs fn only if that is the holder's.
 func (f *Fence) run(ctx context.Context, g grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (row, error) {
-	if f.dialect == Postgres {
-		return runPostgres(ctx, f.db, g, opts, fn)
+	unlessLost := func(tx *sql.Tx) error {
+		if err := fn(tx); err != nil {
+			return err
+		}
+		if held := g.holder.Context(); held.Err() != nil && errors.Is(context.Cause(held), conclave.ErrLost) {
+			return fmt.Errorf("%w: %w", ErrStale, context.Cause(held))
+		}
+		return nil
 	}
-	return runMySQL(ctx, f.db, g, opts, fn)
+	if f.dialect == Postgres {
+		return runPostgres(ctx, f.db, g, opts, unlessLost)
+	}
+	return runMySQL(ctx, f.db, g, opts, unlessLost)
 }
 
 var errEnded = errors.New("sqlfence: the transaction was ended inside its function, so the fence cannot commit it")

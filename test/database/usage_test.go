@@ -110,9 +110,6 @@ func endedHold(s *scene) {
 
 // A commit would be followed by the lock's error, which invites a retry.
 func knownLoss(s *scene) {
-	if s.w.language != "python" {
-		s.Skip("the driver cannot wait for a loss")
-	}
 	s.lock()
 	s.do(begin, add)
 	s.breakLock()

@@ -165,6 +165,10 @@ async function handle(request: Request, connection: SqlDatabase | undefined): Pr
     }
     case "unlock":
       return hold.release();
+    case "await loss":
+      return (
+        hold.signal.aborted || new Promise((resolve) => hold.signal.addEventListener("abort", () => resolve(true)))
+      );
     case "begin":
       return request.unfenced ? unfenced() : fence(database).transaction(hold, block);
     case "overlap":

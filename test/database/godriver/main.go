@@ -97,6 +97,9 @@ func (w *worker) handle(ctx context.Context, r request, tx *sql.Tx) (string, err
 		return token.String(), err
 	case "unlock":
 		return "", w.session.Close(ctx)
+	case "await loss":
+		<-w.holder.Context().Done()
+		return "", nil
 	case "begin":
 		return "", w.begin(ctx, r)
 	case "overlap":

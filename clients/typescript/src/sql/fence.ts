@@ -145,7 +145,8 @@ function throwIfLost(hold: Tenure): void {
     hold.check();
   } catch (cause) {
     if (!(cause instanceof LostError)) return; // after a release, the row lock still delays the successor
-    throw afterStart(new LostError(cause.reason, `the transaction was rolled back: ${cause.message}`, { cause }));
+    const message = `the transaction was rolled back: ${cause.message}`;
+    throw afterStart(new StaleFenceError(cause.reason, message, { cause }));
   }
 }
 
