@@ -22,6 +22,7 @@ const (
 	attemptFailed                     // the instance failed, and another one may be tried
 	attemptTimedOut                   // it did not connect in time, and nothing was sent
 	attemptUnexplained                // as attemptFailed, but the request itself may be invalid, so the instance is not avoided
+	attemptSpent                      // the instance failed, and the request must not be sent again
 )
 
 // connectLimit is how long an attempt may take to connect.
@@ -59,6 +60,9 @@ func (b *Balancer) try(ctx context.Context, attempt func(address string, limit c
 			b.reached(address)
 			return nil
 		case result == attemptFinal || pastDeadline(ctx):
+			return err
+		case result == attemptSpent:
+			b.avoid(address, err)
 			return err
 		case result == attemptUnexplained:
 			failed, last = append(failed, address), err

@@ -108,6 +108,9 @@ func (c *balancedCall) send(transport http.RoundTripper, address string, limit c
 		c.body = body.body
 		return nil, result, err
 	}
+	if result == attemptSpent {
+		return nil, result, err
+	}
 	if result == attemptFinal || c.req.GetBody == nil {
 		return nil, attemptFinal, err
 	}
@@ -124,11 +127,19 @@ func (c *balancedCall) send(transport http.RoundTripper, address string, limit c
 func (c *balancedCall) judge(progress connectProgress, direct bool, err error, bodyFailed bool) outcome {
 	if idempotent(c.req) {
 		if c.arrivals += progress.connections; c.arrivals >= maxArrivals {
+			if progress.exhausted && !progress.answered || blame(progress, err, bodyFailed) == attemptFailed {
+				return attemptSpent
+			}
 			return attemptFinal
 		}
 	} else if progress.connections > 0 && (!direct || !progress.connecting || progress.answered) {
 		return attemptFinal
 	}
+	return blame(progress, err, bodyFailed)
+}
+
+// blame returns the outcome of a failed attempt for a request that may be sent again.
+func blame(progress connectProgress, err error, bodyFailed bool) outcome {
 	network, _ := errors.AsType[*net.OpError](err)
 	switch {
 	case progress.connecting && progress.answered: // the target of a redirect is unreachable

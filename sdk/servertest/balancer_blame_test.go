@@ -7,9 +7,11 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/launch"
@@ -107,5 +109,52 @@ func TestPostIsNotRepeatedBehindMiddleware(t *testing.T) {
 			t.Errorf("%s: the request arrived %d times, and ended with %v", path, arrived.Load(), err)
 		}
 		arrived.Store(0)
+	}
+}
+
+// Promise G8: a request can use up its resends on the idle connections of one instance, which is then avoided.
+func TestInstanceThatResetsIdleConnectionsIsAvoided(t *testing.T) {
+	c := alone(t)
+	s := open(t, c)
+	const idle = 12
+	var (
+		broken atomic.Bool
+		warm   sync.WaitGroup
+	)
+	warm.Add(idle)
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		if broken.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		warm.Done()
+		warm.Wait() // each request has its own connection
+	}))
+	defer server.Close()
+	register(t, s, conclave.Instance{ID: "broken", Address: server.Listener.Addr().String(), Weight: heavy})
+	b := c.Balancer("web")
+	client := http.Client{Transport: b.Transport(&http.Transport{MaxIdleConnsPerHost: idle}), Timeout: 30 * time.Second}
+	defer client.CloseIdleConnections()
+	var failed atomic.Int32
+	get := func() {
+		if res, err := client.Get("http://web/"); err != nil || res.Body.Close() != nil {
+			failed.Add(1)
+		}
+	}
+	var gets sync.WaitGroup
+	for range idle {
+		gets.Go(get)
+	}
+	gets.Wait()
+	backend(t, s, "well")
+	until(t, "the balancer knows", func() bool {
+		_, err := b.Pick(t.Context(), "broken")
+		return err == nil
+	})
+	broken.Store(true)
+	for range idle {
+		get()
+	}
+	if failed.Load() > 1 {
+		t.Errorf("%d requests have failed", failed.Load())
 	}
 }

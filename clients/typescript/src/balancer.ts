@@ -59,6 +59,8 @@ export class Balancer {
     const init: RequestInit = { redirect: "manual", ...(given && (await initOf(given))), ...defined(options) };
     await this.#awaitList(init.signal ?? undefined);
     const streamed = Symbol.asyncIterator in Object(init.body);
+    let sourceFailed = false;
+    if (streamed) init.body = watched(init.body as AsyncIterable<Uint8Array>, () => (sourceFailed = true));
     const tried = new Set<string>();
     let replays = isIdempotent(init) ? maxReplays : 0;
     let failure: unknown;
@@ -79,7 +81,7 @@ export class Balancer {
       } catch (error) {
         const { message, cause } = Object(error);
         if (message !== "fetch failed" || init.signal?.aborted) throw error;
-        if (!isFaultOf(new URL(target), cause, streamed)) throw error;
+        if (sourceFailed || !isFaultOf(new URL(target), cause)) throw error;
         this.#avoid(address, cause?.message || cause?.code || message);
         // After a redirect, the connection that failed may not be the first.
         const unsent = init.redirect !== "follow" && failedToConnect(cause);
@@ -175,9 +177,9 @@ function isIdempotent({ method = "GET", headers }: RequestInit): boolean {
  * Reports whether a socket, DNS, TLS, protocol or timeout error of an instance has caused a failure. Node.js uses the
  * same error for the caller's mistakes, such as a forbidden header, and for rejected redirects.
  */
-function isFaultOf(instance: URL, cause: unknown, streamed: boolean): boolean {
+function isFaultOf(instance: URL, cause: unknown): boolean {
   const { code, name, syscall, errors, socket, hostname, ...peer } = Object(cause);
-  if (Array.isArray(errors)) return errors.some((each) => isFaultOf(instance, each, streamed));
+  if (Array.isArray(errors)) return errors.some((each) => isFaultOf(instance, each));
   // A redirect may have led to another server.
   const host = instance.hostname.replace(/^\[|\]$/g, "");
   const { address = socket?.remoteAddress, port = socket?.remotePort } = peer;
@@ -186,8 +188,17 @@ function isFaultOf(instance: URL, cause: unknown, streamed: boolean): boolean {
   if (port && Number(port) !== Number(instance.port || (instance.protocol === "https:" ? 443 : 80))) return false;
   if (failedToConnect(cause) || name === "HTTPParserError") return true;
   if (/^UND_ERR_(SOCKET|HEADERS_TIMEOUT)$|CERT|_SSL_|_TLS_|SIGNATURE|_CA$|^EPROTO$/.test(code)) return true;
-  // These can also come from the source of a body, such as a forwarded request.
-  return !streamed && (syscall !== undefined || /^E(CONNRESET|PIPE|TIMEDOUT)$/.test(code));
+  return syscall !== undefined || /^E(CONNRESET|PIPE|TIMEDOUT)$/.test(code);
+}
+
+/** Passes a body on, and reports a failure of its source, which may look like one of the instance. */
+async function* watched(body: AsyncIterable<Uint8Array>, failed: () => void): AsyncGenerator<Uint8Array> {
+  try {
+    yield* body;
+  } catch (error) {
+    failed();
+    throw error;
+  }
 }
 
 function failedToConnect(cause: unknown): boolean {

@@ -134,6 +134,12 @@ test("an instance that drops a connection or does not speak HTTP is avoided", as
   assert.deepEqual([faults.length, (await warnings()).length], [0, 3]);
 });
 
+test("an instance that resets a streamed request is avoided", async (t) => {
+  const { fetch, warnings } = await serve(t, "streams", (request) => request.socket.resetAndDestroy());
+  await assert.rejects(fetch("/", { method: "POST", body: new Blob(["text"]).stream(), duplex: "half" }));
+  assert.equal((await warnings()).length, 1);
+});
+
 test("undefined metadata and headers override nothing", async () => {
   await using c = node.connect({ jobHeaders: (headers) => Object.assign(headers, { a: "hook", b: undefined }) });
   const absent = undefined as never;
