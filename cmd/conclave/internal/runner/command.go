@@ -153,7 +153,14 @@ func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *proce
 			}
 		case <-all.suspends:
 			// Err reads the clock; Done may not be closed yet after a stop.
-			if !all.suspend(func() bool { return ctx.Err() != nil && errors.Is(context.Cause(ctx), conclave.ErrLost) }) {
+			mustKill := func() bool {
+				if ctx.Err() == nil || !errors.Is(context.Cause(ctx), conclave.ErrLost) {
+					return false
+				}
+				lost, c.terminated, c.fate = nil, true, "was killed while it was suspended, and"
+				return true
+			}
+			if !all.suspend(mustKill) {
 				go a.Logf("not suspending, because a process of the command cannot be stopped")
 			}
 		}
