@@ -43,6 +43,7 @@ type Client struct {
 	registrations registrations
 	suspends      suspendWatch
 	rateWaits     rateWaits
+	abandoned     sync.Map // counts the abandoned handlers of each queue that has had one
 
 	// heard is when a node last answered, and silent since when calls have failed without an
 	// answer from any node, both in Unix nanoseconds. silent is 0 if the last one was answered.

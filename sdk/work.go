@@ -30,7 +30,8 @@ var errStopping = &Error{Reason: reasonReleased, Message: "the worker is stoppin
 //
 // A handler may also finish the job itself, e.g. in a transaction with Job.OpAck. Its context
 // ends when the job is lost, and it has to return then: another worker may get the job. A handler
-// that still runs 2 s later is abandoned, and no longer counts against the limit of Work.
+// that still runs 2 s later is abandoned, and no longer counts against the limit of Work. One that has
+// finished its job itself keeps its slot until it returns, or Work stops.
 type Handler func(ctx context.Context, job *Job) error
 
 // WorkOption configures Work. Option: FinishWithin.

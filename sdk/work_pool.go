@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -35,9 +36,8 @@ type handlerPool struct {
 	busy       chan struct{}  // has an element for each slot in use
 	handlers   sync.WaitGroup // without the abandoned ones
 
-	mu        sync.Mutex // protects the fields below
-	abandoned int        // handlers that still run
-	done      []*Job     // waiting for their acks
+	mu   sync.Mutex // protects the fields below
+	done []*Job     // waiting for their acks
 }
 
 func newHandlerPool(w *Worker, n int, work, life context.Context, fail context.CancelCauseFunc, handle Handler) *handlerPool {
@@ -105,12 +105,10 @@ func (p *handlerPool) abandon(job *Job) {
 	p.handlers.Done()
 }
 
-// count changes the number of abandoned handlers, and returns it.
-func (p *handlerPool) count(change int) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.abandoned += change
-	return p.abandoned
+// count changes the number of abandoned handlers of the queue, and returns it. Those of earlier sessions count too.
+func (p *handlerPool) count(change int64) int {
+	n, _ := p.worker.client.abandoned.LoadOrStore(p.worker.name, new(atomic.Int64))
+	return int(n.(*atomic.Int64).Add(change))
 }
 
 func (p *handlerPool) run(job *Job) {
