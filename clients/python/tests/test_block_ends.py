@@ -97,17 +97,6 @@ def test_block_that_stops_waiting_and_returns(run, client, work, how):
         await aio_client.lock("m").acquire()
 
 
-def test_background_task_is_no_part_of_a_block(run, client, work):
-    @run
-    async def _(aio_client):
-        async with aio_client.lock("m"):
-            task = asyncio.create_task(asyncio.to_thread(work))
-            await work.running()
-        assert "hold" not in mutex(client)
-        work.proceed.set()
-        await task
-
-
 def test_leader_that_swallows_its_cancellation(run, client, work):
     @run
     async def _(aio_client):

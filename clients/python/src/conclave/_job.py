@@ -27,7 +27,7 @@ from ._values import (
     to_value,
 )
 from ._waits import Wait
-from ._work import wait_for_all
+from ._work import Work, is_orderly, wait_for_all
 from .errors import Canceled, Closed, Error, InvalidArgument, Lost
 
 STOP_PATIENCE = 2.0
@@ -121,7 +121,7 @@ class Owner(Protocol):
     grace_over: Signal
 
     def fail(self, error: Exception) -> None: ...
-    def abandon(self, finished: Signal) -> None: ...
+    def abandon(self, finished: Signal, work: Work) -> None: ...
 
 
 class Run:
@@ -174,8 +174,7 @@ class Run:
             log.warning("the outcome of a job is discarded: %s", loss)
         if not finished.wait(patience - now()):
             log.warning("the handler of %s ignores job.lost, and is abandoned", grant.key)
-            self._running.abandoned = True
-            worker.abandon(finished)
+            worker.abandon(finished, self._running.work)
 
     def _handle(self, handler: Callable[[Job], object]) -> None:
         lease, key = self._lease, self._grant.key
@@ -187,7 +186,7 @@ class Run:
             self._unrunnable = error
         except BaseException as error:
             self._failure = error
-        wait_for_all(self._job._work_left(returned=self._failure is None))
+        wait_for_all(self._job._work_left(is_orderly(self._failure)))
         self._running.stop()
         if isinstance(self._grant.ended.error, Closed):  # the session was closed first
             lease.give_up(api.NACK_JOB, self._request(reason="the worker was stopped", notFailed=True), key)

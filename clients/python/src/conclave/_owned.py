@@ -84,15 +84,15 @@ class Fenced(Owned):
         """The fencing token, which is higher than that of every earlier holder."""
         return self._grant.key.token
 
-    def _work_left(self, returned: bool = False) -> list[Future[Any]]:
+    def _work_left(self, orderly: bool = False) -> list[Future[Any]]:
         """Decides whether a block whose own code is over has ended: it has once this work is done.
 
         Every way out of a block must ask before it gives up the grant. The first call, which says whether
-        the code has `returned` undisturbed, fixes the work that counts, and signals it.
+        the end of the code was `orderly`, fixes the work that counts, and signals it.
         """
         if self._running.stopped.fired:
             return []
-        work = self._running.work.left(orderly=returned and not self.lost.is_set())
+        work = self._running.work.left(orderly and not self.lost.is_set())
         if work and self.lost._signal.fire(Canceled("the block has ended, except for its threads")):
             log.warning("%s is kept until the threads of its block have ended", self._grant.key)
         return work

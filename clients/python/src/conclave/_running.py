@@ -98,8 +98,6 @@ class Running:
         self.is_block = False
         self.thread: int | None = None
         self.work = Work()
-        self.abandoned = False
-        """Whether its worker has stopped waiting for it."""
         self.slack = slack(min(supervisor.ttl, claim_for))
         self.safe_until = math.inf
         """When the time to stop begins. It is known once the grant has ended."""

@@ -20,7 +20,7 @@ from ._retry import ATTEMPT_TIMEOUT
 from ._running import Running, cut_short, open_blocks
 from ._signal import Signal, isolated, raise_if_fired
 from ._waits import Wait, wait_fields
-from ._work import wait_for_all
+from ._work import is_orderly, wait_for_all
 from .errors import Closed, ClosedAfterBlock, Deadlock, Error, Lost, OutcomeUnknown, SessionLost, WaitTimeout
 
 T = TypeVar("T", bound="Tenure")
@@ -167,7 +167,7 @@ class Tenure(Fenced, Block):
             raise
 
     def _exit(self, raised: BaseException | None) -> None:
-        self._work_left(returned=raised is None)
+        self._work_left(is_orderly(raised))
         if not self._is_collected(raised):
             super()._exit(raised)
 

@@ -19,6 +19,11 @@ def wait_for_all(futures: Iterable[Future[Any]]) -> None:
         end_of(future).wait()
 
 
+def is_orderly(raised: BaseException | None) -> bool:
+    """Reports whether code has ended by itself, and not by an interruption such as a cancellation."""
+    return raised is None or isinstance(raised, Exception)
+
+
 class Work:
     """The futures of one block. Like Signal, it takes no lock."""
 
@@ -31,10 +36,14 @@ class Work:
         self._open[future] = awaited
         future.add_done_callback(lambda _: self._open.pop(future, None))
 
+    def is_open(self) -> bool:
+        return bool(self._open)
+
     def left(self, orderly: bool) -> list[Future[Any]]:
         """Returns what is still queued or running of the work that was open at the first call.
 
-        Unless the code has ended in an `orderly` way, it may have been about to wait for any of it.
+        Unless the code has ended in an `orderly` way, it may have been waiting for any of it: the
+        cancellation of `shield` or `wait` leaves no trace in the tasks that they waited for.
         """
         if self._left is None:
             self._left = [future for future, awaited in self._open.copy().items() if not orderly or awaited()]

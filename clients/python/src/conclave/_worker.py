@@ -16,6 +16,7 @@ from ._method import Req, Res
 from ._signal import Signal, interrupted_by, pause, raise_if_fired, wait_any
 from ._values import number, to_duration
 from ._waits import Wait
+from ._work import Work
 from .errors import Canceled, Error, HandlersAbandoned, LimitExceeded, Lost, Unavailable, WaitTimeout
 
 _MAX_BATCH = 1000
@@ -86,8 +87,10 @@ class Worker:
         self.stopping = Signal()
         self.grace_over = Signal()
         self._abandoned: set[Signal] = set()  # the ends of the handlers
-        self.starved: Callable[[], bool] = lambda: False
-        """Reports whether abandoned handlers occupy all the threads that other handlers need."""
+        self.on_abandon: Callable[[Signal, Work], object] = lambda *_: None
+        self.ready = Signal()
+        """Claims wait for this signal. It is replaced while handlers may have no thread to run on."""
+        self.ready.fire()
         self._started = False
         self._failure: Exception | None = None
 
@@ -114,14 +117,17 @@ class Worker:
         self._failure = self._failure or error
         self.stopping.fire()
 
-    def abandon(self, finished: Signal) -> None:
+    def abandon(self, finished: Signal, work: Work) -> None:
         """Counts a handler that no longer has a slot, until it has finished."""
         self._abandoned.add(finished)
         finished.subscribe(lambda: self._abandoned.discard(finished))
-        count = len(self._abandoned)
-        too_many = count > max(self._concurrency, _MIN_ABANDONED)
-        if (too_many or self.starved()) and not self.stopping.fired:
-            effect = "" if too_many else ", and the default executor has no thread left"
+        if len(self._abandoned) > max(self._concurrency, _MIN_ABANDONED):
+            self.fail_abandoned()
+        self.on_abandon(finished, work)
+
+    def fail_abandoned(self, effect: str = "") -> None:
+        if not self.stopping.fired:
+            count = len(self._abandoned)
             message = (
                 f"{count} handlers of queue {self._queue!r} ignore job.lost{effect}; restart the process"
             )
@@ -147,9 +153,12 @@ class Worker:
         while True:
             raise_if_fired(signals)
             self._running = [run for run in self._running if not run.fired]
-            if (free := self._concurrency - len(self._running)) > 0:
+            if (free := self._concurrency - len(self._running)) <= 0:
+                wait_any((*self._running, *signals))
+            elif (ready := self.ready).fired:
                 return free
-            wait_any((*self._running, *signals))
+            else:
+                wait_any((ready, *signals))
 
     def _claim(self, lease: Lease, free: int) -> None:
         # A claim's time counts from the request, so the request must not wait long.
@@ -190,7 +199,7 @@ class Worker:
         runs = [first]
 
         def ack(request: api.AckJobRequest) -> bool:
-            if self.stopping.fired or lease.core.closing.fired:
+            if self.stopping.fired or lease.core.closing.fired or not self.ready.fired:
                 return False
             both = _AckAndClaim(lease, self._queue, object())  # no cancellation can hit it
             ops: list[api.TxnOp] = [{"ackJob": request}, {"claimJobs": self._request(lease, 1)}]

@@ -5,7 +5,6 @@ wraps `run_in_executor` of each event loop that runs a block. All other calls pa
 """
 
 import asyncio
-import os
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from contextvars import Context
@@ -13,9 +12,7 @@ from functools import partial
 from typing import Any
 
 from .._log import log
-from .._running import Running, open_blocks
-
-_DEFAULT_THREADS = min(32, (os.cpu_count() or 1) + 4)
+from .._running import open_blocks
 
 
 def _is_to_thread(executor: Executor | None, function: object) -> bool:
@@ -24,9 +21,18 @@ def _is_to_thread(executor: Executor | None, function: object) -> bool:
 
 
 def _is_gathered(task: object) -> bool:
-    """Reports whether `gather` has waited for a task. It leaves the others running when one fails."""
-    callbacks = getattr(task, "_callbacks", None) or ()
-    return any(getattr(each, "__qualname__", "").startswith("gather.") for each, _ in callbacks)
+    """Reports whether `gather` has waited for a task. It leaves the others running when one fails.
+
+    The task may be awaited by a child of the `gather`, as that of `wait_for` is in Python 3.11.
+    """
+    chain = [task]
+    for future in chain:
+        for callback, _ in getattr(future, "_callbacks", None) or ():
+            if getattr(callback, "__qualname__", "").startswith("gather."):
+                return True
+            woken = callback.args if isinstance(callback, partial) else [getattr(callback, "__self__", None)]
+            chain.extend(each for each in woken if asyncio.isfuture(each) and each not in chain)
+    return False
 
 
 class ThreadCalls:
@@ -35,7 +41,6 @@ class ThreadCalls:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._submit = loop.run_in_executor
-        self._open: dict[Future[None], list[Running]] = {}
 
     @classmethod
     def of(cls, loop: asyncio.AbstractEventLoop) -> "ThreadCalls":
@@ -67,13 +72,6 @@ class ThreadCalls:
 
         waiter = self._submit(executor, run)
         waiter.add_done_callback(lambda _: call.cancel())  # unless it has started
-        self._open[call] = blocks
-        call.add_done_callback(self._open.pop)
         for block in blocks:
             block.work.add(call, lambda: waiter.cancelled() or _is_gathered(task))
         return waiter
-
-    def exhausted(self) -> bool:
-        """Reports whether the calls of abandoned handlers leave the default executor no thread."""
-        threads = getattr(getattr(self._loop, "_default_executor", None), "_max_workers", _DEFAULT_THREADS)
-        return sum(any(each.abandoned for each in blocks) for blocks in self._open.copy().values()) >= threads

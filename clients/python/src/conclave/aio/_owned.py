@@ -11,6 +11,7 @@ from .._core import Core
 from .._log import log
 from .._running import Running
 from .._values import Seconds, to_timeout
+from .._work import is_orderly
 from ..errors import Error
 from ._bridge import Bridge, fired, run_to_end
 from ._executor import ThreadCalls
@@ -144,9 +145,8 @@ class Block:
                 loss = block._take_interruption(raised) or loss
         _owned.mark_ran(loss or raised)
         ending = _owned.Candidates([block._sync for block in blocks], last)
-        returned = raised is None and not (task and task.cancelling())
         for each in (block._sync for block in blocks if last):
-            if isinstance(each, _owned.Fenced) and not each._work_left(returned):
+            if isinstance(each, _owned.Fenced) and not each._work_left(is_orderly(raised)):
                 each._running.stop()  # at once, because the thread of the release may start late
         await run_to_end(core, lambda: ending._exit(loss or raised))
         if loss is not None:

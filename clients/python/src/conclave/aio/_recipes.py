@@ -1,7 +1,9 @@
 """Queues, schedules, counters, rate limits and balancers."""
 
+import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from contextlib import AbstractAsyncContextManager, nullcontext
+from functools import partial
 
 from .. import _balancer, _counter, _job, _queue, _rate, _schedule
 from .._core import Core
@@ -10,6 +12,7 @@ from .._lease import DEFAULT_TTL
 from .._values import Data, Payload, Seconds
 from ._bridge import Bridge, bridged, run
 from ._owned import Fenced
+from ._starvation import watch_executor
 from ._tasks import Tasks, final_outcome
 
 
@@ -83,7 +86,7 @@ class Queue(Bridge[_queue.Queue]):
             return tasks.run(lambda: within(Job(self._core, job)), job, lambda c: c.follow(job.lost._signal))
 
         tasks, worker = Tasks(self._core), self._sync._worker(handle, concurrency, claim_for, grace, ttl)
-        worker.starved = tasks.thread_calls.exhausted
+        worker.on_abandon = partial(watch_executor, asyncio.get_running_loop(), worker)
         tasks.hurry.subscribe(worker.grace_over.fire)
         await tasks.serve(lambda: worker.run(tasks.stop._signal))
 

@@ -15,7 +15,7 @@ from .._owned import Fenced
 from .._results import adopt, is_future, is_lazy, outcome
 from .._running import Running, Unrunnable
 from .._signal import Signal, Stop
-from .._work import wait_for_all
+from .._work import is_orderly, wait_for_all
 from ..errors import Canceled
 from ._bridge import Background, call_soon, fired
 from ._executor import ThreadCalls
@@ -57,6 +57,10 @@ class Canceler:
             self._last = now()
             self._count += self.task.cancel()
         self.task.get_loop().call_later(self._tick, self._cancel)
+
+    @property
+    def has_canceled(self) -> bool:
+        return self._count > 0
 
     def withdraw(self) -> bool:
         """Takes back its cancellations. Reports whether there were any, and no others."""
@@ -112,15 +116,22 @@ class Tasks:
         """Fires when it is canceled again."""
         self._core = core
         self._loop = asyncio.get_running_loop()
-        self.thread_calls = ThreadCalls.of(self._loop)
-        self._caller = asyncio.current_task()
-        self._cancellations = self._caller.cancelling() if self._caller else 0
+        ThreadCalls.of(self._loop)
+        self._sentinel: asyncio.Task[object] | None = None
         self._context = copy_context()
         self._open: set[Signal] = set()  # the ends of the tasks
 
     async def serve(self, loop: Callable[[], None]) -> None:
         """Runs the loop. A cancellation waits for its shutdown, and a second one only for the tasks."""
-        call = Background(self._core, loop)
+        served = asyncio.Event()
+        self._sentinel = self._loop.create_task(served.wait(), name="conclave-sentinel")
+        try:
+            await self._serve(Background(self._core, loop))
+        finally:
+            if not self._loop.is_closed():
+                served.set()
+
+    async def _serve(self, call: Background[None]) -> None:
         try:
             await fired(call.done)
         except asyncio.CancelledError:
@@ -135,11 +146,15 @@ class Tasks:
             raise
         call.result()
 
-    def _is_stopping(self) -> bool:
-        """Also notices a cancellation that has yet to reach `serve`."""
-        if self._caller is not None and self._caller.cancelling() > self._cancellations:
+    def _is_torn_down(self) -> bool:
+        """Reports whether all tasks were canceled, as by `asyncio.run`, and then stops the loop.
+
+        Only a task without application code can tell: before Python 3.13, a TaskGroup whose child has
+        failed leaves `cancelling()` of its task raised.
+        """
+        if torn_down := self._sentinel is not None and self._sentinel.cancelling() > 0:
             self.stop.set()
-        return self.stop.is_set()
+        return torn_down
 
     def run(self, code: Callable[[], object], owner: Fenced, cancel: Callable[[Canceler], object]) -> object:
         """Runs code as a task, and blocks until it has ended. Returns its result if that has code left.
@@ -147,31 +162,33 @@ class Tasks:
         `cancel` is called on the event loop, to choose the signals that cancel the task.
         """
         running, done, tasks = owner._running, Signal(), list[asyncio.Task[object]]()
-        signaled = Signal()
+        signaled, cancelers = Signal(), list[Canceler]()
 
         async def main() -> object:
-            if owner.lost.is_set():  # the event loop was busy
+            if owner.lost.is_set() or self._is_torn_down():  # the event loop was busy
                 raise asyncio.CancelledError
             running.enter()
-            task, returned = asyncio.current_task(), False
+            raised = None
             try:
-                result = await final_outcome(code())
-                returned = not (task and task.cancelling())
-                return result
+                return await final_outcome(code())
+            except BaseException as error:
+                raised = error
+                raise
             finally:
-                owner._work_left(returned)
+                if self._is_torn_down():
+                    signaled.fire()
+                canceled = signaled.fired or any(each.has_canceled for each in cancelers)
+                owner._work_left(is_orderly(raised) and not canceled)
 
-        def end(task: asyncio.Task[object]) -> None:
-            # asyncio.run cancels all tasks directly. The count alone proves nothing, because a TaskGroup
-            # whose child has failed leaves it raised before Python 3.13.
-            if task.cancelling() and self._is_stopping():
-                signaled.fire()
+        def end(_: object) -> None:
+            self._is_torn_down()  # the task may have been canceled before it started
             done.fire()
 
         def start() -> None:
             tasks.append(task := self._loop.create_task(main(), context=self._context.copy()))
             task.add_done_callback(end)
-            cancel(Canceler(task, running, lambda: self.stop.is_set() or not running.stopped.fired))
+            cancelers.append(Canceler(task, running, lambda: self.stop.is_set() or not running.stopped.fired))
+            cancel(cancelers[0])
 
         self._open.add(done)
         try:
