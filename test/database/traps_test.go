@@ -66,7 +66,10 @@ func frozenHolder(s *scene) {
 		s.Errorf("the successor waited for %v", took)
 	}
 	must(s, s.w.process.Signal(syscall.SIGCONT))
-	s.try(commit).fails(s, "")
+	// The hold is lost and the connection is closed, so the fence may report either.
+	if res := s.try(commit); res.Kind != "stale" {
+		res.fails(s, "")
+	}
 	s.wantCounter(0)
 }
 
