@@ -1,4 +1,5 @@
 import { isIP } from "node:net";
+import { Readable } from "node:stream";
 import { followInstances, type Instance, toInstance } from "./discovery.js";
 import { createError, messageOf, share } from "./errors.js";
 import { type Instance as InstanceMessage, InstanceStatus } from "./gen/conclave/v1/registry_pb.js";
@@ -60,7 +61,9 @@ export class Balancer {
     await this.#awaitList(init.signal ?? undefined);
     const streamed = Symbol.asyncIterator in Object(init.body);
     let sourceFailed = false;
-    if (streamed) init.body = watched(init.body as AsyncIterable<Uint8Array>, () => (sourceFailed = true));
+    // fetch rejects a stream that was read before, but only if it sees that stream.
+    if (streamed && !isUsed(init.body))
+      init.body = watched(init.body as AsyncIterable<Uint8Array>, () => (sourceFailed = true));
     const tried = new Set<string>();
     let replays = isIdempotent(init) ? maxReplays : 0;
     let failure: unknown;
@@ -191,10 +194,14 @@ function isFaultOf(instance: URL, cause: unknown): boolean {
   return syscall !== undefined || /^E(CONNRESET|PIPE|TIMEDOUT)$/.test(code);
 }
 
+function isUsed(body: unknown): boolean {
+  return Object(body).locked === true || Readable.isDisturbed(body as Readable);
+}
+
 /** Passes a body on, and reports a failure of its source, which may look like one of the instance. */
 async function* watched(body: AsyncIterable<Uint8Array>, failed: () => void): AsyncGenerator<Uint8Array> {
   try {
-    yield* body;
+    for await (const chunk of body) if (chunk.length !== 0) yield chunk; // fetch would hang at an empty one
   } catch (error) {
     failed();
     throw error;

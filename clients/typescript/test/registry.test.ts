@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
+import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { InvalidArgumentError, UnavailableError } from "../src/index.js";
 import { failure, freeUrls, TestNode, until } from "./fixture.js";
@@ -138,6 +139,16 @@ test("an instance that resets a streamed request is avoided", async (t) => {
   const { fetch, warnings } = await serve(t, "streams", (request) => request.socket.resetAndDestroy());
   await assert.rejects(fetch("/", { method: "POST", body: new Blob(["text"]).stream(), duplex: "half" }));
   assert.equal((await warnings()).length, 1);
+});
+
+test("a streamed body arrives whole, and only once", async (t) => {
+  const { fetch } = await serve(t, "uploads", (request, response) => void request.pipe(response));
+  const chunks = ["a", "", "b"].map((text) => Buffer.from(text));
+  for (const body of [Readable.from(chunks), Readable.toWeb(Readable.from(chunks))]) {
+    const options = { method: "PUT", body, duplex: "half" } as RequestInit;
+    assert.equal(await (await fetch("/", options)).text(), "ab");
+    await assert.rejects(fetch("/", options), TypeError);
+  }
 });
 
 test("undefined metadata and headers override nothing", async () => {
