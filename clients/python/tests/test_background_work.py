@@ -1,6 +1,7 @@
 """Work that a block did not wait for delays nothing, and only real cancellations and starvation count."""
 
 import asyncio
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from contextvars import Context
@@ -132,3 +133,34 @@ def test_full_executor_fails_only_a_worker_with_abandoned_calls(run, client, wor
         finally:
             work.proceed.set()
             work_of_the_application.proceed.set()
+
+
+def test_gathered_call_whose_timeout_is_due_keeps_the_lock(run, client, work):
+    async def fail_at_the_timeout():
+        await work.running()
+        threading.Event().wait(0.4)  # blocks the event loop past the timeout
+        raise KeyError
+
+    @run
+    async def _(aio_client):
+        with suppress(KeyError):
+            async with aio_client.lock("m"):
+                await asyncio.gather(fail_at_the_timeout(), asyncio.wait_for(asyncio.to_thread(work), 0.3))
+        assert "hold" in mutex(client)
+        work.proceed.set()
+
+
+def test_worker_fails_if_only_its_own_tasks_are_canceled(run, client):
+    client.queue("q").enqueue("job")
+
+    @run
+    async def _(aio_client):
+        caller = asyncio.current_task()
+
+        async def cancel_others(job):
+            for task in asyncio.all_tasks() - {caller, asyncio.current_task()}:
+                if task.get_name() == "conclave-sentinel":
+                    task.cancel()
+
+        with pytest.raises(conclave.Canceled):
+            await aio_client.queue("q").work(cancel_others)

@@ -23,7 +23,8 @@ def _is_to_thread(executor: Executor | None, function: object) -> bool:
 def _is_gathered(task: object) -> bool:
     """Reports whether `gather` has waited for a task. It leaves the others running when one fails.
 
-    The task may be awaited by a child of the `gather`, as that of `wait_for` is in Python 3.11.
+    The task may be awaited by a child of the `gather`, as that of `wait_for` is in Python 3.11. Once that
+    `wait_for` has timed out, the chain is broken before the task is canceled, so that counts too.
     """
     chain = [task]
     for future in chain:
@@ -31,6 +32,10 @@ def _is_gathered(task: object) -> bool:
             if getattr(callback, "__qualname__", "").startswith("gather."):
                 return True
             woken = callback.args if isinstance(callback, partial) else [getattr(callback, "__self__", None)]
+            if getattr(getattr(callback, "func", None), "__name__", "") == "_release_waiter" and any(
+                asyncio.isfuture(each) and each.done() for each in woken
+            ):
+                return True
             chain.extend(each for each in woken if asyncio.isfuture(each) and each not in chain)
     return False
 

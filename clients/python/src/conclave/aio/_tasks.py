@@ -127,6 +127,8 @@ class Tasks:
         self._sentinel = self._loop.create_task(served.wait(), name="conclave-sentinel")
         try:
             await self._serve(Background(self._core, loop))
+            if self._sentinel.cancelling():  # a stop that the caller has not asked for is not a success
+                raise Canceled("stopped, because the event loop's other tasks were canceled")
         finally:
             if not self._loop.is_closed():
                 served.set()
