@@ -86,9 +86,7 @@ func TestLateLeaveKeepsTheNextMembership(t *testing.T) {
 	err := s.Partitions(r.name, 2).Do(r.ctx, func(context.Context, conclave.Partitions) error {
 		return r.Root.Group(r.name).Break(r.ctx, s.ID(), reason, actor)
 	})
-	if err == nil {
-		t.Fatal("leaving succeeded during the outage")
-	}
+	r.must(err) // the function has completed, so the failure to leave is only logged
 	joined := async(func() error {
 		_, err := joinGroup(r, s)
 		return err
@@ -134,8 +132,8 @@ func TestSessionRejoinsOnlyAfterDoHasReturned(t *testing.T) {
 	}
 }
 
-// Do returns the error of its function, so the caller would not learn that the session is still a member.
-func TestDeniedLeaveLosesTheSession(t *testing.T) {
+// Promise R10: a member leaves even if it has lost the permission to join.
+func TestLeaveWithoutAPermission(t *testing.T) {
 	r := newRig(t, false)
 	user := profile.NamedUser("denied-leave", profile.JoinPartitions)
 	r.must(user.Create(r.ctx, r.Root))
@@ -148,7 +146,9 @@ func TestDeniedLeaveLosesTheSession(t *testing.T) {
 		r.must(r.Root.RevokeRole(r.ctx, user.Name, user.Name))
 		return io.EOF
 	})
-	if cause := context.Cause(s.Context()); !errors.Is(err, io.EOF) || !errors.Is(cause, conclave.ErrSessionLost) {
-		t.Errorf("Do returned %v; the session ended with %v", err, cause)
+	group, failed := r.Root.Group(r.name).Info(r.ctx)
+	r.must(failed)
+	if cause := context.Cause(s.Context()); !errors.Is(err, io.EOF) || cause != nil || group.Size != 0 {
+		t.Errorf("Do returned %v; the session ended with %v; the group has %d members", err, cause, group.Size)
 	}
 }
