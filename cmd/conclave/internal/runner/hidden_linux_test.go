@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/pause"
 )
 
 // With EXIT_MAIN_THREAD, the test binary is a process that runs without its main thread, and then prints a line.
@@ -20,11 +21,11 @@ func init() {
 		return
 	}
 	go func() {
-		for stat := []byte(nil); !strings.Contains(string(stat), ") Z "); time.Sleep(time.Millisecond) {
+		for stat := []byte(nil); !strings.Contains(string(stat), ") Z "); pause.For(context.Background(), time.Millisecond) {
 			stat, _ = os.ReadFile("/proc/self/stat")
 		}
 		fmt.Println("running")
-		time.Sleep(waitTimeout)
+		pause.For(context.Background(), waitTimeout) // until the test terminates it
 		os.Exit(0)
 	}()
 	_, _, _ = syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0) // init runs on the main thread
