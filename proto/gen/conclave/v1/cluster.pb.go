@@ -26,7 +26,9 @@ type BackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The backup counts as a success only with BackupService.ConfirmBackup. Otherwise it counts
 	// once it is sent.
-	WillConfirm   bool `protobuf:"varint,1,opt,name=will_confirm,json=willConfirm,proto3" json:"will_confirm,omitempty"`
+	WillConfirm bool `protobuf:"varint,1,opt,name=will_confirm,json=willConfirm,proto3" json:"will_confirm,omitempty"`
+	// The newest version of the backup file that the client can read. 0 means 1.
+	FileVersion   uint32 `protobuf:"varint,2,opt,name=file_version,json=fileVersion,proto3" json:"file_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -68,6 +70,13 @@ func (x *BackupRequest) GetWillConfirm() bool {
 	return false
 }
 
+func (x *BackupRequest) GetFileVersion() uint32 {
+	if x != nil {
+		return x.FileVersion
+	}
+	return 0
+}
+
 type BackupNamespaceRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -77,7 +86,9 @@ type BackupNamespaceRequest struct {
 	WillConfirm bool `protobuf:"varint,3,opt,name=will_confirm,json=willConfirm,proto3" json:"will_confirm,omitempty"`
 	// Read the most complete reachable replica, which needs no quorum of the namespace's shard. The
 	// backup may lack acknowledged writes, and contain unacknowledged ones.
-	Rescue        bool `protobuf:"varint,4,opt,name=rescue,proto3" json:"rescue,omitempty"`
+	Rescue bool `protobuf:"varint,4,opt,name=rescue,proto3" json:"rescue,omitempty"`
+	// As in BackupRequest.
+	FileVersion   uint32 `protobuf:"varint,5,opt,name=file_version,json=fileVersion,proto3" json:"file_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +149,13 @@ func (x *BackupNamespaceRequest) GetRescue() bool {
 		return x.Rescue
 	}
 	return false
+}
+
+func (x *BackupNamespaceRequest) GetFileVersion() uint32 {
+	if x != nil {
+		return x.FileVersion
+	}
+	return 0
 }
 
 // BackupResponse has the next bytes of a backup. The format is in docs/disk-format.md.
@@ -1648,14 +1666,16 @@ var File_conclave_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x19conclave/v1/cluster.proto\x12\vconclave.v1\x1a\x1egoogle/protobuf/duration.proto\"2\n" +
+	"\x19conclave/v1/cluster.proto\x12\vconclave.v1\x1a\x1egoogle/protobuf/duration.proto\"U\n" +
 	"\rBackupRequest\x12!\n" +
-	"\fwill_confirm\x18\x01 \x01(\bR\vwillConfirm\"\x96\x01\n" +
+	"\fwill_confirm\x18\x01 \x01(\bR\vwillConfirm\x12!\n" +
+	"\ffile_version\x18\x02 \x01(\rR\vfileVersion\"\xb9\x01\n" +
 	"\x16BackupNamespaceRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12#\n" +
 	"\rfrom_revision\x18\x02 \x01(\x03R\ffromRevision\x12!\n" +
 	"\fwill_confirm\x18\x03 \x01(\bR\vwillConfirm\x12\x16\n" +
-	"\x06rescue\x18\x04 \x01(\bR\x06rescue\"B\n" +
+	"\x06rescue\x18\x04 \x01(\bR\x06rescue\x12!\n" +
+	"\ffile_version\x18\x05 \x01(\rR\vfileVersion\"B\n" +
 	"\x0eBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1c\n" +
 	"\tremaining\x18\x02 \x01(\x03R\tremaining\"K\n" +

@@ -51,6 +51,11 @@ func (m *BackupRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FileVersion != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FileVersion))
+		i--
+		dAtA[i] = 0x10
+	}
 	if m.WillConfirm {
 		i--
 		if m.WillConfirm {
@@ -93,6 +98,11 @@ func (m *BackupNamespaceRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.FileVersion != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FileVersion))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.Rescue {
 		i--
@@ -1472,6 +1482,9 @@ func (m *BackupRequest) SizeVT() (n int) {
 	if m.WillConfirm {
 		n += 2
 	}
+	if m.FileVersion != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FileVersion))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1494,6 +1507,9 @@ func (m *BackupNamespaceRequest) SizeVT() (n int) {
 	}
 	if m.Rescue {
 		n += 2
+	}
+	if m.FileVersion != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FileVersion))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2058,6 +2074,25 @@ func (m *BackupRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.WillConfirm = bool(v != 0)
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FileVersion", wireType)
+			}
+			m.FileVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FileVersion |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2200,6 +2235,25 @@ func (m *BackupNamespaceRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Rescue = bool(v != 0)
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FileVersion", wireType)
+			}
+			m.FileVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FileVersion |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5377,6 +5431,25 @@ func (m *BackupRequest) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.WillConfirm = bool(v != 0)
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FileVersion", wireType)
+			}
+			m.FileVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FileVersion |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5523,6 +5596,25 @@ func (m *BackupNamespaceRequest) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Rescue = bool(v != 0)
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FileVersion", wireType)
+			}
+			m.FileVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FileVersion |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

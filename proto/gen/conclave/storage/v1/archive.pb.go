@@ -506,7 +506,9 @@ type BackupHeader struct {
 	MadeMs  int64  `protobuf:"varint,3,opt,name=made_ms,json=madeMs,proto3" json:"made_ms,omitempty"`
 	Program string `protobuf:"bytes,4,opt,name=program,proto3" json:"program,omitempty"`
 	// The only namespace in the backup; absent if it has the whole cluster.
-	Namespace     *BackupNamespace `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Namespace *BackupNamespace `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The active command format of the cluster. Releases before 0.5.0 omit it.
+	CommandFormat uint32 `protobuf:"varint,6,opt,name=command_format,json=commandFormat,proto3" json:"command_format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -574,6 +576,13 @@ func (x *BackupHeader) GetNamespace() *BackupNamespace {
 		return x.Namespace
 	}
 	return nil
+}
+
+func (x *BackupHeader) GetCommandFormat() uint32 {
+	if x != nil {
+		return x.CommandFormat
+	}
+	return 0
 }
 
 type BackupNamespace struct {
@@ -711,14 +720,15 @@ const file_conclave_storage_v1_archive_proto_rawDesc = "" +
 	"\x0eArchiveTrailer\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\x04R\x04keys\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x12\n" +
-	"\x04hash\x18\x03 \x01(\x06R\x04hash\"\xc1\x01\n" +
+	"\x04hash\x18\x03 \x01(\x06R\x04hash\"\xe8\x01\n" +
 	"\fBackupHeader\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x1b\n" +
 	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\x12\x17\n" +
 	"\amade_ms\x18\x03 \x01(\x03R\x06madeMs\x12\x18\n" +
 	"\aprogram\x18\x04 \x01(\tR\aprogram\x12B\n" +
-	"\tnamespace\x18\x05 \x01(\v2$.conclave.storage.v1.BackupNamespaceR\tnamespace\"\xcf\x01\n" +
+	"\tnamespace\x18\x05 \x01(\v2$.conclave.storage.v1.BackupNamespaceR\tnamespace\x12%\n" +
+	"\x0ecommand_format\x18\x06 \x01(\rR\rcommandFormat\"\xcf\x01\n" +
 	"\x0fBackupNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x1c\n" +

@@ -207,6 +207,7 @@ func (m *BackupHeader) CloneVT() *BackupHeader {
 	r.MadeMs = m.MadeMs
 	r.Program = m.Program
 	r.Namespace = m.Namespace.CloneVT()
+	r.CommandFormat = m.CommandFormat
 	if rhs := m.ShardIds; rhs != nil {
 		tmpContainer := make([]uint64, len(rhs))
 		copy(tmpContainer, rhs)
@@ -521,6 +522,9 @@ func (this *BackupHeader) EqualVT(that *BackupHeader) bool {
 		return false
 	}
 	if !this.Namespace.EqualVT(that.Namespace) {
+		return false
+	}
+	if this.CommandFormat != that.CommandFormat {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -1024,6 +1028,11 @@ func (m *BackupHeader) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CommandFormat != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CommandFormat))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Namespace != nil {
 		size, err := m.Namespace.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -1355,6 +1364,9 @@ func (m *BackupHeader) SizeVT() (n int) {
 	if m.Namespace != nil {
 		l = m.Namespace.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.CommandFormat != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.CommandFormat))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2614,6 +2626,25 @@ func (m *BackupHeader) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CommandFormat", wireType)
+			}
+			m.CommandFormat = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CommandFormat |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4083,6 +4114,25 @@ func (m *BackupHeader) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CommandFormat", wireType)
+			}
+			m.CommandFormat = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CommandFormat |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
