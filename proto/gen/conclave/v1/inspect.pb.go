@@ -3460,11 +3460,14 @@ type MemberView struct {
 	// The other fields are absent if the member is unreachable, or its version does not report them.
 	Shards []*ShardStatus `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`
 	// How many log entries it is behind the most advanced member, in its worst shard.
-	Lag           uint64               `protobuf:"varint,3,opt,name=lag,proto3" json:"lag,omitempty"`
-	Uptime        *durationpb.Duration `protobuf:"bytes,4,opt,name=uptime,proto3" json:"uptime,omitempty"`
-	FreeBytes     *int64               `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Lag       uint64               `protobuf:"varint,3,opt,name=lag,proto3" json:"lag,omitempty"`
+	Uptime    *durationpb.Duration `protobuf:"bytes,4,opt,name=uptime,proto3" json:"uptime,omitempty"`
+	FreeBytes *int64               `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"`
+	// How much its state may grow in memory and on disk before it rejects writes. Absent without a limit.
+	AvailableMemoryBytes *int64 `protobuf:"varint,6,opt,name=available_memory_bytes,json=availableMemoryBytes,proto3,oneof" json:"available_memory_bytes,omitempty"`
+	AvailableDiskBytes   *int64 `protobuf:"varint,7,opt,name=available_disk_bytes,json=availableDiskBytes,proto3,oneof" json:"available_disk_bytes,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *MemberView) Reset() {
@@ -3528,6 +3531,20 @@ func (x *MemberView) GetUptime() *durationpb.Duration {
 func (x *MemberView) GetFreeBytes() int64 {
 	if x != nil && x.FreeBytes != nil {
 		return *x.FreeBytes
+	}
+	return 0
+}
+
+func (x *MemberView) GetAvailableMemoryBytes() int64 {
+	if x != nil && x.AvailableMemoryBytes != nil {
+		return *x.AvailableMemoryBytes
+	}
+	return 0
+}
+
+func (x *MemberView) GetAvailableDiskBytes() int64 {
+	if x != nil && x.AvailableDiskBytes != nil {
+		return *x.AvailableDiskBytes
 	}
 	return 0
 }
@@ -3916,7 +3933,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"has_quorum\x18\x06 \x01(\bR\thasQuorum\x12-\n" +
 	"\x12tolerated_failures\x18\a \x01(\x05R\x11toleratedFailures\x12\x1a\n" +
 	"\bproblems\x18\b \x03(\tR\bproblems\x12\x1a\n" +
-	"\bwarnings\x18\t \x03(\tR\bwarnings\"\xe3\x01\n" +
+	"\bwarnings\x18\t \x03(\tR\bwarnings\"\x89\x03\n" +
 	"\n" +
 	"MemberView\x12+\n" +
 	"\x06member\x18\x01 \x01(\v2\x13.conclave.v1.MemberR\x06member\x120\n" +
@@ -3924,8 +3941,12 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\x03lag\x18\x03 \x01(\x04R\x03lag\x121\n" +
 	"\x06uptime\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06uptime\x12\"\n" +
 	"\n" +
-	"free_bytes\x18\x05 \x01(\x03H\x00R\tfreeBytes\x88\x01\x01B\r\n" +
-	"\v_free_bytes\"\x17\n" +
+	"free_bytes\x18\x05 \x01(\x03H\x00R\tfreeBytes\x88\x01\x01\x129\n" +
+	"\x16available_memory_bytes\x18\x06 \x01(\x03H\x01R\x14availableMemoryBytes\x88\x01\x01\x125\n" +
+	"\x14available_disk_bytes\x18\a \x01(\x03H\x02R\x12availableDiskBytes\x88\x01\x01B\r\n" +
+	"\v_free_bytesB\x19\n" +
+	"\x17_available_memory_bytesB\x17\n" +
+	"\x15_available_disk_bytes\"\x17\n" +
 	"\x15GetPermissionsRequest\"\xb4\x01\n" +
 	"\x16GetPermissionsResponse\x12!\n" +
 	"\fauth_enabled\x18\x01 \x01(\bR\vauthEnabled\x12\x12\n" +

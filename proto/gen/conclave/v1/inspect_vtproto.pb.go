@@ -3069,6 +3069,16 @@ func (m *MemberView) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AvailableDiskBytes != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.AvailableDiskBytes))
+		i--
+		dAtA[i] = 0x38
+	}
+	if m.AvailableMemoryBytes != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.AvailableMemoryBytes))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.FreeBytes != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.FreeBytes))
 		i--
@@ -4508,6 +4518,12 @@ func (m *MemberView) SizeVT() (n int) {
 	}
 	if m.FreeBytes != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.FreeBytes))
+	}
+	if m.AvailableMemoryBytes != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.AvailableMemoryBytes))
+	}
+	if m.AvailableDiskBytes != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.AvailableDiskBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -12145,6 +12161,46 @@ func (m *MemberView) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.FreeBytes = &v
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AvailableMemoryBytes", wireType)
+			}
+			var v int64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AvailableMemoryBytes = &v
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AvailableDiskBytes", wireType)
+			}
+			var v int64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AvailableDiskBytes = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -20154,6 +20210,46 @@ func (m *MemberView) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.FreeBytes = &v
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AvailableMemoryBytes", wireType)
+			}
+			var v int64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AvailableMemoryBytes = &v
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AvailableDiskBytes", wireType)
+			}
+			var v int64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AvailableDiskBytes = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -927,8 +927,10 @@ func (x *AckJobRequest) GetResult() *Value {
 }
 
 type AckJobResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The job is finished, but a disk limit or size quota left no space for its result.
+	ResultDropped bool `protobuf:"varint,2,opt,name=result_dropped,json=resultDropped,proto3" json:"result_dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -968,6 +970,13 @@ func (x *AckJobResponse) GetRevision() int64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *AckJobResponse) GetResultDropped() bool {
+	if x != nil {
+		return x.ResultDropped
+	}
+	return false
 }
 
 type NackJobRequest struct {
@@ -2869,9 +2878,10 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x05queue\x18\x03 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x04 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x05 \x01(\x03R\areceipt\x12*\n" +
-	"\x06result\x18\x06 \x01(\v2\x12.conclave.v1.ValueR\x06result\",\n" +
+	"\x06result\x18\x06 \x01(\v2\x12.conclave.v1.ValueR\x06result\"S\n" +
 	"\x0eAckJobResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\"\xaa\x02\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\x12%\n" +
+	"\x0eresult_dropped\x18\x02 \x01(\bR\rresultDropped\"\xaa\x02\n" +
 	"\x0eNackJobRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +

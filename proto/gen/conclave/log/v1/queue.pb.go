@@ -715,11 +715,13 @@ func (*ExtendClaimResult) Descriptor() ([]byte, []int) {
 
 // AckJob finishes a job.
 type AckJob struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Queue         string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	JobId         uint64                 `protobuf:"varint,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
-	Receipt       int64                  `protobuf:"varint,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	Result        []byte                 `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Queue   string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	JobId   uint64                 `protobuf:"varint,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Receipt int64                  `protobuf:"varint,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	Result  []byte                 `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
+	// The leader has removed the result at a limit.
+	ResultDropped bool `protobuf:"varint,5,opt,name=result_dropped,json=resultDropped,proto3" json:"result_dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -782,8 +784,16 @@ func (x *AckJob) GetResult() []byte {
 	return nil
 }
 
+func (x *AckJob) GetResultDropped() bool {
+	if x != nil {
+		return x.ResultDropped
+	}
+	return false
+}
+
 type AckJobResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	ResultDropped bool                   `protobuf:"varint,1,opt,name=result_dropped,json=resultDropped,proto3" json:"result_dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -818,6 +828,13 @@ func (*AckJobResult) Descriptor() ([]byte, []int) {
 	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{8}
 }
 
+func (x *AckJobResult) GetResultDropped() bool {
+	if x != nil {
+		return x.ResultDropped
+	}
+	return false
+}
+
 // NackJob returns a job to the queue as failed.
 type NackJob struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -828,8 +845,10 @@ type NackJob struct {
 	DelayMs int64  `protobuf:"varint,4,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`
 	Reason  string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The job did not fail: the attempt does not count, and there is no back-off.
-	NotFailed     bool   `protobuf:"varint,6,opt,name=not_failed,json=notFailed,proto3" json:"not_failed,omitempty"`
-	Stack         string `protobuf:"bytes,7,opt,name=stack,proto3" json:"stack,omitempty"`
+	NotFailed bool   `protobuf:"varint,6,opt,name=not_failed,json=notFailed,proto3" json:"not_failed,omitempty"`
+	Stack     string `protobuf:"bytes,7,opt,name=stack,proto3" json:"stack,omitempty"`
+	// Set by the leader at a limit: the attempt replaces the oldest one in the job's history.
+	AtLimit       bool `protobuf:"varint,8,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -911,6 +930,13 @@ func (x *NackJob) GetStack() string {
 		return x.Stack
 	}
 	return ""
+}
+
+func (x *NackJob) GetAtLimit() bool {
+	if x != nil {
+		return x.AtLimit
+	}
+	return false
 }
 
 type NackJobResult struct {
@@ -2587,13 +2613,15 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x19\n" +
 	"\bclaim_ms\x18\x04 \x01(\x03R\aclaimMs\x12\x12\n" +
 	"\x04note\x18\x05 \x01(\tR\x04note\"\x13\n" +
-	"\x11ExtendClaimResult\"g\n" +
+	"\x11ExtendClaimResult\"\x98\x01\n" +
 	"\x06AckJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x16\n" +
-	"\x06result\x18\x04 \x01(\fR\x06result\"\x0e\n" +
-	"\fAckJobResult\"\xcc\x01\n" +
+	"\x06result\x18\x04 \x01(\fR\x06result\x12/\n" +
+	"\x0eresult_dropped\x18\x05 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\rresultDropped\"5\n" +
+	"\fAckJobResult\x12%\n" +
+	"\x0eresult_dropped\x18\x01 \x01(\bR\rresultDropped\"\xf1\x01\n" +
 	"\aNackJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -2602,7 +2630,8 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12'\n" +
 	"\n" +
 	"not_failed\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\tnotFailed\x12\x1e\n" +
-	"\x05stack\x18\a \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x05stack\"#\n" +
+	"\x05stack\x18\a \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x05stack\x12#\n" +
+	"\bat_limit\x18\b \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\aatLimit\"#\n" +
 	"\rNackJobResult\x12\x12\n" +
 	"\x04dead\x18\x01 \x01(\bR\x04dead\"\x92\x01\n" +
 	"\aBuryJob\x12\x14\n" +

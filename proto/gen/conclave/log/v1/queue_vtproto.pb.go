@@ -210,6 +210,7 @@ func (m *AckJob) CloneVT() *AckJob {
 	r.Queue = m.Queue
 	r.JobId = m.JobId
 	r.Receipt = m.Receipt
+	r.ResultDropped = m.ResultDropped
 	if rhs := m.Result; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -231,6 +232,7 @@ func (m *AckJobResult) CloneVT() *AckJobResult {
 		return (*AckJobResult)(nil)
 	}
 	r := new(AckJobResult)
+	r.ResultDropped = m.ResultDropped
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -254,6 +256,7 @@ func (m *NackJob) CloneVT() *NackJob {
 	r.Reason = m.Reason
 	r.NotFailed = m.NotFailed
 	r.Stack = m.Stack
+	r.AtLimit = m.AtLimit
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -1091,6 +1094,9 @@ func (this *AckJob) EqualVT(that *AckJob) bool {
 	if string(this.Result) != string(that.Result) {
 		return false
 	}
+	if this.ResultDropped != that.ResultDropped {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -1105,6 +1111,9 @@ func (this *AckJobResult) EqualVT(that *AckJobResult) bool {
 	if this == that {
 		return true
 	} else if this == nil || that == nil {
+		return false
+	}
+	if this.ResultDropped != that.ResultDropped {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -1142,6 +1151,9 @@ func (this *NackJob) EqualVT(that *NackJob) bool {
 		return false
 	}
 	if this.Stack != that.Stack {
+		return false
+	}
+	if this.AtLimit != that.AtLimit {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -2403,6 +2415,16 @@ func (m *AckJob) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ResultDropped {
+		i--
+		if m.ResultDropped {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
+	}
 	if len(m.Result) > 0 {
 		i -= len(m.Result)
 		copy(dAtA[i:], m.Result)
@@ -2460,6 +2482,16 @@ func (m *AckJobResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ResultDropped {
+		i--
+		if m.ResultDropped {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x8
+	}
 	return len(dAtA) - i, nil
 }
 
@@ -2492,6 +2524,16 @@ func (m *NackJob) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.AtLimit {
+		i--
+		if m.AtLimit {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
 	}
 	if len(m.Stack) > 0 {
 		i -= len(m.Stack)
@@ -4227,6 +4269,9 @@ func (m *AckJob) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.ResultDropped {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4237,6 +4282,9 @@ func (m *AckJobResult) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
+	if m.ResultDropped {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4270,6 +4318,9 @@ func (m *NackJob) SizeVT() (n int) {
 	l = len(m.Stack)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.AtLimit {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6543,6 +6594,26 @@ func (m *AckJob) UnmarshalVT(dAtA []byte) error {
 				m.Result = []byte{}
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ResultDropped", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ResultDropped = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6594,6 +6665,26 @@ func (m *AckJobResult) UnmarshalVT(dAtA []byte) error {
 			return fmt.Errorf("proto: AckJobResult: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
+		case 1:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ResultDropped", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ResultDropped = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6818,6 +6909,26 @@ func (m *NackJob) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Stack = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AtLimit", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AtLimit = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -12093,6 +12204,26 @@ func (m *AckJob) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.Result = dAtA[iNdEx:postIndex]
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ResultDropped", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ResultDropped = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -12144,6 +12275,26 @@ func (m *AckJobResult) UnmarshalVTUnsafe(dAtA []byte) error {
 			return fmt.Errorf("proto: AckJobResult: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
+		case 1:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ResultDropped", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ResultDropped = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -12380,6 +12531,26 @@ func (m *NackJob) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.Stack = stringValue
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AtLimit", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AtLimit = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

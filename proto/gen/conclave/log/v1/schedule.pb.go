@@ -669,7 +669,9 @@ type FireSchedule struct {
 	LastMissedMs int64 `protobuf:"varint,9,opt,name=last_missed_ms,json=lastMissedMs,proto3" json:"last_missed_ms,omitempty"`
 	// Above 0: add no job, but give the expression its crontab meaning after this time. next_ms is
 	// the first such time. The schedule may be paused.
-	ConvertMs     int64 `protobuf:"varint,10,opt,name=convert_ms,json=convertMs,proto3" json:"convert_ms,omitempty"`
+	ConvertMs int64 `protobuf:"varint,10,opt,name=convert_ms,json=convertMs,proto3" json:"convert_ms,omitempty"`
+	// The namespace is at a limit: a time stays due while the schedule's last job is stored.
+	AtLimit       bool `protobuf:"varint,15,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -774,6 +776,13 @@ func (x *FireSchedule) GetConvertMs() int64 {
 	return 0
 }
 
+func (x *FireSchedule) GetAtLimit() bool {
+	if x != nil {
+		return x.AtLimit
+	}
+	return false
+}
+
 type FireScheduleResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	JobIds        []uint64               `protobuf:"varint,1,rep,packed,name=job_ids,json=jobIds,proto3" json:"job_ids,omitempty"`
@@ -858,7 +867,7 @@ const file_conclave_log_v1_schedule_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\fonly_version\x18\x02 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\vonlyVersion\"*\n" +
 	"\x11RunScheduleResult\x12\x15\n" +
-	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\"\xc2\x02\n" +
+	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\"\xe7\x02\n" +
 	"\fFireSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x15\n" +
@@ -871,7 +880,8 @@ const file_conclave_log_v1_schedule_proto_rawDesc = "" +
 	"\x0elast_missed_ms\x18\t \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\aR\flastMissedMs\x12'\n" +
 	"\n" +
 	"convert_ms\x18\n" +
-	" \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\aR\tconvertMs\"-\n" +
+	" \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\aR\tconvertMs\x12#\n" +
+	"\bat_limit\x18\x0f \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\aatLimit\"-\n" +
 	"\x12FireScheduleResult\x12\x17\n" +
 	"\ajob_ids\x18\x01 \x03(\x04R\x06jobIds*A\n" +
 	"\x06Missed\x12\x16\n" +

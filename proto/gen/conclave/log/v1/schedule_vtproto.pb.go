@@ -219,6 +219,7 @@ func (m *FireSchedule) CloneVT() *FireSchedule {
 	r.Missed = m.Missed
 	r.LastMissedMs = m.LastMissedMs
 	r.ConvertMs = m.ConvertMs
+	r.AtLimit = m.AtLimit
 	if rhs := m.TimesMs; rhs != nil {
 		tmpContainer := make([]int64, len(rhs))
 		copy(tmpContainer, rhs)
@@ -531,6 +532,9 @@ func (this *FireSchedule) EqualVT(that *FireSchedule) bool {
 		return false
 	}
 	if this.ConvertMs != that.ConvertMs {
+		return false
+	}
+	if this.AtLimit != that.AtLimit {
 		return false
 	}
 	return string(this.unknownFields) == string(that.unknownFields)
@@ -1109,6 +1113,16 @@ func (m *FireSchedule) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AtLimit {
+		i--
+		if m.AtLimit {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x78
+	}
 	if m.ConvertMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ConvertMs))
 		i--
@@ -1463,6 +1477,9 @@ func (m *FireSchedule) SizeVT() (n int) {
 	}
 	if m.ConvertMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ConvertMs))
+	}
+	if m.AtLimit {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2904,6 +2921,26 @@ func (m *FireSchedule) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AtLimit", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AtLimit = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4508,6 +4545,26 @@ func (m *FireSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AtLimit", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AtLimit = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
