@@ -44,7 +44,9 @@ type ScheduleInfo struct {
 	Missed         int64 `protobuf:"varint,14,opt,name=missed,proto3" json:"missed,omitempty"`
 	LastMissedMs   int64 `protobuf:"varint,15,opt,name=last_missed_ms,json=lastMissedMs,proto3" json:"last_missed_ms,omitempty"`
 	// The unfinished jobs of a schedule that is alone. Only GetSchedule sets it.
-	BlockedBy     []*v1.ScheduledJob `protobuf:"bytes,16,rep,name=blocked_by,json=blockedBy,proto3" json:"blocked_by,omitempty"`
+	BlockedBy []*v1.ScheduledJob `protobuf:"bytes,16,rep,name=blocked_by,json=blockedBy,proto3" json:"blocked_by,omitempty"`
+	// As in ScheduleRecord.
+	RewoundFromMs int64 `protobuf:"varint,17,opt,name=rewound_from_ms,json=rewoundFromMs,proto3" json:"rewound_from_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -189,6 +191,13 @@ func (x *ScheduleInfo) GetBlockedBy() []*v1.ScheduledJob {
 		return x.BlockedBy
 	}
 	return nil
+}
+
+func (x *ScheduleInfo) GetRewoundFromMs() int64 {
+	if x != nil {
+		return x.RewoundFromMs
+	}
+	return 0
 }
 
 // GetSchedule is a query for one schedule.
@@ -504,7 +513,7 @@ var File_conclave_query_v1_schedule_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_schedule_proto_rawDesc = "" +
 	"\n" +
-	" conclave/query/v1/schedule.proto\x12\x11conclave.query.v1\x1a\x1econclave/log/v1/schedule.proto\x1a\x1cconclave/query/v1/auth.proto\"\x86\x04\n" +
+	" conclave/query/v1/schedule.proto\x12\x11conclave.query.v1\x1a\x1econclave/log/v1/schedule.proto\x1a\x1cconclave/query/v1/auth.proto\"\xae\x04\n" +
 	"\fScheduleInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bschedule\x18\x02 \x01(\v2\x19.conclave.log.v1.ScheduleR\bschedule\x12\x18\n" +
@@ -523,7 +532,8 @@ const file_conclave_query_v1_schedule_proto_rawDesc = "" +
 	"\x06missed\x18\x0e \x01(\x03R\x06missed\x12$\n" +
 	"\x0elast_missed_ms\x18\x0f \x01(\x03R\flastMissedMs\x12<\n" +
 	"\n" +
-	"blocked_by\x18\x10 \x03(\v2\x1d.conclave.log.v1.ScheduledJobR\tblockedBy\"!\n" +
+	"blocked_by\x18\x10 \x03(\v2\x1d.conclave.log.v1.ScheduledJobR\tblockedBy\x12&\n" +
+	"\x0frewound_from_ms\x18\x11 \x01(\x03R\rrewoundFromMs\"!\n" +
 	"\vGetSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"P\n" +
 	"\x11GetScheduleResult\x12;\n" +

@@ -50,6 +50,13 @@ func (m *ScheduleInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.RewoundFromMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RewoundFromMs))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x88
+	}
 	if len(m.BlockedBy) > 0 {
 		for iNdEx := len(m.BlockedBy) - 1; iNdEx >= 0; iNdEx-- {
 			if vtmsg, ok := interface{}(m.BlockedBy[iNdEx]).(interface {
@@ -544,6 +551,9 @@ func (m *ScheduleInfo) SizeVT() (n int) {
 			}
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.RewoundFromMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.RewoundFromMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1062,6 +1072,25 @@ func (m *ScheduleInfo) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			iNdEx = postIndex
+		case 17:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RewoundFromMs", wireType)
+			}
+			m.RewoundFromMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RewoundFromMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -47,8 +47,11 @@ type ScheduleRecord struct {
 	// The jobs that were unfinished at the last check, oldest first.
 	Unfinished []*v1.ScheduledJob `protobuf:"bytes,12,rep,name=unfinished,proto3" json:"unfinished,omitempty"`
 	// The number of times that the missed policy dropped, and the last of them.
-	Missed        int64 `protobuf:"varint,13,opt,name=missed,proto3" json:"missed,omitempty"`
-	LastMissedMs  int64 `protobuf:"varint,14,opt,name=last_missed_ms,json=lastMissedMs,proto3" json:"last_missed_ms,omitempty"`
+	Missed       int64 `protobuf:"varint,13,opt,name=missed,proto3" json:"missed,omitempty"`
+	LastMissedMs int64 `protobuf:"varint,14,opt,name=last_missed_ms,json=lastMissedMs,proto3" json:"last_missed_ms,omitempty"`
+	// From command format 15: the latest due_ms that was moved back with the clock, until due_ms
+	// reaches it again.
+	RewoundFromMs int64 `protobuf:"varint,15,opt,name=rewound_from_ms,json=rewoundFromMs,proto3" json:"rewound_from_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -181,6 +184,13 @@ func (x *ScheduleRecord) GetLastMissedMs() int64 {
 	return 0
 }
 
+func (x *ScheduleRecord) GetRewoundFromMs() int64 {
+	if x != nil {
+		return x.RewoundFromMs
+	}
+	return 0
+}
+
 // OrphanedJobsRecord lists the unfinished jobs of deleted schedules, oldest first. A new schedule
 // with the same name adopts them.
 type OrphanedJobsRecord struct {
@@ -283,7 +293,7 @@ var File_conclave_storage_v1_schedule_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_schedule_proto_rawDesc = "" +
 	"\n" +
-	"\"conclave/storage/v1/schedule.proto\x12\x13conclave.storage.v1\x1a\x1econclave/log/v1/schedule.proto\"\xd3\x03\n" +
+	"\"conclave/storage/v1/schedule.proto\x12\x13conclave.storage.v1\x1a\x1econclave/log/v1/schedule.proto\"\xfb\x03\n" +
 	"\x0eScheduleRecord\x125\n" +
 	"\bschedule\x18\x01 \x01(\v2\x19.conclave.log.v1.ScheduleR\bschedule\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x15\n" +
@@ -301,7 +311,8 @@ const file_conclave_storage_v1_schedule_proto_rawDesc = "" +
 	"unfinished\x18\f \x03(\v2\x1d.conclave.log.v1.ScheduledJobR\n" +
 	"unfinished\x12\x16\n" +
 	"\x06missed\x18\r \x01(\x03R\x06missed\x12$\n" +
-	"\x0elast_missed_ms\x18\x0e \x01(\x03R\flastMissedMs\"J\n" +
+	"\x0elast_missed_ms\x18\x0e \x01(\x03R\flastMissedMs\x12&\n" +
+	"\x0frewound_from_ms\x18\x0f \x01(\x03R\rrewoundFromMs\"J\n" +
 	"\x12OrphanedJobsRecord\x124\n" +
 	"\x04jobs\x18\x01 \x03(\v2 .conclave.storage.v1.OrphanedJobR\x04jobs\"Z\n" +
 	"\vOrphanedJob\x12\x1a\n" +

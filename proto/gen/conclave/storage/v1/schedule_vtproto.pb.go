@@ -38,6 +38,7 @@ func (m *ScheduleRecord) CloneVT() *ScheduleRecord {
 	r.CrontabSinceMs = m.CrontabSinceMs
 	r.Missed = m.Missed
 	r.LastMissedMs = m.LastMissedMs
+	r.RewoundFromMs = m.RewoundFromMs
 	if rhs := m.Schedule; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Schedule }); ok {
 			r.Schedule = vtpb.CloneVT()
@@ -184,6 +185,9 @@ func (this *ScheduleRecord) EqualVT(that *ScheduleRecord) bool {
 	if this.LastMissedMs != that.LastMissedMs {
 		return false
 	}
+	if this.RewoundFromMs != that.RewoundFromMs {
+		return false
+	}
 	return string(this.unknownFields) == string(that.unknownFields)
 }
 
@@ -282,6 +286,11 @@ func (m *ScheduleRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.RewoundFromMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RewoundFromMs))
+		i--
+		dAtA[i] = 0x78
 	}
 	if m.LastMissedMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastMissedMs))
@@ -570,6 +579,9 @@ func (m *ScheduleRecord) SizeVT() (n int) {
 	}
 	if m.LastMissedMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastMissedMs))
+	}
+	if m.RewoundFromMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.RewoundFromMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -968,6 +980,25 @@ func (m *ScheduleRecord) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.LastMissedMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RewoundFromMs", wireType)
+			}
+			m.RewoundFromMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RewoundFromMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -1563,6 +1594,25 @@ func (m *ScheduleRecord) UnmarshalVTUnsafe(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.LastMissedMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RewoundFromMs", wireType)
+			}
+			m.RewoundFromMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RewoundFromMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
