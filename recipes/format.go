@@ -9,6 +9,7 @@ const (
 	format11 = 11
 	format12 = 12
 	format14 = 14
+	format15 = 15
 )
 
 // Versioned is a Tx that knows the command format of its batch. Any other Tx gets the rules of the

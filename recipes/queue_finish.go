@@ -30,7 +30,9 @@ func AckJob(tx Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal) {
 	if retain == 0 && len(cmd.GetResult()) > 0 {
 		retain = defaultRetainMS
 	}
-	if retain > 0 {
+	if retain > 0 && cmd.GetResultDropped() {
+		j.remember(tx, attemptAcked, "the result was dropped at a limit")
+	} else if retain > 0 {
 		j.remember(tx, attemptAcked, "")
 	}
 	q.clearState(j)
@@ -42,7 +44,7 @@ func AckJob(tx Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal) {
 		q.erase(j)
 	}
 	q.close()
-	return &logv1.AckJobResult{}, nil
+	return &logv1.AckJobResult{ResultDropped: cmd.GetResultDropped()}, nil
 }
 
 // NackJob ends an attempt as failed. The job is retried after the given delay or its
@@ -52,6 +54,9 @@ func NackJob(tx Tx, cmd *logv1.NackJob) (*logv1.NackJobResult, *logv1.Refusal) {
 	j, refusal := ownClaim(tx, cmd.GetQueue(), cmd.GetJobId(), cmd.GetReceipt())
 	if refusal != nil {
 		return nil, refusal
+	}
+	if cmd.GetAtLimit() && len(j.rec.History) > 0 {
+		j.rec.History = j.rec.History[1:]
 	}
 	q := open(tx, cmd.GetQueue())
 	if cmd.GetNotFailed() {

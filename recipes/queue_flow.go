@@ -22,7 +22,7 @@ func SetQueuePolicy(tx Tx, cmd *logv1.SetQueuePolicy) (*logv1.SetQueuePolicyResu
 	switch {
 	case works(rate):
 		b := queueBucket(tx, &q.rec)
-		b.change(rate)
+		b.change(tx, rate)
 		policy.Rate, q.rec.RateMissing, q.rec.RateAtMs = rate, min(b.Missing, rate.GetBurst()*rate.GetPeriodMs()), b.AtMs
 	case rate != nil:
 		policy.Rate, q.rec.RateMissing, q.rec.RateAtMs = nil, 0, 0

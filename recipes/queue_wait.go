@@ -67,7 +67,11 @@ func dropQueueWaiter(tx Tx, queue string, ticket int64, outcome logv1.TicketOutc
 		q.rec.Waiting--
 		// No live worker waits while a job is claimable, so there is nobody to serve. Looking for one
 		// would skip all expired workers again for each of them.
-		save(tx, queueKey(tx, queue), &q.rec)
+		if q.rec.SizeVT() == 0 && since(tx, format15) { // only waits have used this name
+			tx.Delete(queueKey(tx, queue))
+		} else {
+			save(tx, queueKey(tx, queue), &q.rec)
+		}
 	}
 }
 

@@ -25,7 +25,7 @@ func TakeRate(tx Tx, cmd *logv1.TakeRate) (*logv1.TakeRateResult, *logv1.Refusal
 	}
 	// What has come since the last take is counted by this caller's rate. Otherwise one with a
 	// slow rate would keep all others out: refusals are not recorded.
-	b.change(rate)
+	b.change(tx, rate)
 	b.fill(tx.Clock())
 	slot, reused := b.canceledSlot(tx, cmd.GetTokens())
 	wait := slot.due - b.AtMs
@@ -65,7 +65,7 @@ func SetRate(tx Tx, cmd *logv1.SetRate) (*logv1.SetRateResult, *logv1.Refusal) {
 		if !works(cmd.GetRate()) {
 			return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "a rate needs tokens, a period and a burst")
 		}
-		b.change(cmd.GetRate())
+		b.change(tx, cmd.GetRate())
 	}
 	b.save(tx)
 	return &logv1.SetRateResult{}, nil

@@ -80,15 +80,21 @@ func (b *bucket) left() int64 {
 
 // change gives the bucket another rate. As many tokens are missing as before, but a tracked bucket
 // is at worst empty when the waits that it has granted end.
-func (b *bucket) change(rate *logv1.Rate) {
+func (b *bucket) change(tx Tx, rate *logv1.Rate) {
 	if b.GetRate() == nil || b.GetRate().EqualVT(rate) {
 		b.Rate = rate
 		return
 	}
 	granted := b.without(b.GetRate().GetBurst())
 	if units := b.Missing + b.Excess; units > 0 {
-		missing := (units-1)/b.GetRate().GetPeriodMs() + 1
-		b.Missing, b.Excess = min(missing, maxMissing/rate.GetPeriodMs())*rate.GetPeriodMs(), 0
+		from, to := b.GetRate().GetPeriodMs(), rate.GetPeriodMs()
+		missing := (units-1)/from + 1
+		b.Missing, b.Excess = min(missing, maxMissing/to)*to, 0
+		if since(tx, format15) { // the refilled part of the last token is kept, rounded down to a unit
+			high, low := bits.Mul64(uint64(missing*from-units), uint64(to))
+			refilled, _ := bits.Div64(high, low, uint64(from))
+			b.Missing = max(0, b.Missing-int64(refilled))
+		}
 	}
 	b.Rate = rate
 	if b.tracked {

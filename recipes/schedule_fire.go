@@ -73,6 +73,9 @@ func FireSchedule(tx Tx, cmd *logv1.FireSchedule) (*logv1.FireScheduleResult, *l
 		if catchUp && i == 0 {
 			s.Problem = outsideGroup(tx, name, s)
 		}
+		if last := lastJob(s); cmd.GetAtLimit() && tx.Get(jobKey(tx, last.GetQueue(), last.GetJobId())) != nil {
+			s.Problem = fmt.Sprintf("the namespace is at a disk, memory or size limit, so the next job waits until job %d is removed", last.GetJobId())
+		}
 		if s.Problem == "" {
 			s.Problem = makeJob(tx, name, s, due).GetDetail()
 		}

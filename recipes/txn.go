@@ -61,6 +61,8 @@ func checkNesting(cmd *logv1.Txn, depth int) *logv1.Refusal {
 
 // txnPlan is the branch of a transaction that its comparisons chose.
 type txnPlan struct {
+	// before is the revision before the transaction.
+	before    Revision
 	succeeded bool
 	ops       []*logv1.TxnOp
 	// nested has the plan of each operation that is a transaction.
@@ -72,7 +74,7 @@ func planTxn(r Reader, cmd *logv1.Txn) (*txnPlan, *logv1.Refusal) {
 	if refusal := guardsHold(r, cmd.GetGuards()); refusal != nil {
 		return nil, refusal
 	}
-	plan := &txnPlan{succeeded: comparesHold(r, cmd.GetCompares()), ops: cmd.GetFailure()}
+	plan := &txnPlan{before: r.Revision(), succeeded: comparesHold(r, cmd.GetCompares()), ops: cmd.GetFailure()}
 	if plan.succeeded {
 		plan.ops = cmd.GetSuccess()
 	}
@@ -161,9 +163,15 @@ func (p *txnPlan) runOp(tx Tx, i int, op *logv1.TxnOp, left *int) (*logv1.TxnOpR
 		done, refusal := ClaimJobs(tx, body.ClaimJobs)
 		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_ClaimJobs{ClaimJobs: done}}, refusal
 	case *logv1.TxnOp_AckJob:
+		if refusal := p.checkReceipt(tx, body.AckJob.GetQueue(), body.AckJob.GetJobId(), body.AckJob.GetReceipt()); refusal != nil {
+			return nil, refusal
+		}
 		done, refusal := AckJob(tx, body.AckJob)
 		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_AckJob{AckJob: done}}, refusal
 	case *logv1.TxnOp_NackJob:
+		if refusal := p.checkReceipt(tx, body.NackJob.GetQueue(), body.NackJob.GetJobId(), body.NackJob.GetReceipt()); refusal != nil {
+			return nil, refusal
+		}
 		done, refusal := NackJob(tx, body.NackJob)
 		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_NackJob{NackJob: done}}, refusal
 	case *logv1.TxnOp_ReleaseLocks:
@@ -174,6 +182,15 @@ func (p *txnPlan) runOp(tx Tx, i int, op *logv1.TxnOp, left *int) (*logv1.TxnOpR
 		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_Resign{Resign: done}}, refusal
 	}
 	panic("recipes: an operation of a transaction was not checked")
+}
+
+// checkReceipt rejects a receipt that the transaction itself has granted: if it ended that claim, it could
+// grant the receipt again (promise R2).
+func (p *txnPlan) checkReceipt(tx Tx, queue string, id uint64, receipt int64) *logv1.Refusal {
+	if receipt > int64(p.before) && since(tx, format15) && claimReceiptIs(tx, queue, id, receipt) {
+		return refuse(logv1.Reason_REASON_STALE_RECEIPT, "job %d did not have this receipt before the transaction", id)
+	}
+	return nil
 }
 
 func answerTooLarge() *logv1.Refusal {

@@ -1,0 +1,78 @@
+package recipes_test
+
+import (
+	"testing"
+
+	"github.com/conclavehq/conclave/internal/keys"
+)
+
+// inFormats checks a count before format 15, whose entries must replay unchanged, and from it.
+func inFormats(t *testing.T, before, from int, count func(s *tally) int) {
+	t.Helper()
+	for format, want := range map[uint32]int{14: before, 15: from} {
+		s := newTally(t)
+		s.state.Format = format
+		s.sessions(1, 3, "1h")
+		if got := count(s); got != want {
+			t.Errorf("format %d: got %d, want %d", format, got, want)
+		}
+	}
+}
+
+// Promise R2.
+func TestTransactionCannotEndItsOwnClaims(t *testing.T) {
+	for _, second := range []string{"nack_job", "ack_job"} {
+		inFormats(t, 2, 0, func(s *tally) int {
+			s.run("enqueue queue=q; claim-jobs queue=q lease=1; claim-jobs queue=q lease=2 wait=1m; claim-jobs queue=q lease=3 wait=1m")
+			result := s.try(`txn success='nack_job{queue:"q" job_id:1 receipt:3}' success='txn{success{%s{queue:"q" job_id:1 receipt:6}}}'`, second)
+			return len(result.GetTxn().GetResults())
+		})
+	}
+}
+
+func TestWaitsLeaveNoQueue(t *testing.T) {
+	inFormats(t, 5, 2, func(s *tally) int {
+		s.run("pause-queue queue=paused; enqueue queue=used; cancel-job queue=used job=1")
+		for _, queue := range []string{"paused", "used", "timeout", "timeout", "canceled"} {
+			s.must("claim-jobs queue=%s lease=1 wait=1s", queue)
+		}
+		s.run("cancel-claim queue=canceled lease=1; claim-jobs queue=revoked lease=2 wait=forever; revoke-lease id=2")
+		s.expire(1000)
+		return len(s.state.Records(1, keys.Queue))
+	})
+}
+
+// The rate changes each second for a minute, but always gives a token in three seconds.
+func TestRateChangeKeepsTheRefill(t *testing.T) {
+	rates := []string{"tokens:20 period_ms:60000", "tokens:1 period_ms:3000", "tokens:10000000 period_ms:30000000000"}
+	for set, take := range map[string]string{"set-rate name=r": "take-rate name=r tokens=1", "set-queue-policy queue=q": "claim-jobs queue=q lease=1"} {
+		inFormats(t, 1, 20, func(s *tally) (granted int) {
+			for second := range 60 {
+				s.must("enqueue queue=q")
+				s.must("%s rate='%s burst:1'", set, rates[second%len(rates)])
+				if result := s.try("%s", take); result.GetTakeRate() != nil || len(result.GetClaimJobs().GetJobs()) > 0 {
+					granted++
+				}
+				s.clock += 1000
+			}
+			return granted
+		})
+	}
+}
+
+// Promise S6: at a limit, a schedule adds a job only in place of its last one, and loses no time.
+func TestScheduleAtALimit(t *testing.T) {
+	s := newTally(t)
+	s.must(`put-schedule name=s schedule='cron:"c" job{queue:"q"}' due=10s`)
+	fire := func(times string, want int) {
+		t.Helper()
+		if got := s.must("fire-schedule name=s version=2 next=1m %s", times).GetFireSchedule().GetJobIds(); len(got) != want {
+			t.Fatalf("%s: jobs %v, want %d", times, got, want)
+		}
+	}
+	fire("at-limit=true due=10s times=10s times=20s", 1)
+	fire("at-limit=true due=20s times=20s", 0)
+	s.must("cancel-job queue=q job=1")
+	fire("at-limit=true due=20s times=20s times=30s", 1)
+	fire("due=30s times=30s times=40s", 2)
+}
