@@ -3,13 +3,16 @@ package rpc
 import (
 	"cmp"
 	"net/http"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/internal/procedures"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rights"
 )
 
@@ -82,7 +85,7 @@ type Limits struct {
 	// Unanswered calls over pipelines.
 	Calls int64
 	// Unary calls not over a pipeline, including those that wait. As many renewals and releases
-	// are allowed in addition.
+	// are allowed in addition, and as many transactions that release.
 	Unary int64
 	// Waits over pipelines: calls that wait in line or for changes.
 	Waits int64
@@ -94,7 +97,20 @@ type Limits struct {
 // otherwise cost the holder its session, or block the release that they wait for.
 var holderCalls = []string{
 	procedures.RenewLease.Path, procedures.RevokeLease.Path, procedures.ReleaseMutex.Path, procedures.ReleaseLocks.Path,
-	procedures.Resign.Path, procedures.ExtendClaim.Path, procedures.AckJob.Path, procedures.NackJob.Path,
+	procedures.Resign.Path, procedures.ExtendClaim.Path, procedures.AckJob.Path, procedures.NackJob.Path, procedures.BuryJob.Path,
+	procedures.LeaveGroup.Path, procedures.YieldPartitions.Path, procedures.UpdateInstance.Path, procedures.DeregisterInstance.Path,
+	procedures.CancelAcquire.Path, procedures.CancelLocks.Path, procedures.CancelCampaign.Path, procedures.CancelClaim.Path,
+	procedures.CancelAwait.Path, procedures.CancelBarrier.Path, procedures.CancelRate.Path,
+}
+
+// isHolderTxn reports whether a request is a transaction that ends a claim, a hold or a term in any branch.
+// These have a third limit, because their large values could crowd out renewals.
+func isHolderTxn(request proto.Message) bool {
+	txn, _ := request.(*conclavev1.TxnRequest)
+	ends := func(op *conclavev1.TxnOp) bool {
+		return op.GetAckJob() != nil || op.GetNackJob() != nil || op.GetReleaseLocks() != nil || op.GetResign() != nil || isHolderTxn(op.GetTxn())
+	}
+	return slices.ContainsFunc(txn.GetSuccess(), ends) || slices.ContainsFunc(txn.GetFailure(), ends)
 }
 
 func (l Limits) orDefaults() Limits {

@@ -69,6 +69,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer))
 	for _, m := range members {
 		view := &conclavev1.MemberView{Member: member(m, leader, placement), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}
+		view.AvailableMemoryBytes, view.AvailableDiskBytes = available(m)
 		if m.Uptime > 0 {
 			view.Uptime = durationpb.New(m.Uptime.Truncate(time.Millisecond))
 		}
@@ -102,6 +103,25 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 		}
 	}
 	return out, nil
+}
+
+// available returns how much a member's state may grow in memory and on disk, nil without a known limit.
+func available(m cluster.Member) (memory, disk *int64) {
+	status := m.Status
+	var inMemory, onDisk int64
+	for _, shard := range status.GetShards() {
+		inMemory, onDisk = inMemory+shard.GetMemoryBytes(), onDisk+shard.GetStateBytes()
+	}
+	if limit := status.GetMemoryLimitBytes(); limit > 0 {
+		memory = new(max(0, limit-inMemory))
+	}
+	if m.FreeBytes != nil {
+		disk = new(max(0, *m.FreeBytes-status.GetMinFreeBytes()))
+	}
+	if quota := status.GetQuotaBytes(); quota > 0 && (disk == nil || quota-onDisk < *disk) {
+		disk = new(max(0, quota-onDisk))
+	}
+	return memory, disk
 }
 
 // spareVoters returns how many more voters of a shard may fail without it losing its quorum.

@@ -205,6 +205,11 @@ func TestUnaryCallsAreBounded(t *testing.T) {
 		}
 	}
 	s.refused("LeaseService/RenewLease", `{"lease_id":"1"}`, "not_found", "LEASE_NOT_FOUND") // not OVERLOADED
+	const claim = `{"queue":"q","job_id":"1","receipt":"1"}`
+	s.refused("QueueService/BuryJob", claim, "not_found", "JOB_NOT_FOUND")
+	for _, op := range []string{`"ack_job":` + claim, `"nack_job":` + claim, `"resign":{"name":"e","term":"1"}`, `"release_locks":{"holds":[{"name":"m","token":"1"}]}`} {
+		s.ok("KVService/Txn", `{"success":[{"txn":{"failure":[{`+op+`}]}}]}`)
+	}
 	p := s.upgraded()
 	p.send(put(1, "k"))
 	p.ok(1, &conclavev1.PutResponse{})

@@ -135,6 +135,9 @@ type MemberView struct {
 	// Uptime is 0 and FreeBytes nil if the member did not report them.
 	Uptime    time.Duration
 	FreeBytes *int64
+	// AvailableMemory and AvailableDisk are the bytes by which its state may grow before it rejects writes.
+	// They are nil without a known limit.
+	AvailableMemory, AvailableDisk *int64
 }
 
 // ClusterView returns the view of any node that responds. It needs no quorum.
@@ -147,7 +150,10 @@ func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
 		Node: res.GetNode(), HasQuorum: res.GetHasQuorum(), ToleratedFailures: int(res.GetToleratedFailures()), Problems: res.GetProblems(),
 		Warnings: res.GetWarnings(),
 		Members: each(res.GetMembers(), func(m *conclavev1.MemberView) MemberView {
-			return MemberView{Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes}
+			return MemberView{
+				Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes,
+				AvailableMemory: m.AvailableMemoryBytes, AvailableDisk: m.AvailableDiskBytes,
+			}
 		}),
 	}, nil
 }

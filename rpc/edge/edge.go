@@ -24,6 +24,9 @@ type Edge struct {
 	unary    *budget.Budget
 	// separate has the budgets that replace unary, by procedure.
 	separate map[string]*budget.Budget
+	// selected replaces unary for the requests that selects accepts, if that is set.
+	selected *budget.Budget
+	selects  func(proto.Message) bool
 	metrics  *metrics
 	log      zerolog.Logger
 }
@@ -47,6 +50,18 @@ func (e *Edge) Separate(own *budget.Budget, procedures ...string) {
 	}
 }
 
+// SeparateIf is Separate for the requests that a function selects. It may be called once.
+func (e *Edge) SeparateIf(own *budget.Budget, selects func(request proto.Message) bool) {
+	e.selected, e.selects = own, selects
+}
+
+func (e *Edge) budgetOf(procedure string, request proto.Message) *budget.Budget {
+	if e.selects != nil && e.selects(request) {
+		return e.selected
+	}
+	return cmp.Or(e.separate[procedure], e.unary)
+}
+
 // WrapUnary wraps unary calls.
 func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (res connect.AnyResponse, err error) {
@@ -59,7 +74,7 @@ func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if received, ok := req.Any().(*wire.Received); ok {
 			message = received.Request
 		}
-		claim, ok := cmp.Or(e.separate[procedure], e.unary).ReserveFor(proto.Size(message), func() string { return namespaceOf(message) })
+		claim, ok := e.budgetOf(procedure, message).ReserveFor(proto.Size(message), func() string { return namespaceOf(message) })
 		if !ok {
 			return nil, cluster.ErrOverloaded
 		}
