@@ -48,6 +48,7 @@ func (c *Cluster) assemble() {
 		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),
 		Fatal:    c.fatal,
 		Progress: func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
+		AtLimit:  func(shard uint64, namespace uint32) bool { return c.gate.LacksSpace(shard, namespace) },
 		Mux:      c.port.Mux(), Now: cfg.Clock.Now, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
 	})
 	c.catalog = cfg.newCatalog(c.id, c.replicas)
@@ -62,7 +63,7 @@ func (c *Cluster) assemble() {
 	c.quota = quota.New(c.replicas, c.catalog)
 	c.gate = admission.New(admission.Options{
 		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory,
-		Disk: c.disk.Last, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Log: cfg.Log,
+		Disk: c.disk.Last, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Format: c.CommandFormat, Log: cfg.Log,
 	})
 	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, c.gate)
 	c.leadership = leadership.New(c.replicas, c.catalog, c.peers, c.locator)

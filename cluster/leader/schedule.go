@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/internal/schedules"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 const (
@@ -15,6 +16,8 @@ const (
 	clockCheck = 10 * time.Second
 	// fullPause is how long a schedule waits for room in a full queue.
 	fullPause = 10 * time.Second
+	// limitPause is how long it waits for its last job at a limit.
+	limitPause = 3 * time.Second
 	// formatPatience is how long a new leader waits for command format 7 before it fires a schedule
 	// without overlap. A node that has just started does not know the cluster's format yet, and
 	// the earlier rule skips the times that were missed while it was down.
@@ -86,6 +89,9 @@ func (l *Leader) fire(s *queryv1.ScheduleInfo, now time.Time) *logv1.Command {
 	fire := &logv1.FireSchedule{
 		Name: s.GetName(), Version: s.GetVersion(), DueMs: s.GetDueMs(),
 		NextMs: plan.Next.UnixMilli(), RetryMs: now.Add(fullPause).UnixMilli(),
+	}
+	if l.config.AtLimit != nil && l.config.Format() >= entry.LimitFormat && l.config.AtLimit(s.GetNamespaceId()) {
+		fire.AtLimit, fire.RetryMs = true, now.Add(limitPause).UnixMilli()
 	}
 	for _, at := range plan.Times {
 		fire.TimesMs = append(fire.TimesMs, at.UnixMilli())

@@ -1,7 +1,7 @@
 package admission
 
 import (
-	"context"
+	"cmp"
 	"slices"
 	"time"
 
@@ -9,6 +9,7 @@ import (
 	"github.com/conclavehq/conclave/internal/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // limits is a set of limits.
@@ -25,12 +26,84 @@ const (
 
 	memoryLimits = memoryLimit | criticalMemory
 	quotas       = sizeQuota | writeQuota
-	allLimits    = diskLimit | memoryLimits | quotas
+	// storageLimits limit the bytes on disk, and spaceLimits those anywhere.
+	storageLimits = diskLimit | sizeQuota
+	spaceLimits   = storageLimits | memoryLimits
+	allLimits     = diskLimit | memoryLimits | quotas
 )
 
-// classify returns the limits that apply to a command with the mark "grows" (see marks.proto). None
-// applies to other commands.
-func classify(command *logv1.Command) limits {
+// classify returns the limits that apply to a command: those of its kind, and those that depend on the state.
+func (b *batch) classify(c *candidate, reached limits) (apply limits) {
+	command := c.decode()
+	if entry.MarksOf(c.encoded).Grows {
+		apply = classifyGrowing(command) & reached
+	}
+	if apply != 0 || reached&spaceLimits == 0 {
+		return apply
+	}
+	if reached&memoryLimits != 0 {
+		apply = b.classifyKick(command)
+	}
+	return (apply | b.classifyResponse(command)) & reached
+}
+
+// classifyKick returns the limits that apply to a command if it is a kick. A dead job takes no memory, and
+// a delayed one takes less than a ready one in a lane. Delayed jobs can always be kicked as fast as they drain.
+func (b *batch) classifyKick(command *logv1.Command) limits {
+	name, state := command.GetKickJobs().GetQueue(), logv1.JobState_JOB_STATE_UNSPECIFIED
+	if kick := command.GetKickSelectedJobs(); kick != nil {
+		name, state = kick.GetQueue(), cmp.Or(kick.GetState(), kick.GetOnlyState())
+	} else if command.GetKickJobs() == nil {
+		return 0
+	}
+	switch q := b.queue(command, name); {
+	case state == logv1.JobState_JOB_STATE_CLAIMED:
+	case state != logv1.JobState_JOB_STATE_DELAYED && q.GetDead() > 0:
+		return memoryLimits
+	case q.GetReady() >= manyJobs && b.hasLanes(command, name):
+		return criticalMemory
+	}
+	return 0
+}
+
+// smallResponse is how many bytes of keys and values a stored response may have at any limit.
+const smallResponse = 4 << 10
+
+// classifyResponse returns the limits that apply because the response to a request ID is stored, on disk
+// and in memory. Previous values do not count on disk, because each can be returned only once.
+func (b *batch) classifyResponse(command *logv1.Command) limits {
+	if command.GetRequestId() == nil || onlyReads(command.GetTxn()) {
+		return 0
+	}
+	var read, previous int64
+	size := func(key, end []byte) int64 { return b.to.State().KeyBytes(command.GetNamespaceId(), key, end) }
+	eachOperation(command, func(op operation) {
+		if put := op.GetPut(); put.GetPrevious() {
+			previous += size(put.GetKey(), nil)
+		}
+		if del := op.GetDeleteRange(); del.GetPrevious() {
+			previous += size(del.GetKey(), del.GetRangeEnd())
+		}
+		inner, _ := op.(*logv1.TxnOp)
+		switch r := inner.GetRange(); {
+		case r == nil || r.GetCountOnly():
+		case r.GetRevision() > 0:
+			read += smallResponse + 1 // the size of past values is unknown
+		default:
+			read += size(r.GetKey(), r.GetRangeEnd())
+		}
+	})
+	switch {
+	case read > smallResponse:
+		return storageLimits | criticalMemory
+	case read+previous > smallResponse:
+		return criticalMemory
+	}
+	return 0
+}
+
+// classifyGrowing returns the limits that apply to a command with the mark "grows" (see marks.proto).
+func classifyGrowing(command *logv1.Command) limits {
 	switch body := command.GetBody().(type) {
 	case *logv1.Command_Put:
 		if body.Put.GetLeaseId() == 0 {
@@ -77,8 +150,8 @@ func (b *batch) blocking(c *candidate, reached limits) limits {
 		return 0
 	}
 	command := c.decode()
-	reached &= classify(command)
-	if reached == 0 || b.resent(c) || leases.IsSession(command) && b.gate.sessions.take(b.to, command, time.Now()) {
+	reached = b.classify(c, reached)
+	if reached == 0 || b.resent(c) || leases.IsSession(command) && b.gate.sessions.takeSession(b.to, command, time.Now()) {
 		return 0
 	}
 	return reached
@@ -91,11 +164,8 @@ func (b *batch) resent(c *candidate) bool {
 	if id == nil {
 		return false
 	}
-	answer, err := b.to.State().Query(context.Background(), &queryv1.Query{
-		NamespaceId: c.decode().GetNamespaceId(),
-		Body:        &queryv1.Query_FindRequest{FindRequest: &queryv1.FindRequest{Client: id.GetClient(), Sequence: id.GetSequence()}},
-	})
-	return err == nil && answer.GetFindRequest().GetDecided()
+	find := &queryv1.FindRequest{Client: id.GetClient(), Sequence: id.GetSequence()}
+	return b.ask(c.decode(), &queryv1.Query{Body: &queryv1.Query_FindRequest{FindRequest: find}}).GetFindRequest().GetDecided()
 }
 
 func addsMetadata(update *logv1.UpdateInstance) bool {

@@ -31,7 +31,9 @@ type Options struct {
 	Tenant  func(namespace uint32) *quota.Tenant
 	// Hosts reports whether a node has a replica of a shard.
 	Hosts func(node string, shard uint64) bool
-	Log   zerolog.Logger
+	// Format returns the active command format. It may be nil.
+	Format func() uint32
+	Log    zerolog.Logger
 }
 
 // Shard is the replica that proposes commands.
@@ -47,29 +49,45 @@ type Gate struct {
 	// pressure is this node's peerv1.MemoryPressure.
 	pressure atomic.Int32
 	deletes  deleteGrants
-	sessions reserve
+	// The reserves of new sessions, of waits for jobs, and of queues that a policy or a pause creates.
+	sessions, waits, queues reserve
+	// dropped logs dropped results.
+	dropped zerolog.Logger
+	// lastUsed is the last measurement of the memory, and grew when that last rose quickly. They belong to Run.
+	lastUsed int64
+	grew     time.Time
 }
 
 // New returns a gate that ignores this node's memory until Run.
 func New(opts Options) *Gate {
-	return &Gate{opts: opts, sessions: reserve{exhausted: opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})}}
+	seldom := func() zerolog.Logger {
+		return opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})
+	}
+	return &Gate{
+		opts: opts, dropped: seldom(),
+		sessions: reserve{of: "sessions", exhausted: seldom()},
+		waits:    reserve{of: "waits for jobs", exhausted: seldom()},
+		queues:   reserve{of: "new queues", exhausted: seldom()},
+	}
 }
 
 // Submit has a replica propose encoded commands, as leader.Leader.Submit does. Those that a limit rejects
 // have the outcome api.ErrNoSpace, *api.MemoryError or *api.QuotaError.
 func (g *Gate) Submit(to Shard, places []leader.Place, commands [][]byte) ([]leader.Place, error) {
 	b := batch{gate: g, to: to, nodes: g.nodesOf(to.Shard())}
-	var rejections []error // nil until there is one
+	var rejections []error // nil until a command is rejected or trimmed
 	admitted := commands
 	for i, command := range commands {
-		switch err := b.check(command); {
+		c := candidate{encoded: command}
+		err := b.check(&c)
+		if rejections == nil && (err != nil || c.trimmed) {
+			rejections, admitted = make([]error, len(commands)), slices.Clone(commands[:i])
+		}
+		switch {
 		case err != nil:
-			if rejections == nil {
-				rejections, admitted = make([]error, len(commands)), slices.Clone(commands[:i])
-			}
 			rejections[i] = err
 		case rejections != nil:
-			admitted = append(admitted, command)
+			admitted = append(admitted, c.encoded)
 		}
 	}
 	// Even without commands, this fails on a replica that does not lead, and whose view is not binding.
@@ -101,35 +119,45 @@ type batch struct {
 	granted int64
 }
 
-// check returns why a command is rejected, or nil. It decodes the command only if it reaches a limit.
-func (b *batch) check(encoded []byte) error {
-	tenant := b.gate.opts.Tenant(entry.NamespaceOf(encoded))
-	c := candidate{encoded: encoded}
-	if (tenant != nil || b.nodes.reached != 0) && entry.MarksOf(encoded).Grows {
-		if err := b.checkGrowth(&c, tenant); err != nil {
+// check returns why a command is rejected, or nil. It decodes the command only at a limit, and may then trim it.
+func (b *batch) check(c *candidate) error {
+	tenant := b.gate.opts.Tenant(entry.NamespaceOf(c.encoded))
+	reached := b.nodes.reached
+	if tenant.OverSize() {
+		reached |= sizeQuota
+	}
+	if reached != 0 {
+		if err := b.checkSpace(c, tenant, reached); err != nil {
 			return err
+		}
+	}
+	if tenant != nil && entry.MarksOf(c.encoded).Grows {
+		if taken, wait := tenant.TakeWrite(); taken {
+			b.charged = append(b.charged, tenant)
+		} else if wait > 0 && b.blocking(c, writeQuota) != 0 {
+			return tenant.RejectByWrites(wait)
 		}
 	}
 	if !b.nodes.tight {
 		return nil
 	}
-	switch moved := movedBytes(b.to.State(), encoded); {
+	switch moved := movedBytes(b.to.State(), c.encoded); {
 	case moved <= smallDelete:
 	case b.gate.deletes.grant(moved, b.nodes.spare, time.Now()):
 		b.granted += moved
-	case !b.resent(&c):
+	case !b.resent(c):
 		return api.ErrNoSpace
 	}
 	return nil
 }
 
-// checkGrowth checks a command that may grow the state. tenant may be nil.
-func (b *batch) checkGrowth(c *candidate, tenant *quota.Tenant) error {
-	reached := b.nodes.reached
-	if tenant.OverSize() {
-		reached |= sizeQuota
+// checkSpace checks and trims a command at some of the spaceLimits. tenant may be nil.
+func (b *batch) checkSpace(c *candidate, tenant *quota.Tenant, reached limits) error {
+	blocking := b.blocking(c, reached)
+	if blocking == 0 && !b.reserveQueue(c) {
+		blocking = reached
 	}
-	switch blocking := b.blocking(c, reached); {
+	switch {
 	case blocking&memoryLimits != 0:
 		return &api.MemoryError{Node: b.nodes.fullest}
 	case blocking&sizeQuota != 0:
@@ -137,12 +165,10 @@ func (b *batch) checkGrowth(c *candidate, tenant *quota.Tenant) error {
 	case blocking&diskLimit != 0:
 		return api.ErrNoSpace
 	}
-	if taken, wait := tenant.TakeWrite(); taken {
-		b.charged = append(b.charged, tenant)
-	} else if wait > 0 && b.blocking(c, writeQuota) != 0 {
-		return tenant.RejectByWrites(wait)
+	if err := b.trim(c, reached); err != nil {
+		return err
 	}
-	return nil
+	return b.reserveWait(c)
 }
 
 // refund returns what was taken for commands that were not queued.
@@ -157,6 +183,8 @@ func (b *batch) refund() {
 type candidate struct {
 	encoded []byte
 	decoded *logv1.Command
+	// trimmed is set if encoded is no longer what the caller submitted.
+	trimmed bool
 }
 
 // decode returns the command. A malformed one has no fields, so all limits apply to it.

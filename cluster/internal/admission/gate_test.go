@@ -141,8 +141,11 @@ func TestPressureFollowsTheState(t *testing.T) {
 	}
 }
 
-// Query knows the requests of the client "resent", and the leases with a positive ID.
+// Query knows the requests of the client "resent", the leases with a positive ID, and the queue "dead".
 func (measured) Query(_ context.Context, q *queryv1.Query) (*queryv1.Answer, error) {
+	if q.GetGetQueue().GetQueue() == "dead" {
+		return &queryv1.Answer{Body: &queryv1.Answer_GetQueue{GetQueue: &queryv1.GetQueueResult{Stats: &queryv1.QueueStats{Dead: 1}}}}, nil
+	}
 	if q.GetGetLease().GetLeaseId() < 0 {
 		return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_LEASE_NOT_FOUND}}, nil
 	}

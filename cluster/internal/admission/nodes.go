@@ -18,6 +18,8 @@ const (
 	// slowPause replaces it while the state is far below its limit: by farBytes, and by half.
 	slowPause = time.Second
 	farBytes  = 64 << 20
+	// fastPause replaces it for a second after the state grew by 1/64 of its limit between two measurements.
+	fastPause = 10 * time.Millisecond
 )
 
 const (
@@ -69,8 +71,12 @@ func (g *Gate) nodesOf(shard uint64) nodes {
 
 // atLimit reports whether a namespace of a shard is at any limit.
 func (g *Gate) atLimit(shard uint64, namespace uint32) bool {
-	tenant := g.opts.Tenant(namespace)
-	return g.nodesOf(shard).reached != 0 || tenant.OverSize() || tenant.Throttled()
+	return g.LacksSpace(shard, namespace) || g.opts.Tenant(namespace).Throttled()
+}
+
+// LacksSpace reports whether a namespace of a shard is at a limit other than its write quota.
+func (g *Gate) LacksSpace(shard uint64, namespace uint32) bool {
+	return g.nodesOf(shard).reached != 0 || g.opts.Tenant(namespace).OverSize()
 }
 
 // binding reports whether a status is a current one of another node.
@@ -108,7 +114,9 @@ func (g *Gate) Run(ctx context.Context) {
 	var hadNoSpace, hadNoMemory []string
 	for ok := true; ok; ok = pause.For(ctx, g.nextCheck()) {
 		g.measureMemory()
-		g.sessions.sweep(ctx, g.atLimit, time.Now())
+		for _, r := range []*reserve{&g.sessions, &g.waits, &g.queues} {
+			r.sweep(ctx, g.atLimit, time.Now())
+		}
 		noSpace, noMemory := g.Alarms()
 		g.logChanges(hadNoSpace, noSpace, "is low on disk space or over its quota")
 		g.logChanges(hadNoMemory, noMemory, "is at its memory limit")
@@ -117,6 +125,9 @@ func (g *Gate) Run(ctx context.Context) {
 }
 
 func (g *Gate) nextCheck() time.Duration {
+	if time.Since(g.grew) < time.Second {
+		return fastPause
+	}
 	if limit := g.opts.MemoryLimit; limit > 0 && g.opts.MemoryUsed() > min(limit-farBytes, limit/2) {
 		return checkPause
 	}
@@ -131,6 +142,10 @@ func (g *Gate) measureMemory() {
 		return
 	}
 	before, now, used := g.Pressure(), none, g.opts.MemoryUsed()
+	if used-g.lastUsed > limit/64 {
+		g.grew = time.Now()
+	}
+	g.lastUsed = used
 	switch excess, slack := limit/8, limit/16; {
 	case used >= limit+excess, before == critical && used >= limit+excess-slack:
 		now = critical

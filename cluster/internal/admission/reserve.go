@@ -28,21 +28,25 @@ const (
 	lingers = 5 * time.Minute
 )
 
-// reserve lets workers open sessions at a limit, so that they can drain their queues. It is not a part of
-// the limit, because a soft limit can be exceeded by any amount.
+// reserve lets workers open sessions, or wait, at a limit, so that they can drain their queues. It is not a
+// part of the limit, because a soft limit can be exceeded by any amount.
 type reserve struct {
+	of        string // what it admits
 	exhausted zerolog.Logger
 	swept     time.Time // belongs to the caller of sweep
 
-	mu    sync.Mutex // protects what follows
-	taken map[session]*admitted
-	count map[uint32]int
-	total int
+	mu     sync.Mutex // protects what follows
+	taken  map[occupant]*admitted
+	count  map[uint32]int
+	total  int
+	serial uint64
 }
 
-type session struct {
+// occupant is a session or, with a serial, anything else. It ends with its lease, if it has one.
+type occupant struct {
 	namespace uint32
 	lease     int64
+	serial    uint64
 }
 
 type admitted struct {
@@ -50,26 +54,49 @@ type admitted struct {
 	slots int
 	// It counts at least until the time until. limited is when its namespace was last at a limit.
 	until, limited time.Time
+	// ends is when it times out, if it does.
+	ends time.Time
 }
 
-// take reports whether there is room for a command's session. It is idempotent.
-func (r *reserve) take(to Shard, command *logv1.Command, now time.Time) bool {
-	s := session{command.GetNamespaceId(), command.GetGrantLease().GetLeaseId()}
+func newAdmitted(to Shard, command *logv1.Command, now time.Time) *admitted {
+	return &admitted{to: to, slots: 1 + command.SizeVT()/slotBytes, until: now.Add(commitTime), limited: now}
+}
+
+// takeSession reports whether there is room for a command's session. It is idempotent.
+func (r *reserve) takeSession(to Shard, command *logv1.Command, now time.Time) bool {
+	s := occupant{namespace: command.GetNamespaceId(), lease: command.GetGrantLease().GetLeaseId()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, ok := r.taken[s]; ok {
 		return true
 	}
-	a := &admitted{to: to, slots: 1 + command.SizeVT()/slotBytes, until: now.Add(commitTime), limited: now}
+	a := newAdmitted(to, command, now)
 	if command.GetRequestId().GetSequence() == 1 {
 		a.until = now.Add(lingers)
 	}
+	return r.addLocked(s, a)
+}
+
+// take reports whether there is room for what a command creates. That ends with a lease unless it is 0, and
+// after a timeout if it is positive.
+func (r *reserve) take(to Shard, command *logv1.Command, lease int64, timeout time.Duration, now time.Time) bool {
+	a := newAdmitted(to, command, now)
+	if timeout > 0 {
+		a.ends = now.Add(timeout)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.serial++
+	return r.addLocked(occupant{command.GetNamespaceId(), lease, r.serial}, a)
+}
+
+func (r *reserve) addLocked(s occupant, a *admitted) bool {
 	if count := r.count[s.namespace] + a.slots; count > namespaceReserve || count > assured && r.total+a.slots > nodeReserve {
-		r.exhausted.Warn().Uint32("namespace_id", s.namespace).Msg("rejecting sessions, because their reserve at a limit is used up: stop clients that do not drain the namespace")
+		r.exhausted.Warn().Uint32("namespace_id", s.namespace).Msg("rejecting " + r.of + ", because their reserve at a limit is used up: stop clients that do not drain the namespace")
 		return false
 	}
 	if r.taken == nil {
-		r.taken, r.count = make(map[session]*admitted), make(map[uint32]int)
+		r.taken, r.count = make(map[occupant]*admitted), make(map[uint32]int)
 	}
 	r.taken[s] = a
 	r.count[s.namespace] += a.slots
@@ -77,7 +104,7 @@ func (r *reserve) take(to Shard, command *logv1.Command, now time.Time) bool {
 	return true
 }
 
-// sweep frees the sessions that have ended, or whose namespace is no longer at a limit.
+// sweep frees the occupants that have ended, or whose namespace is no longer at a limit.
 func (r *reserve) sweep(ctx context.Context, atLimit func(shard uint64, namespace uint32) bool, now time.Time) {
 	if now.Sub(r.swept) < sweepPause {
 		return
@@ -90,13 +117,14 @@ func (r *reserve) sweep(ctx context.Context, atLimit func(shard uint64, namespac
 		if atLimit(a.to.Shard(), s.namespace) {
 			a.limited = now
 		}
-		if now.After(a.until) && (now.Sub(a.limited) > lingers || !s.lives(ctx, a.to)) {
+		timedOut := !a.ends.IsZero() && now.After(a.ends)
+		if now.After(a.until) && (timedOut || now.Sub(a.limited) > lingers || s.lease != 0 && !s.lives(ctx, a.to)) {
 			r.free(s)
 		}
 	}
 }
 
-func (r *reserve) free(s session) {
+func (r *reserve) free(s occupant) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	slots := r.taken[s].slots
@@ -108,7 +136,7 @@ func (r *reserve) free(s session) {
 }
 
 // lives reports whether a replica has the session. One that has moved away has none.
-func (s session) lives(ctx context.Context, in Shard) bool {
+func (s occupant) lives(ctx context.Context, in Shard) bool {
 	answer, err := in.State().Query(ctx, &queryv1.Query{NamespaceId: s.namespace, Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: s.lease}}})
 	return err == nil && answer.GetRefusal() == nil
 }

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/table.golden")
@@ -37,6 +36,12 @@ var variants = []string{
 	`set_rate{rate{}}`,
 	`set_mutex_limit{remove:true}`,
 	`set_queue_policy{max_running:1}`,
+	`kick_jobs{queue:"dead"}`,
+	`kick_selected_jobs{queue:"dead"}`,
+	`kick_selected_jobs{queue:"dead" state:JOB_STATE_DELAYED}`,
+	`txn{success{range{key:"large"}}} request_id{}`,
+	`txn{success{range{key:"large"}} success{ack_job{}}} request_id{}`,
+	`delete_range{key:"large" previous:true} request_id{}`,
 	`restore_namespace{abandon:true}`,
 	`create_namespace{name:"default"}`,
 }
@@ -68,7 +73,7 @@ func eachOf(m protoreflect.ProtoMessage, oneof protoreflect.Name, format string)
 func verdicts(t *testing.T, command []byte) (row []string) {
 	for _, reached := range []limits{diskLimit, memoryLimit, memoryLimits, sizeQuota, writeQuota} {
 		r, verdict := newRig(t), "ok"
-		if entry.MarksOf(command).Grows && (&batch{gate: r.Gate, to: r}).blocking(&candidate{encoded: command}, reached) != 0 {
+		if (&batch{gate: r.Gate, to: r}).blocking(&candidate{encoded: command}, reached) != 0 {
 			verdict = "rejected"
 		} else if len(r.sessions.taken) > 0 {
 			verdict = "reserve"

@@ -38,6 +38,8 @@ type Options struct {
 	// Now returns the wall clock, and Format the newest command format that all nodes support.
 	Now    func() time.Time
 	Format func() uint32
+	// AtLimit reports whether a namespace lacks the disk space or memory for new jobs. It may be nil.
+	AtLimit func(shard uint64, namespace uint32) bool
 	// Progress returns the applied indexes of the reachable replicas of a shard, by node.
 	Progress func(shard uint64) map[string]uint64
 	// Fatal is called if a quarantine cannot be recorded.

@@ -1,0 +1,125 @@
+package admission
+
+import (
+	"slices"
+	"strings"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+// A command that ends work must succeed at a limit (promise S6), also if its client knows nothing of limits.
+// So the leader removes its optional payload before it logs the command. No removed field is part of a
+// request's fingerprint, so a retry is recognized whether or not it is trimmed.
+
+// shortText is the most bytes of a reason, a note or a worker's name at a limit.
+const shortText = 96
+
+// operation is a command, or an operation of a transaction.
+type operation interface {
+	GetPut() *logv1.Put
+	GetDeleteRange() *logv1.DeleteRange
+	GetTxn() *logv1.Txn
+	GetClaimJobs() *logv1.ClaimJobs
+	GetAckJob() *logv1.AckJob
+	GetNackJob() *logv1.NackJob
+}
+
+// eachOperation visits an operation and all that are nested in it, in both branches.
+func eachOperation(op operation, visit func(operation)) {
+	visit(op)
+	for _, nested := range slices.Concat(op.GetTxn().GetSuccess(), op.GetTxn().GetFailure()) {
+		eachOperation(nested, visit)
+	}
+}
+
+// onlyReads reports whether there is a transaction, and it changes nothing.
+func onlyReads(txn *logv1.Txn) bool {
+	writes := func(op *logv1.TxnOp) bool { return op.GetRange() == nil && !onlyReads(op.GetTxn()) }
+	return txn != nil && !slices.ContainsFunc(txn.GetSuccess(), writes) && !slices.ContainsFunc(txn.GetFailure(), writes)
+}
+
+// trimmer changes one command.
+type trimmer struct {
+	*batch
+	command *logv1.Command
+	changed bool
+}
+
+// trim removes what a command would store beyond the reached limits.
+func (b *batch) trim(c *candidate, reached limits) (err error) {
+	t := trimmer{batch: b, command: c.decode()}
+	if t.command.GetRequestId() != nil && onlyReads(t.command.GetTxn()) && !b.resent(c) {
+		t.command.RequestId, t.changed = nil, true // its response need not be stored
+	}
+	t.reasons()
+	eachOperation(t.command, func(op operation) { t.claim(op.GetClaimJobs(), reached) })
+	if reached&storageLimits != 0 {
+		t.jobs()
+	}
+	if t.changed {
+		c.trimmed = true
+		c.encoded, err = t.command.MarshalVT()
+	}
+	return err
+}
+
+// cut truncates a text at the end of a character.
+func (t *trimmer) cut(text *string, limit int) {
+	if len(*text) > limit {
+		*text, t.changed = strings.ToValidUTF8((*text)[:limit], ""), true
+	}
+}
+
+// reasons trims the texts that are stored both in memory and on disk.
+func (t *trimmer) reasons() {
+	switch body := t.command.GetBody().(type) {
+	case *logv1.Command_RevokeLease:
+		t.cut(&body.RevokeLease.Reason, shortText)
+	case *logv1.Command_BreakMutex:
+		t.cut(&body.BreakMutex.Reason, shortText)
+	case *logv1.Command_HandOver:
+		t.cut(&body.HandOver.Reason, shortText)
+	case *logv1.Command_BreakBarrier:
+		t.cut(&body.BreakBarrier.Reason, shortText)
+		t.cut(&body.BreakBarrier.Actor, shortText) // each waiting party gets a copy
+	case *logv1.Command_PauseQueue:
+		t.cut(&body.PauseQueue.Reason, shortText)
+	}
+}
+
+// claim trims the card, which is copied to the wait and to each job. It also limits the number of jobs,
+// because a claimed job is larger than a ready one. claim may be nil.
+func (t *trimmer) claim(claim *logv1.ClaimJobs, reached limits) {
+	if card := claim.GetCard(); card.SizeVT() > shortText {
+		t.cut(&card.Identity, shortText)
+		t.cut(&card.Host, shortText)
+		card.Purpose, card.Labels, t.changed = "", nil, true
+	}
+	if claim.GetMax() > 1 && reached != memoryLimit && t.queue(t.command, claim.GetQueue()).GetClaimed() >= manyJobs {
+		claim.Max, t.changed = 1, true
+	}
+}
+
+// jobs trims what is stored in the record of a job, which is only on disk.
+func (t *trimmer) jobs() {
+	if extend := t.command.GetExtendClaim(); extend != nil {
+		t.cut(&extend.Note, shortText)
+	}
+	if bury := t.command.GetBuryJob(); bury != nil {
+		t.cut(&bury.Reason, shortText)
+		t.cut(&bury.Stack, 0)
+	}
+	flagged := t.gate.opts.Format != nil && t.gate.opts.Format() >= entry.LimitFormat
+	eachOperation(t.command, func(op operation) {
+		if ack := op.GetAckJob(); len(ack.GetResult()) > 0 {
+			ack.Result, ack.ResultDropped, t.changed = nil, flagged, true
+			t.gate.dropped.Warn().Uint32("namespace_id", t.command.GetNamespaceId()).Str("queue", ack.GetQueue()).
+				Msg("dropping the results of acked jobs at a disk limit or size quota: free space, raise the limit, or pause the queue")
+		}
+		if nack := op.GetNackJob(); nack != nil {
+			t.cut(&nack.Reason, shortText)
+			nack.Stack, nack.AtLimit, t.changed = "", flagged, true
+		}
+	})
+}
