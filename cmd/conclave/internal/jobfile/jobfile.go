@@ -26,6 +26,8 @@ var errTooLong = fmt.Errorf("too long: a job is limited to %d bytes", maxBody)
 type Job struct {
 	Line int
 	Body []byte
+	// Columns has the names in the header, for the first row of a table.
+	Columns []string
 }
 
 // Quotes is the meaning of double quotes in a table.

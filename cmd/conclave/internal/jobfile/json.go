@@ -62,7 +62,7 @@ func (f *jsonFile) next() (Job, error) {
 	}
 	var body bytes.Buffer
 	err := json.Compact(&body, value)
-	return Job{line, body.Bytes()}, err
+	return Job{Line: line, Body: body.Bytes()}, err
 }
 
 // end returns io.EOF if the file ends properly.

@@ -37,7 +37,7 @@ func lines(in io.Reader, isJSON bool) func() (Job, error) {
 			case isJSON && !utf8.Valid(line):
 				return Job{}, atLine(n, "not UTF-8")
 			}
-			return Job{n, bytes.Clone(line)}, nil
+			return Job{Line: n, Body: bytes.Clone(line)}, nil
 		}
 		switch err := scanner.Err(); {
 		case errors.Is(err, bufio.ErrTooLong):

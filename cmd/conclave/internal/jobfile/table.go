@@ -147,7 +147,11 @@ func (t *table) job(row record) Job {
 		}
 	}
 	body.WriteByte('}')
-	return Job{row.line, body.Bytes()}
+	job := Job{Line: row.line, Body: body.Bytes()}
+	if t.rows == 1 {
+		job.Columns = slices.DeleteFunc(slices.Clone(t.names), func(name string) bool { return name == "" })
+	}
+	return job
 }
 
 // nextOfStream returns the next job. It cannot look ahead, so it rejects the first row that casts

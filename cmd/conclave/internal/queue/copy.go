@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -20,14 +22,19 @@ import (
 )
 
 const queueCopyHelp = `Copy the unfinished jobs of a queue from another namespace, such as a restored backup.
-The source is not changed, and must have no workers. Its limits and its pause are not copied.
+The source must have no workers. Its limits and its pause are not copied. With --move, each
+job is then removed from the source, so that the jobs are never in memory twice.
+
+Nothing is copied unless the jobs' estimated size fits the nodes' memory and disks, and the
+size quota of the target if your role can see its size.
 
 Jobs keep their order, settings and remaining delay, and get new IDs and all their attempts.
 Dead-lettered jobs are copied only with --state dead or all, and then run again.
 
 A job is skipped if the queue still has it, or has an unfinished copy of it. For that, a
 copy without a deduplication ID gets one. Repeating the command therefore repeats only the
-jobs that have finished meanwhile; --after avoids that.`
+jobs that have finished meanwhile; --after avoids that. With --move or --from-endpoints, a copy
+gets the header "moved-from" instead; do not run two such commands at once.`
 
 // copyStates are ordered so that a job whose timer ends during the listing moves to a later list.
 var copyStates = []conclave.JobState{conclave.JobClaimed, conclave.JobBlocked, conclave.JobDelayed, conclave.JobReady, conclave.JobDead}
@@ -38,10 +45,24 @@ const (
 	copyBytes = 1 << 20
 )
 
+// movedHeader has the tag of a moved job's original.
+const movedHeader = "moved-from"
+
+// The server's limits for the headers of a job.
+const (
+	maxHeaders     = 64
+	maxHeaderBytes = 4 << 10
+)
+
 // copier copies the jobs of one queue.
 type copier struct {
-	app      *cli.App
-	client   *conclave.Client
+	app            *cli.App
+	client, source *conclave.Client
+	// endpoints is set if the source is in another cluster.
+	endpoints       []string
+	move, unchecked bool
+	// marks has the deduplication IDs and the values of movedHeader in the target.
+	marks    map[string]bool
 	from, to *conclave.Queue
 	before   time.Time
 	// after is the last job of the source that needs no copy any more.
@@ -53,6 +74,7 @@ type copier struct {
 type listedJob struct {
 	id   conclave.JobID
 	size int
+	cost cost
 }
 
 func newQueueCopyCommand(a *cli.App) *cobra.Command {
@@ -60,16 +82,16 @@ func newQueueCopyCommand(a *cli.App) *cobra.Command {
 		source, before string
 		names          []string
 	)
-	c := &copier{app: a}
+	c := &copier{app: a, marks: make(map[string]bool)}
 	cmd := &cobra.Command{
 		Use:               "copy QUEUE --from-namespace SOURCE",
 		Short:             "Copy jobs from another namespace",
 		Long:              queueCopyHelp,
-		Example:           "  conclave queue copy emails -n billing --from-namespace billing-backup",
+		Example:           "  conclave queue copy emails -n billing --from-namespace billing-backup --move",
 		Args:              cli.Args("QUEUE"),
 		ValidArgsFunction: a.Complete(queues.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if name, _, _ := strings.Cut(source, "@"); name == "" || name == cmp.Or(a.NamespaceName(), "default") {
+			if name, _, _ := strings.Cut(source, "@"); name == "" || len(c.endpoints) == 0 && name == cmp.Or(a.NamespaceName(), "default") {
 				return cli.UsageErrorf("set --from-namespace to the source, and --namespace to a different target")
 			}
 			_, states, err := selectJobs(cmd, nil, names, copyStates)
@@ -84,6 +106,9 @@ func newQueueCopyCommand(a *cli.App) *cobra.Command {
 	}
 	set := cmd.Flags()
 	set.StringVar(&source, "from-namespace", "", "namespace to copy from")
+	set.StringSliceVar(&c.endpoints, "from-endpoints", nil, "`URLs` of a temporary node that has the source; no credentials are sent to it")
+	set.BoolVar(&c.move, "move", false, "remove each job from the source once the target has it")
+	set.BoolVar(&c.unchecked, "skip-size-check", false, "copy even if the estimated size does not fit")
 	set.StringSliceVar(&names, "state", nil, "claimed, blocked, delayed, ready, dead or all (default: all but dead)")
 	set.StringVar(&before, "before", "", "copy only jobs enqueued before this `TIME`, given as in conclave revert")
 	set.Uint64Var((*uint64)(&c.after), "after", 0, "copy only jobs with a higher ID in the source, to continue an interrupted copy")
@@ -96,17 +121,21 @@ func (c *copier) run(ctx context.Context, queue, namespace string, states []conc
 	if c.client, err = a.Dial(ctx); err != nil {
 		return err
 	}
-	source, err := a.DialNamespace(ctx, namespace)
-	if err != nil {
+	if err = c.dialSource(ctx, namespace); err != nil {
 		return err
 	}
-	defer func() { _ = source.Close() }()
-	c.from, c.to = source.Queue(queue), c.client.Queue(queue)
+	defer func() { _ = c.source.Close() }()
+	c.from, c.to = c.source.Queue(queue), c.client.Queue(queue)
 	brief, cancel := a.WithTimeout(ctx)
 	defer cancel()
 	stats, err := c.from.Stats(brief)
 	if err != nil {
 		return err
+	}
+	if c.move { // no job has this ID, so this only checks the permission
+		if _, _, err := c.from.CancelJobs(brief, []conclave.JobID{math.MaxInt64}, ""); err != nil {
+			return err
+		}
 	}
 	if len(states) == 0 {
 		if states = copyStates[:len(copyStates)-1]; stats.Dead > 0 {
@@ -114,6 +143,9 @@ func (c *copier) run(ctx context.Context, queue, namespace string, states []conc
 		}
 	}
 	jobs, err := c.list(ctx, states)
+	if err == nil && !c.unchecked {
+		err = c.checkFit(ctx, jobs)
+	}
 	for err == nil && len(jobs) > 0 {
 		n := 1
 		for size := jobs[0].size; n < min(len(jobs), copyJobs) && size+jobs[n].size <= copyBytes; n++ {
@@ -132,29 +164,90 @@ func (c *copier) run(ctx context.Context, queue, namespace string, states []conc
 		[]string{"QUEUE", "COPIED", "SKIPPED"}, queue, fmt.Sprint(c.copied), fmt.Sprint(c.skipped))
 }
 
+func (c *copier) dialSource(ctx context.Context, namespace string) (err error) {
+	if len(c.endpoints) == 0 {
+		c.source, err = c.app.DialNamespace(ctx, namespace)
+		return err
+	}
+	if c.move { // the endpoints could be the target's own, whose jobs would all be removed
+		return cli.UsageErrorf("--move cannot be combined with --from-endpoints")
+	}
+	if c.source, err = conclave.Dial(ctx, c.endpoints, conclave.WithNamespace(namespace), conclave.WithLogger(slog.New(slog.DiscardHandler))); err != nil {
+		return cli.UsageErrorf("--from-endpoints: %w", err)
+	}
+	return nil
+}
+
 // list returns the jobs to copy by ID, which is their order within a group.
 func (c *copier) list(ctx context.Context, states []conclave.JobState) (jobs []listedJob, _ error) {
+	originals := make(map[string]bool)
+	err := c.peek(ctx, c.to, copyStates, func(job *conclave.JobInfo) {
+		originals[tagOf(job)], c.marks[job.DedupID], c.marks[job.Headers[movedHeader]] = true, true, true
+	})
+	if err != nil && !errors.Is(err, conclave.ErrQueueNotFound) {
+		return nil, err
+	}
+	costs := newCosts(c.to.Name())
+	err = c.peek(ctx, c.from, states, func(job *conclave.JobInfo) {
+		if job.ID <= c.after || !c.before.IsZero() && !job.Enqueued.Before(c.before) {
+			return
+		}
+		listed, tag := listedJob{id: job.ID, size: len(job.Body)}, tagOf(job)
+		if !originals[tag] && !c.marks[cmp.Or(job.DedupID, tag)] {
+			listed.cost = costs.of(job, c.marked(job))
+		}
+		jobs = append(jobs, listed)
+	})
+	slices.SortStableFunc(jobs, func(a, b listedJob) int { return cmp.Compare(a.id, b.id) })
+	return slices.CompactFunc(jobs, func(a, b listedJob) bool { return a.id == b.id }), err
+}
+
+// peek visits the jobs of a queue in some states. The timeout applies to each page.
+func (c *copier) peek(ctx context.Context, q *conclave.Queue, states []conclave.JobState, visit func(*conclave.JobInfo)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	timeout := cmp.Or(c.app.Timeout(), math.MaxInt64) // for each page
+	timeout := cmp.Or(c.app.Timeout(), math.MaxInt64)
 	stalled := time.AfterFunc(timeout, func() { cancel(context.DeadlineExceeded) })
 	defer stalled.Stop()
 	for _, state := range states {
-		for job, err := range c.from.Peek(ctx, state) {
+		for job, err := range q.Peek(ctx, state) {
 			if err != nil {
-				return nil, cmp.Or(context.Cause(ctx), err)
+				return cmp.Or(context.Cause(ctx), err)
 			}
 			stalled.Reset(timeout)
-			if job.ID > c.after && (c.before.IsZero() || job.Enqueued.Before(c.before)) {
-				jobs = append(jobs, listedJob{job.ID, len(job.Body)})
-			}
+			visit(job)
 		}
 	}
-	slices.SortFunc(jobs, func(a, b listedJob) int { return cmp.Compare(a.id, b.id) })
-	return slices.Compact(jobs), nil
+	return nil
 }
 
-// copyBatch copies jobs in one transaction.
+// tagOf identifies a job across a backup and restore.
+func tagOf(job *conclave.JobInfo) string {
+	return fmt.Sprintf("copy-%d-%d", job.ID, job.Enqueued.UnixMilli())
+}
+
+// marked returns a job with what identifies its copy. A deduplication ID takes as much memory as the job
+// itself, so the modes that save memory use a header, if there is room for one.
+func (c *copier) marked(job *conclave.JobInfo) *conclave.JobInfo {
+	if job.DedupID != "" {
+		return job
+	}
+	out, tag := *job, tagOf(job)
+	headers, size := make(map[string]string), 0
+	maps.Copy(headers, job.Headers)
+	headers[movedHeader] = tag
+	for name, value := range headers {
+		size += len(name) + len(value)
+	}
+	if (c.move || len(c.endpoints) > 0) && len(headers) <= maxHeaders && size <= maxHeaderBytes {
+		out.Headers = headers
+	} else {
+		out.DedupID = tag
+	}
+	return &out
+}
+
+// copyBatch copies jobs in one transaction, and then removes them from the source of a move.
 func (c *copier) copyBatch(ctx context.Context, batch []listedJob) error {
 	ctx, cancel := c.app.WithTimeout(ctx)
 	defer cancel()
@@ -170,7 +263,7 @@ func (c *copier) copyBatch(ctx context.Context, batch []listedJob) error {
 	txn := c.client.Txn()
 	for _, job := range jobs {
 		if job != nil {
-			txn.Then(conclave.OpEnqueue(c.to.Name(), job.Body, copyOptions(job)...))
+			txn.Then(conclave.OpEnqueue(c.to.Name(), job.Body, copyOptions(c.marked(job))...))
 		}
 	}
 	result, err := txn.Commit(ctx)
@@ -179,13 +272,20 @@ func (c *copier) copyBatch(ctx context.Context, batch []listedJob) error {
 	}
 	added := len(slices.DeleteFunc(result.Results, func(r conclave.OpResult) bool { return r.Duplicate }))
 	c.copied, c.skipped, c.after = c.copied+int64(added), c.skipped+int64(len(batch)-added), batch[len(batch)-1].id
-	return nil
+	if c.move {
+		ids := make([]conclave.JobID, len(batch))
+		for i, job := range batch {
+			ids[i] = job.id
+		}
+		_, _, err = c.from.CancelJobs(ctx, ids, "moved")
+	}
+	return err
 }
 
-// missing returns a job of the source, or nil if the target still has its original.
+// missing returns a job of the source, or nil if the target has its original or a copy.
 func (c *copier) missing(ctx context.Context, id conclave.JobID) (*conclave.JobInfo, error) {
 	job, err := c.from.Get(ctx, id)
-	if err != nil {
+	if err != nil || c.marks[tagOf(job)] {
 		return nil, err
 	}
 	switch original, err := c.to.Get(ctx, id); {
@@ -202,7 +302,7 @@ func copyOptions(job *conclave.JobInfo) []conclave.EnqueueOption {
 	options := []conclave.EnqueueOption{
 		conclave.WithPriority(job.Priority), conclave.WithGroup(job.Group), conclave.WithMaxAttempts(job.MaxAttempts), conclave.WithHeaders(job.Headers),
 		conclave.WithLane(job.Lane), conclave.WithJobTimeout(job.Timeout),
-		conclave.WithDedup(cmp.Or(job.DedupID, fmt.Sprintf("copy-%d-%d", job.ID, job.Enqueued.UnixMilli()))),
+		conclave.WithDedup(job.DedupID),
 	}
 	if job.AnyOrder {
 		options = append(options, conclave.WithAnyOrder())

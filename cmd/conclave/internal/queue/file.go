@@ -53,7 +53,12 @@ func putFile(ctx context.Context, a *cli.App, queue string, flags fileFlags, opt
 		return load.failure(ctx, err)
 	}
 	load.show.End()
-	return a.PrintOne(map[string]any{"queue": queue, "jobs": load.added, "last_job_id": load.last}, "added "+output.Count(int64(load.added), "job"),
+	data := map[string]any{"queue": queue, "jobs": load.added, "last_job_id": load.last}
+	if load.columns != nil {
+		data["columns"] = load.columns
+		a.Notef("%s: took %q as the column names", flags.path, load.columns)
+	}
+	return a.PrintOne(data, "added "+output.Count(int64(load.added), "job"),
 		[]string{"QUEUE", "JOBS", "LAST JOB"}, queue, fmt.Sprint(load.added), load.last.String())
 }
 
@@ -95,7 +100,8 @@ type fileLoad struct {
 	options []conclave.EnqueueOption
 	show    *output.Progress
 	in      countedReader
-	size    int64 // 0 if unknown
+	size    int64    // 0 if unknown
+	columns []string // of a table
 
 	batch      []conclave.Op
 	batchBytes int
@@ -147,6 +153,9 @@ func (l *fileLoad) run(ctx context.Context) error {
 		}
 		if err != nil {
 			return cmp.Or(l.flush(ctx), cli.UsageErrorf("%s: %w", l.file.path, err))
+		}
+		if job.Columns != nil {
+			l.columns = job.Columns
 		}
 		if read++; read <= l.file.skip {
 			continue

@@ -56,7 +56,7 @@ is created if necessary. Lowering a limit stops no running job.`,
 	}
 	cmd.Flags().IntVar(&flags.maxRunning, "max-running", 0, "maximum number of claimed jobs, for all workers together")
 	cmd.Flags().IntVar(&flags.perLane, "max-running-per-lane", 0, "maximum number of claimed jobs in each lane")
-	flags.rate.Define(cmd, "maximum rate of claims, such as 100/s")
+	flags.rate.Define(cmd, "average rate of claims, such as 100/s; after an idle time, --burst more can start at once")
 	cmd.Flags().DurationVar(&flags.timeout, "job-timeout", 0, "time limit of each attempt, for jobs without their own")
 	return cmd
 }

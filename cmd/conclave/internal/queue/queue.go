@@ -222,7 +222,7 @@ func newQueueAckCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&result, "result", "", "result to keep with the finished job")
+	cmd.Flags().StringVar(&result, "result", "", "result to keep with the finished job, except at a disk limit or size quota")
 	return cmd
 }
 
