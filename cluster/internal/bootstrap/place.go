@@ -99,13 +99,16 @@ func enterCluster(opts *Options, id datadir.Identity, v *view) (datadir.Identity
 	return id, nil
 }
 
-// placeFounder checks that this node may found the cluster of its configuration. Peers of other
-// clusters do not prevent that while the remaining founders can form a quorum.
+// placeFounder checks that this node may found the cluster of its configuration. It may not while a listed
+// peer belongs to another running cluster, because clients could then hold the same lock in both.
 func placeFounder(opts *Options, id datadir.Identity, reports []peers.Report) (datadir.Identity, error) {
 	clusters := views(reports)
-	if i := slices.IndexFunc(clusters, func(v *view) bool { return v.GetClusterId() == id.ClusterID }); i >= 0 {
+	own := func(v *view) bool { return v.GetClusterId() == id.ClusterID }
+	rival := slices.ContainsFunc(clusters, func(v *view) bool { return !own(v) && v.running() })
+	if i := slices.IndexFunc(clusters, own); i >= 0 && (!rival || clusters[i].founded()) {
 		return enterCluster(opts, id, clusters[i])
 	}
+	clusters = slices.DeleteFunc(clusters, own)
 	for _, v := range clusters {
 		switch {
 		case v.GetMustJoin() && meant(opts, id, v):
@@ -121,7 +124,7 @@ func placeFounder(opts *Options, id datadir.Identity, reports []peers.Report) (d
 			foreign++
 		}
 	}
-	if len(id.Members)-foreign > len(id.Members)/2 {
+	if !rival && len(id.Members)-foreign > len(id.Members)/2 {
 		return id, nil
 	}
 	for _, v := range clusters {

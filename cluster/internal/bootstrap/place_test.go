@@ -29,3 +29,30 @@ func TestJoinerNeedsItsReplicaID(t *testing.T) {
 		t.Errorf("got %v, want to wait for another response", err)
 	}
 }
+
+// Empty nodes do not found a cluster beside a running one that they list.
+func TestFounderBesideAnotherCluster(t *testing.T) {
+	const own, other = 1, 2
+	nodes := func(n int) []*peerv1.IdentifiedNode { return make([]*peerv1.IdentifiedNode, n) }
+	single := &peerv1.IdentifyResponse{ClusterId: other, SameToken: true, Nodes: nodes(1)}
+	for name, test := range map[string]struct {
+		responses []*peerv1.IdentifyResponse
+		founds    bool
+	}{
+		"one node grows to three":       {responses: []*peerv1.IdentifyResponse{single}},
+		"with another token":            {responses: []*peerv1.IdentifyResponse{{ClusterId: other, Nodes: nodes(1)}}},
+		"one of three members responds": {responses: []*peerv1.IdentifyResponse{{ClusterId: other, SameToken: true, Nodes: nodes(3)}}},
+		"a founder has missed it":       {responses: []*peerv1.IdentifyResponse{single, {ClusterId: own, Awaited: true}}},
+		"its own cluster is running":    {[]*peerv1.IdentifyResponse{single, {ClusterId: own, Awaited: true, Nodes: nodes(2)}}, true},
+		"a founder has other flags":     {[]*peerv1.IdentifyResponse{{ClusterId: other, SameToken: true, Awaited: true}}, true},
+		"rebuild with a new token":      {[]*peerv1.IdentifyResponse{{ClusterId: other, Known: true, Nodes: nodes(3)}}, true},
+	} {
+		var reports []peers.Report
+		for _, response := range test.responses {
+			reports = append(reports, peers.Report{Response: response})
+		}
+		if _, err := place(&Options{}, datadir.Identity{ClusterID: own, Name: "n3", Members: []string{"n1", "n2", "n3"}}, reports); (err == nil) != test.founds {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -57,6 +57,16 @@ func moreRecent(a, b *peerv1.IdentifyResponse) bool {
 	return slices.Compare(progress(a), progress(b)) > 0
 }
 
+// founded reports whether the cluster has ever had a quorum.
+func (v *view) founded() bool { return len(v.GetNodes()) > 0 }
+
+// running reports whether the cluster may be serving clients. The exception is one that is being rebuilt in place:
+// with a new token, by its own members, of which too few are left for a quorum.
+func (v *view) running() bool {
+	rebuilt := !v.sameToken && v.knows() && len(v.nodes) <= len(v.GetNodes())/2
+	return v.founded() && !rebuilt
+}
+
 // expects reports whether the cluster is waiting for a node with this name and no data.
 func (v *view) expects() bool { return v.GetMustJoin() || v.GetAwaited() }
 
