@@ -17,15 +17,13 @@ import (
 	"syscall"
 
 	_ "github.com/go-sql-driver/mysql"
-	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/stdlib"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/outbox"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 )
-
-// drivers has the driver of each dialect.
-var drivers = map[sqlfence.Dialect]string{sqlfence.Postgres: "pgx", sqlfence.MySQL: "mysql"}
 
 func main() {
 	name := flag.String("name", "default", "name that all relays of the database share")
@@ -43,12 +41,12 @@ func run(ctx context.Context, name string, dialect sqlfence.Dialect, source stri
 	switch {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q; see -help", flag.Arg(0))
-	case drivers[dialect] == "":
+	case dialect != sqlfence.Postgres && dialect != sqlfence.MySQL:
 		return fmt.Errorf("-dialect must be postgres or mysql, not %q", dialect)
 	case source == "":
 		return errors.New("set DATABASE_URL, for example to postgres://app@localhost/billing or app@tcp(localhost)/billing")
 	}
-	db, err := sql.Open(drivers[dialect], source)
+	db, err := open(dialect, source)
 	if err != nil {
 		return err
 	}
@@ -59,4 +57,18 @@ func run(ctx context.Context, name string, dialect sqlfence.Dialect, source stri
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
 	return outbox.New(db, dialect).Relay(ctx, client, name)
+}
+
+func open(dialect sqlfence.Dialect, source string) (*sql.DB, error) {
+	if dialect == sqlfence.MySQL {
+		return sql.Open("mysql", source)
+	}
+	config, err := pgx.ParseConfig(source)
+	if err != nil {
+		return nil, err
+	}
+	if config.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement { // which fails behind a pooler in transaction mode
+		config.DefaultQueryExecMode = pgx.QueryExecModeExec
+	}
+	return stdlib.OpenDB(*config), nil
 }

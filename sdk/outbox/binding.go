@@ -36,6 +36,9 @@ func (t table) bind(ctx context.Context, client *conclave.Client, name string) (
 		err = t.db.QueryRowContext(ctx, "SELECT origin, relay_key FROM conclave_outbox_relay WHERE id = 1").Scan(&origin, &key)
 	}
 	switch {
+	case lostStatement(err):
+		return "", fmt.Errorf("outbox: starting the relay (behind a pooler in transaction mode, disable the driver's prepared statements; "+
+			"for pgx, add default_query_exec_mode=exec to the connection string): %w", err)
 	case err != nil:
 		return "", fmt.Errorf("outbox: starting the relay (this needs the tables conclave_outbox and conclave_outbox_relay, and a database of the dialect %q): %w", t.dialect, err)
 	case origin != client.NamespaceAddress() || !strings.HasPrefix(key, prefix):
@@ -43,4 +46,10 @@ func (t table) bind(ctx context.Context, client *conclave.Client, name string) (
 			"once all of them have stopped, run: DELETE FROM conclave_outbox_relay", ErrOrigin, key, origin, name, client.NamespaceAddress())
 	}
 	return key, nil
+}
+
+// lostStatement reports whether PostgreSQL has rejected the name of a prepared statement as a duplicate or as unknown.
+func lostStatement(err error) bool {
+	var coded interface{ SQLState() string }
+	return errors.As(err, &coded) && (coded.SQLState() == "42P05" || coded.SQLState() == "26000")
 }

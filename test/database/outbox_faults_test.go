@@ -20,9 +20,11 @@ import (
 const exampleRelay launch.Program = "github.com/conclavehq/conclave/examples/outbox"
 
 // startExample runs the example's relay until the test ends.
-func (p *postbox) startExample() *launch.Process {
+func (p *postbox) startExample() *launch.Process { return p.startExampleAt(p.db.source(p.db.database)) }
+
+func (p *postbox) startExampleAt(source string) *launch.Process {
 	cmd := exec.Command(exampleRelay.PathIn(p, filepath.Join(manual.Root(p), "examples/outbox")), "-name", "billing", "-dialect", p.db.dialect)
-	cmd.Env = append(append(launch.Environment(), environment(p, p.cluster, relayTasks...)...), "DATABASE_URL="+p.db.source(p.db.database))
+	cmd.Env = append(append(launch.Environment(), environment(p, p.cluster, relayTasks...)...), "DATABASE_URL="+source)
 	process, err := launch.Start(cmd)
 	must(p, err)
 	p.Cleanup(func() {
