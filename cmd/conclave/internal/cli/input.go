@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // ReadStdin reads all of standard input.
@@ -102,7 +103,7 @@ func (a *App) password(ctx context.Context, prompt string) (string, error) {
 	if output.IsTerminal(a.in) {
 		return askPassword(ctx, prompt)
 	}
-	line, err := bufio.NewReader(Interruptible(ctx, a.in)).ReadString('\n')
+	line, err := bufio.NewReader(fileutil.Text(Interruptible(ctx, a.in))).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("cannot read the password: %w", err)
 	}
