@@ -34,7 +34,15 @@ func listed(t *testing.T, file []byte) []backup.Listed {
 func savedRecords(t *testing.T, file []byte) map[string]string {
 	t.Helper()
 	records := make(map[string]string)
-	r, err := snapshot.NewReader(bytes.NewReader(file[bytes.Index(file, []byte("CNCLSNP")):]))
+	saved, err := backup.NewReader(bytes.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, state, err := saved.Next()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := snapshot.NewReader(state)
 	for err == nil {
 		var key, value []byte
 		if key, value, err = r.Next(); err == nil && string(key[4:])+string(value) != "\x01\x10\x01\x00" {
@@ -93,5 +101,25 @@ func TestConfirmedBackupSurvivesARestart(t *testing.T) {
 		if err := os.Truncate(filepath.Join(a.config.Dir, "last-backup"), 40); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// The copy of a backup for an older client has the same records when this version reads it. Promise U1
+func TestBackupForAnOlderClient(t *testing.T) {
+	n := newRig(t, 1).nodes[0]
+	n.put("k", "v")
+	var file, older bytes.Buffer
+	if err := errors.Join(n.BackupNamespace(within(t), "default", 0, &file), backup.ToVersion1(&older, bytes.NewReader(file.Bytes()))); err != nil {
+		t.Fatal(err)
+	}
+	const versionOffset = 8
+	if got, old := file.Bytes()[versionOffset], older.Bytes()[versionOffset]; got != backup.Version || old != 1 {
+		t.Errorf("the versions are %d and %d", got, old)
+	}
+	if want, got := savedRecords(t, file.Bytes()), savedRecords(t, older.Bytes()); !maps.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if err := backup.ToVersion1(new(bytes.Buffer), bytes.NewReader(file.Bytes()[:file.Len()-1])); !errors.Is(err, backup.ErrDamaged) {
+		t.Errorf("a truncated original: %v", err)
 	}
 }

@@ -3,13 +3,18 @@ package cluster_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // in puts a command into another namespace.
@@ -146,3 +151,60 @@ func TestFailedRestoreKeepsDataOfOthers(t *testing.T) {
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(into []byte) (int, error) { return f(into) }
+
+// A restore that would bring any node to a limit is rejected before it writes a record. Promise S6
+func TestRestoreMustFit(t *testing.T) {
+	testtier.Slow(t)
+	source := newRig(t, 1).nodes[0]
+	for range 100 {
+		job := &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: strings.Repeat("q", 250), Group: strings.Repeat("g", 250)}}
+		if _, err := source.Propose(within(t), shard, &logv1.Command{NamespaceId: namespace, Body: job}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 8 {
+		source.putRandom()
+	}
+	var file bytes.Buffer
+	if err := source.BackupNamespace(within(t), "default", 0, &file); err != nil {
+		t.Fatal(err)
+	}
+	for resource, limit := range map[string]func(*cluster.Config){
+		"memory for state":  func(c *cluster.Config) { c.StateMemory = 32 << 10 },
+		"the storage quota": func(c *cluster.Config) { c.Quota = 1 << 20 },
+	} {
+		r := newRig(t, 2, func(c *cluster.Config) {
+			if c.Name == "b" {
+				limit(c)
+			}
+		})
+		for _, n := range r.nodes {
+			_, err := n.RestoreNamespace(within(t), "copy", 1000, bytes.NewReader(file.Bytes()))
+			if large, ok := errors.AsType[*cluster.FitError](err); !ok || large.Node != "b" || large.Resource != resource {
+				t.Errorf("%s, through %s: %v", resource, n.config.Name, err)
+			}
+			if _, err := n.Namespace(within(t), "copy"); err == nil {
+				t.Error("the rejected restore left a namespace")
+			}
+		}
+	}
+}
+
+// Promise S4.
+func TestBackupOfALaterFormat(t *testing.T) {
+	header := backup.Header{Shards: []uint64{cluster.SystemShard, shard}, Format: entry.Format + 1}
+	file := func() *bytes.Reader {
+		var out bytes.Buffer
+		if err := backup.Write(&out, header, func(uint64, io.Writer) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+		return bytes.NewReader(out.Bytes())
+	}
+	r := prepareRig(t, 1)
+	if err := cluster.Restore(within(t), r.nodes[0].config, file()); !errors.Is(err, backup.ErrVersion) {
+		t.Errorf("a cluster restore: %v", err)
+	}
+	r.startAll(r.nodes...)
+	header.Shards, header.Namespace = []uint64{shard}, &backup.Namespace{ID: namespace}
+	wantRefusal(t, logv1.Reason_REASON_UNKNOWN_COMMAND, second(r.nodes[0].RestoreNamespace(within(t), "copy", 1000, file())))
+}

@@ -79,6 +79,8 @@ type (
 
 	// MemoryError is the ErrNoSpace that names a node at its memory limit.
 	MemoryError = api.MemoryError
+	// FitError is the ErrNoSpace of a restore that would bring a node to a limit.
+	FitError = api.FitError
 	// RaftMemory has the buffer sizes of the Raft engine.
 	RaftMemory = replica.Memory
 	// DiskRoom is the space on this node's disk.

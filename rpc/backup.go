@@ -29,7 +29,8 @@ var errStalled = apierror.New(conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT,
 
 // Backup streams the state of the whole cluster.
 func (h clusterHandler) Backup(ctx context.Context, req *conclavev1.BackupRequest, stream sender[*conclavev1.BackupResponse]) error {
-	err := pump(ctx, func(out io.Writer) error { return h.cluster.Backup(ctx, out) }, backupSender(h.cluster.BackupBytes(""), func(data []byte, remaining int64) error {
+	write := inFileVersion(req.GetFileVersion(), func(out io.Writer) error { return h.cluster.Backup(ctx, out) })
+	err := pump(ctx, write, backupSender(h.cluster.BackupBytes(""), func(data []byte, remaining int64) error {
 		return stream.Send(&conclavev1.BackupResponse{Data: data, Remaining: remaining})
 	}))
 	if err == nil && !req.GetWillConfirm() {
@@ -51,18 +52,32 @@ func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.Bac
 	case req.GetRescue() && req.GetFromRevision() != 0:
 		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "rescue and from_revision cannot both be set")
 	}
-	err := pump(ctx, func(out io.Writer) error {
+	write := inFileVersion(req.GetFileVersion(), func(out io.Writer) error {
 		if req.GetRescue() {
 			return keeper.RescueNamespace(ctx, name, out)
 		}
 		return h.cluster.BackupNamespace(ctx, name, req.GetFromRevision(), out)
-	}, backupSender(h.cluster.BackupBytes(name), func(data []byte, remaining int64) error {
+	})
+	err := pump(ctx, write, backupSender(h.cluster.BackupBytes(name), func(data []byte, remaining int64) error {
 		return stream.Send(&conclavev1.BackupNamespaceResponse{Data: data, Remaining: remaining})
 	}))
 	if err == nil && !req.GetWillConfirm() {
 		h.countSent(ctx, false)
 	}
 	return err
+}
+
+// inFileVersion makes write produce a file that a client can read.
+func inFileVersion(newest uint32, write func(io.Writer) error) func(io.Writer) error {
+	if newest >= backup.Version {
+		return write
+	}
+	return func(out io.Writer) error {
+		return backup.Pipe(func(original io.Writer) (err error) {
+			defer func() { err = apierror.Recovered(recover(), err) }()
+			return write(original)
+		}, func(original io.Reader) error { return backup.ToVersion1(out, original) })
+	}
 }
 
 // backupSender sends a backup of about so many bytes.
@@ -137,6 +152,9 @@ func restoreFailed(ctx context.Context, err error) error {
 		if errors.Is(err, fault) {
 			return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "%s; nothing was restored", err)
 		}
+	}
+	if large, ok := errors.AsType[*cluster.FitError](err); ok {
+		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_NO_SPACE, "nothing was restored, because %s", large)
 	}
 	return apierror.Undecided(ctx, err)
 }

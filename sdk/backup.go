@@ -15,7 +15,7 @@ import (
 // called with how much was written and about how much follows, unless it is nil. The node counts the
 // backup as a success once it is sent; see ReadBackup for one that counts only when it is stored.
 func (c *Client) Backup(ctx context.Context, out io.Writer, progress func(done, remaining int64)) error {
-	_, err := backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{}, out, progress)
+	_, err := backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{FileVersion: backupFileVersion}, out, progress)
 	return withOp(err, "back up the cluster")
 }
 
@@ -23,7 +23,7 @@ func (c *Client) Backup(ctx context.Context, out io.Writer, progress func(done, 
 // after the call began. The history of keys begins at revision from, or with all there is if that
 // is 0. Otherwise it is like Backup.
 func (c *Client) BackupNamespace(ctx context.Context, out io.Writer, from Revision, progress func(done, remaining int64)) error {
-	req := &conclavev1.BackupNamespaceRequest{Namespace: c.namespaceAddress(), FromRevision: int64(from)}
+	req := &conclavev1.BackupNamespaceRequest{Namespace: c.namespaceAddress(), FromRevision: int64(from), FileVersion: backupFileVersion}
 	_, err := backup(ctx, c, (*services).BackupNamespace, req, out, progress)
 	return withOp(err, "back up namespace %q", c.Namespace())
 }

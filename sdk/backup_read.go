@@ -11,6 +11,9 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
+// backupFileVersion is the newest version of the backup file that the CLI of this release reads.
+const backupFileVersion = 2
+
 // BackupOptions selects what ReadBackup reads.
 type BackupOptions struct {
 	// All selects the whole cluster instead of the client's namespace.
@@ -63,10 +66,11 @@ func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(
 
 func (c *Client) streamBackup(ctx context.Context, opts BackupOptions, out io.Writer) (at *node, err error) {
 	if opts.All {
-		at, err = backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{WillConfirm: true}, out, opts.Progress)
+		at, err = backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{WillConfirm: true, FileVersion: backupFileVersion}, out, opts.Progress)
 	} else {
 		at, err = backup(ctx, c, (*services).BackupNamespace, &conclavev1.BackupNamespaceRequest{
 			Namespace: c.namespaceAddress(), FromRevision: int64(opts.From), WillConfirm: true, Rescue: opts.Rescue,
+			FileVersion: backupFileVersion,
 		}, out, opts.Progress)
 	}
 	return at, err

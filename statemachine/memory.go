@@ -9,3 +9,10 @@ func (m *Machine) HotBytes() int64 {
 	}
 	return m.mu.db.HotBytes()
 }
+
+// Unload frees the memory of the hot and derived tables. Afterwards, the machine may only be saved and closed.
+func (m *Machine) Unload() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.db.Unload()
+}

@@ -16,9 +16,6 @@ import (
 	"github.com/conclavehq/conclave/statemachine/snapshot"
 )
 
-// Version is the version of the format that this program writes.
-const Version = 1
-
 const magic = "CNCLBAK\n"
 
 // maxHeader bounds a header.
@@ -44,6 +41,8 @@ type Header struct {
 	// Made and Program are when and by which program it was written, for people.
 	Made    time.Time
 	Program string
+	// Format is the active command format of the cluster, 0 if the backup does not state it.
+	Format uint32
 	// Namespace is the only one in the backup, nil if it has the whole cluster.
 	Namespace *Namespace
 }
@@ -71,9 +70,13 @@ func NamespaceOf(ns *logv1.Namespace, protected bool) *Namespace {
 
 // Write writes a backup. state writes the state of one shard.
 func Write(out io.Writer, h Header, state func(shard uint64, out io.Writer) error) error {
+	return write(out, h.version(), h, state)
+}
+
+func write(out io.Writer, version byte, h Header, state func(shard uint64, out io.Writer) error) error {
 	sum := sha256.New()
 	both := io.MultiWriter(out, sum)
-	header := &storagev1.BackupHeader{ClusterId: h.Cluster, ShardIds: h.Shards, MadeMs: h.Made.UnixMilli(), Program: h.Program}
+	header := &storagev1.BackupHeader{ClusterId: h.Cluster, ShardIds: h.Shards, MadeMs: h.Made.UnixMilli(), Program: h.Program, CommandFormat: h.Format}
 	if ns := h.Namespace; ns != nil {
 		header.Namespace = &storagev1.BackupNamespace{
 			Name: ns.Name, Id: ns.ID, Protected: ns.Protected,
@@ -84,7 +87,7 @@ func Write(out io.Writer, h Header, state func(shard uint64, out io.Writer) erro
 	if err != nil {
 		return err
 	}
-	start := append([]byte(magic), Version)
+	start := append([]byte(magic), version)
 	start = binary.BigEndian.AppendUint32(start, uint32(len(raw)))
 	start = append(start, raw...)
 	start = binary.BigEndian.AppendUint32(start, crc32.Checksum(raw, castagnoli))
@@ -109,6 +112,8 @@ type Reader struct {
 	header Header
 	next   int
 	state  *state
+	// guarded is set if the states have guardOffset.
+	guarded bool
 }
 
 // Begins reports whether a file that begins with these bytes is a backup.
@@ -124,7 +129,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	} else if err != nil {
 		return nil, cutOff(err)
 	}
-	if version := start[len(magic)]; version != Version {
+	version := start[len(magic)]
+	if version == 0 || version > Version {
 		return nil, fmt.Errorf("%w: %d; this version supports format %d", ErrVersion, version, Version)
 	}
 	length := binary.BigEndian.Uint32(start[len(magic)+1:])
@@ -139,7 +145,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	if crc32.Checksum(raw[:length], castagnoli) != binary.BigEndian.Uint32(raw[length:]) || h.UnmarshalVT(raw[:length]) != nil {
 		return nil, fmt.Errorf("%w: invalid header", ErrDamaged)
 	}
-	r.header = Header{Cluster: h.GetClusterId(), Shards: h.GetShardIds(), Made: time.UnixMilli(h.GetMadeMs()), Program: h.GetProgram()}
+	r.header = Header{Cluster: h.GetClusterId(), Shards: h.GetShardIds(), Made: time.UnixMilli(h.GetMadeMs()), Program: h.GetProgram(), Format: h.GetCommandFormat()}
+	r.guarded = version < r.header.version()
 	if ns := h.GetNamespace(); ns != nil {
 		r.header.Namespace = &Namespace{
 			Name: ns.GetName(), ID: ns.GetId(), Protected: ns.GetProtected(),
@@ -166,7 +173,7 @@ func (r *Reader) Next() (shard uint64, in io.Reader, err error) {
 	}
 	shard = r.header.Shards[r.next]
 	r.next++
-	r.state = &state{shard: shard, in: r.in}
+	r.state = &state{shard: shard, in: r.in, guarded: r.guarded}
 	return shard, r.state, nil
 }
 
@@ -204,6 +211,9 @@ type state struct {
 	pass   bytes.Buffer
 	reader *snapshot.Reader
 	ended  bool
+	// With guarded, pass gets the output of writer instead of the original bytes.
+	guarded bool
+	writer  *snapshot.Writer
 }
 
 // Read implements io.Reader.
@@ -222,7 +232,11 @@ func (s *state) Read(into []byte) (int, error) {
 // advance reads on, at least to the next record.
 func (s *state) advance() error {
 	if s.reader == nil {
-		reader, err := snapshot.NewReader(io.TeeReader(s.in, &s.pass))
+		in := s.in
+		if !s.guarded {
+			in = io.TeeReader(in, &s.pass)
+		}
+		reader, err := snapshot.NewReader(in)
 		if err != nil {
 			return fmt.Errorf("%w: shard %d: %w", ErrDamaged, s.shard, err)
 		}
@@ -230,14 +244,22 @@ func (s *state) advance() error {
 			return fmt.Errorf("%w: the section for shard %d contains the state of shard %d", ErrDamaged, s.shard, shard)
 		}
 		s.reader = reader
-		return nil
+		if s.guarded {
+			s.writer, err = snapshot.NewWriter(&s.pass, reader.Header())
+		}
+		return err
 	}
-	_, _, err := s.reader.Next()
+	key, value, err := s.reader.Next()
 	switch {
 	case errors.Is(err, io.EOF):
 		s.ended = true
+		if s.guarded {
+			return s.writer.Finish()
+		}
 	case err != nil:
 		return fmt.Errorf("%w: shard %d: %w", ErrDamaged, s.shard, err)
+	case s.guarded:
+		return addShifted(s.writer, key, value, -guardOffset)
 	}
 	return nil
 }

@@ -26,7 +26,9 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the golden file; only for a n
 var header = Header{Cluster: 0xC0FFEE, Shards: []uint64{1, 2, 4}, Made: time.UnixMilli(1_700_000_000_123), Program: "conclave test"}
 
 // written returns a backup with some records for each shard.
-func written(t testing.TB) []byte {
+func written(t testing.TB) []byte { return writtenWith(t, header) }
+
+func writtenWith(t testing.TB, header Header) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	err := Write(&out, header, func(shard uint64, out io.Writer) error {
@@ -92,8 +94,15 @@ func TestRoundTrip(t *testing.T) {
 
 // Promise S4: old backups stay readable.
 func TestGolden(t *testing.T) {
-	path := filepath.Join("testdata", "backup_v1.hex")
-	now := hex.Dump(written(t))
+	stated := header
+	stated.Format = 15
+	checkGolden(t, "backup_v1.hex", header)
+	checkGolden(t, "backup_v2.hex", stated)
+}
+
+func checkGolden(t *testing.T, name string, header Header) {
+	path := filepath.Join("testdata", name)
+	now := hex.Dump(writtenWith(t, header))
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(now), 0o644); err != nil {
 			t.Fatal(err)

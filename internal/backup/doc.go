@@ -2,7 +2,7 @@
 // of its log entries, as its replicas have it.
 //
 //	magic    "CNCLBAK\n"
-//	version  u8 = 1
+//	version  u8 = 1 or 2
 //	header   length u32, conclave.storage.v1.BackupHeader, CRC-32C u32
 //	states   of the shards in the header, each a stream of package statemachine/snapshot
 //	sum      SHA-256 of everything before it

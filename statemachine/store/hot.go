@@ -57,3 +57,9 @@ func (b *Batch) replaceHot(record *hotRecord, value []byte) {
 	}
 	record.value = value
 }
+
+// Unload frees the memory of the hot and derived tables. Afterwards, only views may be used.
+func (d *DB) Unload() {
+	d.hot.Clear()
+	d.hotBytes.Store(0)
+}

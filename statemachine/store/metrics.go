@@ -77,5 +77,8 @@ func hotSize(key string, value []byte) int64 {
 	if value == nil {
 		return 0
 	}
-	return int64(len(key) + len(value) + hotOverhead)
+	return HotMemory(1, int64(len(key)+len(value)))
 }
+
+// HotMemory estimates the memory of hot records from their number and the total size of their keys and values.
+func HotMemory(records, bytes int64) int64 { return records*hotOverhead + bytes }

@@ -38,6 +38,7 @@ func TestRollback(t *testing.T) { eachRollbackRelease(t, testRollback) }
 
 func testRollback(t *testing.T, release string) {
 	old, now := launch.Release(t, release), launch.Conclave.Path(t)
+	later := pausedBackup(t, now)
 	c := profile.ForTest(t, profile.Config{Binary: old, Flags: []string{"--snapshot-count=50", "--snapshot-catchup-entries=10"}})
 	ctx, app := t.Context(), c.Client(t, profile.ClientPort, profile.Lock, profile.ReadMutexes, profile.ReadKeys, profile.WriteKeys)
 	check := func(err error) {
@@ -82,6 +83,7 @@ func testRollback(t *testing.T, release string) {
 	for _, n := range c.Nodes {
 		n.Binary = now
 		check(n.Restart())
+		restoreDuringUpgrade(t, c, later, "restored-"+n.Name)
 		useChangedCommands()
 		equalHashes(n.Name + " is upgraded")
 	}

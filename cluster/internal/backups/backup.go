@@ -25,6 +25,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Options has the components and settings that Backups uses.
@@ -33,9 +34,12 @@ type Options struct {
 	Catalog  *catalog.Catalog
 	Disk     *diskspace.Monitor
 	Locator  *locator.Locator
+	Peers    *peers.Pool
 	Reader   *reader.Reader
 	Router   *router.Router
 	Tables   *system.Tables
+	// Status returns the status of this node.
+	Status func() *peerv1.StatusResponse
 	// Create creates a namespace.
 	Create func(context.Context, string, api.NamespaceOptions) (*logv1.Namespace, error)
 	// Recovery configures the staging of a namespace.
@@ -66,7 +70,7 @@ func (b *Backups) Backup(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return backup.Write(out, b.backupHeader(before.Active()), func(shard uint64, out io.Writer) error {
+	return b.write(ctx, out, b.backupHeader(before.Active()), func(shard uint64, out io.Writer) error {
 		if shard != api.SystemShard {
 			return b.save(ctx, &peerv1.SaveRequest{ShardId: shard}, out)
 		}
@@ -121,13 +125,18 @@ func (b *Backups) BackupNamespace(ctx context.Context, name string, from int64, 
 	if err := b.readable(ctx, ns, from); err != nil {
 		return err
 	}
-	return backup.Write(out, header, func(shard uint64, out io.Writer) error {
+	return b.write(ctx, out, header, func(shard uint64, out io.Writer) error {
 		return b.save(ctx, &peerv1.SaveRequest{ShardId: shard, NamespaceId: ns.ID, FromRevision: from}, out)
 	})
 }
 
 // namespaceHeader finds a namespace, and returns the header of its backup.
 func (b *Backups) namespaceHeader(ctx context.Context, name string) (api.Namespace, backup.Header, error) {
+	if b.opts.Catalog.Format() < entry.Format { // the upgrade may just have been finalized
+		if _, err := b.opts.Catalog.LatestTable(ctx); err != nil {
+			return api.Namespace{}, backup.Header{}, err
+		}
+	}
 	ns, err := b.opts.Tables.Namespace(ctx, name)
 	if err != nil {
 		return ns, backup.Header{}, err
@@ -142,7 +151,26 @@ func (b *Backups) namespaceHeader(ctx context.Context, name string) (api.Namespa
 }
 
 func (b *Backups) backupHeader(shards []uint64) backup.Header {
-	return backup.Header{Cluster: b.opts.Catalog.Identity().ClusterID, Shards: shards, Made: time.Now(), Program: "conclave " + b.opts.Version}
+	return backup.Header{
+		Cluster: b.opts.Catalog.Identity().ClusterID, Shards: shards, Made: time.Now(), Program: "conclave " + b.opts.Version,
+		Format: b.opts.Catalog.Format(),
+	}
+}
+
+// write is backup.Write, but fails if a state may be newer than the command format in the header.
+func (b *Backups) write(ctx context.Context, out io.Writer, header backup.Header, state func(shard uint64, out io.Writer) error) error {
+	return backup.Write(out, header, func(shard uint64, out io.Writer) error {
+		if err := state(shard, out); err != nil || header.Format == entry.Format {
+			return err
+		}
+		if _, err := b.opts.Catalog.LatestTable(ctx); err != nil {
+			return err
+		}
+		if b.opts.Catalog.Format() > header.Format {
+			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "an upgrade was finalized during the backup: run it again")
+		}
+		return nil
+	})
 }
 
 // readable rejects a namespace that cannot be used, and a revision at which its history cannot

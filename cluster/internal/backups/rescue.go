@@ -10,7 +10,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/reader"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/internal/backup"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -42,7 +41,7 @@ func (b *Backups) RescueNamespace(ctx context.Context, name string, out io.Write
 			"no running node has a usable replica of shard %d: start one, read its directory with --data-dir, or restore a backup", ns.Shard)
 	}
 	header.Namespace.RescuedFrom = best.node
-	return backup.Write(out, header, func(_ uint64, out io.Writer) error {
+	return b.write(ctx, out, header, func(_ uint64, out io.Writer) error {
 		if best.local != nil {
 			return b.RescueReplica(ctx, best.local, ns.ID, out)
 		}

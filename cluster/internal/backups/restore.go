@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,10 +11,12 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
+	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/keys"
 	"github.com/conclavehq/conclave/internal/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/store"
 )
 
 // floorFormat is the command format that brought Refound.floor.
@@ -28,7 +31,17 @@ const quotaFormat = 13
 // an error, the namespace is unchanged. If this node fails meanwhile, the namespace is reset after
 // a minute, or when the restore is repeated.
 func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64, in io.Reader) (revision int64, err error) {
-	s, err := recovery.Stage(ctx, b.opts.Recovery, b.opts.Catalog.Identity().ClusterID, &spaceReader{b.opts.Disk, in})
+	if _, err := b.opts.Catalog.LatestTable(ctx); err != nil { // the upgrade may just have been finalized
+		return 0, err
+	}
+	var memory int64
+	s, err := recovery.Stage(ctx, b.opts.Recovery, recovery.Target{
+		ClusterID: b.opts.Catalog.Identity().ClusterID, Format: b.opts.Catalog.Format(),
+		Admit: func(needs backup.Needs) error {
+			memory = store.HotMemory(needs.HotRecords, needs.HotBytes)
+			return cmp.Or(b.checkFormat(needs), size{memory: memory}.fit(b.opts.Status()))
+		},
+	}, &spaceReader{&b.opts, in})
 	if err != nil {
 		return 0, err
 	}
@@ -45,12 +58,21 @@ func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64,
 	if err != nil {
 		return 0, err
 	}
-	r := &restoration{opts: &b.opts, namespace: ns, attempt: rand.Uint64() | 1}
+	r := &restoration{opts: &b.opts, namespace: ns, attempt: rand.Uint64() | 1, left: size{memory, s.DiskBytes()}}
 	if err = r.run(ctx, s, bump); err != nil {
 		r.abandon(context.WithoutCancel(ctx), created && !r.usedByOthers(err))
 		return 0, err
 	}
 	return r.head.GetRevision(), nil
+}
+
+// checkFormat rejects a backup that is newer than the active command format (promise S4).
+func (b *Backups) checkFormat(needs backup.Needs) error {
+	err := b.opts.Catalog.CheckFormat(needs.Format)
+	if _, rejected := errors.AsType[*api.RefusedError](err); rejected {
+		return api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND, "%s", needs.FormatProblem())
+	}
+	return err
 }
 
 // create creates a namespace with those of its saved settings that this cluster supports.
@@ -74,6 +96,7 @@ type restoration struct {
 	part      uint64 // the next one
 	before    int64  // the namespace's revision
 	head      logv1.RestoredHead
+	left      size // what the remaining parts add
 }
 
 func (r *restoration) run(ctx context.Context, s *recovery.Staged, bump int64) error {
@@ -85,6 +108,7 @@ func (r *restoration) run(ctx context.Context, s *recovery.Staged, bump int64) e
 	if err := r.send(ctx, &logv1.RestoreNamespace{}); err != nil {
 		return err
 	}
+	r.opts.refreshPeers(ctx, r.namespace.Shard)
 	head, err := s.Revision(ctx)
 	if err != nil {
 		return err
@@ -97,17 +121,30 @@ func (r *restoration) run(ctx context.Context, s *recovery.Staged, bump int64) e
 	if err := s.Refound(next-head, floor); err != nil {
 		return err
 	}
-	err = s.Records(ctx, func(records []*logv1.StoredRecord) error {
-		return r.send(ctx, &logv1.RestoreNamespace{Records: records})
-	})
-	if err != nil {
+	if head, err = s.Revision(ctx); err != nil {
 		return err
 	}
-	if r.head.Revision, err = s.Revision(ctx); err != nil {
+	s.Unload()
+	if err := s.Records(ctx, func(records []*logv1.StoredRecord) error { return r.sendRecords(ctx, records) }); err != nil {
 		return err
 	}
-	r.head.ClockMs = s.Clock()
+	r.head.Revision, r.head.ClockMs = head, s.Clock()
 	return r.send(ctx, &logv1.RestoreNamespace{Head: &r.head})
+}
+
+// sendRecords sends a part if all remaining ones fit. Other writers and restores use space meanwhile.
+func (r *restoration) sendRecords(ctx context.Context, records []*logv1.StoredRecord) error {
+	if err := r.opts.fitShard(r.namespace.Shard, r.left); err != nil {
+		return err
+	}
+	for _, record := range records {
+		bytes := int64(keys.HeaderLen - 1 + len(record.GetKey()) + len(record.GetValue()))
+		r.left.disk -= bytes
+		if keys.Where(keys.Table(record.GetKey()[0])) == keys.Hot {
+			r.left.memory -= store.HotMemory(1, bytes)
+		}
+	}
+	return r.send(ctx, &logv1.RestoreNamespace{Records: records})
 }
 
 // send makes a part of the restoration a log entry. Repeating a part is safe, which is what the
@@ -145,18 +182,4 @@ func (r *restoration) abandon(ctx context.Context, remove bool) {
 	if err != nil {
 		r.opts.Log.Warn().Err(err).Str("namespace", r.namespace.Name).Msg("cannot clean up after a failed namespace restore yet")
 	}
-}
-
-// spaceReader fails when this node is low on disk space.
-type spaceReader struct {
-	disk *diskspace.Monitor
-	in   io.Reader
-}
-
-// Read implements io.Reader.
-func (r *spaceReader) Read(into []byte) (int, error) {
-	if r.disk.Usage().Short {
-		return 0, api.ErrNoSpace
-	}
-	return r.in.Read(into)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/seed"
 	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // restoreAhead is how far verifying a backup may be ahead of writing it. The store writes in bursts of
@@ -35,6 +36,10 @@ func Restore(ctx context.Context, opts *Options, file io.Reader) error {
 	}
 	if shards := from.Header().Shards; len(shards) < 2 || shards[0] != api.SystemShard {
 		return fmt.Errorf("%w: it does not begin with the system shard", backup.ErrDamaged)
+	}
+	if format := from.Header().Format; format > entry.Format {
+		return fmt.Errorf("%w: it has command format %d, and this version supports format %d: restore it with the version that saved it (%s)",
+			backup.ErrVersion, format, entry.Format, from.Header().Program)
 	}
 	made := from.Header().Made
 	source := founders.Source{

@@ -33,9 +33,18 @@ type Staged struct {
 	settings api.NamespaceOptions
 }
 
+// Target is the running cluster into which a namespace is restored.
+type Target struct {
+	ClusterID uint64
+	// Format is its active command format.
+	Format uint32
+	// Admit may reject the backup by its header, and by its records before they are interpreted or loaded into memory.
+	Admit func(backup.Needs) error
+}
+
 // Stage reads a whole backup of one namespace into a temporary directory, for a restore into the
-// cluster with an ID. Close removes the directory.
-func Stage(ctx context.Context, opts *Options, cluster uint64, in io.Reader) (*Staged, error) {
+// target. Close removes the directory.
+func Stage(ctx context.Context, opts *Options, target Target, in io.Reader) (*Staged, error) {
 	r, err := backup.NewReader(bufio.NewReaderSize(in, restoreBuffer))
 	if err != nil {
 		return nil, err
@@ -44,6 +53,9 @@ func Stage(ctx context.Context, opts *Options, cluster uint64, in io.Reader) (*S
 	if ns == nil || len(r.Header().Shards) != 1 {
 		return nil, api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "this is not a backup of one namespace")
 	}
+	if err := target.Admit(backup.Needs{Format: r.Header().Format}); err != nil {
+		return nil, err
+	}
 	shard, state, err := r.Next()
 	if err != nil {
 		return nil, err
@@ -51,12 +63,15 @@ func Stage(ctx context.Context, opts *Options, cluster uint64, in io.Reader) (*S
 	if err := fileutil.MkdirAll(opts.Dir.Scratch()); err != nil {
 		return nil, err
 	}
-	s := &Staged{id: ns.ID, made: r.Header().Made, owned: r.Header().Cluster == cluster}
+	s := &Staged{id: ns.ID, made: r.Header().Made, owned: r.Header().Cluster == target.ClusterID}
 	s.settings = api.NamespaceOptions{MaxBytes: ns.MaxBytes, MaxWrites: ns.MaxWrites, OwnShard: ns.OwnShard}
 	if s.dir, err = os.MkdirTemp(opts.Dir.Scratch(), "restore-"); err != nil {
 		return nil, err
 	}
-	if err := s.fill(ctx, opts, shard, state); err != nil {
+	err = backup.Pipe(
+		func(out io.Writer) error { return backup.Measure(out, state, target.Format, target.Admit) },
+		func(admitted io.Reader) error { return s.fill(ctx, opts, shard, admitted) })
+	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	if _, _, err := r.Next(); !errors.Is(err, io.EOF) {
@@ -85,6 +100,17 @@ func (s *Staged) Refound(skip, floor int64) (err error) {
 	f := &founding{skip: skip, floor: floor, endSessions: true}
 	return f.refound(&s.log, []uint32{s.id})
 }
+
+// Unload frees the memory of the staged state, so that this node does not hold it twice while it is restored.
+// Only Records, Clock and Close may follow.
+func (s *Staged) Unload() {
+	if m, ok := s.log.machine.(interface{ Unload() }); ok {
+		m.Unload()
+	}
+}
+
+// DiskBytes returns the size of the staged state on disk.
+func (s *Staged) DiskBytes() int64 { return s.log.machine.DiskBytes() }
 
 // Close removes the staged state.
 func (s *Staged) Close() error {
@@ -118,9 +144,7 @@ func (s *Staged) Records(ctx context.Context, send func([]*logv1.StoredRecord) e
 		if err != nil {
 			return err
 		}
-		table := keys.TableOf(key)
-		ofRequests := table >= keys.DedupeClient && table <= keys.DedupeResults // those to the one are none to the other
-		if keys.NamespaceOf(key) != keys.Namespace(s.id) || ofRequests {
+		if keys.NamespaceOf(key) != keys.Namespace(s.id) || !backup.Restored(key) {
 			continue
 		}
 		record := &logv1.StoredRecord{Key: bytes.Clone(key[keys.HeaderLen-1:]), Value: bytes.Clone(value)}

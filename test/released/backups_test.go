@@ -1,0 +1,115 @@
+package released
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/profile"
+)
+
+// lastUnstatedRelease is the last release whose backups do not state their command format.
+const lastUnstatedRelease = "0a7823b5"
+
+// save writes a backup with a CLI binary, and returns its path.
+func (c *cluster) save(cli string, flags ...string) string {
+	c.Helper()
+	file := filepath.Join(c.TempDir(), "backup")
+	c.must(cli, append([]string{"snapshot", "save", file}, flags...)...)
+	return file
+}
+
+// pausedBackup returns the backup of a namespace with a timer of format 14, from a new cluster of a binary.
+func pausedBackup(t *testing.T, binary string) string {
+	c := startCluster(t, 1, binary)
+	defer c.nodes[0].Kill()
+	c.must(binary, "queue", "put", "mail", "hello")
+	c.must(binary, "queue", "pause", "mail", "--for", "1h")
+	return c.save(binary)
+}
+
+// restoreDuringUpgrade checks that a cluster with an older active format rejects a later backup, and restores its own.
+func restoreDuringUpgrade(t *testing.T, c *profile.Cluster, later, namespace string) {
+	t.Helper()
+	data, err := os.ReadFile(later)
+	if err != nil {
+		t.Fatal(err)
+	}
+	target, err := c.Dial(t.Context(), profile.ClientPort, profile.Root(), conclave.WithNamespace(namespace))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer target.Close()
+	// A node that is not upgraded rejects the version of the file.
+	if _, err := target.RestoreNamespace(t.Context(), bytes.NewReader(data), 1); !errors.Is(err, conclave.ErrNotUpgraded) && !errors.Is(err, conclave.ErrInvalid) {
+		t.Fatalf("the restore of a later backup: %v", err)
+	}
+	var own bytes.Buffer
+	if err := c.Root.BackupNamespace(t.Context(), &own, 0, nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := target.RestoreNamespace(t.Context(), &own, 1); err != nil {
+		t.Fatalf("the restore of the cluster's own backup: %v", err)
+	}
+}
+
+// A backup that does not state its format is judged by its records, by a new node and by the new CLI.
+//
+// Promises S4, U2.
+func TestUnstatedBackupDuringUpgrade(t *testing.T) {
+	t.Parallel()
+	old, unstated, now := launch.Release(t, "c0d23033"), launch.Release(t, lastUnstatedRelease), launch.Conclave.Path(t)
+	source := startCluster(t, 1, unstated)
+	source.must(unstated, "put", "k", "first")
+	source.must(unstated, "del", "--prefix", "k") // adds to RevisionTimes
+	source.must(unstated, "put", "k", "second")
+	plain, paused := source.save(unstated), pausedBackup(t, unstated)
+
+	c := startCluster(t, 1, old)
+	c.reject("command format 14", "snapshot", "restore", paused, "-n", "paused")
+	c.nodes[0].Kill()
+	c.start(0, now)
+	if out, err := c.command(unstated, "snapshot", "restore", paused, "-n", "paused").CombinedOutput(); err == nil || !strings.Contains(string(out), "command format 14") {
+		t.Fatalf("%v: %s", err, out)
+	}
+	c.must(now, "snapshot", "restore", plain, "-n", "plain")
+	c.wantOutput(c.must(now, "get", "k", "-n", "plain"), "second")
+	c.must(now, "upgrade", "finalize")
+	c.must(now, "snapshot", "restore", paused, "-n", "paused")
+}
+
+// A release restores the backups of an upgraded cluster until that is finalized. Afterwards its CLI still saves
+// them, but only the new version restores them.
+//
+// Promises S4, U1, U2.
+func TestLaterBackupInARelease(t *testing.T) {
+	eachRollbackRelease(t, func(t *testing.T, release string) {
+		old, now := launch.Release(t, release), launch.Conclave.Path(t)
+		c, released := startCluster(t, 1, old), startCluster(t, 1, old)
+		restore := func(file string) []string {
+			return slices.Concat([]string{"snapshot", "restore", file}, newCluster(t, 1).identity(0))
+		}
+		c.nodes[0].Kill()
+		c.start(0, now)
+		c.must(now, "put", "k", "v")
+		c.must(old, restore(c.save(now, "--all"))...)
+
+		c.must(now, "upgrade", "finalize")
+		for name, cli := range map[string]string{"old": old, "new": now} {
+			for _, args := range [][]string{restore(c.save(cli, "--all")), {"snapshot", "restore", c.save(cli), "-n", name}} {
+				if out, err := released.command(old, args...).CombinedOutput(); err == nil {
+					t.Errorf("the release restored a file of the %s CLI: %s", name, out)
+				}
+				c.must(now, args...)
+			}
+			c.wantOutput(c.must(now, "get", "k", "-n", name), "v")
+		}
+		released.must(old, "put", "k", "v")
+	})
+}
