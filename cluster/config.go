@@ -72,6 +72,8 @@ type Config struct {
 	// ForceNewCluster makes a cluster of this node alone from the data that it has, after the
 	// quorum was lost permanently. It applies once, until a start without it.
 	ForceNewCluster bool
+	// AcceptDataLoss lets ForceNewCluster use a node whose log is damaged, or behind that of a reachable peer.
+	AcceptDataLoss bool
 
 	// ClusterToken distinguishes clusters whose members have the same names. Empty
 	// means "conclave". It only applies to an empty data directory.

@@ -110,7 +110,7 @@ func TestRescueWithoutALostShard(t *testing.T) {
 	if err := cluster.Rescue(within(t), survivor.config, req, &file); err != nil {
 		t.Fatal(err)
 	}
-	if len(warnings) != 2 || !strings.Contains(warnings[0], "namespaces: default") || !strings.Contains(warnings[1], "[1 4] come from "+survivor.config.Dir) {
+	if len(warnings) != 3 || !strings.Contains(warnings[0], "namespaces: default") || !strings.Contains(warnings[2], "comes from "+survivor.config.Dir) {
 		t.Errorf("the warnings: %q", warnings)
 	}
 	a := restorePlaced(t, 3, file.Bytes()).nodes[0]

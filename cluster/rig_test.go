@@ -20,6 +20,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
+	"github.com/conclavehq/conclave/statemachine/store"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -148,6 +149,7 @@ func (n *node) url() string { return "http://" + n.address }
 func newMachine(c cluster.MachineConfig) cluster.Machine {
 	return statemachine.New(statemachine.Config{
 		Shard: c.Shard, Replica: c.Replica, Dir: c.Dir, Existing: c.Existing, Results: c.Results, Log: c.Log,
+		Store: store.Options{Damaged: c.Damaged},
 	})
 }
 

@@ -178,7 +178,7 @@ func (c *Config) recovery() *recovery.Options {
 	return &recovery.Options{
 		Name: c.Name, Dir: c.dir(), WALDir: c.WALDir, AdvertisePeerURL: c.AdvertisePeerURL,
 		InitialCluster: c.InitialCluster, ClusterToken: c.ClusterToken, DataShards: c.DataShards,
-		ForceNewCluster: c.ForceNewCluster, Tick: c.Tick, NewMachine: c.NewMachine,
+		ForceNewCluster: c.ForceNewCluster, AcceptDataLoss: c.AcceptDataLoss, Tick: c.Tick, NewMachine: c.NewMachine,
 		Stat: c.DiskRoom, Network: c.network(), Log: c.Log,
 	}
 }

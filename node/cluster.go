@@ -44,6 +44,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		EtcdNamespace:    settings.EtcdNamespace,
 		JoinExisting:     settings.InitialClusterState == "existing",
 		ForceNewCluster:  settings.ForceNewCluster,
+		AcceptDataLoss:   settings.AcceptDataLoss,
 		ClusterToken:     settings.InitialClusterToken,
 		DataShards:       settings.DataShards,
 		Version:          version.Version,

@@ -73,6 +73,8 @@ type Server struct {
 	InitialClusterToken string `flag:"initial-cluster-token"`
 	// ForceNewCluster makes a cluster of this node alone.
 	ForceNewCluster bool `flag:"force-new-cluster"`
+	// AcceptDataLoss lets ForceNewCluster use a node that is damaged or behind.
+	AcceptDataLoss bool `flag:"accept-data-loss"`
 	// Discovery is where the nodes of a new cluster find each other.
 	Discovery Discovery `flag:",squash"`
 	// DataShards is how many shards hold namespaces; fixed when the cluster is

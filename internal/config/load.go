@@ -40,6 +40,7 @@ func Flags(flags *pflag.FlagSet, d Server) {
 	flags.String("initial-cluster-state", d.InitialClusterState, "new to bootstrap a cluster, or existing to join a running one")
 	flags.String("initial-cluster-token", d.InitialClusterToken, "token that distinguishes this cluster from others during bootstrap")
 	flags.Bool("force-new-cluster", false, "create a single-node cluster from this node's data after permanent quorum loss")
+	flags.Bool("accept-data-loss", false, "let --force-new-cluster use this node although its log is damaged or behind a running peer")
 	discoveryFlags(flags)
 	flags.Int("data-shards", d.DataShards, "number of data shards (Raft groups) for namespaces, 1 to 16; fixed when the cluster is created")
 	flags.Duration("finalize-after", d.FinalizeAfter, "time after the last node's upgrade at which the upgrade is finalized, which ends the possibility of a rollback; 0 on any node disables that")

@@ -19,7 +19,7 @@ var flagGroups = []struct{ title, flags string }{
 	{"Node and data directory", "name zone data-dir wal-dir config-file"},
 	{"Listen addresses and ports", `listen-client-urls advertise-client-urls listen-client-http-urls listen-etcd-urls
 		listen-peer-urls initial-advertise-peer-urls listen-metrics-urls listen-debug-url socket-reuse-port cors host-whitelist console`},
-	{"Cluster bootstrap", "initial-cluster initial-cluster-state initial-cluster-token data-shards force-new-cluster"},
+	{"Cluster bootstrap", "initial-cluster initial-cluster-state initial-cluster-token data-shards force-new-cluster accept-data-loss"},
 	{"Upgrades", "finalize-after"},
 	{"Discovery", `discovery-srv discovery-srv-name discovery-endpoints discovery-token discovery-user discovery-password
 		discovery-cacert discovery-cert discovery-key discovery-insecure-transport discovery-insecure-skip-tls-verify discovery`},

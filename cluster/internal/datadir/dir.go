@@ -86,13 +86,8 @@ func (d Dir) CheckEmpty() error {
 // CheckLog returns a DamageError if a complete directory has lost its log, or the history of starts that
 // proves the log to be current. Without them, a replica could forget a vote or an entry (promise S2).
 func (d Dir) CheckLog(id Identity) error {
-	if _, err := os.Stat(d.RaftLog()); errors.Is(err, fs.ErrNotExist) {
-		return LogDamage(errors.New("the Raft log is missing from " + string(d)))
-	}
-	for _, name := range []string{"CURRENT", "MANIFEST-*", "*.log"} { // opening the store without them would change it
-		if found, err := d.LogFiles("logdb-*/" + name); len(found) == 0 {
-			return LogDamage(cmp.Or(err, fmt.Errorf("the file %s of the Raft log is missing from %s", name, d.RaftLog())))
-		}
+	if err := d.CheckLogFiles(); err != nil {
+		return err
 	}
 	err := d.Load(startsFile, startsVersion, new(History))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -103,14 +98,14 @@ func (d Dir) CheckLog(id Identity) error {
 	return LogDamage(err)
 }
 
-// CheckComplete returns an error if a complete directory has lost its log or a state.
-func (d Dir) CheckComplete(id Identity) error {
+// CheckLogFiles returns a DamageError if the log store lacks a file. Opening it then would change it.
+func (d Dir) CheckLogFiles() error {
 	if _, err := os.Stat(d.RaftLog()); errors.Is(err, fs.ErrNotExist) {
-		return id.Lost("the Raft log is missing from " + string(d))
+		return LogDamage(errors.New("the Raft log is missing from " + string(d)))
 	}
-	for _, r := range id.Hosted() {
-		if _, err := os.Stat(d.State(r.Shard, r.ID)); errors.Is(err, fs.ErrNotExist) && r.Stage == Running {
-			return id.Lost(fmt.Sprintf("the state of shard %d is missing from %s", r.Shard, d))
+	for _, name := range []string{"CURRENT", "MANIFEST-*", "*.log"} {
+		if found, err := d.LogFiles("logdb-*/" + name); len(found) == 0 {
+			return LogDamage(cmp.Or(err, fmt.Errorf("the file %s of the Raft log is missing from %s", name, d.RaftLog())))
 		}
 	}
 	return nil

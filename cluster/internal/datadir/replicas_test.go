@@ -37,17 +37,4 @@ func TestPlacedIdentity(t *testing.T) {
 	if shards := want.Shards(); !slices.Equal(shards, []uint64{1, 4, 6}) {
 		t.Errorf("the node runs the shards %v", shards)
 	}
-
-	// Only a running replica must have its state.
-	for _, path := range []string{dir.RaftLog(), dir.State(1, 1), dir.State(4, 5)} {
-		if dir.CheckComplete(want) == nil {
-			t.Errorf("the directory is complete without %s", path)
-		}
-		if err := os.MkdirAll(path, 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := dir.CheckComplete(want); err != nil {
-		t.Error(err)
-	}
 }

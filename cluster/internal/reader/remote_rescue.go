@@ -18,7 +18,8 @@ import (
 // rescue is Save without a quorum.
 func (s *Server) rescue(ctx context.Context, req *peerv1.SaveRequest, stream *connect.ServerStream[peerv1.SaveResponse]) error {
 	r, ok := s.Replicas.Replica(req.GetShardId())
-	if !ok || req.GetShardId() == api.SystemShard || req.GetNamespaceId() == 0 || !s.usable(r) {
+	ofNamespace := req.GetShardId() != api.SystemShard && req.GetNamespaceId() != 0
+	if !ok || !ofNamespace && !req.GetProbe() || !s.usable(r) {
 		return connect.NewError(connect.CodeNotFound, errNoReplica.Unwrap()) // older nodes send errNoReplica
 	}
 	if req.GetProbe() {

@@ -22,6 +22,7 @@ type Options struct {
 	ClusterToken     string
 	DataShards       int
 	ForceNewCluster  bool
+	AcceptDataLoss   bool
 	Tick             time.Duration
 	NewMachine       func(replica.MachineConfig) replica.Machine
 	// Stat returns the free and total bytes of a directory's disk.

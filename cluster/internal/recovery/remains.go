@@ -1,51 +1,53 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-
-	"github.com/lni/dragonboat/v4"
-	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/cluster/seed"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // remains is the data directory of a stopped node, opened so that nothing is added to its logs.
 type remains struct {
 	opts   *Options
 	id     datadir.Identity
-	host   *dragonboat.NodeHost
+	logs   *replica.Isolated
 	shards map[uint64]*survivor
 }
 
-// openRemains opens the states and logs in opts.Dir. Call close even if it fails.
-func openRemains(opts *Options, id datadir.Identity) (r *remains, err error) {
+// openRemains opens the states and logs in opts.Dir, as far as they are intact. Call close even if it fails.
+func openRemains(ctx context.Context, opts *Options, id datadir.Identity) (r *remains, err error) {
 	r = &remains{opts: opts, id: id, shards: make(map[uint64]*survivor)}
+	damage := cmp.Or(opts.Dir.CheckLogFiles(), opts.Dir.AdoptHostname())
+	if damage == nil {
+		r.logs, damage = replica.OpenIsolated(opts.Dir, id, opts.AdvertisePeerURL, opts.Tick)
+	}
+	if _, damaged := errors.AsType[*datadir.DamageError](damage); damage != nil && !damaged {
+		return r, damage
+	}
 	for _, record := range id.Hosted() {
 		if record.Stage != datadir.Running {
 			continue
 		}
-		opened, err := openSurvivor(opts, &id, record)
-		if err != nil {
-			return r, err
+		s := &survivor{opts: opts, record: record, logDamage: damage}
+		if r.logs != nil {
+			if s.log, err = r.logs.Log(record); err != nil {
+				return r, err
+			}
+			s.logDamage = s.log.Damage
 		}
-		r.shards[record.Shard] = opened
-	}
-	if r.host, err = replica.OpenIsolated(opts.Dir, id, opts.AdvertisePeerURL, opts.Tick); err != nil {
-		return r, err
-	}
-	for _, s := range r.shards {
-		if err := s.openLog(r.host, &id); err != nil {
+		r.shards[record.Shard] = s
+		if err := s.openState(ctx, max(1, len(id.Hosted())-1)); err != nil {
 			return r, err
 		}
 	}
@@ -53,34 +55,48 @@ func openRemains(opts *Options, id datadir.Identity) (r *remains, err error) {
 }
 
 func (r *remains) close() (err error) {
-	if r.host != nil {
-		r.host.Close()
+	if r.logs != nil {
+		r.logs.Close()
 	}
 	for _, s := range r.shards {
-		err = errors.Join(err, s.Close())
+		if closeErr := s.Close(); s.stateDamage == nil {
+			err = errors.Join(err, closeErr)
+		}
 	}
 	return err
 }
 
-// replayed calls use with a temporary copy of a shard's state, to which its whole log is applied.
-func (r *remains) replayed(ctx context.Context, shard uint64, use func(*offlineLog) error) (err error) {
-	from, err := r.shards[shard].origin(ctx)
-	if err != nil {
-		return err
-	}
-	scratch := string(r.opts.Dir.Staging())
-	defer func() { err = errors.Join(err, from.state.Close(), os.RemoveAll(scratch)) }()
-	w := &offlineLog{}
-	_, err = seed.Grow(func() dbsm.IOnDiskStateMachine {
-		return w.open(r.opts, shard, 0, scratch, false)
-	}, from.state, func(dbsm.IOnDiskStateMachine) error {
-		if err := from.replay(w.machine); err != nil {
-			return err
+// damage describes what is damaged in some shards.
+func (r *remains) damage(shards []uint64) (states, logs []string) {
+	for _, shard := range shards {
+		s := r.shards[shard]
+		if s != nil && s.stateDamage != nil {
+			states = append(states, s.stateProblem())
 		}
-		w.epoch, w.last = w.machine.Epoch(), w.machine.Applied()
-		return use(w)
-	})
-	return err
+		if s != nil && s.logDamage != nil {
+			logs = append(logs, s.logDamage.Error())
+		}
+	}
+	return states, slices.Compact(logs)
+}
+
+// findSources returns the source of each of some shards that the directories can recover.
+func findSources(all []*remains, last tables, shards ...uint64) (map[uint64]*source, error) {
+	sources := make(map[uint64]*source)
+	for _, shard := range shards {
+		var replicas []*survivor
+		for _, r := range all {
+			if r.has(last, shard) {
+				replicas = append(replicas, r.shards[shard])
+			}
+		}
+		if best, err := bestSource(replicas); err != nil {
+			return nil, err
+		} else if best != nil {
+			sources[shard] = best
+		}
+	}
+	return sources, nil
 }
 
 // tables are those of the system shard at the end of its log.
@@ -94,8 +110,16 @@ type tables struct {
 	protected bool
 }
 
-func (r *remains) tables(ctx context.Context) (t tables, err error) {
-	err = r.replayed(ctx, api.SystemShard, func(system *offlineLog) error {
+// readTables returns the most recent tables that the directories can recover.
+func readTables(ctx context.Context, all []*remains) (t tables, err error) {
+	sources, err := findSources(all, tables{}, api.SystemShard)
+	if err != nil {
+		return t, err
+	}
+	if len(sources) == 0 {
+		return t, fmt.Errorf("%s: use the directory of another node, or restore a backup", all[0].shards[api.SystemShard].stateProblem())
+	}
+	err = sources[api.SystemShard].replayed(ctx, func(system *offlineLog) error {
 		t.protected = system.machine.Floor() > 0
 		return system.machine.QueryAll(ctx, []*queryv1.Query{
 			{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{Removed: true}}},
@@ -107,7 +131,33 @@ func (r *remains) tables(ctx context.Context) (t tables, err error) {
 			t.rows = append(t.rows, answer.GetGetPlacement().GetShards()...)
 		})
 	})
+	if format := t.format(nil); err == nil && format > entry.Format {
+		err = fmt.Errorf("the data has command format %d, and this version supports format %d: use the version that the nodes ran", format, entry.Format)
+	}
 	return t, err
+}
+
+// format returns the command format of recovered data. A recovery does not finalize an upgrade, but
+// a data shard may have seen a finalization that the system shard lacks.
+func (t tables) format(sources map[uint64]*source) (format uint32) {
+	for _, node := range t.nodes {
+		if known := node.GetFormat(); known != 0 && node.GetStage() != logv1.Node_STAGE_REMOVED {
+			format = min(cmp.Or(format, known), known)
+		}
+	}
+	format = cmp.Or(format, entry.Format)
+	for _, s := range sources {
+		format = max(format, s.format)
+	}
+	return max(format, entry.AutomaticFormat)
+}
+
+// label names a shard and its contents.
+func (t tables) label(shard uint64) string {
+	if shard == api.SystemShard {
+		return fmt.Sprintf("shard %d (members, namespaces and users)", shard)
+	}
+	return fmt.Sprintf("shard %d (namespaces: %s)", shard, api.NamesIn(t.namespaces, shard))
 }
 
 // dataShards returns the active data shards of a node's cluster.
@@ -125,6 +175,9 @@ func (t tables) describe(shards []uint64) string {
 		if slices.Contains(shards, row.GetId()) {
 			nodes = append(nodes, votersOf(row)...)
 		}
+	}
+	if t.rows == nil {
+		nodes = []string{"all"}
 	}
 	slices.Sort(nodes)
 	return fmt.Sprintf("the shards %v (namespaces: %s; nodes: %s)", shards, api.NamesIn(t.namespaces, shards...), strings.Join(slices.Compact(nodes), ", "))

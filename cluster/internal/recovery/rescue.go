@@ -1,13 +1,13 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
@@ -30,17 +30,19 @@ type RescueRequest struct {
 	Warn func(format string, args ...any)
 }
 
-// Rescue writes a backup from the data directories of stopped nodes. Each shard comes from the directory
-// with its most complete log. Entries that may not have been committed are included, because the lost
-// nodes may have acknowledged them.
+// Rescue writes a backup from the data directories of stopped nodes. Each shard comes from its most recent
+// intact state, and the log that continues it furthest.
 func Rescue(ctx context.Context, opts Options, req RescueRequest, program string, out io.Writer) (err error) {
 	replica.SetEngineLog(opts.Log)
+	if req.Warn == nil {
+		req.Warn = func(string, ...any) {}
+	}
 	var all []*remains
 	for i, dir := range req.Dirs {
 		if slices.ContainsFunc(req.Dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
 			return fmt.Errorf("the data directory %s is given twice", dir)
 		}
-		r, release, openErr := openStopped(opts, datadir.Dir(dir))
+		r, release, openErr := openStopped(ctx, opts, datadir.Dir(dir))
 		if openErr != nil {
 			return openErr
 		}
@@ -49,34 +51,38 @@ func Rescue(ctx context.Context, opts Options, req RescueRequest, program string
 			return fmt.Errorf("%s and %s belong to different clusters", req.Dirs[0], dir)
 		}
 	}
-	system := mostComplete(all, tables{}, api.SystemShard)
-	if system == nil {
+	if len(all) == 0 {
 		return errors.New("a data directory is required")
 	}
-	last, err := system.tables(ctx)
+	last, err := readTables(ctx, all)
 	if err != nil {
 		return err
 	}
-	header := backup.Header{Cluster: system.id.ClusterID, Made: time.Now(), Program: program}
-	header.Shards = append([]uint64{api.SystemShard}, last.dataShards(system.id)...)
+	header := backup.Header{Cluster: all[0].id.ClusterID, Made: time.Now(), Program: program}
+	header.Shards = append([]uint64{api.SystemShard}, last.dataShards(all[0].id)...)
 	if req.Namespace != "" {
 		i := slices.IndexFunc(last.namespaces, func(ns *logv1.Namespace) bool {
 			return (ns.GetName() == req.Namespace || catalog.Address(ns) == req.Namespace) && ns.GetState() == logv1.Namespace_STATE_ACTIVE
 		})
 		if i < 0 {
-			return fmt.Errorf("the data in %s has no namespace %q", system.opts.Dir, req.Namespace)
+			return fmt.Errorf("the data in %s has no namespace %q", strings.Join(req.Dirs, ", "), req.Namespace)
 		}
 		header.Shards = []uint64{last.namespaces[i].GetShardId()}
 		header.Namespace = backup.NamespaceOf(last.namespaces[i], last.protected)
 	}
-	lost := slices.DeleteFunc(slices.Clone(header.Shards), func(id uint64) bool { return mostComplete(all, last, id) != nil })
+	sources, err := findSources(all, last, header.Shards...)
+	if err != nil {
+		return err
+	}
+	req.reportDamage(all, header.Shards)
+	lost := slices.DeleteFunc(slices.Clone(header.Shards), func(id uint64) bool { return sources[id] != nil })
 	if err := req.checkLost(last, lost); err != nil {
 		return err
 	}
-	header.Shards = slices.DeleteFunc(header.Shards, func(id uint64) bool { return slices.Contains(lost, id) })
-	req.report(all, last, header.Shards, lost)
+	header.Shards, header.Format = slices.DeleteFunc(header.Shards, func(id uint64) bool { return sources[id] == nil }), last.format(sources)
+	req.report(all, last, sources, lost)
 	return backup.Write(out, header, func(shard uint64, out io.Writer) error {
-		return mostComplete(all, last, shard).replayed(ctx, shard, func(w *offlineLog) error {
+		return sources[shard].replayed(ctx, func(w *offlineLog) error {
 			if shard == api.SystemShard {
 				if err := dropShards(w, last.rows, lost); err != nil {
 					return err
@@ -100,8 +106,14 @@ func sameDir(a, b string) bool {
 	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
+func danglingLink(path string) bool {
+	_, linkErr := os.Readlink(path)
+	_, err := os.Stat(path)
+	return linkErr == nil && errors.Is(err, os.ErrNotExist)
+}
+
 // openStopped locks and opens the data directory of a node.
-func openStopped(opts Options, dir datadir.Dir) (r *remains, release func() error, err error) {
+func openStopped(ctx context.Context, opts Options, dir datadir.Dir) (r *remains, release func() error, err error) {
 	if err := dir.CheckOwner(); err != nil {
 		return nil, nil, err
 	}
@@ -117,32 +129,18 @@ func openStopped(opts Options, dir datadir.Dir) (r *remains, release func() erro
 	case err != nil:
 	case id == nil || !id.Complete || dir.Staging().HasIdentity():
 		err = fmt.Errorf("the data directory %s is incomplete: start its node once, and stop it again", dir)
+	case danglingLink(dir.RaftLog()):
+		err = fmt.Errorf("%s links to a Raft log that does not exist here: mount or copy the node's --wal-dir or, if it is lost, remove the link", dir.RaftLog())
 	default:
-		err = cmp.Or(dir.CheckComplete(*id), dir.AdoptHostname(), os.RemoveAll(string(dir.Staging())))
+		err = os.RemoveAll(string(dir.Staging()))
 	}
 	if err == nil {
 		opts.Dir = dir
-		if r, err = openRemains(&opts, *id); err == nil {
+		if r, err = openRemains(ctx, &opts, *id); err == nil {
 			return r, func() error { defer unlock(); return r.close() }, nil
 		}
 		err = errors.Join(err, r.close())
 	}
 	unlock()
 	return nil, nil, err
-}
-
-// mostComplete returns the directory whose log of a shard would win an election, nil if none has the shard.
-func mostComplete(all []*remains, last tables, shard uint64) (best *remains) {
-	end := func(r *remains) []uint64 {
-		log := r.shards[shard].log
-		_, index := log.GetRange()
-		term, _ := log.Term(index) // 0 if it cannot be read, so that any other log wins
-		return []uint64{term, index}
-	}
-	for _, r := range all {
-		if r.has(last, shard) && (best == nil || slices.Compare(end(r), end(best)) > 0) {
-			best = r
-		}
-	}
-	return best
 }

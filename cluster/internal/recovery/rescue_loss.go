@@ -3,8 +3,8 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
-	"time"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -27,33 +27,41 @@ func (req RescueRequest) checkLost(last tables, lost []uint64) error {
 	default:
 		other = " or, if they are lost, add --drop-lost"
 	}
-	return fmt.Errorf("no directory has %s: add the directories of those nodes%s", last.describe(lost), other)
+	return fmt.Errorf("no directory has %s with an intact state: add the directories of those nodes%s", last.describe(lost), other)
 }
 
-// report warns of the lost shards, and of the age of each directory from which a shard is saved.
-func (req RescueRequest) report(all []*remains, last tables, saved, lost []uint64) {
-	if req.Warn == nil {
-		return
+// reportDamage warns of the states and logs that cannot be used in full.
+func (req RescueRequest) reportDamage(all []*remains, shards []uint64) {
+	for _, r := range all {
+		states, logs := r.damage(shards)
+		for _, problem := range states {
+			req.Warn("%s", problem)
+		}
+		for _, problem := range logs {
+			req.Warn("%s; without its log, a state lacks the latest writes unless the node was stopped gracefully", problem)
+		}
 	}
+}
+
+// report warns of the lost shards, and of what each saved one may lack.
+func (req RescueRequest) report(all []*remains, last tables, sources map[uint64]*source, lost []uint64) {
 	if len(lost) > 0 {
 		req.Warn("the snapshot omits %s", last.describe(lost))
 	}
-	for _, r := range all {
-		shards := slices.DeleteFunc(slices.Clone(saved), func(id uint64) bool { return mostComplete(all, last, id) != r })
-		if at := r.latest(); len(shards) > 0 && !at.IsZero() {
-			req.Warn("the shards %v come from %s, whose last write was at %s", shards, r.opts.Dir, at.UTC().Format("2006-01-02 15:04:05 MST"))
+	for _, shard := range slices.Sorted(maps.Keys(sources)) {
+		s := sources[shard]
+		from := string(s.state.opts.Dir)
+		if s.log != s.state {
+			from = fmt.Sprintf("the state in %s and the log in %s", from, s.log.opts.Dir)
+		}
+		req.Warn("%s comes from %s, and may lack writes %s", last.label(shard), from, s.lossBegins())
+		for _, r := range all {
+			if other := r.shards[shard]; other != nil && other.log != nil && other.log.Commit > s.end.Index {
+				req.Warn("shard %d is saved up to entry %d, but the log in %s shows that entry %d was committed: acknowledged writes are missing",
+					shard, s.end.Index, r.opts.Dir, other.log.Commit)
+			}
 		}
 	}
-}
-
-// latest returns when the last entry of any shard was written, or the zero time if that is unknown.
-func (r *remains) latest() (at time.Time) {
-	for _, s := range r.shards {
-		if written := s.latest(); written.After(at) {
-			at = written
-		}
-	}
-	return at
 }
 
 // dropShards deletes shards and their namespaces from a copy of the system shard.

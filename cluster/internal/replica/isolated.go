@@ -10,17 +10,30 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/raftdb"
 	"github.com/conclavehq/conclave/cluster/transport"
 )
 
-// OpenIsolated opens the Raft log of a stopped node without a transport, so that it can be read
-// and no other node can change it.
-func OpenIsolated(dir datadir.Dir, id datadir.Identity, peerURL string, tick time.Duration) (*dragonboat.NodeHost, error) {
-	return openHost(dir, func() (*dragonboat.NodeHost, error) {
+// Isolated is the Raft log of a stopped node. It has no transport, so no other node can change it.
+type Isolated struct {
+	*dragonboat.NodeHost
+	dir   datadir.Dir
+	store raftio.ILogDB
+}
+
+// OpenIsolated opens the Raft log of a stopped node for reading.
+func OpenIsolated(dir datadir.Dir, id datadir.Identity, peerURL string, tick time.Duration) (_ *Isolated, err error) {
+	i := &Isolated{dir: dir}
+	i.NodeHost, err = openHost(dir, func() (*dragonboat.NodeHost, error) {
 		config := HostConfig(dir, id, peerURL, tick)
+		config.Expert.LogDBFactory = raftdb.Factory{Opened: &i.store}
 		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = isolated{}, transport.NewRegistry()
 		return dragonboat.NewNodeHost(config)
 	})
+	if err != nil {
+		return nil, err
+	}
+	return i, nil
 }
 
 // isolated is a transport without connections. Raft can be opened with it to read a log

@@ -22,7 +22,7 @@ func TestHostClosesAfterItsCalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	host, closed := newRaftHost(nodeHost), make(chan struct{})
+	host, closed := newRaftHost(nodeHost.NodeHost), make(chan struct{})
 	err = host.await(t.Context(), func(ctx context.Context, nh *dragonboat.NodeHost) error {
 		go func() {
 			defer close(closed)

@@ -1,0 +1,194 @@
+package cluster_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testtier"
+)
+
+// spoil applies a change to each file of a stopped node that matches a pattern.
+func (n *node) spoil(t *testing.T, pattern string, change func(path string) error) {
+	t.Helper()
+	paths, _ := filepath.Glob(filepath.Join(n.config.Dir, pattern))
+	if len(paths) == 0 {
+		t.Fatalf("no file matches %s", pattern)
+	}
+	for _, path := range paths {
+		if err := change(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func flipMiddle(path string) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	data[len(data)/2] ^= 0xFF
+	return os.WriteFile(path, data, 0o600)
+}
+
+func (n *node) putRandom() {
+	value := make([]byte, 50_000)
+	for i := range 5 {
+		_, _ = rand.Read(value) // it never fails
+		n.put(numbered("cold/", i), string(value))
+	}
+}
+
+// rescued saves the directories of stopped nodes, and returns a node that has restored the file, and the warnings.
+func rescued(t *testing.T, from ...*node) (restored *node, warnings string) {
+	t.Helper()
+	req := cluster.RescueRequest{Warn: func(format string, args ...any) { warnings += fmt.Sprintf(format+"\n", args...) }}
+	for _, n := range from {
+		req.Dirs = append(req.Dirs, n.config.Dir)
+	}
+	var file bytes.Buffer
+	if err := cluster.Rescue(within(t), from[0].config, req, &file); err != nil {
+		t.Fatal(err)
+	}
+	r := prepareRig(t, 1)
+	if err := cluster.Restore(within(t), r.nodes[0].config, bytes.NewReader(file.Bytes())); err != nil {
+		t.Fatal(err)
+	}
+	r.startAll(r.nodes...)
+	return r.nodes[0], warnings
+}
+
+func wantParts(t *testing.T, got any, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(fmt.Sprint(got), part) {
+			t.Fatalf("%q is missing in: %v", part, got)
+		}
+	}
+}
+
+// An intact state is saved without its log, and becomes a new cluster only with the operator's consent.
+func TestStateSurvivesItsLog(t *testing.T) {
+	testtier.Slow(t)
+	for name, damage := range map[string]struct {
+		pattern string
+		change  func(string) error
+	}{
+		"deleted":       {"raft", os.RemoveAll},
+		"bad block":     {"raft/*/*/logdb-*/*.sst", flipMiddle},
+		"missing table": {"raft/*/*/logdb-*/*.sst", os.Remove},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 1)
+			n := r.nodes[0]
+			n.putRandom()
+			n.stop()
+			r.startAll(n) // moves the entries into a table
+			n.put("k", "v")
+			n.stop()
+			n.spoil(t, damage.pattern, damage.change)
+
+			restored, warnings := rescued(t, n)
+			restored.wantValue("k", "v", cluster.ReadOptions{})
+			wantParts(t, warnings, "without its log")
+
+			n.config.ForceNewCluster = true
+			wantParts(t, n.try(), "Raft log", "--accept-data-loss")
+			n.config.AcceptDataLoss = true
+			r.startAll(n)
+			n.wantValue("k", "v", cluster.ReadOptions{})
+		})
+	}
+}
+
+// The state of a node that was behind and the log of a node whose state is damaged have all writes. Promise D1
+func TestRescueCombinesStateAndLog(t *testing.T) {
+	testtier.Slow(t)
+	r := newRig(t, 3)
+	damaged, lost, behind := r.nodes[0], r.nodes[1], r.nodes[2]
+	damaged.putRandom()
+	behind.put("k", "old")
+	behind.stop()
+	damaged.put("k", "new")
+	damaged.wantValue("k", "new", cluster.ReadOptions{})
+	lost.kill()
+	damaged.stop()
+	damaged.spoil(t, fmt.Sprintf("sm/%d-*/db-*/*.blob", shard), flipMiddle)
+
+	damaged.config.ForceNewCluster, damaged.config.AcceptDataLoss = true, true
+	wantParts(t, damaged.try(), fmt.Sprintf("the state of shard %d", shard), "conclave snapshot save")
+	restored, warnings := rescued(t, damaged, behind)
+	restored.wantValue("k", "new", cluster.ReadOptions{})
+	wantParts(t, warnings, "is damaged", "the state in "+behind.config.Dir+" and the log in "+damaged.config.Dir)
+}
+
+// Promise D1.
+func TestForceRejectsASurvivorThatIsBehind(t *testing.T) {
+	testtier.Slow(t)
+	r := newRig(t, 4)
+	behind, ahead := r.nodes[0], r.nodes[1]
+	behind.stop()
+	ahead.put("k", "v")
+	r.nodes[2].kill()
+	r.nodes[3].kill()
+	behind.config.ForceNewCluster = true
+	wantParts(t, behind.try(), fmt.Sprintf("node b is ahead in shard %d", shard), "--accept-data-loss")
+
+	ahead.kill()
+	behind.config.ForceNewCluster, ahead.config.ForceNewCluster = false, true
+	behind.start()
+	r.startAll(ahead)
+	ahead.wantValue("k", "v", cluster.ReadOptions{})
+}
+
+// Each shard reports its own time, however recent the writes of the others are.
+func TestForceReportsTheLossOfEachShard(t *testing.T) {
+	testtier.Slow(t)
+	r := newRig(t, 2)
+	n := r.nodes[0]
+	blue, err := n.CreateNamespace(within(t), "blue")
+	for i := 0; i < 3 && err == nil; i++ { // without a request ID, whose timer would keep the shard busy
+		_, err = n.Propose(within(t), blue.GetShardId(), in(cluster.Namespace{ID: blue.GetId()}, putCommand("k", "v")))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	idle := time.Now().Truncate(time.Second)
+	eventually(t, func() error {
+		if n.put("k", "v"); time.Since(idle) < 1500*time.Millisecond {
+			return fmt.Errorf("it is still %v", idle)
+		}
+		return nil
+	})
+	for range 3 { // the stored commit index may be behind
+		n.put("k", "v")
+	}
+	n.kill()
+	r.nodes[1].kill()
+
+	var reported sync.Map
+	line := regexp.MustCompile(`may lack writes to shard \d+ \(namespaces: (\w+)\) from (.*) UTC onward`)
+	n.config.ForceNewCluster = true
+	n.config.Log = testLog().Level(zerolog.WarnLevel).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+		if match := line.FindStringSubmatch(message); match != nil {
+			reported.Store(match[1], match[2])
+		}
+	}))
+	r.startAll(n)
+	for name, later := range map[string]bool{"blue": false, "default": true} {
+		text, _ := reported.Load(name)
+		if at, err := time.Parse(time.DateTime, fmt.Sprint(text)); err != nil || at.After(idle) != later {
+			t.Errorf("namespace %s may lack writes from %v, and blue was idle from %v", name, text, idle)
+		}
+	}
+}
