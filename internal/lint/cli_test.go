@@ -11,7 +11,7 @@ const cliRoot = "cmd/conclave/internal/"
 
 // cliLayers are the packages below the command groups, lowest first. Each may import those before
 // it, and every group may import all of them.
-var cliLayers = []string{"output", "cli", "runner"}
+var cliLayers = []string{"output", "capacity", "cli", "runner"}
 
 // cliGroups lists the command groups, and the other groups and helpers that each may import.
 var cliGroups = map[string][]string{
@@ -40,7 +40,7 @@ func cliImports(name string) (allowed []string, known bool) {
 	return allowed, known
 }
 
-// Imports follow the order output ← cli ← runner ← command groups ← main.
+// Imports follow the order output ← capacity ← cli ← runner ← command groups ← main.
 func TestCLIImportOrder(t *testing.T) {
 	r := checkout(t)
 	for _, s := range r.product() {

@@ -25,6 +25,8 @@ type Restore struct {
 	// Bump is the least distance from the archive's revision; 1 or more.
 	Bump int64
 	Hold time.Duration
+	// Fit, if set, may reject the archive by its size. A restore that is repeated does not call it.
+	Fit func(context.Context, Size) error
 	// Admit and Report are as in Move.
 	Admit  Admit
 	Report func(Report)
@@ -37,6 +39,7 @@ type Contents struct {
 	// Sealed reports whether the archive ends with its SHA-256.
 	Sealed bool
 
+	size     Size
 	leases   []archive.Lease
 	settings archive.Settings
 }
@@ -54,7 +57,7 @@ func ReadContents(open func() (io.ReadCloser, error), progress func(keys int64))
 	}
 	var all Contents
 	for {
-		_, leases, err := r.Next()
+		keys, leases, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			all.Header, all.Summary, all.Sealed, all.settings = r.Header(), r.Summary(), r.Sealed(), r.Settings()
 			return all, nil
@@ -62,6 +65,7 @@ func ReadContents(open func() (io.ReadCloser, error), progress func(keys int64))
 		if err != nil {
 			return Contents{}, err
 		}
+		all.size.add(keys, leases)
 		all.leases = append(all.leases, leases...)
 		progress(r.Summary().Keys)
 	}
@@ -84,6 +88,10 @@ func (r Restore) Run(ctx context.Context) (Contents, Result, error) {
 			return contents, Result{}, err
 		}
 		revision = max(revision, int64(status.Revision)) // begun before, perhaps with another bump
+	} else if r.Fit != nil {
+		if err := r.Fit(ctx, contents.size); err != nil {
+			return contents, Result{}, err
+		}
 	}
 	if err := destination.admit(ctx, r.Admit); err != nil {
 		return contents, Result{}, err

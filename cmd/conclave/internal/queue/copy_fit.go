@@ -1,13 +1,12 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/capacity"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -17,10 +16,6 @@ const (
 	// job's records without theirs.
 	indexMemory = 140
 	recordBytes = 100
-	// usablePercent of what is available may be taken by a copy. The rest is for other clients.
-	usablePercent = 90
-	// viewAge is how old the members' figures in a ClusterView may be.
-	viewAge = time.Second
 )
 
 // cost is the estimated size of copies, and the memory that removing their originals frees.
@@ -78,90 +73,31 @@ func (c *copier) checkFit(ctx context.Context, jobs []listedJob) error {
 		}
 		moving = max(moving, total.memory-freed)
 	}
-	if total.memory+total.disk > copyBytes && !pause.For(ctx, viewAge) { // so that the view includes a restore
+	if total.memory+total.disk > copyBytes && !pause.For(ctx, capacity.MaxAge) { // so that the view includes a restore
 		return ctx.Err()
 	}
 	ctx, cancel := c.app.WithTimeout(ctx)
 	defer cancel()
-	source, err := locate(ctx, c.source)
-	if err != nil {
-		return err
-	}
-	target, err := locate(ctx, c.client)
-	if err != nil {
-		return err
-	}
-	view, err := c.client.ClusterView(ctx)
-	if err != nil {
-		return uncheckable(err)
+	source, sourceErr := capacity.Of(ctx, c.source)
+	target, err := capacity.Of(ctx, c.client)
+	if err = cmp.Or(sourceErr, err); err != nil {
+		return fmt.Errorf("cannot check that the jobs fit; try again, or set --skip-size-check: %w", err)
 	}
 	if source.UsedBytes > 0 { // which is compressed
 		total.disk = min(total.disk, source.UsedBytes+recordBytes*int64(len(jobs)))
 	}
-	if left := max(0, target.MaxBytes-target.UsedBytes); target.MaxBytes > 0 && exceeds(total.disk, &left) {
-		return noFit(total.disk, left, "of the size quota of namespace "+target.Name, "raise it with --max-size")
-	}
-	for _, m := range view.Members {
-		memory, remedy := total.memory, "drain queues, or raise its --memory-limit"
-		if both := len(c.endpoints) == 0 && source.on(m.Name); both && c.move {
-			memory = moving
-		} else if both {
-			remedy = "use --move, " + remedy
-		}
+	err = target.Fit(capacity.Need{What: "the jobs", Disk: total.disk, Memory: func(node string) (int64, string) {
+		const remedy = "drain queues, or raise its --memory-limit"
 		switch {
-		case !target.on(m.Name):
-		case exceeds(memory, m.AvailableMemory):
-			return noFit(memory, *m.AvailableMemory, "of memory on node "+m.Name, remedy)
-		case exceeds(total.disk, m.AvailableDisk):
-			return noFit(total.disk, *m.AvailableDisk, "of disk space on node "+m.Name, "free space, or raise its --quota-backend-bytes")
+		case len(c.endpoints) > 0 || !source.On(node):
+			return total.memory, remedy
+		case c.move:
+			return moving, remedy
 		}
+		return total.memory, "use --move, " + remedy
+	}})
+	if err != nil {
+		return fmt.Errorf("nothing was copied: %w", err)
 	}
 	return nil
-}
-
-func exceeds(need int64, available *int64) bool {
-	return available != nil && need > *available/100*usablePercent
-}
-
-func noFit(need, available int64, of, remedy string) error {
-	return fmt.Errorf("nothing was copied: the jobs need about %s %s, and may use %d%% of the %s that are left; %s",
-		output.FormatSize(need), of, usablePercent, output.FormatSize(available), remedy)
-}
-
-func uncheckable(err error) error {
-	return fmt.Errorf("cannot check that the jobs fit; try again, or set --skip-size-check: %w", err)
-}
-
-// location is a namespace and its replicas. Without any, it may be on every node.
-type location struct {
-	conclave.NamespaceInfo
-	replicas []conclave.PlacedReplica
-}
-
-func (l location) on(node string) bool {
-	return len(l.replicas) == 0 || slices.ContainsFunc(l.replicas, func(r conclave.PlacedReplica) bool { return r.Node == node })
-}
-
-// locate returns the location of a client's namespace.
-func locate(ctx context.Context, client *conclave.Client) (l location, _ error) {
-	namespaces, err := client.NamespacesWithUsage(ctx)
-	if err != nil {
-		return l, uncheckable(err)
-	}
-	placement, err := client.Placement(ctx)
-	if err != nil {
-		return l, uncheckable(err)
-	}
-	name, _, _ := strings.Cut(client.Namespace(), "@")
-	for _, ns := range namespaces {
-		if ns.Name == name {
-			l.NamespaceInfo = ns
-		}
-	}
-	for _, shard := range placement.Shards {
-		if shard.Shard == l.Shard {
-			l.replicas = shard.Replicas
-		}
-	}
-	return l, nil
 }

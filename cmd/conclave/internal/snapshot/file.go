@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/conclavehq/conclave/cmd/conclave/internal/capacity"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	"github.com/conclavehq/conclave/internal/archive"
@@ -68,7 +69,31 @@ func restoreFile(ctx context.Context, a *cli.App, client *conclave.Client, f *sn
 	return migrate.Restore{
 		Client: client, Open: f.open, Bump: bump, Hold: hold, Report: func(r migrate.Report) { reportProgress(show, r) },
 		Admit: func(ctx context.Context) (*conclave.Client, error) { return users.run(ctx, f.auth) },
+		Fit:   func(ctx context.Context, size migrate.Size) error { return checkFit(ctx, a, client, size) },
 	}.Run(ctx)
+}
+
+// uncheckedBytes is the size up to which a snapshot is no larger than one ordinary write.
+const uncheckedBytes = 1 << 20
+
+// checkFit rejects keys that would bring the namespace or a node to a limit. Restoring keys needs no permission
+// for the cluster, so it only warns if it cannot read the limits.
+func checkFit(ctx context.Context, a *cli.App, client *conclave.Client, size migrate.Size) error {
+	if size.Memory+size.Disk <= uncheckedBytes {
+		return nil
+	}
+	ctx, cancel := a.WithTimeout(ctx)
+	defer cancel()
+	target, err := capacity.Of(ctx, client)
+	if err != nil {
+		a.Warnf("cannot check that the keys fit: %s", cli.Message(err))
+		return nil
+	}
+	err = target.Fit(capacity.Need{What: "the keys", Disk: size.Disk, Memory: func(string) (int64, string) { return size.Memory, "raise its --memory-limit" }})
+	if err != nil {
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
+	return nil
 }
 
 // open returns the archive from its beginning.
