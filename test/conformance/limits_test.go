@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"errors"
+	"strings"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -33,6 +34,17 @@ var limitCases = map[string]func(*rig){
 			r.jobIn(id, conclave.JobDone)
 		}
 		r.require(r.overQuota(), "the namespace is no longer over its quota")
+	},
+
+	// The server trims the report, so clients need no rule for this.
+	"FailureOverQuota": func(r *rig) {
+		id := r.enqueue(conclave.WithMaxAttempts(1))
+		r.exceedQuota()
+		work := r.work(1)
+		r.do("finish", fields{"of": work, "job": work.event("job").Job, "value": strings.Repeat("x", 500)})
+		job := r.jobIn(id, conclave.JobDead)
+		reason := job.History[len(job.History)-1].Reason
+		r.require(job.Stack == "" && reason != "" && len(reason) < 100, "the job has the reason %q and the stack trace %q", reason, job.Stack)
 	},
 
 	// No earlier attempt is in doubt, so the rejection is the outcome.

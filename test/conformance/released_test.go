@@ -57,12 +57,14 @@ func testReleasedClients(t *testing.T, commit string) {
 			old, current := language.install(t, release, release), language.install(t, checkout, release)
 			t.Run("released package", func(t *testing.T) { runExamples(t, c, old) })
 			t.Run("current package", func(t *testing.T) { runExamples(t, c, current) })
-			t.Run("flow control", func(t *testing.T) {
+			t.Run("flow control and limits", func(t *testing.T) {
 				like := clients[slices.IndexFunc(clients, func(c *client) bool { return c.name == name })]
 				released := &client{dir: filepath.Join(release, "clients", name), build: like.build, run: like.run}
-				r := newRig(t, c, newNamespace(t, c), released, released.driver(t))
-				if failure := r.play(cases["WorkerObeysFlowControl"]); failure != "" {
-					t.Errorf("%s\n%s", failure, r.report())
+				for _, name := range []string{"WorkerObeysFlowControl", "NewWorkerOverQuota", "FailureOverQuota"} {
+					r := newRig(t, c, newNamespace(t, c), released, released.driver(t))
+					if failure := r.play(cases[name]); failure != "" {
+						t.Errorf("%s: %s\n%s", name, failure, r.report())
+					}
 				}
 			})
 			t.Run("public names", func(t *testing.T) {

@@ -86,7 +86,7 @@ func (b *backlog) fill(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if _, err = b.client.Queue("q").Enqueue(ctx, nil); err != nil {
+	if _, err = b.client.Queue("q").Enqueue(ctx, nil, conclave.WithRetain(time.Hour)); err != nil {
 		return err
 	}
 	if b.instance, err = sessions[0].Register(ctx, conclave.Instance{Service: "s", ID: "i", Address: "10.0.0.1:80"}); err != nil {
@@ -128,7 +128,7 @@ func (b *backlog) drain(ctx context.Context, limit string) {
 		do   func(context.Context) error
 	}{
 		{"the status", func(ctx context.Context) error { return b.awaitStatus(ctx, limit) }},
-		{"a new worker", b.work},
+		{"a new worker", func(ctx context.Context) error { return b.work(ctx, limit) }},
 		{"a health change", func(ctx context.Context) error {
 			return b.instance.Update(ctx, conclave.SetStatus(conclave.InstanceDown))
 		}},
@@ -160,16 +160,50 @@ func (b *backlog) awaitStatus(ctx context.Context, limit string) error {
 	return errors.New("it has no such finding")
 }
 
-func (b *backlog) work(ctx context.Context) error {
+// work fails the job once and then acks it, and checks what the limit lets each step store.
+func (b *backlog) work(ctx context.Context, limit string) error {
 	session, err := b.client.NewSession(ctx)
 	if err != nil {
 		return err
 	}
-	jobs, err := session.Worker("q").Claim(ctx, 1)
-	if err == nil {
-		err = jobs[0].Ack(ctx)
+	payload := strings.Repeat("x", 1<<10)
+	for _, finish := range []func(*conclave.Job) error{
+		func(j *conclave.Job) error { return j.Nack(ctx, conclave.WithStack(payload)) },
+		func(j *conclave.Job) error { return j.Ack(ctx, conclave.WithResult([]byte(payload))) },
+	} {
+		if err == nil {
+			err = b.attempt(ctx, session, limit, finish)
+		}
 	}
 	return errors.Join(err, session.Close(ctx))
+}
+
+// attempt claims and finishes the job. Its payload must be dropped if puts are rejected before and after that,
+// and kept if they are not.
+func (b *backlog) attempt(ctx context.Context, session *conclave.Session, limit string, finish func(*conclave.Job) error) error {
+	full := func() bool {
+		if limit == "write quota" { // a put would wait for the producer
+			return false
+		}
+		_, err := b.client.Put(ctx, "probe", "")
+		return errors.Is(err, conclave.ErrNoSpace) || errors.Is(err, conclave.ErrQuotaExceeded)
+	}
+	jobs, err := session.Worker("q").Claim(ctx, 1)
+	if err != nil {
+		return err
+	}
+	before := full()
+	if err := finish(jobs[0]); err != nil {
+		return err
+	}
+	job, err := b.client.Queue("q").Get(ctx, jobs[0].ID)
+	if err != nil {
+		return err
+	}
+	if stored := len(job.Stack) + len(job.Result); full() == before && (stored > 0) == before {
+		return fmt.Errorf("the %s job stores a payload of %d bytes (puts are rejected: %t)", job.State, stored, before)
+	}
+	return nil
 }
 
 // handOver makes the waiter reconnect, and then releases the lock.
