@@ -23,6 +23,7 @@ var clusterOrder = []struct {
 	{"replica", "enginesettings api datadir raftdb"},
 	{"catalog", "api datadir replica"},
 	{"peers", "api datadir replica catalog"},
+	{"timekeeper", "catalog peers"},
 	{"locator", "api replica catalog peers"},
 	{"reader", "api replica catalog peers locator"},
 	{"diskspace", "api datadir replica catalog peers"},
