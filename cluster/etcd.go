@@ -12,6 +12,8 @@ type Standing struct {
 	// MemberID is this node's; LeaderID is the leader's, 0 if unknown.
 	MemberID, LeaderID uint64
 	Term               uint64
+	// RemoteIndex is the highest log index that a node without a replica has read.
+	RemoteIndex uint64
 }
 
 // MemberID returns the ID by which etcd's clients know the node with a replica: one of 64 bits,
@@ -32,6 +34,10 @@ func (c *Cluster) Standing(shard uint64) Standing {
 	standing := Standing{ClusterID: c.id.ClusterID, MemberID: MemberID(c.id.ClusterID, c.id.ReplicaID)}
 	leader := c.locator.Leader(shard)
 	standing.LeaderID, standing.Term = MemberID(c.id.ClusterID, leader.NodeID), leader.Term
+	if leader.Reported {
+		seen, _ := c.reader.Position(shard)
+		standing.RemoteIndex = seen.Index
+	}
 	return standing
 }
 

@@ -85,7 +85,7 @@ func (m etcdMetrics) Collect(metrics chan<- prometheus.Metric) {
 	is(etcdSize, prometheus.GaugeValue, float64(size))
 	is(etcdInUse, prometheus.GaugeValue, float64(max(0, size-m.node.cluster.DeletedBytes())))
 	is(etcdVersion, prometheus.GaugeValue, 1, etcd.Version)
-	is(etcdClusterVersion, prometheus.GaugeValue, 1, etcd.Versions()["etcdcluster"])
+	is(etcdClusterVersion, prometheus.GaugeValue, 1, etcd.MinorVersion)
 	is(etcdID, prometheus.GaugeValue, 1, memberLabel(status.ClusterID, status.ReplicaID))
 	if quota, ok := m.quota(size); ok {
 		is(etcdQuota, prometheus.GaugeValue, float64(quota))

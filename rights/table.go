@@ -21,12 +21,14 @@ type table struct {
 	users           *btree.Map[string, *user]
 	ids             *btree.Map[uint64, *user]
 	roles           *btree.Map[string, *queryv1.Role]
+	tenants         *btree.Map[uint64, *user] // the users with an etcd namespace, by ID
 	// replaced is closed when the node has a later one.
 	replaced chan struct{}
 }
 
 func newTable(rights *queryv1.Rights) *table {
 	nothing := &table{users: new(btree.Map[string, *user]), ids: new(btree.Map[uint64, *user]), roles: new(btree.Map[string, *queryv1.Role])}
+	nothing.tenants = new(btree.Map[uint64, *user])
 	return nothing.after(rights)
 }
 
@@ -38,7 +40,7 @@ func (t *table) after(news *queryv1.Rights) *table {
 			Revision: news.GetRevision(), Enabled: news.GetEnabled(), Floor: news.GetFloor(), TokenKey: news.GetTokenKey(),
 			EtcdCertificates: news.GetEtcdCertificates(), FromEtcd: news.GetFromEtcd(),
 		},
-		users: t.users.Copy(), ids: t.ids.Copy(), roles: t.roles.Copy(),
+		users: t.users.Copy(), ids: t.ids.Copy(), roles: t.roles.Copy(), tenants: t.tenants.Copy(),
 		replaced: make(chan struct{}),
 	}
 	changed := make(map[string]bool)
@@ -80,11 +82,15 @@ func (t *table) set(record *queryv1.User) {
 	})
 	t.users.Set(record.GetName(), u)
 	t.ids.Set(record.GetId(), u)
+	if record.GetEtcdNamespaceId() != 0 {
+		t.tenants.Set(record.GetId(), u)
+	}
 }
 
 func (t *table) remove(name string) {
 	if u, found := t.users.Delete(name); found {
 		t.ids.Delete(u.GetId())
+		t.tenants.Delete(u.GetId())
 	}
 }
 

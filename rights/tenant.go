@@ -32,6 +32,19 @@ func (g *Guard) EtcdNamespace(ctx context.Context) (where cluster.Namespace, map
 	return where, true, err
 }
 
+// MayBeTenant reports whether EtcdNamespace may return another namespace once the caller has logged in.
+func (g *Guard) MayBeTenant(ctx context.Context) bool {
+	if g == nil {
+		return false
+	}
+	t := g.table.Load()
+	if t.tenants.Len() == 0 {
+		return false
+	}
+	_, known := t.mappingOf(ctx)
+	return !known
+}
+
 // fixedMapping returns the mapping that chose the call's namespace, if one did.
 func (c *caller) fixedMapping() (id uint32, fixed bool) {
 	if c == nil {

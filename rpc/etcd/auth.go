@@ -48,6 +48,9 @@ func (a authServer) authHeader(ctx context.Context) (*pb.ResponseHeader, error) 
 	if _, err := a.where(ctx); err != nil { // as the caller, whose mapping chooses it
 		return nil, a.explain(ctx, err)
 	}
+	if a.config.Rights.MayBeTenant(ctx) {
+		return a.bareHeader(), nil
+	}
 	return a.presentHeader(rights.Node(ctx), true) // whoever got this far may know the revision
 }
 

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -27,4 +28,26 @@ func (s *Server) presentHeader(ctx context.Context, serializable bool) (*pb.Resp
 		return nil, err
 	}
 	return s.header(where.Shard, answer.GetRevision()), nil
+}
+
+// lookupTimeout limits the search for the namespace of a call that needs no quorum.
+const lookupTimeout = 250 * time.Millisecond
+
+// memberHeader returns the header of a response about members, which has no revision. The members are in
+// the system shard, but a client must see the terms of only one shard: that of its namespace.
+func (s *Server) memberHeader(ctx context.Context) *pb.ResponseHeader {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	where, err := s.where(ctx)
+	if err != nil || s.config.Rights.MayBeTenant(ctx) {
+		return s.bareHeader()
+	}
+	return s.header(where.Shard, 0)
+}
+
+// bareHeader returns the header for a caller whose namespace is unknown. It has no term and no revision,
+// because those of another namespace could be higher than the caller's.
+func (s *Server) bareHeader() *pb.ResponseHeader {
+	standing := s.cluster.Standing(systemShard)
+	return &pb.ResponseHeader{ClusterId: standing.ClusterID, MemberId: standing.MemberID}
 }

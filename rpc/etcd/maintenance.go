@@ -264,7 +264,7 @@ func (m maintenanceServer) Downgrade(ctx context.Context, req *pb.DowngradeReque
 		if err != nil {
 			return nil, err
 		}
-		return &pb.DowngradeResponse{Header: header, Version: minorVersion}, nil
+		return &pb.DowngradeResponse{Header: header, Version: MinorVersion}, nil
 	}
 	return nil, status.Error(codes.Unknown, "etcdserver: unknown method")
 }

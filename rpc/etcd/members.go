@@ -35,7 +35,7 @@ func (c clusterServer) MemberList(ctx context.Context, req *pb.MemberListRequest
 	if err != nil {
 		return nil, err
 	}
-	return &pb.MemberListResponse{Header: c.header(systemShard, 0), Members: members}, nil
+	return &pb.MemberListResponse{Header: c.memberHeader(ctx), Members: members}, nil
 }
 
 // MemberAdd makes room for a new node. The request has no name for it: the node is known by
@@ -61,7 +61,7 @@ func (c clusterServer) MemberAdd(ctx context.Context, req *pb.MemberAddRequest) 
 	}
 	members, err = c.members(ctx, true)
 	return &pb.MemberAddResponse{
-		Header: c.header(systemShard, 0), Member: c.shown(ctx, []*logv1.Node{node})[0], Members: members,
+		Header: c.memberHeader(ctx), Member: c.shown(ctx, []*logv1.Node{node})[0], Members: members,
 	}, err
 }
 
@@ -75,7 +75,7 @@ func (c clusterServer) MemberRemove(ctx context.Context, req *pb.MemberRemoveReq
 		return nil, c.unchanged(ctx, err, notRemoved(members, req.GetID()))
 	}
 	members, err = c.members(ctx, true)
-	return &pb.MemberRemoveResponse{Header: c.header(systemShard, 0), Members: members}, err
+	return &pb.MemberRemoveResponse{Header: c.memberHeader(ctx), Members: members}, err
 }
 
 // notRemoved returns etcd's error for a removal that would cost the quorum. It depends on whether
@@ -111,7 +111,7 @@ func (c clusterServer) MemberUpdate(ctx context.Context, req *pb.MemberUpdateReq
 		return nil, c.unchanged(ctx, err, rpctypes.ErrGRPCUnhealthy)
 	}
 	members, err = c.members(ctx, true)
-	return &pb.MemberUpdateResponse{Header: c.header(systemShard, 0), Members: members}, err
+	return &pb.MemberUpdateResponse{Header: c.memberHeader(ctx), Members: members}, err
 }
 
 // MemberPromote gives a learner its vote.
@@ -127,7 +127,7 @@ func (c clusterServer) MemberPromote(ctx context.Context, req *pb.MemberPromoteR
 		return nil, c.unchanged(ctx, err, rpctypes.ErrGRPCLearnerNotReady)
 	}
 	members, err = c.members(ctx, true)
-	return &pb.MemberPromoteResponse{Header: c.header(systemShard, 0), Members: members}, err
+	return &pb.MemberPromoteResponse{Header: c.memberHeader(ctx), Members: members}, err
 }
 
 // unchanged returns etcd's error for a change of members that failed. unsafe is the one for a

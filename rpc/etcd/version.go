@@ -7,8 +7,8 @@ const (
 	Version = "3.7.3"
 	// clusterVersion is etcd's version of the cluster and of the stored state.
 	clusterVersion = "3.7.0"
-	// minorVersion is the version in responses about downgrades.
-	minorVersion = "3.7"
+	// MinorVersion is the version in metrics, and in responses about downgrades.
+	MinorVersion = "3.7"
 )
 
 // Versions returns the fields of etcd's /version.

@@ -172,6 +172,9 @@ func (w *watchStream) cancel(ctx context.Context, id int64) error {
 
 // now returns a header with the revision that this node has applied.
 func (w *watchStream) now(ctx context.Context) (*pb.ResponseHeader, error) {
+	if w.config.Rights.MayBeTenant(ctx) {
+		return w.bareHeader(), nil
+	}
 	_, answer, err := w.ask(rights.Node(ctx), true, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 	return w.header(w.where.Shard, answer.GetRevision()), err
 }

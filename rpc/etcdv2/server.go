@@ -139,8 +139,8 @@ func (s *Server) head(w http.ResponseWriter, in *space, index int64) {
 	h.Set("X-Etcd-Index", strconv.FormatInt(index, 10))
 	for _, shard := range s.config.Cluster.Status().Shards {
 		if shard.Shard == in.where.Shard {
-			// Without a replica, this node knows only the index of the request's own writes.
-			h.Set("X-Raft-Index", strconv.FormatUint(max(shard.Applied, in.index), 10))
+			remote := s.config.Cluster.Standing(shard.Shard).RemoteIndex
+			h.Set("X-Raft-Index", strconv.FormatUint(max(shard.Applied, remote, in.index), 10))
 			h.Set("X-Raft-Term", strconv.FormatUint(shard.Term, 10))
 		}
 	}

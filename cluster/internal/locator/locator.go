@@ -130,6 +130,17 @@ func (l *Locator) record(node string, last, status *peerv1.StatusResponse, follo
 	}
 }
 
+// Learn records the leader that a replica has named in a response, so that the response is not passed on
+// with an earlier term than that replica's.
+func (l *Locator) Learn(shard, term uint64, leader string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c := l.claimLocked(shard); term > c.term && leader != "" {
+		c.term = term
+		c.set(leader)
+	}
+}
+
 func (l *Locator) claimLocked(shard uint64) *claim {
 	c := l.claims[shard]
 	if c == nil {

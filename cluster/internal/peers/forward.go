@@ -54,6 +54,7 @@ type forwardCall struct {
 type forwardGroup struct {
 	calls []forwardCall
 	open  int
+	term  uint64 // the highest in the outcomes
 	done  chan struct{}
 }
 
@@ -245,6 +246,9 @@ func (f *forwarder) answer(outcomes []*peerv1.Outcome) {
 	for _, outcome := range outcomes {
 		if call := f.mu.sent[outcome.GetCallId()]; call != nil {
 			delete(f.mu.sent, outcome.GetCallId())
+			if !call.ended {
+				call.group.term = max(call.group.term, outcome.GetTerm())
+			}
 			call.endLocked(decodeOutcome(outcome))
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -31,6 +33,7 @@ type Peer struct {
 	stop    context.CancelFunc
 
 	clients atomic.Pointer[clients]
+	clocks  atomic.Pointer[ClockReading]
 }
 
 // clients call a node at one URL.
@@ -72,6 +75,9 @@ func (f Forwarded) Outcome(i int) (*logv1.Result, error) {
 	return f.group.calls[i].result, f.group.calls[i].err
 }
 
+// Term returns the term in which the peer led, 0 if it did not report one.
+func (f Forwarded) Term() uint64 { return f.group.term }
+
 // Forward has the peer propose commands, and waits until all have an outcome. Closing lost ends
 // the wait as ctx does, but only for repeatable commands. An error applies to all commands.
 func (p *Peer) Forward(ctx context.Context, shard uint64, proposals []Proposal, lost <-chan struct{}) (Forwarded, error) {
@@ -85,6 +91,7 @@ func (p *Peer) Forward(ctx context.Context, shard uint64, proposals []Proposal, 
 func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, StatusTimeout)
 	defer cancel()
+	ctx, call := connect.NewClientContext(ctx)
 	asked := time.Now()
 	response, err := p.service().Status(ctx, req)
 	if uptime := response.GetUptimeMs(); p.uptime.Swap(uptime) >= uptime { // 0 after an error, and from an old version
@@ -96,6 +103,7 @@ func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.S
 	if err != nil {
 		return nil, err
 	}
+	p.clocks.Store(readClocks(asked, response.GetClocks(), call.ResponseHeader()))
 	p.pool.record(p, NodeStatus{p.name, response, asked})
 	return response, nil
 }

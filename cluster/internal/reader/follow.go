@@ -44,7 +44,7 @@ func (t *route) followNode(ctx context.Context, from *peers.Peer) (began bool, e
 	var failure error
 	receiving.Go(func() {
 		defer cancel()
-		for failure = stream.Receive(t.note, t.feed); failure == nil; failure = stream.Receive(t.note, t.feed) {
+		for failure = stream.Receive(t.noteRemote, t.feed); failure == nil; failure = stream.Receive(t.noteRemote, t.feed) {
 			if !began {
 				began = true
 				t.setFed(true)

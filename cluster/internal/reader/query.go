@@ -110,7 +110,7 @@ func (t *route) read(ctx context.Context, req *peerv1.ReadRequest) (Response, er
 			response, err := t.readFrom(ctx, p, req)
 			switch {
 			case err == nil:
-				t.note(response.Position)
+				t.noteRemote(response.Position)
 				return response, nil
 			case errors.Is(err, errRejected):
 				return response, api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND, "%v", err)

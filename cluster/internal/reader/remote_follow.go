@@ -50,7 +50,7 @@ func (s *Server) Follow(ctx context.Context, stream *connect.BidiStream[peerv1.F
 			if err != nil {
 				return err
 			}
-			response.Position = encodePosition(r.Position())
+			response.Position = encodePosition(r)
 			if err := stream.Send(response); err != nil {
 				return err
 			}
@@ -97,12 +97,12 @@ func (s *Stream) Want(keys []uint32) error {
 
 // Receive waits for the next publications. It calls note with their position, and then passes them to
 // a sink.
-func (s *Stream) Receive(note func(replica.Position), to feed.Sink) error {
+func (s *Stream) Receive(note func(*peerv1.Position), to feed.Sink) error {
 	response, err := s.stream.Receive()
 	if err != nil {
 		return err
 	}
-	note(decodePosition(response.GetPosition()))
+	note(response.GetPosition())
 	for _, p := range response.GetPublications() {
 		if err := publish(p, to); err != nil {
 			return err

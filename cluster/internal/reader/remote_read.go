@@ -63,7 +63,7 @@ func (s *Server) read(ctx context.Context, req *peerv1.ReadRequest, send func(*p
 	if err = cmp.Or(err, out.err); err != nil {
 		return connect.NewError(connect.CodeUnavailable, err)
 	}
-	last.Position = encodePosition(r.Position())
+	last.Position = encodePosition(r)
 	for last.Data = out.data; len(last.Data) > chunkBytes; last.Data = last.Data[chunkBytes:] {
 		if err := send(&peerv1.ReadResponse{Data: last.Data[:chunkBytes]}); err != nil {
 			return err
@@ -119,7 +119,7 @@ func (l *list) add(m interface {
 
 // Response is the complete response to a read.
 type Response struct {
-	Position replica.Position
+	Position *peerv1.Position
 	history  *peerv1.HistoryResult
 	data     []byte
 }
@@ -133,7 +133,7 @@ func readRemote(ctx context.Context, from *peers.Peer, req *peerv1.ReadRequest) 
 		} else {
 			response.data = append(response.data, part.GetData()...)
 		}
-		response.Position, response.history = decodePosition(part.GetPosition()), part.GetHistory()
+		response.Position, response.history = part.GetPosition(), part.GetHistory()
 	})
 	switch {
 	case connect.CodeOf(err) == connect.CodeInvalidArgument && strings.Contains(err.Error(), errRejected.Error()):

@@ -60,8 +60,10 @@ func (s *Server) Pin(_ context.Context, req *peerv1.PinRequest) (*peerv1.PinResp
 	return &peerv1.PinResponse{}, nil
 }
 
-func encodePosition(p replica.Position) *peerv1.Position {
-	return &peerv1.Position{Index: p.Index, Floor: p.Floor, AuthDisabled: p.AuthDisabled}
+func encodePosition(r *replica.Replica) *peerv1.Position {
+	p := r.Position()
+	info, _ := r.Leadership()
+	return &peerv1.Position{Index: p.Index, Floor: p.Floor, AuthDisabled: p.AuthDisabled, LeaderReplicaId: info.Leader, Term: info.Term}
 }
 
 func decodePosition(p *peerv1.Position) replica.Position {

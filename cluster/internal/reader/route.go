@@ -9,6 +9,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/pause"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -88,6 +89,14 @@ func (t *route) note(p replica.Position) {
 		if t.seen.CompareAndSwap(seen, &next) {
 			return
 		}
+	}
+}
+
+// noteRemote records the position and the leader that another node has sent with its data.
+func (t *route) noteRemote(p *peerv1.Position) {
+	t.note(decodePosition(p))
+	if locator := t.reader.locator; p.GetLeaderReplicaId() != 0 && p.GetTerm() > locator.Leader(t.shard).Term {
+		locator.Learn(t.shard, p.GetTerm(), t.reader.catalog.NameOf(p.GetLeaderReplicaId()))
 	}
 }
 

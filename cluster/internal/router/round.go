@@ -76,6 +76,9 @@ func (r *round) attempt(ctx context.Context, leading locator.Leader) {
 			proposals[i] = peers.Proposal{Command: s.command, Repeatable: s.repeatable}
 		}
 		forwarded, err = p.Forward(ctx, r.shard, proposals, leading.Moved)
+		if err == nil && leading.Reported {
+			r.router.locator.Learn(r.shard, forwarded.Term(), leading.Node)
+		}
 	}
 	for i, p := range open {
 		if err != nil {

@@ -92,6 +92,7 @@ type part struct {
 	calls  []uint64
 	places []leader.Place // of the calls; nil if err is set
 	err    error
+	term   uint64 // in which this node led when it queued them
 }
 
 // accept submits the commands of a message, shard by shard.
@@ -116,10 +117,14 @@ func (r *Router) submit(parts []part, shard uint64, proposals []*peerv1.Proposal
 	for i, proposal := range proposals {
 		commands[i], calls[i] = proposal.GetCommand(), proposal.GetCallId()
 	}
+	var term uint64
 	places, err := []leader.Place(nil), leader.ErrNotApplied
 	if shard == api.SystemShard || r.catalog.KnowsFormat() {
 		if local, ok := r.replicas.Replica(shard); ok {
 			places, err = r.gate.Submit(local, nil, commands)
+			if info, _ := local.Leadership(); info.Leader == local.ID() {
+				term = info.Term
+			}
 		}
 	}
 	if err != nil {
@@ -127,7 +132,7 @@ func (r *Router) submit(parts []part, shard uint64, proposals []*peerv1.Proposal
 	}
 	for from, to := 0, 1; from < len(places); to++ {
 		if to == len(places) || !places[to].Beside(places[from]) {
-			parts = append(parts, part{calls: calls[from:to], places: places[from:to]})
+			parts = append(parts, part{calls: calls[from:to], places: places[from:to], term: term})
 			from = to
 		}
 	}
@@ -152,7 +157,7 @@ func (p *part) outcomes() []*peerv1.Outcome {
 	outcomes := make([]*peerv1.Outcome, len(p.calls))
 	for i, call := range p.calls {
 		result, err := p.result(i)
-		outcomes[i] = &peerv1.Outcome{CallId: call, Result: result, Status: outcomeStatus(err)}
+		outcomes[i] = &peerv1.Outcome{CallId: call, Result: result, Status: outcomeStatus(err), Term: p.term}
 		if err != nil {
 			outcomes[i].Detail = err.Error()
 		}

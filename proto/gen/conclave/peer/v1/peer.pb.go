@@ -483,7 +483,9 @@ type Outcome struct {
 	// With STATUS_NO_SPACE: the node that is at its memory limit, if that is the cause.
 	MemoryNode string `protobuf:"bytes,5,opt,name=memory_node,json=memoryNode,proto3" json:"memory_node,omitempty"`
 	// With STATUS_OVER_WRITE_QUOTA: when a retry can succeed.
-	RetryAfterMs  int64 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	RetryAfterMs int64 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	// The term in which the node leads the shard, 0 if it does not.
+	Term          uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -556,6 +558,13 @@ func (x *Outcome) GetMemoryNode() string {
 func (x *Outcome) GetRetryAfterMs() int64 {
 	if x != nil {
 		return x.RetryAfterMs
+	}
+	return 0
+}
+
+func (x *Outcome) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
 	}
 	return 0
 }
@@ -1803,7 +1812,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\acommand\x18\x03 \x01(\fR\acommand\"d\n" +
 	"\x0fProposeResponse\x125\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x19.conclave.peer.v1.OutcomeR\boutcomes\x12\x1a\n" +
-	"\bstopping\x18\x02 \x01(\bR\bstopping\"\x95\x03\n" +
+	"\bstopping\x18\x02 \x01(\bR\bstopping\"\xa9\x03\n" +
 	"\aOutcome\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\x04R\x06callId\x128\n" +
 	"\x06status\x18\x02 \x01(\x0e2 .conclave.peer.v1.Outcome.StatusR\x06status\x12\x16\n" +
@@ -1811,7 +1820,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x1f\n" +
 	"\vmemory_node\x18\x05 \x01(\tR\n" +
 	"memoryNode\x12$\n" +
-	"\x0eretry_after_ms\x18\x06 \x01(\x03R\fretryAfterMs\"\xbf\x01\n" +
+	"\x0eretry_after_ms\x18\x06 \x01(\x03R\fretryAfterMs\x12\x12\n" +
+	"\x04term\x18\a \x01(\x04R\x04term\"\xbf\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x15\n" +

@@ -27,10 +27,13 @@ type Position struct {
 	// No entry after this index is in the data.
 	Index uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	// The permission floor, and whether authentication is disabled.
-	Floor         uint64 `protobuf:"varint,2,opt,name=floor,proto3" json:"floor,omitempty"`
-	AuthDisabled  bool   `protobuf:"varint,3,opt,name=auth_disabled,json=authDisabled,proto3" json:"auth_disabled,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Floor        uint64 `protobuf:"varint,2,opt,name=floor,proto3" json:"floor,omitempty"`
+	AuthDisabled bool   `protobuf:"varint,3,opt,name=auth_disabled,json=authDisabled,proto3" json:"auth_disabled,omitempty"`
+	// The leader that the replica follows, and its term. 0 if it knows none.
+	LeaderReplicaId uint64 `protobuf:"varint,4,opt,name=leader_replica_id,json=leaderReplicaId,proto3" json:"leader_replica_id,omitempty"`
+	Term            uint64 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Position) Reset() {
@@ -82,6 +85,20 @@ func (x *Position) GetAuthDisabled() bool {
 		return x.AuthDisabled
 	}
 	return false
+}
+
+func (x *Position) GetLeaderReplicaId() uint64 {
+	if x != nil {
+		return x.LeaderReplicaId
+	}
+	return 0
+}
+
+func (x *Position) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
 }
 
 type ReadRequest struct {
@@ -954,11 +971,13 @@ var File_conclave_peer_v1_replica_proto protoreflect.FileDescriptor
 
 const file_conclave_peer_v1_replica_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/peer/v1/replica.proto\x12\x10conclave.peer.v1\"[\n" +
+	"\x1econclave/peer/v1/replica.proto\x12\x10conclave.peer.v1\"\x9b\x01\n" +
 	"\bPosition\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05floor\x18\x02 \x01(\x04R\x05floor\x12#\n" +
-	"\rauth_disabled\x18\x03 \x01(\bR\fauthDisabled\"\xbf\x01\n" +
+	"\rauth_disabled\x18\x03 \x01(\bR\fauthDisabled\x12*\n" +
+	"\x11leader_replica_id\x18\x04 \x01(\x04R\x0fleaderReplicaId\x12\x12\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\"\xbf\x01\n" +
 	"\vReadRequest\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x1b\n" +
 	"\tmin_index\x18\x02 \x01(\x04R\bminIndex\x12\"\n" +
