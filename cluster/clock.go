@@ -21,11 +21,13 @@ type Clock struct {
 }
 
 // Now returns the wall clock, by which schedules make jobs.
-func (c *Clock) Now() time.Time {
+func (c *Clock) Now() time.Time { return time.Now().Add(c.skipped()) }
+
+func (c *Clock) skipped() time.Duration {
 	if c == nil {
-		return time.Now()
+		return 0
 	}
-	return time.Now().Add(time.Duration(c.ahead.Load()))
+	return time.Duration(c.ahead.Load())
 }
 
 func (c *Clock) join(node *replica.Host) {

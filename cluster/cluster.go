@@ -29,6 +29,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/system"
+	"github.com/conclavehq/conclave/cluster/internal/timekeeper"
 	"github.com/conclavehq/conclave/cluster/internal/upgrade"
 	"github.com/conclavehq/conclave/cluster/transport"
 )
@@ -52,6 +53,7 @@ type Cluster struct {
 	catalog    *catalog.Catalog
 	client     *peers.Client
 	peers      *peers.Pool
+	time       *timekeeper.Keeper
 	locator    *locator.Locator
 	reader     *reader.Reader
 	disk       *diskspace.Monitor
@@ -118,7 +120,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
 		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
 	c.cfg.Clock.join(c.replicas)
-	c.life.run(c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run, c.upgrade.Run, c.repairer.Run)
+	c.life.run(c.keepTime, c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run, c.upgrade.Run, c.repairer.Run)
 	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.gate.Run, c.failover.Run)
 	return nil
 }

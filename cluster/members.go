@@ -17,7 +17,9 @@ func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 func (c *Cluster) MembersView(ctx context.Context) []Member {
 	members := c.members.Describe(ctx, c.catalog.Nodes())
 	for i := range members {
-		if m := &members[i]; m.Node.GetName() == c.id.Name {
+		m := &members[i]
+		m.ClockOffset = c.time.Offset(m.Node.GetName())
+		if m.Node.GetName() == c.id.Name {
 			m.Status = c.report()
 			m.Uptime, m.FreeBytes = time.Since(c.started), m.Status.FreeBytes
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/system"
+	"github.com/conclavehq/conclave/cluster/internal/timekeeper"
 	"github.com/conclavehq/conclave/cluster/internal/upgrade"
 	"github.com/conclavehq/conclave/cluster/transport"
 )
@@ -41,6 +42,7 @@ const detourVariable = "CONCLAVE_TEST_REMOTE"
 // assemble creates the components of a node that has an identity. It opens and starts nothing.
 func (c *Cluster) assemble() {
 	cfg, stopping := &c.cfg, c.life.stopping
+	c.time = timekeeper.New(cfg.Log)
 	c.replicas = replica.NewHost(replica.Options{
 		Dir: cfg.dir(), Identity: c.id, PeerURL: cfg.AdvertisePeerURL, NewMachine: cfg.NewMachine,
 		Tick: cfg.Tick, HeartbeatTicks: cfg.HeartbeatTicks, ElectionTicks: cfg.ElectionTicks,
@@ -49,7 +51,7 @@ func (c *Cluster) assemble() {
 		Fatal:    c.fatal,
 		Progress: func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
 		AtLimit:  func(shard uint64, namespace uint32) bool { return c.gate.LacksSpace(shard, namespace) },
-		Mux:      c.port.Mux(), Now: cfg.Clock.Now, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
+		Mux:      c.port.Mux(), Now: c.Now, Time: c.time, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
 	})
 	c.catalog = cfg.newCatalog(c.id, c.replicas)
 	c.client = peers.NewClient(cfg.network(), c.catalog, cfg.ClusterToken)
@@ -101,6 +103,7 @@ func (c *Cluster) assemble() {
 		Members: c.members, ScrubInterval: cfg.ScrubInterval, Ready: c.registrar.Ready(), Fatal: c.fatal,
 	})
 
+	c.peers.Watch(c.time.WatchPeer)
 	c.peers.Watch(c.registrar.WatchPeer)
 	c.guard.Follow(c.catalog)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/secure"
 	"github.com/conclavehq/conclave/internal/stats"
 )
@@ -48,4 +49,12 @@ func (m upkeepMetrics) Collect(metrics chan<- prometheus.Metric) {
 			metrics <- prometheus.MustNewConstMetric(backupDesc, prometheus.GaugeValue, float64(at), scope)
 		}
 	}
+}
+
+// clockMetric shows whether the node's clock must be corrected.
+func clockMetric(c *cluster.Cluster) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "conclave_clock_offset_seconds",
+		Help: "How far the node's clock is ahead of the cluster time; negative if it is behind.",
+	}, func() float64 { return c.ClockOffset().Seconds() })
 }

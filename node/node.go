@@ -164,11 +164,12 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	registry.MustRegister(newEtcdMetrics(n, &opts.Settings), peerMetrics{n.cluster})
 	registry.MustRegister(n.etcd.api.Collectors()...)
 	registry.MustRegister(upkeepMetrics{map[string]*secure.Port{"clients": n.secure, "peers": settings.Secure}, n.cluster.Stats().Backups})
+	registry.MustRegister(clockMetric(n.cluster))
 	n.dns.attach(n, registry)
 	n.api = rpc.New(rpc.Config{
 		Cluster:  n.rights.Guard,
 		Rights:   n.rights.Guard,
-		Clock:    opts.Clock,
+		Now:      n.cluster.Now,
 		Hosts:    ownHosts(&opts.Settings),
 		Version:  version.Version,
 		Versions: etcd.Versions(),

@@ -62,6 +62,7 @@ func (n *Node) follow(opts Options, dir string, peers *secure.Port) {
 	n.rights.cfg.IgnoreCertificates = opts.Settings.AsEtcd && !opts.Settings.TLS.ClientCertAuth
 	n.rights.cfg.IsPeer = func(cert *x509.Certificate) bool { return peers.IsPeer(cert, n.peerHosts) }
 	n.rights.certificates = opts.Settings.TLS.ClientCertAuth || opts.Settings.TLS.TrustedCAFile != ""
+	n.rights.cfg.Time = n.cluster.TimeRange
 	n.rights.Guard = rights.NewGuard(n.cluster, n.rights.cfg)
 	following, end := context.WithCancel(context.Background())
 	n.rights.end = end

@@ -72,7 +72,7 @@ func PutSchedule(tx Tx, cmd *logv1.PutSchedule) (*logv1.PutScheduleResult, *logv
 	paused := exists && s.WakeMs == 0
 	stopped := paused && s.Problem != "" // by the cluster
 	if !exists || stopped || before.GetCron() != next.GetCron() || before.GetTimeZone() != next.GetTimeZone() {
-		s.DueMs, s.Resumed = cmd.GetDueMs(), false
+		s.DueMs, s.Resumed, s.RewoundFromMs = cmd.GetDueMs(), false, 0
 	}
 	s.Schedule, s.Version, s.Problem = next, int64(tx.NextRevision()), ""
 	wakeMS := s.DueMs

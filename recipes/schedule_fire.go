@@ -57,6 +57,7 @@ func FireSchedule(tx Tx, cmd *logv1.FireSchedule) (*logv1.FireScheduleResult, *l
 	}
 	tx.NextRevision()
 	result := &logv1.FireScheduleResult{}
+	resumed := s.Resumed // so DueMs is no time of the schedule
 	s.Problem, s.Resumed = "", false
 	if since(tx, format7) {
 		s.Unfinished = unfinishedJobs(tx, s)
@@ -85,6 +86,11 @@ func FireSchedule(tx Tx, cmd *logv1.FireSchedule) (*logv1.FireScheduleResult, *l
 			return result, nil
 		}
 		result.JobIds = append(result.JobIds, s.LastJobId)
+	}
+	if since(tx, format15) && !resumed {
+		if s.RewoundFromMs = max(s.RewoundFromMs, s.DueMs); s.RewoundFromMs <= cmd.GetNextMs() {
+			s.RewoundFromMs = 0
+		}
 	}
 	s.DueMs = cmd.GetNextMs()
 	saveSchedule(tx, name, s, s.DueMs)

@@ -80,5 +80,6 @@ func scheduleInfo(name string, s *storagev1.ScheduleRecord) *queryv1.ScheduleInf
 		CrontabSinceMs: s.GetCrontabSinceMs(),
 		Missed:         s.GetMissed(),
 		LastMissedMs:   s.GetLastMissedMs(),
+		RewoundFromMs:  s.GetRewoundFromMs(),
 	}
 }

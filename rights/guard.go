@@ -27,6 +27,9 @@ type Config struct {
 	TokenTTL time.Duration
 	// BcryptCost is that of new passwords.
 	BcryptCost int
+	// Time returns the range of the time on all nodes. Tokens are issued by the latest and checked by the
+	// earliest, so that each node accepts a new one. Default: the system clock.
+	Time func() (earliest, latest time.Time)
 	// JWTs may be nil.
 	JWTs *JWTs
 	// IsPeer reports whether a client's certificate is that of a peer; may be nil.
@@ -61,6 +64,9 @@ type Guard struct {
 
 // NewGuard returns a Guard that knows no users until Follow.
 func NewGuard(c *cluster.Cluster, cfg Config) *Guard {
+	if cfg.Time == nil {
+		cfg.Time = func() (earliest, latest time.Time) { return time.Now(), time.Now() }
+	}
 	g := &Guard{cluster: c, cfg: cfg, log: cfg.Log, audit: cfg.Audit, logins: newLogins(cfg.BcryptCost)}
 	g.unidentified = cfg.Log.Sample(&zerolog.BurstSampler{Burst: 5, Period: 10 * time.Second})
 	g.table.Store(newTable(&queryv1.Rights{}))

@@ -43,11 +43,17 @@ func (g *Guard) Caller(ctx context.Context, text string, connection *tls.Connect
 	case basic:
 		c.login, c.basic = g.basicLogin(with(ctx, &caller{from: from}), name, password), true
 	case g.cfg.JWTs.is(text):
-		c.login = g.recent.shown(text, time.Now(), g.table.Load().GetTokenKey(), g.cfg.JWTs.shown)
+		c.login = g.recent.shown(text, g.earliest(), g.table.Load().GetTokenKey(), g.cfg.JWTs.shown)
 	case text != "":
-		c.login = g.recent.shown(text, time.Now(), g.table.Load().GetTokenKey(), shown)
+		c.login = g.recent.shown(text, g.earliest(), g.table.Load().GetTokenKey(), shown)
 	default:
 		c.cert = g.certificate(secure.ClientCertificate(connection))
 	}
 	return with(ctx, c)
+}
+
+// earliest returns the time by which tokens are checked.
+func (g *Guard) earliest() time.Time {
+	now, _ := g.cfg.Time()
+	return now
 }

@@ -39,10 +39,11 @@ func (g *Guard) Login(ctx context.Context, name, password string) (text string, 
 	if err != nil {
 		return "", time.Time{}, err
 	}
+	_, now := g.cfg.Time()
 	if g.cfg.JWTs.signs() {
-		return g.cfg.JWTs.sign(u, t.GetRevision(), time.Now())
+		return g.cfg.JWTs.sign(u, t.GetRevision(), now)
 	}
-	issued := token{user: u.GetId(), credentials: u.GetCredentials(), expires: time.Now().Add(g.cfg.TokenTTL)}
+	issued := token{user: u.GetId(), credentials: u.GetCredentials(), expires: now.Add(g.cfg.TokenTTL)}
 	return issued.sign(t.GetTokenKey()), issued.expires, nil
 }
 

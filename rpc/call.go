@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -29,7 +30,7 @@ type core struct {
 	leaders *leaders.Leaders
 	// clusterID does not change while the node runs.
 	clusterID uint64
-	clock     *cluster.Clock
+	now       func() time.Time
 }
 
 // whileLed returns a context that is also done once a shard has had no leader for long.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
@@ -37,6 +38,8 @@ type Config struct {
 
 	// Clock is the Cluster's, nil for the machine's.
 	Clock *cluster.Clock
+	// Now returns the time by which schedules fire. Default: Clock.Now.
+	Now func() time.Time
 
 	// Versions are further fields of /version.
 	Versions map[string]string

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -42,6 +43,7 @@ func newFake() (f *fake, c *core, drain context.CancelFunc) {
 	f = &fake{feed: feed.New(0)}
 	draining, drain := context.WithCancel(context.Background())
 	return f, &core{
+		now:     time.Now,
 		cluster: f,
 		edge:    edge.New(draining, budget.New(1<<10, 1<<20), nil, zerolog.Nop()),
 		leaders: leaders.New(f, false),

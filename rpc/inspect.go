@@ -99,7 +99,7 @@ func (h *inspectHandler) begin(ctx context.Context, req namespaced, validate fun
 		return nil, err
 	}
 	return &overview.Scan{
-		Reader: inspect.NewReader(ctx, h.cluster, where, overview.MaxScanned), Viewer: viewer, Now: h.clock.Now(),
+		Reader: inspect.NewReader(ctx, h.cluster, where, overview.MaxScanned), Viewer: viewer, Now: h.now(),
 		Schedule: scheduleHandler{h.core}.shown,
 	}, nil
 }
@@ -120,7 +120,7 @@ func share[Res proto.Message](ctx context.Context, h *inspectHandler, s *overvie
 	}
 	key := scanKey{s.Viewer.ID(), s.Reader.Namespace().ID, proto.MessageName(req), sha256.Sum256(encoded)}
 	shared, err := h.scans.Get(ctx, key, req.GetAllowStale(), func() (proto.Message, error) {
-		s.Now = h.clock.Now()
+		s.Now = h.now()
 		res, err := scan()
 		if s.Reader.Err() != nil {
 			err = s.Reader.Err()

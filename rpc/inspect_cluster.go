@@ -50,7 +50,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	}
 	status := h.cluster.Status()
 	out := &conclavev1.GetClusterViewResponse{
-		Now: timestamppb.New(h.clock.Now()), Node: status.Name, ClusterId: status.ClusterID,
+		Now: timestamppb.New(h.now()), Node: status.Name, ClusterId: status.ClusterID,
 		Shards: translate.Each(status.Shards, shardStatus), Problems: append(h.health(status), alarms(status)...),
 	}
 	leader, newest := "", make(map[uint64]uint64)

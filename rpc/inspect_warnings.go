@@ -76,6 +76,13 @@ func (w *warnings) addMember(m cluster.Member) {
 	if status.GetRecentRebuilds() > 0 {
 		w.add("members that have rebuilt damaged data in the last 24 hours: {}; check their disks and memory", name)
 	}
+	if offset := m.ClockOffset; offset.Abs() > cluster.ClockTolerance {
+		direction := "ahead of"
+		if offset < 0 {
+			direction = "behind"
+		}
+		w.add(fmt.Sprintf("the clock of {} is %v %s the cluster time; check its time synchronization", offset.Abs().Round(time.Second), direction), name)
+	}
 	var state, memory int64
 	for _, shard := range status.GetShards() {
 		state, memory = state+shard.GetStateBytes(), memory+shard.GetMemoryBytes()

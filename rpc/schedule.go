@@ -36,7 +36,7 @@ func (h scheduleHandler) planCreateSchedule(req *conclavev1.CreateScheduleReques
 	if err != nil {
 		return out, err
 	}
-	now, s := h.clock.Now(), translate.LogSchedule(req.GetSchedule())
+	now, s := h.now(), translate.LogSchedule(req.GetSchedule())
 	if s.TimeZone != "" {
 		s.TimeZone = times.Zone().String()
 	}
@@ -115,7 +115,7 @@ func planRunSchedule(req *conclavev1.RunScheduleRequest) (out change[*conclavev1
 func (h scheduleHandler) planPauseSchedule(req *conclavev1.PauseScheduleRequest) (out change[*conclavev1.PauseScheduleResponse], err error) {
 	err = validated(req, func(c *check) { c.name("name", req.GetName()) })
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_PauseSchedule{PauseSchedule: &logv1.PauseSchedule{
-		Name: req.GetName(), Paused: !req.GetResume(), DueMs: h.clock.Now().UnixMilli(), OnlyVersion: req.GetVersion(),
+		Name: req.GetName(), Paused: !req.GetResume(), DueMs: h.now().UnixMilli(), OnlyVersion: req.GetVersion(),
 	}}}
 	out.respond = func(result *logv1.Result) *conclavev1.PauseScheduleResponse {
 		return &conclavev1.PauseScheduleResponse{Revision: result.GetRevision()}
@@ -152,7 +152,7 @@ func (h scheduleHandler) planListSchedules(req *conclavev1.ListSchedulesRequest)
 func (h scheduleHandler) shown(s *queryv1.ScheduleInfo) *conclavev1.Schedule {
 	out := translate.Schedule(s)
 	if schedules.NeedsConversion(s) && h.upgraded() { // the leader is about to convert it
-		s = schedules.Converted(s, h.clock.Now())
+		s = schedules.Converted(s, h.now())
 	}
 	out.Next = translate.Each(schedules.Upcoming(s, shownTimes), timestamppb.New)
 	return out

@@ -28,6 +28,9 @@ func (m *Machine) commit() error {
 		if ns.rescheduled || ns.dropped {
 			m.wakes.set(uint32(ns.id), wakes[i].at, wakes[i].found)
 		}
+		if ns.rescheduled {
+			m.scheduled.add(uint32(ns.id))
+		}
 		if ns.oldSchedules {
 			m.old.add(uint32(ns.id))
 			m.wakes.signal()

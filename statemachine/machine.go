@@ -30,11 +30,13 @@ type Machine struct {
 	due      *dueTable
 	leaseDue *dueTable // only the deadlines of leases
 	wakes    *dueTable // of schedules, by the wall clock
-	old      oldSchedules
 	hashes   hashes
 	prepared preparedViews
 	ahead    ahead
 	counts   mvcc.Counts
+	// old has the namespaces that may have schedules of an earlier format, and scheduled those in which
+	// a command has changed one.
+	old, scheduled scheduleEvents
 	// operations is for metrics, and no part of the state.
 	operations stats.Operations
 	holds      holds.History

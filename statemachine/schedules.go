@@ -42,35 +42,51 @@ func (m *Machine) DueSchedules(ctx context.Context, wallMS int64) (due []*queryv
 // format, or from a backup. It skips what the call that returned after has visited; 0 skips nothing.
 func (m *Machine) OldSchedules(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error) {
 	namespaces, visited := m.old.after(after)
+	if err := m.visitSchedules(ctx, namespaces, visit); err != nil {
+		return after, err
+	}
+	return visited, nil
+}
+
+// Schedules visits all schedules, page by page.
+func (m *Machine) Schedules(ctx context.Context, visit func([]*queryv1.ScheduleInfo) error) error {
+	namespaces, _ := m.old.after(0) // these were loaded or restored
+	changed, _ := m.scheduled.after(0)
+	namespaces = append(namespaces, changed...)
+	slices.Sort(namespaces)
+	return m.visitSchedules(ctx, slices.Compact(namespaces), visit)
+}
+
+func (m *Machine) visitSchedules(ctx context.Context, namespaces []uint32, visit func([]*queryv1.ScheduleInfo) error) error {
 	for _, namespace := range namespaces {
 		for list := (&queryv1.ListSchedules{Limit: schedulesAtOnce}); ; {
 			answer, err := m.Query(ctx, &queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_ListSchedules{ListSchedules: list}})
 			if err != nil {
-				return after, err
+				return err
 			}
 			page := answer.GetListSchedules() // empty if the namespace is deleted or being restored
 			for _, s := range page.GetSchedules() {
 				s.NamespaceId, list.After = namespace, s.GetName()
 			}
 			if err := visit(page.GetSchedules()); err != nil {
-				return after, err
+				return err
 			}
 			if !page.GetMore() {
 				break
 			}
 		}
 	}
-	return visited, nil
+	return nil
 }
 
-// oldSchedules numbers the events at which namespaces may have received old schedules.
-type oldSchedules struct {
+// scheduleEvents numbers the events at which namespaces may have received schedules.
+type scheduleEvents struct {
 	mu     sync.Mutex
 	events uint64
 	last   map[uint32]uint64 // the last event of each namespace
 }
 
-func (o *oldSchedules) add(namespace uint32) {
+func (o *scheduleEvents) add(namespace uint32) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.last == nil {
@@ -81,7 +97,7 @@ func (o *oldSchedules) add(namespace uint32) {
 }
 
 // after returns the namespaces with a later event than the given one, and the latest event.
-func (o *oldSchedules) after(event uint64) (namespaces []uint32, latest uint64) {
+func (o *scheduleEvents) after(event uint64) (namespaces []uint32, latest uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if event == o.events {

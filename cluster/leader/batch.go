@@ -70,10 +70,10 @@ func (b *batch) add(command []byte) Place {
 }
 
 // encode appends the batch's log entry to dst.
-func (b *batch) encode(dst []byte) []byte {
+func (b *batch) encode(dst []byte, now time.Time) []byte {
 	dst = entry.AppendHeader(dst, &logv1.Header{
 		Epoch: b.epoch, ClockMs: b.stamp, BatchId: b.id, Follows: b.follows, Format: entry.HeaderFormat(b.format),
-		WallMs: time.Now().UnixMilli(), // no timer depends on it
+		WallMs: now.UnixMilli(), // no timer depends on it
 	})
 	for _, command := range b.commands {
 		if command != nil {

@@ -22,6 +22,7 @@ func (l *Leader) follow(ctx context.Context) {
 				l.serve()
 				var scheduling sync.WaitGroup
 				scheduling.Go(func() { l.runSchedules(ctx, moved) })
+				scheduling.Go(func() { l.correctSchedules(ctx, moved) })
 				l.expire(ctx, moved)
 				scheduling.Wait()
 			}
@@ -131,7 +132,7 @@ func (l *Leader) proposeClaim(epoch uint64) (*batch, Proposal) {
 	l.mu.Unlock()
 	// A claim states no format: any binary must find it as the entry's first command.
 	claim.stamp = l.state.Clock()
-	state, err := l.raft.Propose(claim.encode(nil))
+	state, err := l.raft.Propose(claim.encode(nil, l.config.Time.Now()))
 	if err != nil {
 		l.refuse(claim)
 		return claim, nil

@@ -77,6 +77,8 @@ type Config struct {
 	MaxOps, MaxBytes int
 	// Now returns the wall clock, by which schedules make jobs. Default: time.Now.
 	Now func() time.Time
+	// Time is the cluster time, which Now follows. Default: the system clock.
+	Time Time
 	// Floor returns the shard's permission floor. Default: 0, as without authentication.
 	Floor func() uint64
 	// RoundTrip returns the network's round trip to a quorum. Default: 0, so one entry is in flight.
@@ -90,6 +92,8 @@ type Config struct {
 	// RenewalDeadline returns the deadline of the lease that an encoded command renews, if it
 	// renews one. Default: none.
 	RenewalDeadline func(command []byte) (ms int64, ok bool)
+	// Schedules visits all schedules. Default: none.
+	Schedules func(ctx context.Context, visit func([]*queryv1.ScheduleInfo) error) error
 	// OldSchedules visits the schedules that an earlier command format may have stored, except
 	// those that the call that returned after has visited. Default: none.
 	OldSchedules func(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)
@@ -150,6 +154,9 @@ type Leader struct {
 func New(raft Raft, state State, config Config) *Leader {
 	if config.Now == nil {
 		config.Now = time.Now
+	}
+	if config.Time == nil {
+		config.Time = systemTime{}
 	}
 	if config.Floor == nil {
 		config.Floor = func() uint64 { return 0 }

@@ -100,7 +100,7 @@ func (l *Leader) encode(next *batch) []byte {
 		l.buffer = nil
 	}
 	next.stamp = l.stamp(next)
-	l.buffer = next.encode(l.buffer[:0])
+	l.buffer = next.encode(l.buffer[:0], l.config.Time.Now())
 	return l.buffer
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/schedules"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -24,9 +25,14 @@ const (
 	formatPatience = 3 * time.Second
 )
 
-// runSchedules makes the jobs of schedules when their times come by this node's wall clock, until
+// runSchedules makes the jobs of schedules when their times come by the cluster time, until
 // the leadership ends.
 func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
+	for !l.config.Time.Known() {
+		if !pause.Unless(ctx, moved, proposePause) {
+			return
+		}
+	}
 	firing := &duty{leader: l, name: "fire schedules", moved: moved}
 	converting := &converter{duty: duty{leader: l, name: "convert schedules", moved: moved}}
 	began := time.Now()

@@ -171,6 +171,14 @@ groups:
           summary: "A peer of {{ $labels.instance }} has the wrong data, or rejects it."
           description: "`conclave endpoint status` names the peer with the wrong data."
           manual: docs/operations.md#wrong-or-missing-data-directory
+      - alert: ConclaveClockOffset
+        expr: abs(conclave_clock_offset_seconds) > 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off the cluster time."
+          description: "Check the node's time synchronization."
+          manual: docs/clocks.md#correcting-a-clock
       - alert: ConclaveCertificateExpires
         expr: conclave_certificate_expires_seconds < 14 * 86400
         labels: {severity: warning}

@@ -39,12 +39,12 @@ func Due(s *queryv1.ScheduleInfo, now time.Time) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	due := time.UnixMilli(s.GetDueMs())
+	due := firstOpen(s, t, now)
 	switch {
 	case s.GetResumed():
 		return Plan{Next: t.Next(now)}, nil
 	case due.After(now): // resumed before its time, which a clock that ran ahead may have put too late
-		return Plan{Next: time.UnixMilli(min(s.GetDueMs(), t.Next(now).UnixMilli()))}, nil
+		return Plan{Next: time.UnixMilli(min(due.UnixMilli(), t.Next(now).UnixMilli()))}, nil
 	case now.Sub(due) > suspicious:
 		return Plan{}, ErrClock
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/statemachine/store"
+	"github.com/conclavehq/conclave/test/faults/wallclock"
 	"github.com/conclavehq/conclave/test/launch"
 	"github.com/conclavehq/conclave/test/profile"
 )
@@ -152,6 +153,14 @@ func TestUpgradeAlerts(t *testing.T) {
 	must(t, c.Nodes[0].Restart())
 	p := startPrometheus(t, c)
 	p.fires("ConclaveMixedVersions")
+
+	// Promise T7 holds for that node, although its peers may report no clocks.
+	if err := wallclock.Supported(); err != nil {
+		t.Skip(err)
+	}
+	must(t, result(wallclock.Attach(c.Nodes[0].PID()))(t).Jump(2*time.Hour))
+	p.fires("ConclaveClockOffset")
+	p.await("abs(conclave_clock_offset_seconds - 7200) < 2")
 }
 
 // Certificates near their end, a replica is damaged, and memory, connections and disk space run out.

@@ -93,6 +93,8 @@ type Member struct {
 	Binary *peerv1.Binary
 	// Status is its complete report. Only Cluster.MembersView sets it for this node.
 	Status *peerv1.StatusResponse
+	// ClockOffset is how far its clock is ahead of the cluster time. Only Cluster.MembersView sets it.
+	ClockOffset time.Duration
 }
 
 // List returns the members, by name, each with its current status.

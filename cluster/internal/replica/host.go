@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/raftdb"
+	"github.com/conclavehq/conclave/cluster/leader"
 	"github.com/conclavehq/conclave/cluster/transport"
 	"github.com/conclavehq/conclave/internal/stats"
 )
@@ -35,6 +36,8 @@ type Options struct {
 
 	// Mux is the peer port.
 	Mux *transport.Mux
+	// Time is the cluster time.
+	Time leader.Time
 	// Now returns the wall clock, and Format the newest command format that all nodes support.
 	Now    func() time.Time
 	Format func() uint32

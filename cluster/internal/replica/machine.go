@@ -80,6 +80,7 @@ type Machine interface {
 type leaderMachine interface {
 	NextLeaseDue() (ms int64, ok bool)
 	RenewalDeadline(command []byte) (ms int64, ok bool)
+	Schedules(ctx context.Context, visit func([]*queryv1.ScheduleInfo) error) error
 	OldSchedules(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)
 }
 

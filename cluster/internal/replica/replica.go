@@ -90,12 +90,13 @@ func newReplica(h *Host, record datadir.Replica, dataShards int) *Replica {
 	})
 	r.machine, r.state = newHosted(machine, r, opts.SnapshotBytes), machine
 	leading := leader.Config{
-		Node: opts.Identity.Name, MaxOps: opts.MaxQueuedOps, MaxBytes: opts.MaxQueuedBytes, Now: opts.Now, Log: r.log,
+		Node: opts.Identity.Name, MaxOps: opts.MaxQueuedOps, MaxBytes: opts.MaxQueuedBytes, Now: opts.Now, Time: opts.Time, Log: r.log,
 		Floor: r.machine.Floor, Format: opts.Format, RoundTrip: func() time.Duration { return opts.Mux.RoundTrip() },
 		AtLimit: func(namespace uint32) bool { return opts.AtLimit != nil && opts.AtLimit(shard, namespace) },
 	}
 	if m, ok := machine.(leaderMachine); ok {
 		leading.NextLeaseDue, leading.RenewalDeadline, leading.OldSchedules = m.NextLeaseDue, m.RenewalDeadline, m.OldSchedules
+		leading.Schedules = m.Schedules
 	}
 	r.asLeader = leader.New(raftLog{r}, r.machine, leading)
 	return r
