@@ -125,6 +125,8 @@ type ClusterView struct {
 	Problems          []string
 	// Warnings need attention although the cluster still serves.
 	Warnings []string
+	// Now is the cluster time when the node responded.
+	Now time.Time
 }
 
 // MemberView is a member and its status.
@@ -148,7 +150,7 @@ func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
 	}
 	return &ClusterView{
 		Node: res.GetNode(), HasQuorum: res.GetHasQuorum(), ToleratedFailures: int(res.GetToleratedFailures()), Problems: res.GetProblems(),
-		Warnings: res.GetWarnings(),
+		Warnings: res.GetWarnings(), Now: res.GetNow().AsTime(),
 		Members: each(res.GetMembers(), func(m *conclavev1.MemberView) MemberView {
 			return MemberView{
 				Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes,

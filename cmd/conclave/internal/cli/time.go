@@ -20,9 +20,15 @@ func ParsePastTime(flag, given string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
+// ParseAge parses a value of ParsePastTime that is a duration before now.
+func ParseAge(given string) (age time.Duration, ok bool) {
+	age, err := time.ParseDuration(strings.TrimSuffix(given, " ago"))
+	return age.Abs(), err == nil
+}
+
 func parseTime(given string, now time.Time) (time.Time, bool) {
-	if age, err := time.ParseDuration(strings.TrimSuffix(given, " ago")); err == nil {
-		return now.Add(-age.Abs()), true
+	if age, ok := ParseAge(given); ok {
+		return now.Add(-age), true
 	}
 	for _, text := range []string{given, strings.Replace(given, " ", "T", 1), now.Format("2006-01-02T") + given} {
 		for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04"} {

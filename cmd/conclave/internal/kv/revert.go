@@ -28,7 +28,7 @@ The mistake ends at --until or --until-rev. Without them, each key's first chang
 deletion counts as the mistake, even a later, deliberate one. Check that with --dry-run.
 
 TIME is 14:05:30, '2026-03-01 14:05', RFC 3339, or an age such as 10m. It selects a state
-that is at most 100 ms older, by the clock of the leader at that time.
+that is at most 100 ms older, by the cluster time.
 
 Keys are written in batches, with new revisions; --timeout applies to each batch. An
 interrupted revert is safe to repeat.`
@@ -60,6 +60,9 @@ func newRevertCommand(a *cli.App) *cobra.Command {
 			case !o.UntilTime.IsZero() && !o.UntilTime.After(o.ToTime):
 				return cli.UsageErrorf("--until must be later than --to")
 			}
+			if err := useClusterTime(cmd, a, &o); err != nil {
+				return err
+			}
 			return revert(cmd.Context(), a, args[0], o)
 		},
 	}
@@ -86,6 +89,38 @@ func parsePoint(cmd *cobra.Command, timeFlag, revisionFlag string, revision conc
 		err = cli.UsageErrorf("--%s %d: must be 1 or more", revisionFlag, revision)
 	}
 	return at, err
+}
+
+// clockTolerance is how far this machine's clock may be from the cluster time without a correction.
+const clockTolerance = time.Second
+
+// useClusterTime counts ages from the cluster time, which the history has, if this machine's clock differs.
+func useClusterTime(cmd *cobra.Command, a *cli.App, o *conclave.RevertOptions) error {
+	if o.ToTime.IsZero() && o.UntilTime.IsZero() {
+		return nil
+	}
+	return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
+		asked := time.Now()
+		view, err := c.ClusterView(ctx)
+		if err != nil {
+			return err
+		}
+		ahead := time.Until(view.Now) // too small by the latency, so an age never selects a newer state
+		if ahead <= clockTolerance && asked.Sub(view.Now) <= clockTolerance {
+			return nil
+		}
+		a.Notef("the cluster time is %s, which is %v off this machine's clock; times and ages refer to the cluster time",
+			view.Now.Local().Format(time.RFC3339), ahead.Abs().Round(time.Second))
+		for flag, at := range map[string]*time.Time{"to": &o.ToTime, "until": &o.UntilTime} {
+			if _, isAge := cli.ParseAge(cmd.Flags().Lookup(flag).Value.String()); isAge {
+				*at = at.Add(ahead)
+			}
+		}
+		if o.ToTime.After(view.Now) {
+			return cli.UsageErrorf("--to is in the future by the cluster time; use an age such as 10m, or --rev")
+		}
+		return nil
+	})
 }
 
 func revert(ctx context.Context, a *cli.App, prefix string, o conclave.RevertOptions) error {

@@ -89,7 +89,8 @@ func (r *revertReport) print() error {
 		r.app.Notef("skipping %s %s", output.Count(r.skips[reason], "key"), skipAdvice[reason])
 	}
 	if r.Restored+r.Deleted+r.Skipped == 0 {
-		r.app.Notef("nothing to revert; if keys are missing, check the namespace and the prefix, or select an earlier state")
+		r.app.Notef("nothing to revert; if keys are missing, check the namespace and the prefix, or select an earlier state; " +
+			"use --rev if the cluster's clocks were wrong")
 	}
 	return nil
 }
@@ -101,6 +102,8 @@ func (r *revertReport) summary() string {
 	}
 	if !r.Complete {
 		format += " (incomplete)"
+	} else if !r.DryRun && r.Restored+r.Deleted == 0 {
+		format += "; nothing was changed"
 	}
 	return fmt.Sprintf(format, r.To, r.Restored, r.Deleted, r.Skipped)
 }
