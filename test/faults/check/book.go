@@ -14,12 +14,13 @@ type book struct {
 	records []history.Record
 	opt     Options
 
-	last      time.Duration // when the history ends
-	retention time.Duration // of auto-compaction; 0: it is off
-	harmed    time.Duration // when the first fault began; 0: never
-	skewed    time.Duration // when a wall clock first jumped; 0: never
-	spaces    []*space      // by first appearance
-	watchers  []*watcher
+	last       time.Duration // when the history ends
+	retention  time.Duration // of auto-compaction; 0: it is off
+	delayed    time.Duration // when the first fault began that can delay a call; 0: never
+	skewed     time.Duration // when a wall clock first jumped; 0: never
+	clockMoves []int
+	spaces     []*space // by first appearance
+	watchers   []*watcher
 }
 
 // space is what happened in one namespace.
@@ -65,13 +66,16 @@ func open(records []history.Record, opt Options) *book {
 			b.retention = r.TTL
 		case history.ClockMoved:
 			b.skewed = cmp.Or(b.skewed, r.Call)
+			b.clockMoves = append(b.clockMoves, i)
 		case history.Created:
 		case history.Dropped:
 			if s := at(r.Key); r.Outcome != history.Refused {
 				s.drops = append(s.drops, i)
 			}
 		case history.FaultBegun:
-			b.harmed = cmp.Or(b.harmed, r.Call)
+			if r.Key != clockFault {
+				b.delayed = cmp.Or(b.delayed, r.Call)
+			}
 		case history.FaultEnded, history.ReplicaHash, history.LeaderGone, history.Healthy, history.Complaint:
 		default:
 			s := at(r.Namespace)

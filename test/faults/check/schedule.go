@@ -15,18 +15,19 @@ import (
 //     last, but those that it skipped because the last job was unfinished;
 //   - one without overlap has no job before the last one was finished, or nearly; if it also
 //     makes up for all missed times, their jobs may wait in the queue, but none runs early;
+//   - no job is made before its time, unless the clocks of several nodes were ahead;
 //   - one that is paused makes none;
 //   - in the end it is not behind.
 //
-// Where wall clocks were set, times may be left out: a schedule makes up for the last 100, and
-// waits for the clock to come to the next one. That is also how long an outage may be.
+// Where wall clocks were set, times may be left out: a schedule makes up for the last 100. That is also how
+// long an outage may be. Where several were set, a time may occur twice.
 func checkSchedules(b *book, t *tally) {
 	schedules := make(map[name]*schedule)
 	var order []*schedule
 	clocks := b.skewed > 0
 	for i := range b.records {
 		r := &b.records[i]
-		clocks = clocks || r.Kind == history.FaultBegun && r.Key == "F13"
+		clocks = clocks || r.Kind == history.FaultBegun && r.Key == clockFault
 		if r.Workload != history.Schedules || r.Key == "" {
 			continue
 		}
@@ -85,11 +86,21 @@ func (s *schedule) add(i int, r *history.Record) {
 	case history.ScheduledJob:
 		if s.jobs[r.Job] == nil {
 			s.jobs[r.Job] = &scheduled{id: r.Job, due: r.Times.Due, seen: i, finished: -1}
+			s.checkNotEarly(i, r)
 		}
 	case history.ScheduledDone:
 		if job := s.jobs[r.Job]; job != nil && job.finished < 0 && r.Outcome != history.Refused {
 			job.finished = i
 		}
+	}
+}
+
+// checkNotEarly checks that a job was not seen before its time. Clocks that differ by a second count as
+// equal, and they may drift by 1%.
+func (s *schedule) checkNotEarly(i int, r *history.Record) {
+	early := time.Duration(r.Times.Due-r.Times.Clock) * time.Millisecond
+	if ahead, _ := s.clusterTimeError(r.Return); early > ahead+time.Second+r.Return/100 {
+		s.violation([]int{i}, "%q made job %d at least %v early", s.name, r.Job, early)
 	}
 }
 
@@ -112,6 +123,10 @@ func (s *schedule) check() {
 		jobs = append(jobs, job)
 	}
 	slices.SortFunc(jobs, func(a, b *scheduled) int { return cmp.Or(cmp.Compare(a.due, b.due), cmp.Compare(a.id, b.id)) })
+	_, setBack := s.clusterTimeError(s.book.last)
+	if setBack { // a later job may be for an earlier time
+		slices.SortFunc(jobs, func(a, b *scheduled) int { return cmp.Compare(a.id, b.id) })
+	}
 	for k := 1; k < len(jobs); k++ {
 		last, next := jobs[k-1], jobs[k]
 		if last.due == next.due && !(s.clocks && s.resumed) { // it began again at an earlier time

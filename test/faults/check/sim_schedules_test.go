@@ -88,7 +88,7 @@ func (s *sim) tick(p *simSchedule, job history.Record) {
 	case slices.Contains(p.options, "no-overlap") && len(p.open) > 0:
 		p.skipped++
 	default:
-		job.Job, job.Times = uint64(len(p.jobs)+1), &history.Times{Due: p.due}
+		job.Job, job.Times = uint64(len(p.jobs)+1), &history.Times{Due: p.due, Clock: p.due}
 		p.jobs, p.open = append(p.jobs, job), append(p.open, job)
 	}
 	p.due += 1000
@@ -111,6 +111,11 @@ var scheduleDamages = []damage{
 		again := *r
 		again.Job = 5000
 		h.insert(i, again)
+	}},
+	{"one wrong clock makes a job early", "schedule", func(h *hurt) {
+		i, r := h.schedule("all", history.ScheduledJob, anyRecord)
+		r.Times.Clock -= 60_000
+		h.insert(i, history.Record{Kind: history.ClockMoved, Node: "n1", TTL: time.Hour, Token: 3, Call: r.Call, Return: r.Call})
 	}},
 	{"a job is lost", "schedule", func(h *hurt) {
 		i, _ := h.schedule("all", history.ScheduledJob, anyRecord)

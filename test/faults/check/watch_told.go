@@ -157,9 +157,9 @@ func (v *viewer) end(i int, r *history.Record) {
 	proof := []int{i, v.watcher.opened}
 	switch {
 	case slices.Contains(endings, r.Reason), slices.Contains(noDecision, r.Reason):
-	case r.Reason == "UNAUTHENTICATED" && r.Via == history.Etcd && v.harmed > 0 && v.harmed < r.Return:
+	case r.Reason == "UNAUTHENTICATED" && r.Via == history.Etcd && v.delayed > 0 && v.delayed < r.Return:
 		// etcd's client logs in before it opens a stream, and does not retry. Its token
-		// can expire in between, during a fault or by a clock that a fault left skewed.
+		// can expire in between if a fault delays the stream.
 	case r.Reason == NamespaceNotFound:
 		if !v.mayBeDropped(v.watcher.space, r.Return) {
 			v.violation(proof, "ended because there is no namespace %q, which nobody had dropped", v.watcher.space.name)

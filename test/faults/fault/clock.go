@@ -1,8 +1,10 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -20,15 +22,63 @@ var jumps = []time.Duration{
 // there until the process ends, and the next one begins with the machine's time.
 type hand struct {
 	node string
+	life <-chan struct{} // identifies the process
 	move func(by time.Duration) error
 	// busy tells whether somebody else ends the process, or stops it.
 	busy func() bool
 }
 
+// minorityInjections is how many of a run's first injections move the same node's clock. Until a second clock
+// moves, no schedule may fire early at all.
+const minorityInjections = 3
+
+// clocks is what the injections of a run have done to the wall clocks.
+type clocks struct {
+	mu         sync.Mutex
+	injections int
+	first      *rig.Node
+	offsets    map[<-chan struct{}]time.Duration // by hand.life
+}
+
+// only counts an injection, and returns the only node whose clock it may move, or nil for any.
+func (c *clocks) only(candidate *rig.Node) *rig.Node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.injections++; c.injections > minorityInjections {
+		return nil
+	}
+	c.first = cmp.Or(c.first, candidate)
+	return c.first
+}
+
+// add records a jump, and returns how far the clock is ahead after it.
+func (c *clocks) add(h hand, by time.Duration) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.offsets == nil {
+		c.offsets = make(map[<-chan struct{}]time.Duration)
+	}
+	c.offsets[h.life] += by
+	return c.offsets[h.life]
+}
+
+func (c *clocks) offset(h hand) time.Duration { return c.add(h, 0) }
+
 // wallClock is F13.
 func wallClock(ctx context.Context, s *Scene) error {
-	nodes := s.shuffled()
-	if s.Rand.IntN(3) > 0 {
+	nodes, together := s.shuffled(), false
+	first := nodes[0]
+	asking, cancel := context.WithTimeout(ctx, time.Second) // another fault may prevent an election
+	defer cancel()
+	if leader, err := s.Cluster.Leader(asking); err == nil {
+		first = leader
+	}
+	switch only, kind := s.Taken.clocks.only(first), s.Rand.IntN(4); {
+	case only != nil:
+		nodes = []*rig.Node{only}
+	case kind == 0:
+		together = true
+	case kind > 1:
 		nodes = nodes[:1]
 	}
 	var hands []hand
@@ -41,9 +91,7 @@ func wallClock(ctx context.Context, s *Scene) error {
 			hands = append(hands, *h)
 		}
 	}
-	now := s.History.Now()
-	s.History.Add(history.Record{Kind: history.ClockMoved, Call: now, Return: now})
-	if err := s.moveHands(ctx, hands); err != nil {
+	if err := s.moveHands(ctx, hands, together); err != nil {
 		return err
 	}
 	return s.reviveFree(ctx)
@@ -63,7 +111,7 @@ func (s *Scene) hand(n *rig.Node) (*hand, error) {
 			return false
 		}
 	}
-	h := &hand{node: n.Name(), busy: busy}
+	h := &hand{node: n.Name(), life: over, busy: busy}
 	p, err := n.Process()
 	if err == nil {
 		h.move, err = p.WallClock()
@@ -80,9 +128,9 @@ func (s *Scene) hand(n *rig.Node) (*hand, error) {
 // dying is how long the end of a process may take to be seen.
 const dying = 2 * time.Second
 
-// moveHands has clocks jump. It is an error that one cannot be moved, unless others
-// have the process in their hands.
-func (s *Scene) moveHands(ctx context.Context, hands []hand) error {
+// moveHands has clocks jump, with together all to the same time. It is an error that one cannot be moved,
+// unless others have the process in their hands.
+func (s *Scene) moveHands(ctx context.Context, hands []hand, together bool) error {
 	if len(hands) == 0 {
 		return errNothing
 	}
@@ -91,10 +139,18 @@ func (s *Scene) moveHands(ctx context.Context, hands []hand) error {
 		target = join(target, h.node)
 	}
 	s.begin(target, false)
-	moved := 0
+	moved, common := 0, jumps[s.Rand.IntN(len(jumps))]
 	for range 4 {
 		for _, h := range hands {
-			err := h.move(jumps[s.Rand.IntN(len(jumps))])
+			by := jumps[s.Rand.IntN(len(jumps))]
+			if together {
+				by = common - s.Taken.clocks.offset(h)
+			}
+			now, offset := s.History.Now(), s.Taken.clocks.add(h, by)
+			s.History.Add(history.Record{
+				Kind: history.ClockMoved, Node: h.node, TTL: max(0, offset), Token: int64(len(s.Cluster.Nodes())), Call: now, Return: now,
+			})
+			err := h.move(by)
 			switch {
 			case err == nil:
 				moved++

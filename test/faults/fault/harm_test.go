@@ -105,7 +105,7 @@ func TestMoveHands(t *testing.T) {
 		for i := range c.hands {
 			c.hands[i].node = "n1"
 		}
-		if err := s.moveHands(t.Context(), c.hands); !errors.Is(err, c.want) {
+		if err := s.moveHands(t.Context(), c.hands, false); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 		if got := s.End(); got != c.count {

@@ -54,7 +54,8 @@ func IsNothing(err error) bool { return errors.Is(err, errNothing) }
 // Taken is the set of nodes that injections have in their hands. It may be used by
 // many goroutines.
 type Taken struct {
-	most int
+	most   int
+	clocks clocks
 
 	mu    sync.Mutex // protects what follows
 	nodes map[string]bool

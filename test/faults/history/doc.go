@@ -223,7 +223,7 @@
 //	ScheduleMade   Key, Values (options: missed=all, no-overlap)
 //	SchedulePaused, ScheduleResumed  Key
 //	ScheduleSeen   Key, Times. Due is 0 while it is paused
-//	ScheduledJob   Key, Job, Times (Due): a job of it was claimed, or found in the end
+//	ScheduledJob   Key, Job, Times (Due, Clock): a job of it was claimed, or found in the end
 //	ScheduledDone  Key, Job: its worker finished it, or tried to
 //	ScheduleFired  Value: a new schedule of this name has made its first job
 //
@@ -271,7 +271,8 @@
 //	ReplicaHash    Node, Key (shard), Revision (index), Value (hash)
 //	ShardPlaced    Key (shard), Token (its number of replicas); other shards are on all nodes
 //	LeaderGone     Node: the moment a leader was stopped, for the outage
-//	ClockMoved     a node's wall clock is about to jump
+//	ClockMoved     Node, whose wall clock is about to jump; TTL: how far it is ahead then, at least 0;
+//	               Token: the number of nodes
 //	AutoCompaction TTL: nodes compact history that is older
 //	Healthy        all nodes answer again
 //	Complaint      Key (fault), Reason: what the harness itself saw and must not be

@@ -175,7 +175,7 @@ func (s *scheduler) found(r history.Record, id conclave.JobID, headers map[strin
 		s.complain("job %d of %q has the headers %v", id, s.name, headers)
 		return
 	}
-	r.Kind, r.Key, r.Job, r.Times = history.ScheduledJob, s.name, uint64(id), &history.Times{Due: due}
+	r.Kind, r.Key, r.Job, r.Times = history.ScheduledJob, s.name, uint64(id), &history.Times{Due: due, Clock: time.Now().UnixMilli()}
 	s.load.history.Add(r)
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/conclavehq/conclave/test/faults/history"
 )
 
-// newSchedules creates schedules through each node in turn. The first time of a schedule depends
-// on the wall clock of that node, which a fault may have left ahead of the leader's.
+// newSchedules creates schedules through each node in turn. That node chooses the first time, whatever
+// a fault has done to its wall clock.
 func newSchedules(l *Load) {
 	for _, c := range l.hire(history.Schedules, mix{clients: 2, rate: 1}) {
 		l.clients.Go(func() {
@@ -25,8 +25,7 @@ func newSchedules(l *Load) {
 	}
 }
 
-// fireOnce creates a schedule, waits for its first job, and deletes it. Only a new schedule
-// shows progress: after a wall clock was days ahead, an old one correctly waits for days.
+// fireOnce creates a schedule, waits for its first job, and deletes it.
 func (c *client) fireOnce() {
 	r := c.begin(history.ScheduleFired)
 	r.Value = "schedules/new/" + c.load.value()
