@@ -13,15 +13,24 @@ import (
 	"github.com/conclavehq/conclave/test/manual"
 )
 
-// Both runbooks bring back a queue that takes 60% of the memory for state, and leave the rest to others.
+// Both runbooks bring back a queue that fits the free memory only once, and leave the rest to others.
 func TestUndoOfALargePurge(t *testing.T) {
 	t.Parallel()
-	const jobs = 5000
+	const jobs = 1200
 	n, temporary := startCluster(t, 1, setting{"memory-limit", "128MiB"}).nodes[0], startCluster(t, 1).nodes[0]
 	ctx, queue, file := within(t, 6*patience), strings.Repeat("q", 250), filepath.Join(t.TempDir(), "backup")
 	n.on(t, "namespace", "create", "billing").ok(t)
 	billing := must(conclave.Dial(ctx, []string{n.clientURL}, conclave.WithNamespace("billing")))(t)
 	defer billing.Close()
+	others := dial(t, n.clientURL)
+	lease := must(others.GrantLease(ctx, conclave.WithTTL(time.Hour)))(t)
+	for step := range 33 { // leased keys take 13 of the 18 MiB for state, so that few jobs suffice
+		txn := others.Txn()
+		for i := range 100 {
+			txn.Then(conclave.OpPut(fmt.Sprintf("%04000d", 100*step+i), "", conclave.WithLease(lease)))
+		}
+		must(txn.Commit(ctx))(t)
+	}
 	for first := 0; first < jobs; first += 100 {
 		txn := billing.Txn()
 		for i := range 100 {
