@@ -15,36 +15,10 @@ const (
 	// maxTxnBytes bounds what one transaction writes; many large values belong
 	// in many transactions.
 	maxTxnBytes = 3 << 20
-	// maxTxnScans is how many of the ranges that a transaction reads or compares may have a key in common.
-	maxTxnScans = 16
 )
 
 // txnSize is the size of a whole transaction.
-type txnSize struct {
-	ops, compares, bytes, releases int
-	// scans has the first key and the end of each range that is read or compared.
-	scans [][2]string
-}
-
-func (s *txnSize) scan(span *conclavev1.Span) {
-	if key, end := translate.KeyRange(span); end != nil {
-		s.scans = append(s.scans, [2]string{string(key), string(end)})
-	}
-}
-
-// overlap returns the most scans that visit one key.
-func (s *txnSize) overlap() (most int) {
-	for _, first := range s.scans {
-		count := 0
-		for _, other := range s.scans {
-			if other[0] <= first[0] && (first[0] < other[1] || other[1] == "\x00") {
-				count++
-			}
-		}
-		most = max(most, count)
-	}
-	return most
-}
+type txnSize struct{ ops, compares, bytes, releases int }
 
 // claimedJobs returns the most jobs that a transaction can claim, whichever branches it takes.
 func claimedJobs(req *conclavev1.TxnRequest) (most int64) {
@@ -76,10 +50,6 @@ func (c *check) txn(req *conclavev1.TxnRequest) {
 		c.refuse(conclavev1.ErrorReason_ERROR_REASON_TOO_MANY_OPERATIONS, "transaction",
 			"must claim at most %d jobs in total, not %d; lower max, or split it", maxPage, jobs)
 	}
-	if scans := size.overlap(); scans > maxTxnScans {
-		c.refuse(conclavev1.ErrorReason_ERROR_REASON_TOO_MANY_OPERATIONS, "transaction",
-			"must read or compare at most %d overlapping ranges, not %d; split it", maxTxnScans, scans)
-	}
 }
 
 func (c *check) branches(req *conclavev1.TxnRequest, size *txnSize, depth int) {
@@ -101,7 +71,6 @@ func (c *check) branches(req *conclavev1.TxnRequest, size *txnSize, depth int) {
 	}
 	for i, compare := range req.GetCompares() {
 		c.within(fmt.Sprintf("compares[%d].", i), func() { c.compare(compare) })
-		size.scan(compare.GetSpan())
 	}
 	for i, op := range req.GetSuccess() {
 		c.within(fmt.Sprintf("success[%d].", i), func() { c.txnOp(op, size, depth) })
@@ -157,7 +126,6 @@ func (c *check) txnOp(op *conclavev1.TxnOp, size *txnSize, depth int) {
 		size.bytes += len(translate.ValueBytes(op.Put.GetValue()))
 	case *conclavev1.TxnOp_Range:
 		c.within("range.", func() { c.innerRange(op.Range) })
-		size.scan(op.Range.GetSpan())
 	case *conclavev1.TxnOp_Delete:
 		c.within("delete.", func() { c.inner(op.Delete, op.Delete.GetGuards()); c.span(op.Delete.GetSpan()) })
 	case *conclavev1.TxnOp_Txn:
