@@ -23,6 +23,9 @@ const heardAfter = time.Second
 // leastAttempt is the least time that is worth another attempt.
 const leastAttempt = 50 * time.Millisecond
 
+// lengthyAttempt limits an attempt of a lengthy call without a deadline.
+const lengthyAttempt = time.Hour
+
 type backoff struct {
 	failures int
 }
@@ -60,6 +63,8 @@ type attempts struct {
 	client *Client
 	effect effect
 	waits  bool // whether an attempt may have no answer for long
+	// lengthy is set if the node may work on the call until the deadline. A retry would start over.
+	lengthy bool
 	// optional is set if the caller can do without a call that the nodes lack, and so does not
 	// wait for their upgrade.
 	optional bool
@@ -99,7 +104,12 @@ func (a *attempts) ended(ctx context.Context) error {
 func (a *attempts) share(ctx context.Context) time.Duration {
 	whole := a.client.requestTimeout
 	deadline, ok := ctx.Deadline()
-	if !ok || a.effect == repeats || a.client.endpoints.alone() {
+	switch {
+	case a.lengthy && ok:
+		return max(time.Until(deadline), leastAttempt)
+	case a.lengthy:
+		return max(whole, lengthyAttempt)
+	case !ok || a.effect == repeats || a.client.endpoints.alone():
 		return whole
 	}
 	return min(whole, max(time.Until(deadline)/2, leastAttempt))

@@ -90,7 +90,7 @@ func printHashes(a *cli.App, shards []conclave.ShardHashes) error {
 		return cli.Exit(cli.ExitFailed, fmt.Sprintf("the replicas of %d of %d shards differ (%s); `conclave status` shows the rebuild, or what to do",
 			len(differ), len(shards), names.List(differ)))
 	case silent > 0:
-		return cli.Exit(cli.ExitUnavailable, fmt.Sprintf("not all replicas of %d of %d shards could be compared; try again when all nodes are running", silent, len(shards)))
+		return cli.Exit(cli.ExitUnavailable, fmt.Sprintf("not all replicas of %d of %d shards could be compared; try again when all nodes are running, or with a longer --timeout", silent, len(shards)))
 	}
 	return nil
 }
