@@ -125,12 +125,12 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// open creates the components, starts the replicas and loads the tables.
-func (c *Cluster) open(ctx context.Context) error {
+// open creates the components, starts the replicas and loads the tables. For tolerate, see replica.Options.
+func (c *Cluster) open(ctx context.Context, tolerate bool) error {
 	if err := c.checkDir(); err != nil {
 		return err
 	}
-	c.assemble()
+	c.assemble(tolerate)
 	if err := c.startRaft(ctx); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/repair"
@@ -11,7 +12,7 @@ import (
 // DamageError is the fatal error of a node whose Raft log or system shard is damaged. Its next Start rebuilds them.
 type DamageError = datadir.DamageError
 
-// Damage is a quarantined replica, or a shard whose replicas differ.
+// Damage is a quarantined or degraded replica, or a shard whose replicas differ.
 type Damage struct {
 	// Node is empty if no replica could be quarantined. Shard is 0 for all shards of the node.
 	Node  string
@@ -47,8 +48,9 @@ func (c *Cluster) admitSnapshot(shard uint64, from string) bool {
 
 // openOrRebuild opens this node's data. If that is too damaged, it waits until the other nodes have rebuilt it.
 func (c *Cluster) openOrRebuild(ctx context.Context) error {
+	startup := repair.Startup{Tolerated: len(c.cfg.knownPeers(c.id)) == 0}
 	for {
-		err := c.open(ctx)
+		err := c.open(ctx, startup.Tolerated)
 		damage, damaged := errors.AsType[*DamageError](err)
 		if !damaged {
 			return err
@@ -59,13 +61,19 @@ func (c *Cluster) openOrRebuild(ctx context.Context) error {
 		c.disassemble(func() {})
 		c.replicas = nil
 		c.life.running, c.life.endWork = context.WithCancel(context.Background())
-		if err := c.rebuild(ctx, damage); err != nil {
+		if startup.Damage = damage; startup.Since.IsZero() {
+			startup.Since = time.Now()
+		}
+		switch err := c.rebuild(ctx, startup); {
+		case errors.Is(err, repair.ErrTolerate):
+			startup.Tolerated = true
+		case err != nil && !errors.Is(err, repair.ErrReadAgain):
 			return err
 		}
 	}
 }
 
-func (c *Cluster) rebuild(ctx context.Context, damage *DamageError) (err error) {
+func (c *Cluster) rebuild(ctx context.Context, startup repair.Startup) (err error) {
 	cfg, caller := c.cfg, c.id
 	if cfg.Rebuilding != nil {
 		cfg.Rebuilding()
@@ -73,7 +81,7 @@ func (c *Cluster) rebuild(ctx context.Context, damage *DamageError) (err error) 
 	cfg.InitialCluster, caller.Seeded = cfg.knownPeers(c.id), false // so that the client accepts exactly these
 	client := cfg.startupClient(caller)
 	defer client.Close()
-	startup := repair.Startup{Local: c.repairs(client), Identity: c.id, Peers: cfg.InitialCluster, Damage: damage}
+	startup.Local, startup.Identity, startup.Peers = c.repairs(client), c.id, cfg.InitialCluster
 	if c.id, err = startup.Rebuild(ctx); err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ import (
 const detourVariable = "CONCLAVE_TEST_REMOTE"
 
 // assemble creates the components of a node that has an identity. It opens and starts nothing.
-func (c *Cluster) assemble() {
+func (c *Cluster) assemble(tolerate bool) {
 	cfg, stopping := &c.cfg, c.life.stopping
 	c.time = timekeeper.New(cfg.Log)
 	c.replicas = replica.NewHost(replica.Options{
@@ -48,7 +48,7 @@ func (c *Cluster) assemble() {
 		Tick: cfg.Tick, HeartbeatTicks: cfg.HeartbeatTicks, ElectionTicks: cfg.ElectionTicks,
 		SnapshotEntries: cfg.SnapshotEntries, CompactionOverhead: cfg.CompactionOverhead, SnapshotBytes: cfg.SnapshotBytes,
 		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),
-		Fatal:    c.fatal,
+		Tolerate: tolerate, Fatal: c.fatal,
 		Progress: func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
 		AtLimit:  func(shard uint64, namespace uint32) bool { return c.gate.LacksSpace(shard, namespace) },
 		Mux:      c.port.Mux(), Now: c.Now, Time: c.time, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,

@@ -13,7 +13,7 @@ func registerRepair(registry *prometheus.Registry, c *cluster.Cluster) {
 			Name: "conclave_corruptions_total", Help: "Comparisons that found diverged replicas.",
 		}, func() float64 { return float64(c.RepairStats().Mismatches) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "conclave_damaged_replicas", Help: "Quarantined or disputed replicas in the cluster, as far as this node knows.",
+			Name: "conclave_damaged_replicas", Help: "Quarantined, degraded or disputed replicas in the cluster, as far as this node knows.",
 		}, func() float64 { return float64(len(c.Status().Damage)) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "conclave_recent_rebuilds", Help: "Rebuilds of this node's damaged data in the last 24 hours.",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -28,6 +29,7 @@ const (
 // computed in its own goroutine, concurrently with Update.
 type hashes struct {
 	running sync.WaitGroup
+	skipped atomic.Bool
 
 	mu   sync.Mutex
 	last []*indexedHash
@@ -105,6 +107,9 @@ func (h *hashes) finish(ctx context.Context) {
 
 // startHash starts to hash the state after the last commit.
 func (m *Machine) startHash(index uint64) {
+	if m.hashes.skipped.Load() {
+		return
+	}
 	view, err := m.view()
 	if err != nil {
 		return // the machine is being closed

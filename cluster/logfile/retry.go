@@ -5,6 +5,8 @@ import (
 	"hash/crc32"
 	"math/bits"
 	"path/filepath"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/vfs"
@@ -24,6 +26,34 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// readWatchers has a func(table string) for each absolute directory of WatchReads.
+var readWatchers sync.Map
+
+// WatchReads calls failed after each failed read of a table below a directory, as by a compaction, until
+// stop is called. failed must not block.
+func WatchReads(dir string, failed func(table string)) (stop func()) {
+	dir = absolute(dir) + string(filepath.Separator)
+	readWatchers.Store(dir, failed)
+	return func() { readWatchers.Delete(dir) }
+}
+
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}
+
+// readFailed notifies the watcher of a table, and delays the caller.
+func readFailed(table string) {
+	for dir, failed := range readWatchers.Range {
+		if strings.HasPrefix(absolute(table), dir.(string)) {
+			failed.(func(string))(table)
+		}
+	}
+	time.Sleep(retryPause)
+}
+
 // Open implements vfs.FS.
 func (f fileSystem) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	file, err := f.FS.Open(name, opts...)
@@ -31,20 +61,23 @@ func (f fileSystem) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) 
 	case filepath.Ext(name) != ".sst" || !inLog(name):
 		return file, err
 	case err != nil:
-		time.Sleep(retryPause)
+		readFailed(name)
 		return nil, err
 	}
-	return vfs.WithFd(file, tableFile{file}), nil
+	return vfs.WithFd(file, tableFile{file, name}), nil
 }
 
 // tableFile is a table of the log that is open for reading.
-type tableFile struct{ vfs.File }
+type tableFile struct {
+	vfs.File
+	path string
+}
 
 // ReadAt implements vfs.File. Pebble reads the footer, which has no checksum, or one whole block.
 func (f tableFile) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(p, offset)
 	if (err != nil || !endsWithChecksum(p)) && !callstack.Has(newReader) {
-		time.Sleep(retryPause)
+		readFailed(f.path)
 	}
 	return n, err
 }
@@ -52,7 +85,7 @@ func (f tableFile) ReadAt(p []byte, offset int64) (int, error) {
 // Close implements vfs.File.
 func (f tableFile) Close() error {
 	if callstack.Has(newReader) {
-		time.Sleep(retryPause)
+		readFailed(f.path)
 	}
 	return f.File.Close()
 }

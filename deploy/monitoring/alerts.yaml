@@ -17,7 +17,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} knows no leader of shard {{ $labels.shard }}."
-          description: "If one node reports it, check its network. Otherwise start the other nodes, or recover from quorum loss."
+          description: "If one node reports it, check its network. Otherwise start the other nodes, and see `conclave status`. Recovery from quorum loss is the last resort: it can lose acknowledged writes."
           manual: docs/operations.md#recovering-from-quorum-loss
       - alert: ConclaveShardUnderReplicated
         # A partitioned node reaches no replicas, so all nodes must agree.

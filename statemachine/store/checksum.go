@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -19,7 +20,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type checkedFile struct {
 	vfs.File
 	path string
-	log  *logger
+	// log gets a wrong checksum as damage, unless it is nil.
+	log *logger
 }
 
 // ReadAt implements io.ReaderAt.
@@ -32,6 +34,10 @@ func (f checkedFile) ReadAt(p []byte, offset int64) (int, error) {
 	if (sum>>15|sum<<17)+0xa282ead8 == binary.LittleEndian.Uint32(p[n-4:]) { // the format stores it rotated and offset
 		return n, nil
 	}
-	f.log.damage("damaged data: %s: the block at offset %d has a wrong checksum", f.path, offset)
+	err = fmt.Errorf("the block at offset %d has a wrong checksum", offset)
+	if f.log == nil {
+		return 0, err
+	}
+	f.log.damage("damaged data: %s: %v", f.path, err)
 	return 0, ErrDamaged
 }

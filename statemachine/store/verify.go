@@ -20,9 +20,18 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-// Verify checks the manifest and every block of the DB's files, bypassing its caches, and reports damage
-// as a read does. A rate of 0 is no limit. Close waits for it.
+// Verify is Check, but also reports damage as a read does.
 func (d *DB) Verify(ctx context.Context, bytesPerSecond int64) error {
+	err := d.Check(ctx, bytesPerSecond)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrClosed) {
+		d.ReportDamage(err)
+	}
+	return err
+}
+
+// Check checks the manifest and every block of the DB's files, bypassing its caches. The DB stays usable
+// after an error. A rate of 0 is no limit. Close waits for it.
+func (d *DB) Check(ctx context.Context, bytesPerSecond int64) error {
 	if err := d.acquire(); err != nil {
 		return err
 	}
@@ -38,9 +47,6 @@ func (d *DB) Verify(ctx context.Context, bytesPerSecond int64) error {
 	if err == nil {
 		throttle := &pause.Throttle{BytesPerSecond: bytesPerSecond}
 		err = d.checkFiles(func(path string) error { return d.verifyFile(ctx, path, throttle) })
-	}
-	if err != nil && ctx.Err() == nil {
-		d.ReportDamage(err)
 	}
 	return err
 }
@@ -142,7 +148,7 @@ func (d *DB) verifyFile(ctx context.Context, path string, throttle *pause.Thrott
 		return err
 	}
 	defer func() { _ = file.Close() }() // it was only read
-	readable, err := sstable.NewSimpleReadable(throttledFile{checkedFile{file, path, d.log}, ctx, throttle})
+	readable, err := sstable.NewSimpleReadable(throttledFile{checkedFile{File: file}, ctx, throttle})
 	if err != nil {
 		return err
 	}

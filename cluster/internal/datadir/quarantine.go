@@ -3,6 +3,10 @@ package datadir
 import (
 	"errors"
 	"io/fs"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
 
 	"github.com/conclavehq/conclave/internal/fileutil"
 )
@@ -13,12 +17,30 @@ const (
 	copiedFile     = "copied"
 )
 
-// Quarantine is the reason why a replica's state must not be used.
+// Quarantine is the reason why a replica's state is damaged.
 type Quarantine struct {
 	// Reason may contain keys, so it is only logged.
 	Reason string `json:"reason"`
 	// Diverged is set if checksums cannot show the damage.
 	Diverged bool `json:"diverged,omitempty"`
+}
+
+// readErrors lists the errors of a device or of network storage that is unavailable.
+var readErrors = []error{syscall.EIO, syscall.ESTALE, syscall.ETIMEDOUT, syscall.ENOTCONN, syscall.ENXIO, syscall.ENODEV}
+
+// failedWrite matches the error of a write, which must not be retried (promise S3).
+var failedWrite = regexp.MustCompile(`\b(sync|fsync|fdatasync|write|rename|mkdir):? `)
+
+// Unreadable reports whether the reason for damage is a read error, which may be temporary. It compares
+// texts, because the storage engines also report errors as panics.
+func Unreadable(reason string) bool {
+	return !failedWrite.MatchString(reason) &&
+		slices.ContainsFunc(readErrors, func(err error) bool { return strings.Contains(reason, err.Error()) })
+}
+
+// inconclusive reports whether a failed read says nothing about the content of a file.
+func inconclusive(err error) bool {
+	return err != nil && (fileutil.Environmental(err) || Unreadable(err.Error()))
 }
 
 // Quarantined returns the quarantine of a replica, or nil.
@@ -27,7 +49,7 @@ func (d Dir) Quarantined(r Replica) (*Quarantine, error) {
 	switch err := Dir(d.State(r.Shard, r.ID)).Load(quarantineFile, 1, q); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
-	case err != nil && fileutil.Environmental(err):
+	case inconclusive(err):
 		return nil, err
 	case err != nil:
 		return &Quarantine{Reason: err.Error(), Diverged: true}, nil
@@ -37,6 +59,9 @@ func (d Dir) Quarantined(r Replica) (*Quarantine, error) {
 
 // SaveQuarantine records a quarantine. A state that is missing needs no record.
 func (d Dir) SaveQuarantine(r Replica, q Quarantine) error {
+	if exists(d.QuarantinePath(r)) && !q.Diverged {
+		return nil // the record may be that of a divergence, and unreadable at the moment
+	}
 	if err := Dir(d.State(r.Shard, r.ID)).Save(quarantineFile, 1, q); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -67,7 +92,7 @@ type copied struct {
 // there, it may be ahead of the Raft log.
 func (d Dir) CopiedIndex(r Replica) (uint64, error) {
 	var c copied
-	if err := Dir(d.State(r.Shard, r.ID)).Load(copiedFile, 1, &c); err != nil && fileutil.Environmental(err) {
+	if err := Dir(d.State(r.Shard, r.ID)).Load(copiedFile, 1, &c); inconclusive(err) {
 		return 0, err
 	}
 	return c.Index, nil
@@ -78,6 +103,9 @@ type DamageError struct {
 	// Log is set if the Raft log is damaged. Otherwise it is the state of the system shard.
 	Log    bool
 	Reason string
+	// Diverged is that of the state's Quarantine, and MinIndex the entry that a copy of the state must have applied.
+	Diverged bool
+	MinIndex uint64
 }
 
 // Error implements error.

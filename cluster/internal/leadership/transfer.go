@@ -68,8 +68,8 @@ func (t *Transfers) Transfer(ctx context.Context, shard uint64, node string) err
 	}
 	for _, id := range shards {
 		own, local := t.replicas.Replica(id)
-		if local && node == t.catalog.Identity().Name && own.Quarantined() != nil || peers.Quarantined(t.peers.Reports().Of(node).Status, id) {
-			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "the replica of shard %d on node %q is quarantined, so it cannot lead", id, node)
+		if local && node == t.catalog.Identity().Name && own.Damage() != nil || peers.Quarantined(t.peers.Reports().Of(node).Status, id) {
+			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "the replica of shard %d on node %q is quarantined or degraded, so it cannot lead", id, node)
 		}
 	}
 	for _, id := range shards {

@@ -24,7 +24,7 @@ func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *conn
 	if req.GetRescue() {
 		return s.rescue(ctx, req, stream)
 	}
-	r, err := s.open(ctx, req.GetShardId(), 0, false)
+	r, err := s.open(ctx, req.GetShardId(), 0, req.GetStale())
 	if err != nil {
 		return err
 	}
@@ -37,6 +37,9 @@ func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *conn
 
 // saveFrom writes the requested snapshot from a replica on this node.
 func saveFrom(ctx context.Context, r *replica.Replica, req *peerv1.SaveRequest, out io.Writer) error {
+	if req.GetStale() {
+		return r.SaveApplied(ctx, out)
+	}
 	if req.GetNamespaceId() == 0 {
 		return r.Save(ctx, out)
 	}

@@ -71,7 +71,11 @@ func (c Comparison) differs() bool {
 // Compare has every replica of a shard hash its state at the same index, and quarantines those that differ
 // from the majority. Voters that are joining or leaving are omitted. With background, the hashes are throttled.
 func (r *Repairer) Compare(ctx context.Context, shard uint64, background bool) (Comparison, error) {
-	proposing, cancel := context.WithTimeout(ctx, maxPause)
+	return r.compare(ctx, shard, background, maxPause)
+}
+
+func (r *Repairer) compare(ctx context.Context, shard uint64, background bool, quorumTimeout time.Duration) (Comparison, error) {
+	proposing, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	result, err := r.Router.Propose(proposing, shard, &logv1.Command{Body: &logv1.Command_ComputeHash{ComputeHash: &logv1.ComputeHash{}}})
 	if err != nil {
@@ -81,10 +85,8 @@ func (r *Repairer) Compare(ctx context.Context, shard uint64, background bool) (
 		return Comparison{}, &api.RefusedError{Refusal: result.GetRefusal()}
 	}
 	c := Comparison{Index: result.GetComputeHash().GetIndex(), voters: r.voters(shard)}
-	for _, node := range r.Catalog.Nodes() {
-		if name := node.GetName(); slices.Contains(c.voters, name) || node.GetLearner() && r.Catalog.Hosts(name, shard) {
-			c.Hashes = append(c.Hashes, Hash{Node: name})
-		}
+	for _, node := range r.holders(shard) {
+		c.Hashes = append(c.Hashes, Hash{Node: node})
 	}
 	hashing, cancel := context.WithTimeout(ctx, hashTimeout)
 	defer cancel()
@@ -102,6 +104,16 @@ func (r *Repairer) voters(shard uint64) (nodes []string) {
 	for _, node := range r.Catalog.Nodes() {
 		if r.Catalog.Voter(node.GetName(), shard) != nil {
 			nodes = append(nodes, node.GetName())
+		}
+	}
+	return nodes
+}
+
+// holders returns the voters and the permanent learners of a shard.
+func (r *Repairer) holders(shard uint64) (nodes []string) {
+	for _, node := range r.Catalog.Nodes() {
+		if name := node.GetName(); r.Catalog.Voter(name, shard) != nil || node.GetLearner() && r.Catalog.Hosts(name, shard) {
+			nodes = append(nodes, name)
 		}
 	}
 	return nodes
@@ -154,7 +166,7 @@ func (r *Repairer) enforce(ctx context.Context, shard uint64, c Comparison) {
 	odd, problem := c.others(hash), ""
 	if hash == "" {
 		odd, problem = nil, fmt.Sprintf("replicas differ in shard %d, and there is no majority, so none is rebuilt or moved: start all its nodes, "+
-			"and run `conclave endpoint hash`; if there is still none, restore a backup with `conclave snapshot restore`", shard)
+			"and run `conclave endpoint hash`; if there is still none, restore a backup with `conclave snapshot restore`, which loses all later writes", shard)
 	}
 	for _, node := range odd {
 		r.Log.Error().Uint64("shard", shard).Uint64("index", c.Index).Str("peer", node).Msg("replicas differ: the node's state is not that of the majority")
@@ -186,45 +198,6 @@ func (r *Repairer) accuse(ctx context.Context, node string, req *peerv1.Quaranti
 	}
 	_, err := quarantine(ctx, req)
 	return err
-}
-
-// quorum returns the voters of a shard that run without a damaged node, or an error unless they are a majority.
-func (r *Repairer) quorum(ctx context.Context, shard uint64, damaged string) ([]string, error) {
-	voters := r.voters(shard)
-	running := slices.DeleteFunc(slices.Clone(voters), func(node string) bool {
-		if node == damaged {
-			return true
-		}
-		_, err := r.Peers.Applied(ctx, node, shard)
-		return err != nil
-	})
-	if 2*len(running) <= len(voters) {
-		remedy := "stop all nodes and start an intact one with --force-new-cluster, which ends all sessions"
-		if shard != api.SystemShard && r.Catalog.Placed() {
-			remedy = fmt.Sprintf("rescue its namespaces and run `conclave shard drop %d --lost`", shard)
-		}
-		return nil, fmt.Errorf("only %d of the %d replicas of shard %d are running and intact: start the other nodes or, if their data is lost, %s",
-			len(running), len(voters), shard, remedy)
-	}
-	return running, nil
-}
-
-// sources returns the nodes from which the replica of a shard on a damaged node may be rebuilt.
-func (r *Repairer) sources(ctx context.Context, shard uint64, damaged string) ([]string, error) {
-	if _, err := r.quorum(ctx, shard, damaged); err != nil {
-		return nil, err
-	}
-	if !r.isDisputed(shard) { // else reviewDisputes compares them, at a lower rate
-		c, err := r.Compare(ctx, shard, false)
-		if err != nil {
-			return nil, fmt.Errorf("the replicas of shard %d cannot be compared (%w): see `conclave status`", shard, err)
-		}
-		_, nodes := c.majority()
-		if nodes = slices.DeleteFunc(nodes, func(node string) bool { return node == damaged }); 2*len(nodes) > len(c.voters) {
-			return nodes, nil
-		}
-	}
-	return nil, fmt.Errorf("no majority of shard %d has equal replicas: see `conclave endpoint hash`", shard)
 }
 
 // takeTurn returns an error if another node is rebuilding a shard. The caller has already noted that it is, so

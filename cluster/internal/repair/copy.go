@@ -17,9 +17,9 @@ import (
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
-// copyState builds a copy of a peer's state in the directory Rebuilding, and returns its applied index. It has
-// everything that was committed before the call. Without a peer, the state is empty.
-func (l *Local) copyState(ctx context.Context, shard uint64, from api.Peer) (index uint64, err error) {
+// copyState builds a copy of a peer's state in the directory Rebuilding, and returns its applied index. Unless
+// stale is set, it has everything that was committed before the call. Without a peer, the state is empty.
+func (l *Local) copyState(ctx context.Context, shard uint64, from api.Peer, stale bool) (index uint64, err error) {
 	if err := os.RemoveAll(l.Dir.Rebuilding()); err != nil {
 		return 0, err
 	}
@@ -30,13 +30,21 @@ func (l *Local) copyState(ctx context.Context, shard uint64, from api.Peer) (ind
 	}
 	machine := l.NewMachine(replica.MachineConfig{Shard: shard, Dir: l.Dir.Rebuilding(), Results: func(uint64, []*logv1.Result) {}, Log: l.Log})
 	if _, err = machine.Open(ctx.Done()); err == nil && from.URL != "" {
-		err = l.receive(ctx, machine, shard, from)
+		err = l.receive(ctx, machine, &peerv1.SaveRequest{ShardId: shard, Stale: stale}, from)
 	}
 	index = machine.Applied()
 	if err := cmp.Or(err, machine.Close()); err != nil {
 		return 0, errors.Join(fmt.Errorf("the copy from node %s failed: %w", from.Name, err), os.RemoveAll(l.Dir.Rebuilding()))
 	}
 	return index, nil
+}
+
+// checkCopy returns an error if a log that continues a state from minIndex cannot continue a copy.
+func checkCopy(index, minIndex uint64) error {
+	if index < minIndex {
+		return fmt.Errorf("the copy ends at entry %d, and the Raft log needs entry %d", index, minIndex)
+	}
+	return nil
 }
 
 // makeRoom returns an error unless the copy fits on the disk, if necessary in place of earlier damaged files.
@@ -56,7 +64,7 @@ func (l *Local) makeRoom(ctx context.Context, shard uint64, from api.Peer) error
 	return nil
 }
 
-func (l *Local) receive(ctx context.Context, machine replica.Machine, shard uint64, from api.Peer) error {
+func (l *Local) receive(ctx context.Context, machine replica.Machine, req *peerv1.SaveRequest, from api.Peer) error {
 	in, out := io.Pipe()
 	var receiving sync.WaitGroup
 	defer receiving.Wait()
@@ -65,7 +73,7 @@ func (l *Local) receive(ctx context.Context, machine replica.Machine, shard uint
 	defer cancel()
 	receiving.Go(func() {
 		to := &throttledWriter{out, ctx, pause.Throttle{BytesPerSecond: l.CopyRate}}
-		_, err := reader.SaveRemote(ctx, from.Name, l.Client.Replicas(from.URL), &peerv1.SaveRequest{ShardId: shard}, to)
+		_, err := reader.SaveRemote(ctx, from.Name, l.Client.Replicas(from.URL), req, to)
 		out.CloseWithError(err)
 	})
 	return machine.RecoverFromSnapshot(in, ctx.Done())

@@ -31,8 +31,12 @@ func (l *Local) checkHistory(own subject) error {
 		"and start it on other hardware, or delete %s to try again", len(rebuilds), own.node, l.Dir.Damaged())
 }
 
-func (l *Local) logRebuilt(shard uint64) {
-	l.Log.Warn().Uint64("shard", shard).Str("damaged_files", l.Dir.Damaged()).Msg("the replica was rebuilt from the majority; check the disk")
+func (l *Local) logRebuilt(shard uint64, majority bool) {
+	source := "an intact replica"
+	if majority {
+		source = "the majority"
+	}
+	l.Log.Warn().Uint64("shard", shard).Str("damaged_files", l.Dir.Damaged()).Msgf("the replica was rebuilt from %s; check the disk", source)
 }
 
 // discard deletes damaged files, except the latest of each shard unless all is set. It returns the remaining records.

@@ -1,9 +1,11 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -13,97 +15,25 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-// resignTimeout is how long a quarantined leader may take to transfer its leadership.
-const resignTimeout = time.Second
+const (
+	// closePause is the time between two checks whether Raft has closed a quarantined replica.
+	closePause = 10 * time.Millisecond
+	// staleFormat is the command format of the first version that sends its state without a quorum.
+	staleFormat = 15
+)
 
 var errMembersChanged = errors.New("the members have changed")
 
-// isolate stops the replicas that are quarantined, until ctx is done.
-func (r *Repairer) isolate(ctx context.Context) {
-	for received(ctx, r.Replicas.HealthChanged()) {
-		for _, s := range r.quarantined() {
-			s.Leader().Stop()
-		}
-		if err := r.Check(); err != nil {
-			r.Fatal(err)
-			return
-		}
-		r.announce(ctx)
-		for _, s := range r.quarantined() {
-			r.resign(ctx, s)
-			if err := r.Replicas.Suspend(s); err != nil {
-				r.Fatal(err)
-				return
-			}
-			signal(r.suspended)
-		}
+// rebuild replaces the state of a damaged replica. A degraded one that its shard needs runs until the copy is complete.
+func (r *Repairer) rebuild(ctx context.Context, s *replica.Replica, damage datadir.Quarantine, others census) error {
+	own := others.of
+	if others.majority() && own.shard != api.SystemShard {
+		s.Quarantine(damage)
 	}
-}
-
-func (r *Repairer) resign(ctx context.Context, s *replica.Replica) {
-	if !s.Leads() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
-	defer cancel()
-	if err := r.Leadership.Resign(ctx, s); err != nil {
-		s.Log().Debug().Err(err).Msg("cannot transfer leadership after a quarantine")
-	}
-}
-
-// announce makes the other components look at the replicas again.
-func (r *Repairer) announce(ctx context.Context) {
-	if err := r.Catalog.Load(ctx); err != nil && ctx.Err() == nil {
-		r.Log.Warn().Err(err).Msg("cannot read the shard table")
-	}
-}
-
-// Check returns an error if this node cannot run with its quarantined replicas.
-func (r *Repairer) Check() error {
-	if damaged := r.quarantined(); len(damaged) > 0 && !r.hasPeers() {
-		s := damaged[0]
-		return fmt.Errorf("%w; to try the intact part of the state, delete %s and start with --corrupt-check-time 0",
-			noPeers(r.id.Name, fmt.Sprintf("the state of shard %d is damaged: %s", s.Shard(), s.Quarantined().Reason)),
-			r.Dir.QuarantinePath(datadir.Replica{Shard: s.Shard(), ID: s.ID()}))
-	}
-	return r.Replicas.SystemDamage()
-}
-
-// rebuildAll rebuilds the suspended replicas one at a time, and deletes old damaged files, until ctx is done.
-func (r *Repairer) rebuildAll(ctx context.Context) {
-	for wait := minPause; ctx.Err() == nil; wait = min(2*wait, maxPause) {
-		for _, s := range r.quarantined() {
-			if !s.Closed() || s.Shard() == api.SystemShard {
-				continue
-			}
-			own := subject{r.id.Name, s.Shard()}
-			if err := r.rebuild(ctx, s, own); err == nil {
-				r.notes.clear(own)
-			} else if ctx.Err() == nil {
-				r.notes.set(own, "it cannot be rebuilt yet, because "+err.Error(), false)
-				s.Log().Warn().Msgf("the replica cannot be rebuilt yet, because %v", err)
-				if !r.Catalog.Placed() { // the leader of the system shard changes all memberships through its own replicas
-					r.resign(ctx, r.Replicas.System())
-				}
-			}
-		}
-		if kept := r.prune(); !kept && len(r.quarantined()) == 0 {
-			received(ctx, r.suspended)
-		} else if pause.Unless(ctx, r.suspended, jitter(wait/2)) {
-			continue
-		}
-		wait = minPause / 2
-	}
-}
-
-func (r *Repairer) rebuild(ctx context.Context, s *replica.Replica, own subject) error {
 	if err := r.checkHistory(own); err != nil {
 		return err
 	}
-	if err := r.checkRoom(ctx, s); err != nil {
-		return err
-	}
-	sources, err := r.sources(ctx, own.shard, own.node)
+	from, err := r.chooseSource(ctx, s, damage, others)
 	if err != nil {
 		return err
 	}
@@ -111,38 +41,66 @@ func (r *Repairer) rebuild(ctx context.Context, s *replica.Replica, own subject)
 	if err := r.takeTurn(ctx, own); err != nil {
 		return err
 	}
-	var from api.Peer
-	if s.HasLog() {
-		p := r.Peers.Get(sources[rand.N(len(sources))])
-		if p == nil {
-			return errMembersChanged
+	if own.shard == api.SystemShard {
+		if !others.majority() && r.Peers.Reports().Of(from.Name).Status.GetBinary().GetFormat() < staleFormat {
+			return fmt.Errorf("the version of node %s cannot send its state without a quorum: upgrade it", from.Name)
 		}
-		from = api.Peer{Name: p.Name(), URL: p.URL()}
+		s.Quarantine(damage) // the node restarts, and Startup copies the state
+		return nil
 	}
-	index, err := r.copyState(ctx, own.shard, from)
+	index, err := r.copyState(ctx, own.shard, from, !others.majority())
 	if err != nil {
 		return err
 	}
-	if err := r.Replicas.Replace(ctx, s, index); err != nil {
-		if ctx.Err() == nil {
-			r.Fatal(err)
+	for s.Quarantine(damage); !s.Closed(); {
+		if !pause.For(ctx, closePause) {
+			return ctx.Err()
 		}
+	}
+	minIndex, err := s.MinIndex(index) // the replica may have received a snapshot meanwhile
+	if err := cmp.Or(err, checkCopy(index, minIndex)); err != nil {
 		return err
 	}
-	r.logRebuilt(own.shard)
+	if err := r.checkRestart(ctx, r.Replicas.Replace(ctx, s, index)); err != nil {
+		return err
+	}
+	r.notes.clear(own)
+	r.logRebuilt(own.shard, others.majority())
 	return nil
 }
 
-// checkRoom returns an error if the copy of a state cannot fit. It precedes the comparison, for which the
-// intact replicas would read their whole state at each attempt.
-func (r *Repairer) checkRoom(ctx context.Context, s *replica.Replica) error {
-	running, err := r.quorum(ctx, s.Shard(), r.id.Name)
-	if err != nil || !s.HasLog() {
-		return err
+// chooseSource returns the node to copy from, or none if the replica must begin with an empty state.
+func (r *Repairer) chooseSource(ctx context.Context, s *replica.Replica, damage datadir.Quarantine, others census) (none api.Peer, _ error) {
+	oldest := uint64(math.MaxUint64)
+	for _, node := range others.intact {
+		oldest = min(oldest, others.applied[node])
 	}
-	p := r.Peers.Get(running[rand.N(len(running))])
+	minIndex, err := s.MinIndex(oldest)
+	if err != nil {
+		return none, err
+	}
+	nodes, err := r.candidates(others, !damage.Diverged, minIndex)
+	if err != nil {
+		return none, err
+	}
+	// This precedes the comparison, for which the intact replicas would read their whole state at each attempt.
+	from, err := r.anyOf(nodes)
+	if err == nil && s.HasLog() {
+		err = r.makeRoom(ctx, s.Shard(), from)
+	}
+	if err != nil {
+		return none, err
+	}
+	if nodes, err = r.confirm(ctx, others, nodes); err != nil || !s.HasLog() {
+		return none, err
+	}
+	return r.anyOf(nodes)
+}
+
+func (r *Repairer) anyOf(nodes []string) (api.Peer, error) {
+	p := r.Peers.Get(nodes[rand.N(len(nodes))])
 	if p == nil {
-		return errMembersChanged
+		return api.Peer{}, errMembersChanged
 	}
-	return r.makeRoom(ctx, s.Shard(), api.Peer{Name: p.Name(), URL: p.URL()})
+	return api.Peer{Name: p.Name(), URL: p.URL()}, nil
 }

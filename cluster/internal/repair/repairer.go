@@ -1,8 +1,11 @@
-// Package repair finds damaged replicas, and rebuilds them from the majority.
+// Package repair finds damaged replicas, and rebuilds them from intact ones.
 //
-//	a read, a start or the scrub finds damage ─┐
-//	a hash differs from the majority's ────────┴▶ quarantine ─▶ a majority agrees ─▶ rebuild
+//	the scrub finds damage ─▶ degraded ◀── the shard needs the replica, and its state opens
+//	                             ▼            │
+//	a read or a start does ─▶ quarantined ────┴─▶ rebuilt from a majority or, without one, any intact replica
+//	a hash differs ─────────▶ quarantined ──────▶ rebuilt from a majority
 //
+// respond.go makes these decisions, and sources.go chooses the replicas to copy.
 // The state of a data shard is copied while the node runs (rebuild.go). Every request needs the system shard,
 // and all shards share the Raft log, so the node rebuilds those before it starts (startup.go), with the
 // approval of a peer (service.go).
@@ -73,6 +76,8 @@ type Repairer struct {
 	mismatches, recentRebuilds, scrubbedMS atomic.Int64
 	// needsRoom is set from FreeSpace until the damaged files are deleted.
 	needsRoom atomic.Bool
+	// verifyingLog is held by verifyLog.
+	verifyingLog sync.Mutex
 }
 
 // New returns the repairer of a node.
@@ -83,7 +88,7 @@ func New(opts Options) *Repairer {
 // Run scrubs and rebuilds until ctx is done.
 func (r *Repairer) Run(ctx context.Context) {
 	var work sync.WaitGroup
-	for _, run := range []func(context.Context){r.isolate, r.rebuildAll, r.scrub, r.reviewDisputes, r.recordPeers} {
+	for _, run := range []func(context.Context){r.isolate, r.repairAll, r.scrub, r.watchLog, r.reviewDisputes, r.recordPeers} {
 		work.Go(func() { run(ctx) })
 	}
 	work.Wait()

@@ -59,14 +59,16 @@ func (n *notes) current() map[subject]note {
 // Report returns the damage that this node knows of without its peers' statuses.
 func (r *Repairer) Report() (found []*peerv1.Damage) {
 	notes := r.notes.current()
-	for _, s := range r.quarantined() {
-		cause, progress := "has a damaged file", notes[subject{r.id.Name, s.Shard()}]
-		if s.Quarantined().Diverged {
-			cause = "differs from the majority"
+	for _, s := range r.damaged() {
+		cause, progress := "has a damaged file and is quarantined", notes[subject{r.id.Name, s.Shard()}]
+		if q := s.Quarantined(); q == nil {
+			cause = "has a damaged file and serves only its intact data"
+		} else if q.Diverged {
+			cause = "differs from the majority and is quarantined"
 		}
 		found = append(found, &peerv1.Damage{
 			Node: r.id.Name, ShardId: s.Shard(), Copying: progress.copying,
-			Problem: fmt.Sprintf("the replica of shard %d on %s %s and is quarantined; %s", s.Shard(), r.id.Name, cause, cmp.Or(progress.text, "it will be rebuilt")),
+			Problem: fmt.Sprintf("the replica of shard %d on %s %s; %s", s.Shard(), r.id.Name, cause, cmp.Or(progress.text, "it will be rebuilt")),
 		})
 	}
 	for s, n := range notes {
@@ -96,6 +98,11 @@ func (r *Repairer) reported() []*peerv1.Damage {
 		}
 	}
 	return found
+}
+
+// damaged returns the replicas that are quarantined or degraded.
+func (r *Repairer) damaged() []*replica.Replica {
+	return slices.DeleteFunc(slices.Clone(r.Replicas.All()), func(s *replica.Replica) bool { return s.Damage() == nil })
 }
 
 func (r *Repairer) quarantined() (found []*replica.Replica) {

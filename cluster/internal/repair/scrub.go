@@ -19,13 +19,7 @@ const (
 
 // scrub checks this node's files, and compares the replicas of the shards that it leads, until ctx is done.
 func (r *Repairer) scrub(ctx context.Context) {
-	if !received(ctx, r.Ready) {
-		return
-	}
-	if err := r.verifyLog(ctx); err != nil && ctx.Err() == nil { // damage may have ended the last process
-		r.Log.Warn().Err(err).Msg("cannot verify the Raft log")
-	}
-	if r.ScrubInterval <= 0 {
+	if r.ScrubInterval <= 0 || !received(ctx, r.Ready) {
 		return
 	}
 	for wait := jitter(r.ScrubInterval / firstScrubPart); pause.For(ctx, wait); wait = r.ScrubInterval {
@@ -48,7 +42,7 @@ func (r *Repairer) scrubOnce(ctx context.Context) (failed error) {
 			continue
 		}
 		err := s.Verify(ctx, scrubRate)
-		if err == nil && s.Leads() && !r.Catalog.Alone() {
+		if err == nil && s.Leads() && s.Damage() == nil && !r.Catalog.Alone() {
 			_, err = r.Compare(ctx, s.Shard(), true)
 		}
 		if err != nil && s.Serving() {

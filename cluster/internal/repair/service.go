@@ -55,12 +55,13 @@ func (r *Repairer) Approve(ctx context.Context, req *peerv1.ApproveRequest) (*pe
 }
 
 func (r *Repairer) approve(ctx context.Context, from peers.Caller, req *peerv1.ApproveRequest, takeTurn func() error) (*peerv1.ApproveResponse, error) {
-	sources, err := r.sources(ctx, api.SystemShard, from.Name)
+	others := r.survey(ctx, subject{from.Name, api.SystemShard})
+	sources, err := r.sources(ctx, others, req.GetAnySource() && !req.GetReplace(), req.GetMinIndex())
 	if err != nil {
 		return nil, err
 	}
 	if !req.GetReplace() {
-		return &peerv1.ApproveResponse{Sources: sources}, takeTurn()
+		return &peerv1.ApproveResponse{Sources: sources, Minority: !others.majority()}, takeTurn()
 	}
 	reading, cancel := context.WithTimeout(ctx, maxPause)
 	defer cancel()

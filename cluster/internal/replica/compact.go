@@ -36,6 +36,9 @@ func (r *Replica) keepLog(ctx context.Context) {
 		if err := r.machine.awaitGrowth(ctx, durable, r.host.opts.SnapshotEntries); err != nil {
 			return // stopping
 		}
+		if r.retainsLog() && pause.For(ctx, cutPause) {
+			continue
+		}
 		index, err := r.cutLog(ctx, r.cutOption(first, &behind))
 		switch {
 		case err == nil && index > 0:

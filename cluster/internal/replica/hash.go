@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -24,6 +25,9 @@ func (r *Replica) Hash(ctx context.Context, index uint64, background bool) (stri
 	if r.Quarantined() != nil {
 		return "", ErrQuarantined
 	}
+	if r.Degraded() != nil {
+		return "", errDegraded
+	}
 	applying, cancel := context.WithTimeout(ctx, hashLag)
 	defer cancel()
 	if err := r.machine.WaitApplied(applying, index); err != nil {
@@ -34,6 +38,8 @@ func (r *Replica) Hash(ctx context.Context, index uint64, background bool) (stri
 		switch {
 		case r.Quarantined() != nil:
 			return "", ErrQuarantined
+		case !ok && ctx.Err() != nil:
+			return "", fmt.Errorf("the hash is not complete: %w", ctx.Err())
 		case !ok:
 			return "", ErrHashUnknown
 		}

@@ -45,6 +45,8 @@ type Options struct {
 	AtLimit func(shard uint64, namespace uint32) bool
 	// Progress returns the applied indexes of the reachable replicas of a shard, by node.
 	Progress func(shard uint64) map[string]uint64
+	// Tolerate makes a replica with a damaged file start degraded instead of quarantined, if its state opens.
+	Tolerate bool
 	// Fatal is called if a quarantine cannot be recorded.
 	Fatal func(error)
 	// Stopping is done when the node begins to reject calls.
@@ -62,6 +64,8 @@ type Host struct {
 	durable raftdb.Durable
 	// oldTables has the tables of the log from before Open, which deletes the unfinished ones.
 	oldTables []string
+	// failedTable is the last table that the log store could not read.
+	failedTable atomic.Pointer[failedTable]
 	// replicas is replaced as a whole, never changed, so readers need no lock.
 	replicas atomic.Pointer[[]*Replica]
 	alone    atomic.Bool
@@ -177,7 +181,7 @@ func (h *Host) StopProposals() {
 // Close closes the Raft log and the state machines. Run must have returned.
 func (h *Host) Close() {
 	if h.raft != nil {
-		h.raft.close()
+		h.closeLog()
 	}
 	for _, r := range h.All() {
 		if err := r.machine.Close(); err != nil {

@@ -137,34 +137,39 @@ func (skipSnapshot) Error() string { return "snapshot out of date" }
 
 func (s skipSnapshot) Is(target error) bool { return target.Error() == s.Error() }
 
-// PrepareSnapshot leaves a quarantine to SaveSnapshot, after which Dragonboat closes its connection.
+// noSnapshot is the token of a snapshot that a damaged replica does not send.
+type noSnapshot struct{}
+
+// PrepareSnapshot leaves damage to SaveSnapshot, after which Dragonboat closes its connection.
 func (h *hosted) PrepareSnapshot() (any, error) {
+	if h.replica.Damage() != nil {
+		return noSnapshot{}, nil
+	}
 	token, err := h.Machine.PrepareSnapshot()
 	if h.replica.Quarantined() != nil {
-		return token, nil
+		return noSnapshot{}, nil
 	}
 	return token, err
 }
 
-// SaveSnapshot fails if the replica is quarantined before it ends.
+// SaveSnapshot fails if the replica was damaged at the start, or is quarantined before the end.
+// ErrSnapshotStopped is the only error at which Dragonboat abandons a stream.
 func (h *hosted) SaveSnapshot(token any, out io.Writer, stop <-chan struct{}) error {
-	if err := h.unlessQuarantined(nil); err != nil {
-		return err
-	}
-	return h.unlessQuarantined(h.Machine.SaveSnapshot(token, out, stop))
-}
-
-// unlessQuarantined returns err or, after a quarantine, the only error at which Dragonboat abandons a stream.
-func (h *hosted) unlessQuarantined(err error) error {
-	if h.replica.Quarantined() != nil {
+	if _, none := token.(noSnapshot); none || h.replica.Quarantined() != nil {
 		return dbsm.ErrSnapshotStopped
 	}
-	return err
+	if err := h.Machine.SaveSnapshot(token, out, stop); h.replica.Quarantined() == nil {
+		return err
+	}
+	return dbsm.ErrSnapshotStopped
 }
 
 // RecoverFromSnapshot skips log entries, which may include undecided batches of this
 // node.
 func (h *hosted) RecoverFromSnapshot(in io.Reader, stop <-chan struct{}) error {
+	if err := h.replica.dropOverruled(); err != nil {
+		return err
+	}
 	err := h.Machine.RecoverFromSnapshot(in, stop)
 	h.replica.asLeader.Abandon()
 	if err == nil {

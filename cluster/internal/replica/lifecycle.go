@@ -50,6 +50,13 @@ func (h *Host) Start(ctx context.Context, record datadir.Replica) error {
 		return err
 	}
 	r := newReplica(h, record, len(h.All()))
+	err := r.checkLog()
+	if err == nil {
+		err = r.open(ctx, false)
+	}
+	if err != nil {
+		return errors.Join(err, r.machine.Close())
+	}
 	all := append(slices.Clone(h.All()), r)
 	slices.SortFunc(all, func(a, b *Replica) int { return cmp.Compare(a.shard, b.shard) })
 	if err := h.runLocked(ctx, r, all); err != nil {
@@ -58,13 +65,13 @@ func (h *Host) Start(ctx context.Context, record datadir.Replica) error {
 	return h.runningLocked(record)
 }
 
-// runLocked starts a replica. all is the new list of replicas.
+// runLocked starts a replica after its open. all is the new list of replicas.
 func (h *Host) runLocked(ctx context.Context, r *Replica, all []*Replica) error {
-	err := r.checkLog()
 	h.replicas.Store(&all)
-	if err == nil {
-		err = r.start(ctx)
+	if r.Damage() != nil { // the receiver of the earlier signal could not see the replica
+		h.signalHealth()
 	}
+	err := r.start(ctx)
 	if err == nil {
 		r.work(ctx)
 	}

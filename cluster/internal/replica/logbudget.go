@@ -55,7 +55,7 @@ func cutLongestLogs(ctx context.Context, all []*Replica, budget int64) {
 	var cuts []logCut
 	excess, step, keep := -budget, budget/budgetSteps, budget/int64(2*len(all))
 	for _, r := range all {
-		if !r.machine.isOpen() || r.Closed() || r.Quarantined() != nil {
+		if !r.machine.isOpen() || r.Closed() || r.Quarantined() != nil || r.retainsLog() {
 			continue
 		}
 		r.measureInherited.Do(func() { r.keeper.prepend(r.inheritedSizes(ctx, step)) })

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/lni/dragonboat/v4/raftio"
+	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/logfile"
@@ -23,6 +25,8 @@ const (
 	checkBytes = 4 << 20
 	// tablePause is how long the store may take to finish a table that looks damaged.
 	tablePause = 10 * time.Second
+	// stallTimeout is how long a damaged log may take to close.
+	stallTimeout = 20 * time.Second
 )
 
 // storedLog describes the Raft log of a replica that does not run.
@@ -37,6 +41,9 @@ type storedLog struct {
 func (r *Replica) checkLog() (err error) {
 	dir := r.host.opts.Dir
 	if r.machine.mark, err = openMark(dir.State(r.shard, r.id) + markSuffix); err != nil {
+		if datadir.Unreadable(err.Error()) {
+			return r.logDamage(err)
+		}
 		return fmt.Errorf("cannot open the state of shard %d: %w", r.shard, err)
 	}
 	return catchPanic(dir, func() error { return r.logDamage(r.readLog(r.host.store)) })
@@ -62,10 +69,8 @@ func (r *Replica) readLog(store raftio.ILogDB) error {
 	if err != nil {
 		return err
 	}
-	if full, err := r.hasState(snapshot); err != nil {
+	if r.stored.needs, err = r.neededAt(snapshot); err != nil {
 		return err
-	} else if !full {
-		r.stored.needs = snapshot.OnDiskIndex
 	}
 	log, err := store.ReadRaftState(r.shard, r.id, snapshot.Index)
 	if err != nil && !errors.Is(err, raftio.ErrNoSavedLog) {
@@ -86,8 +91,27 @@ func (r *Replica) readLog(store raftio.ILogDB) error {
 	if log.State.Term > mark.term {
 		mark.logPosition = logPosition{commit: mark.commit, term: log.State.Term, vote: log.State.Vote}
 	}
+	mark.used.Store(mark.term > 0)
 	r.stored.last = last
 	return nil
+}
+
+// neededAt returns the entry that a state must have applied for Raft to start from a snapshot.
+func (r *Replica) neededAt(snapshot pb.Snapshot) (uint64, error) {
+	if full, err := r.hasState(snapshot); err != nil || full {
+		return 0, err
+	}
+	return snapshot.OnDiskIndex, nil
+}
+
+// WatchLog calls failed whenever the log store cannot read a table, as in a compaction, until stop is called.
+// failed must not block.
+func (h *Host) WatchLog(failed func()) (stop func()) {
+	return logfile.WatchReads(h.opts.Dir.RaftLog(), func(table string) {
+		_, err := os.Stat(table)
+		h.failedTable.Store(&failedTable{table, errors.Is(err, os.ErrNotExist)})
+		failed()
+	})
 }
 
 // logTables returns the tables of the log store.
@@ -97,6 +121,12 @@ func (h *Host) logTables() ([]string, error) { return h.opts.Dir.LogFiles("logdb
 func (h *Host) VerifyLog(ctx context.Context, bytesPerSecond int64) error {
 	if err := h.opts.Dir.CheckLog(h.opts.Identity); err != nil {
 		return err
+	}
+	if table := h.failedTable.Load(); table != nil { // the store uses it, so it is finished
+		if err := table.check(); err != nil {
+			return err
+		}
+		h.failedTable.CompareAndSwap(table, nil)
 	}
 	tables, err := h.logTables()
 	throttle := pause.Throttle{BytesPerSecond: bytesPerSecond}
@@ -117,4 +147,27 @@ func (h *Host) VerifyLog(ctx context.Context, bytesPerSecond int64) error {
 func checkTable(path string) (size int64, err error) {
 	size, err = logfile.CheckTable(path)
 	return size, datadir.LogDamage(err)
+}
+
+// failedTable is a table that the log store could not read, or did not find.
+type failedTable struct {
+	path    string
+	missing bool
+}
+
+func (t *failedTable) check() error {
+	if _, err := os.Stat(t.path); err != nil && t.missing {
+		return datadir.LogDamage(fmt.Errorf("a table of the Raft log is missing: %w", err))
+	}
+	_, err := checkTable(t.path)
+	return err
+}
+
+// closeLog closes Raft. Once enough compactions have failed, the store stalls its writes, and they cannot be
+// canceled. Then only an exit lets the node start again.
+func (h *Host) closeLog() {
+	if h.failedTable.Load() != nil {
+		defer time.AfterFunc(stallTimeout, func() { engineLogger("logdb").Panicf("a write waits for a compaction that fails") }).Stop()
+	}
+	h.raft.close()
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
@@ -23,6 +24,8 @@ import (
 type logMark struct {
 	file *os.File
 	logPosition
+	// used is set once the log has a term. Any goroutine may read it.
+	used atomic.Bool
 }
 
 // logPosition is what a Raft log must never forget.
@@ -63,7 +66,7 @@ func openMark(path string) (*logMark, error) {
 	if !bytes.Equal(raw[:commitBytes], valid[:commitBytes]) {
 		found.commit = 0
 	}
-	return &logMark{file, found}, nil
+	return &logMark{file: file, logPosition: found}, nil
 }
 
 // record notes an update that is durable. One goroutine calls it at a time.
@@ -71,6 +74,7 @@ func (m *logMark) record(update *pb.Update) error {
 	before := m.logPosition
 	if update.Term > m.term {
 		m.term, m.last = update.Term, 0
+		m.used.Store(true)
 	}
 	if !pb.IsEmptyState(update.State) {
 		m.vote, m.commit = update.Vote, max(m.commit, update.Commit)

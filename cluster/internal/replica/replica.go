@@ -44,7 +44,11 @@ type Replica struct {
 	behind         atomic.Bool
 	quarantine     atomic.Pointer[datadir.Quarantine]
 	quarantineOnce sync.Once
-	stored         storedLog // as it was before the start
+	// degraded is set while the replica runs with a damaged file. recording is held while it or the
+	// record of the damage changes.
+	degraded  atomic.Pointer[Degradation]
+	recording sync.Mutex
+	stored    storedLog // as it was before the start
 	// endWork ends the goroutines that working counts. Host.changing protects it.
 	endWork context.CancelFunc
 	working sync.WaitGroup

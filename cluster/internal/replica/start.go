@@ -11,30 +11,37 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
-	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-// start opens the state of a replica whose log is checked, and has Raft run it. If the state is damaged,
-// the replica is quarantined instead.
-func (r *Replica) start(ctx context.Context) error {
+// open opens the state of a replica whose log is checked. If the state is damaged, the replica is quarantined
+// or, with tolerate and if possible, degraded.
+func (r *Replica) open(ctx context.Context, tolerate bool) error {
 	dir := r.host.opts.Dir
-	err := r.openState(ctx)
+	copied, err := dir.CopiedIndex(r.record)
+	if err == nil {
+		err = r.openState(ctx, copied, tolerate)
+	}
 	if err != nil && ctx.Err() == nil && r.stored.exists && showsDamage(err) {
 		r.damaged(err.Error())
 	}
+	switch applied := r.machine.openIndex; {
+	case r.Quarantined() != nil:
+	case err != nil:
+		return fmt.Errorf("cannot open the state of shard %d in %s: %w", r.shard, dir.State(r.shard, r.id), cmp.Or(ctx.Err(), err))
+	case applied > max(r.stored.last, copied): // only logged entries are applied (promise S2)
+		return r.logDamage(fmt.Errorf("it ends at entry %d, but the state has applied entry %d", r.stored.last, applied))
+	}
+	return nil
+}
+
+// start has Raft run a replica after its open, or closes it if it is quarantined.
+func (r *Replica) start(ctx context.Context) error {
 	if r.Quarantined() != nil {
 		return r.machine.Close()
 	}
-	if err != nil {
-		return fmt.Errorf("cannot open the state of shard %d in %s: %w", r.shard, dir.State(r.shard, r.id), cmp.Or(ctx.Err(), err))
-	}
-	if applied := r.machine.openIndex; applied > r.stored.last { // only logged entries are applied (promise S2)
-		if copied, err := dir.CopiedIndex(r.record); err != nil || applied > copied {
-			return cmp.Or(err, r.logDamage(fmt.Errorf("it ends at entry %d, but the state has applied entry %d", r.stored.last, applied)))
-		}
-	}
-	err = catchPanic(dir, r.startRaft)
+	dir := r.host.opts.Dir
+	err := catchPanic(dir, r.startRaft)
 	for errors.Is(err, dragonboat.ErrShardAlreadyExist) && pause.For(ctx, readPause) {
 		r.log.Debug().Msg("waiting for Raft to unload the damaged replica")
 		err = catchPanic(dir, r.startRaft)
@@ -52,7 +59,7 @@ func (r *Replica) start(ctx context.Context) error {
 }
 
 // openState opens the state. A quarantine ends if it was for files that are intact now, as after an outage of the disk.
-func (r *Replica) openState(ctx context.Context) error {
+func (r *Replica) openState(ctx context.Context, copied uint64, tolerate bool) error {
 	dir := r.host.opts.Dir
 	before, err := dir.Quarantined(r.record)
 	if err != nil {
@@ -65,17 +72,25 @@ func (r *Replica) openState(ctx context.Context) error {
 	if r.machine.openIndex, err = r.machine.Machine.Open(r.machine.usable.Done()); err != nil {
 		return err
 	}
+	if copied > 0 && r.machine.openIndex == copied && copied < r.stored.needs {
+		if err := r.replayRetained(); err != nil {
+			return err
+		}
+	}
 	if r.machine.openIndex < r.stored.needs {
 		return fmt.Errorf("the state ends at entry %d, but has had entry %d", r.machine.openIndex, r.stored.needs)
 	}
-	if before == nil {
+	if before == nil || r.Degraded() != nil {
 		return nil
 	}
-	if err := r.Verify(ctx, 0); err != nil || r.Quarantined() != nil {
+	switch damaged, err := r.checkFiles(ctx, 0); {
+	case damaged && tolerate && r.HasLog():
+		r.degrade(err.Error())
+		return nil
+	case err != nil:
 		return err
 	}
-	r.log.Warn().Str("reason", before.Reason).Msg("the files of the replica are intact now, so its quarantine has ended; check the disk")
-	return fileutil.RemoveAll(dir.QuarantinePath(r.record))
+	return r.release(before.Reason)
 }
 
 func (r *Replica) startRaft() error {
@@ -116,6 +131,9 @@ func (h *Host) startAll(ctx context.Context) error {
 		}
 	}
 	for _, r := range h.All() {
+		if err := r.open(ctx, h.opts.Tolerate); err != nil {
+			return err
+		}
 		if err := r.start(ctx); err != nil {
 			return err
 		}
@@ -128,8 +146,13 @@ func (h *Host) startAll(ctx context.Context) error {
 
 // SystemDamage returns a datadir.DamageError if the replica of the system shard is quarantined.
 func (h *Host) SystemDamage() error {
-	if q := h.System().Quarantined(); q != nil {
-		return &datadir.DamageError{Reason: "the state of the system shard is damaged: " + q.Reason}
+	q := h.System().Quarantined()
+	if q == nil {
+		return nil
 	}
-	return nil
+	minIndex, err := h.System().MinIndex(0)
+	if err != nil {
+		return h.System().logDamage(err)
+	}
+	return &datadir.DamageError{Reason: "the state of the system shard is damaged: " + q.Reason, Diverged: q.Diverged, MinIndex: minIndex}
 }

@@ -24,7 +24,8 @@ func (n *Node) lines(text string) (found []string) {
 	return found
 }
 
-const quarantineLine = "has been quarantined"
+// quarantineLine is in the log line of a quarantined replica or node, and of a degraded replica.
+const quarantineLine = " is damaged and "
 
 // ExpectQuarantines excuses the quarantines of the node whose reason contains a text, until end is called.
 func (n *Node) ExpectQuarantines(reason string) (end func()) {

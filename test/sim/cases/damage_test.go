@@ -13,13 +13,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/fileutil"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/faults/disk"
 	"github.com/conclavehq/conclave/test/faults/disk/damage"
 	"github.com/conclavehq/conclave/test/faults/rig"
 	"github.com/conclavehq/conclave/test/sim/simtest"
@@ -132,14 +130,6 @@ func TestDamageWhileRunning(t *testing.T) {
 				}
 				c.t.Fatalf("the watch returns %.9q", event.KV)
 			}
-		},
-		"I/O error": func(c *cluster, n *rig.Node) {
-			c.flip(n, blobFiles)
-			failing, err := n.Disk().Inject(n.PID(), disk.Injection{Calls: []string{"pread64"}, Errno: syscall.EIO})
-			c.must(err)
-			c.checkPrice(n)
-			c.must(failing.Stop())
-			c.awaitLog(n, syscall.EIO.Error())
 		},
 	} {
 		for role, choose := range map[string]func(*cluster) *rig.Node{"leader": (*cluster).leader, "follower": (*cluster).follower} {
@@ -340,15 +330,13 @@ func TestMoveFromDivergedLeader(t *testing.T) {
 	})
 }
 
-// With two damaged replicas, nothing is overwritten. Promise S7
+// With two damaged logs, or two states that differ without a checksum error, nothing is overwritten. Promise S7
 func TestTwoDamagedReplicas(t *testing.T) {
 	for name, test := range map[string]struct {
 		toggle  func(c *cluster, n *rig.Node, undo bool)
 		problem string
 	}{
-		"files":  {func(c *cluster, n *rig.Node, _ bool) { c.flip(n, blobFiles) }, "only 1 of the 3 replicas of shard 2"},
-		"system": {func(c *cluster, n *rig.Node, _ bool) { c.flip(n, systemPointer) }, "only 1 of the 3 replicas of shard 1"},
-		"logs":   {func(c *cluster, n *rig.Node, _ bool) { c.flip(n, "raft/*/*/logdb-0/CURRENT") }, "damaged Raft log"},
+		"logs": {func(c *cluster, n *rig.Node, _ bool) { c.flip(n, "raft/*/*/logdb-0/CURRENT") }, "damaged Raft log"},
 		"values": {func(c *cluster, n *rig.Node, undo bool) {
 			from, to := "PRICE=100", "PRICE=9"+n.Name()
 			if undo {

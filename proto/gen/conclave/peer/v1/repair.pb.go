@@ -120,8 +120,11 @@ func (*QuarantineResponse) Descriptor() ([]byte, []int) {
 type ApproveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The caller's Raft log is damaged, so it must be replaced. Otherwise it needs the state of the system shard.
-	Replace       bool   `protobuf:"varint,1,opt,name=replace,proto3" json:"replace,omitempty"`
-	Generation    uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	Replace    bool   `protobuf:"varint,1,opt,name=replace,proto3" json:"replace,omitempty"`
+	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Without replace: if no majority is intact, the caller accepts any intact replica that has applied min_index.
+	AnySource     bool   `protobuf:"varint,3,opt,name=any_source,json=anySource,proto3" json:"any_source,omitempty"`
+	MinIndex      uint64 `protobuf:"varint,4,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,6 +173,20 @@ func (x *ApproveRequest) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *ApproveRequest) GetAnySource() bool {
+	if x != nil {
+		return x.AnySource
+	}
+	return false
+}
+
+func (x *ApproveRequest) GetMinIndex() uint64 {
+	if x != nil {
+		return x.MinIndex
+	}
+	return 0
+}
+
 type ApproveResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without replace: the nodes to copy from.
@@ -179,8 +196,10 @@ type ApproveResponse struct {
 	ReplicaId      uint64 `protobuf:"varint,3,opt,name=replica_id,json=replicaId,proto3" json:"replica_id,omitempty"`
 	JoinsAsLearner bool   `protobuf:"varint,4,opt,name=joins_as_learner,json=joinsAsLearner,proto3" json:"joins_as_learner,omitempty"`
 	Placed         bool   `protobuf:"varint,5,opt,name=placed,proto3" json:"placed,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The sources are not a majority, so the caller must request a stale snapshot.
+	Minority      bool `protobuf:"varint,6,opt,name=minority,proto3" json:"minority,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApproveResponse) Reset() {
@@ -248,6 +267,13 @@ func (x *ApproveResponse) GetPlaced() bool {
 	return false
 }
 
+func (x *ApproveResponse) GetMinority() bool {
+	if x != nil {
+		return x.Minority
+	}
+	return false
+}
+
 var File_conclave_peer_v1_repair_proto protoreflect.FileDescriptor
 
 const file_conclave_peer_v1_repair_proto_rawDesc = "" +
@@ -257,12 +283,15 @@ const file_conclave_peer_v1_repair_proto_rawDesc = "" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12#\n" +
 	"\rmajority_hash\x18\x03 \x01(\tR\fmajorityHash\"\x14\n" +
-	"\x12QuarantineResponse\"J\n" +
+	"\x12QuarantineResponse\"\x86\x01\n" +
 	"\x0eApproveRequest\x12\x18\n" +
 	"\areplace\x18\x01 \x01(\bR\areplace\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"\xac\x01\n" +
+	"generation\x12\x1d\n" +
+	"\n" +
+	"any_source\x18\x03 \x01(\bR\tanySource\x12\x1b\n" +
+	"\tmin_index\x18\x04 \x01(\x04R\bminIndex\"\xc8\x01\n" +
 	"\x0fApproveResponse\x12\x18\n" +
 	"\asources\x18\x01 \x03(\tR\asources\x12\x1e\n" +
 	"\n" +
@@ -271,7 +300,8 @@ const file_conclave_peer_v1_repair_proto_rawDesc = "" +
 	"\n" +
 	"replica_id\x18\x03 \x01(\x04R\treplicaId\x12(\n" +
 	"\x10joins_as_learner\x18\x04 \x01(\bR\x0ejoinsAsLearner\x12\x16\n" +
-	"\x06placed\x18\x05 \x01(\bR\x06placed2\xb8\x01\n" +
+	"\x06placed\x18\x05 \x01(\bR\x06placed\x12\x1a\n" +
+	"\bminority\x18\x06 \x01(\bR\bminority2\xb8\x01\n" +
 	"\rRepairService\x12W\n" +
 	"\n" +
 	"Quarantine\x12#.conclave.peer.v1.QuarantineRequest\x1a$.conclave.peer.v1.QuarantineResponse\x12N\n" +

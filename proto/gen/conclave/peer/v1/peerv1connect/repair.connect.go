@@ -45,7 +45,7 @@ type RepairServiceClient interface {
 	// Quarantine makes the node quarantine its replica if that has another hash than the majority.
 	Quarantine(context.Context, *v1.QuarantineRequest) (*v1.QuarantineResponse, error)
 	// Approve is called by a node that cannot start because of damage. It succeeds if a majority of each
-	// affected shard has equal replicas. It is idempotent.
+	// affected shard has equal replicas, or as any_source allows. It is idempotent.
 	Approve(context.Context, *v1.ApproveRequest) (*v1.ApproveResponse, error)
 }
 
@@ -104,7 +104,7 @@ type RepairServiceHandler interface {
 	// Quarantine makes the node quarantine its replica if that has another hash than the majority.
 	Quarantine(context.Context, *v1.QuarantineRequest) (*v1.QuarantineResponse, error)
 	// Approve is called by a node that cannot start because of damage. It succeeds if a majority of each
-	// affected shard has equal replicas. It is idempotent.
+	// affected shard has equal replicas, or as any_source allows. It is idempotent.
 	Approve(context.Context, *v1.ApproveRequest) (*v1.ApproveResponse, error)
 }
 
