@@ -23,6 +23,9 @@ var Simulated = []Fault{
 		What: "a disk runs low, or a namespace reaches a quota: workers and waiters must still finish"},
 	{ID: "F37", Name: "undo-crash", Family: "mixed", Disks: true, Every: time.Second, Inject: undoCrash,
 		What: "a node loses power while deleted keys are reverted beside a writer, in a protected namespace"},
+	{ID: "F38", Name: "damage-quorum", Family: "disk", Every: 2 * time.Second, Hold: time.Second, Inject: damageQuorum,
+		Flags: []string{"--corrupt-check-time", "3s", "--snapshot-catchup-entries", "1000"}, // the intact replica may lag
+		What:  "a shard's state is damaged on several nodes, or while others are down: it must recover from the remaining replica"},
 }
 
 // crashPoint is F33. Half of the time the node is down first, so that it needs a snapshot.

@@ -92,17 +92,19 @@ func (s *Scene) damageOne(ctx context.Context, n *rig.Node, value string) error 
 	return s.recovers(ctx, n, value, 0)
 }
 
+// wounds has the ways to damage a file, by their frequency.
+var wounds = []func(*rand.Rand, string) (damage.Wound, error){
+	damage.Flip, damage.Flip, damage.Truncate, damage.Truncate, damage.Delete, damage.Delete, damage.Zero, damage.Torn,
+}
+
 // wound damages a file of one of some kinds, and returns that kind, or "" if there is no such file.
 func (s *Scene) wound(n *rig.Node, kinds ...damage.Kind) damage.Kind {
-	ways := []func(*rand.Rand, string) (damage.Wound, error){
-		damage.Flip, damage.Flip, damage.Truncate, damage.Truncate, damage.Delete, damage.Delete, damage.Zero, damage.Torn,
-	}
 	for _, i := range s.Rand.Perm(len(kinds)) {
 		path, err := damage.Pick(s.Rand, n.Dir(), kinds[i])
 		if err != nil {
 			continue
 		}
-		way := ways[s.Rand.IntN(len(ways))]
+		way := wounds[s.Rand.IntN(len(wounds))]
 		if kinds[i] == damage.Marker {
 			way = damage.Delete
 		}

@@ -73,7 +73,7 @@ func Names(workloads []history.Workload) (names []string) {
 }
 
 // withoutPlacement are the faults that replace or remove a member, and expect it to have every shard.
-var withoutPlacement = []string{"F19", "F20", "F21", "F29", "F31", "F32"}
+var withoutPlacement = []string{"F19", "F20", "F21", "F29", "F31", "F32", "F38"}
 
 func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
