@@ -22,6 +22,7 @@ var jumps = []time.Duration{
 // there until the process ends, and the next one begins with the machine's time.
 type hand struct {
 	node string
+	of   int             // the number of nodes
 	life <-chan struct{} // identifies the process
 	move func(by time.Duration) error
 	// busy tells whether somebody else ends the process, or stops it.
@@ -111,7 +112,7 @@ func (s *Scene) hand(n *rig.Node) (*hand, error) {
 			return false
 		}
 	}
-	h := &hand{node: n.Name(), life: over, busy: busy}
+	h := &hand{node: n.Name(), of: len(s.Cluster.Nodes()), life: over, busy: busy}
 	p, err := n.Process()
 	if err == nil {
 		h.move, err = p.WallClock()
@@ -148,7 +149,7 @@ func (s *Scene) moveHands(ctx context.Context, hands []hand, together bool) erro
 			}
 			now, offset := s.History.Now(), s.Taken.clocks.add(h, by)
 			s.History.Add(history.Record{
-				Kind: history.ClockMoved, Node: h.node, TTL: max(0, offset), Token: int64(len(s.Cluster.Nodes())), Call: now, Return: now,
+				Kind: history.ClockMoved, Node: h.node, TTL: max(0, offset), Token: int64(h.of), Call: now, Return: now,
 			})
 			err := h.move(by)
 			switch {
