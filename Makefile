@@ -49,6 +49,9 @@ PYTHON = PATH="$$($(CURDIR)/.ci/python):$$PATH"
 # A further prefix for the tests that also run in the newest version of Python.
 NEWEST_PYTHON = CONCLAVE_TEST_NEWEST_PYTHON=$$($(CURDIR)/.ci/newest-python)/python3
 
+# The tests start hundreds of Python processes, each of which would otherwise compile the client.
+COMPILE_PYTHON = for bin in $$(.ci/python) $$(.ci/newest-python); do "$$bin/python3" -m compileall -q clients/python/src clients/python/tests/driver*.py; done
+
 # Prefixes for tests that need Kubernetes, and Helm, rclone or SeaweedFS.
 KUBERNETES   = CONCLAVE_TEST_KUBERNETES=$$($(CURDIR)/.ci/kubernetes)
 DEPLOY_TOOLS = CONCLAVE_TEST_DEPLOY_TOOLS=$$($(CURDIR)/.ci/deploy-tools)
@@ -178,11 +181,13 @@ test-console: build $(VITE) ## Test the web console in a browser; needs Node.js 
 	$(TEST) ./test/console
 
 test-clients: build $(BUF) $(TSC) ## Test the Python and TypeScript clients, and all clients' conformance; needs Node.js and micromamba
+	$(COMPILE_PYTHON)
 	$(PYTHON) CONCLAVE_TEST_BINARY=$(BINARY) clients/python/check
 	cd clients/typescript && npm run --silent generate && CONCLAVE_TEST_BINARY=$(BINARY) npm --silent test
 	$(PYTHON) $(NEWEST_PYTHON) $(TEST) -run='^($(CLIENTS))$$' ./test/conformance
 
 test-clients-full: build $(TSC) ## Test the clients on an open cluster, together under faults, and their mutants
+	$(COMPILE_PYTHON)
 	cd clients/typescript && npm run --silent generate
 	$(PYTHON) $(NEWEST_PYTHON) $(TEST) -timeout=45m -skip='^($(CLIENTS))$$' ./test/conformance
 

@@ -64,6 +64,7 @@ func (r *rig) restart(env ...string) {
 		r.must(r.driver.input.Close())
 	}
 	r.driver = startDriver(r.t, r.command, slices.Concat(launch.Environment(), r.cluster.env,
+		[]string{"NODE_EXTRA_CA_CERTS="}, // Node.js would parse the machine's bundle at each start
 		[]string{"CONCLAVE_ENDPOINTS=" + strings.Join(r.URLs, ","), "CONCLAVE_NAMESPACE=" + r.namespace}, env))
 }
 
