@@ -112,7 +112,10 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	c.port.Serve(peerport.Node{
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Leadership: c.leadership,
 		Failover: c.failover, Registrar: c.registrar, Repairs: c.repairer, Status: c.report,
-		Remote: &reader.Server{Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping, Rescue: c.backups.RescueReplica},
+		Remote: &reader.Server{
+			Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping,
+			Format: c.catalog.Format, Rescue: c.backups.RescueReplica,
+		},
 	})
 	if err := c.guard.Err(); err != nil {
 		return err

@@ -113,3 +113,21 @@ func TestLaterBackupInARelease(t *testing.T) {
 		released.must(old, "put", "k", "v")
 	})
 }
+
+// A node that was rolled back after the finalization gets no state to rebuild from.
+//
+// Promise S4.
+func TestRebuildByAnOlderRelease(t *testing.T) {
+	t.Parallel()
+	old, now := launch.Release(t, lastUnstatedRelease), launch.Conclave.Path(t)
+	c := startCluster(t, 3, now)
+	c.nodes[0].Kill()
+	flags := c.identity(0)
+	if err := os.RemoveAll(filepath.Join(flags[slices.Index(flags, "--data-dir")+1], "sm", "1-1")); err != nil {
+		t.Fatal(err)
+	}
+	c.spawn(0, old)
+	c.await("the copy to be rejected", func() bool { return strings.Contains(c.nodes[0].Output(), "upgrade that node") })
+	c.nodes[0].Kill()
+	c.start(0, now)
+}

@@ -2,6 +2,7 @@ package reader
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,13 +15,21 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // errSaveFailed means that a node has an up-to-date replica, but could not write the snapshot.
 var errSaveFailed = errors.New("could not write the snapshot")
 
+// unstatedFormat is the newest command format of a caller that states none.
+const unstatedFormat = 14
+
 // Save implements ReplicaService.
 func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *connect.ServerStream[peerv1.SaveResponse]) error {
+	// A node that was rolled back too late may rebuild its state before it learns of the finalization (promise S4).
+	if active := s.Format(); !req.GetProbe() && cmp.Or(req.GetFormat(), unstatedFormat) < active {
+		return connect.NewError(connect.CodeAborted, fmt.Errorf("the state has command format %d, which the requesting node does not support: upgrade that node", active))
+	}
 	if req.GetRescue() {
 		return s.rescue(ctx, req, stream)
 	}
@@ -64,6 +73,7 @@ func (s sender) Write(data []byte) (int, error) {
 func SaveRemote(ctx context.Context, name string, from peerv1connect.ReplicaServiceClient, req *peerv1.SaveRequest, out io.Writer) (began bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	req.Format = entry.Format
 	stream, err := from.Save(ctx, req)
 	if err != nil {
 		return false, err

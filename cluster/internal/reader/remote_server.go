@@ -22,6 +22,8 @@ type Server struct {
 	ElectionTimeout time.Duration
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context
+	// Format returns the active command format.
+	Format func() uint32
 	// Rescue writes a namespace as of the end of a replica's log.
 	Rescue func(ctx context.Context, r *replica.Replica, namespace uint32, out io.Writer) error
 }

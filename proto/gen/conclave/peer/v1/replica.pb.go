@@ -759,7 +759,9 @@ type SaveRequest struct {
 	Probe bool `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"`
 	// Save the whole shard as the replica has applied it, without a quorum. Nodes with a command format
 	// below 15 ignore this field.
-	Stale         bool `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`
+	Stale bool `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`
+	// The newest command format that the caller supports. Releases up to format 14 omit it.
+	Format        uint32 `protobuf:"varint,7,opt,name=format,proto3" json:"format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -834,6 +836,13 @@ func (x *SaveRequest) GetStale() bool {
 		return x.Stale
 	}
 	return false
+}
+
+func (x *SaveRequest) GetFormat() uint32 {
+	if x != nil {
+		return x.Format
+	}
+	return 0
 }
 
 type SaveResponse struct {
@@ -1034,14 +1043,15 @@ const file_conclave_peer_v1_replica_proto_rawDesc = "" +
 	"\vOmittedKeys\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1b\n" +
-	"\trange_end\x18\x03 \x01(\fR\brangeEnd\"\xb4\x01\n" +
+	"\trange_end\x18\x03 \x01(\fR\brangeEnd\"\xcc\x01\n" +
 	"\vSaveRequest\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12!\n" +
 	"\fnamespace_id\x18\x02 \x01(\rR\vnamespaceId\x12#\n" +
 	"\rfrom_revision\x18\x03 \x01(\x03R\ffromRevision\x12\x16\n" +
 	"\x06rescue\x18\x04 \x01(\bR\x06rescue\x12\x14\n" +
 	"\x05probe\x18\x05 \x01(\bR\x05probe\x12\x14\n" +
-	"\x05stale\x18\x06 \x01(\bR\x05stale\"^\n" +
+	"\x05stale\x18\x06 \x01(\bR\x05stale\x12\x16\n" +
+	"\x06format\x18\a \x01(\rR\x06format\"^\n" +
 	"\fSaveResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1b\n" +
 	"\tlast_term\x18\x02 \x01(\x04R\blastTerm\x12\x1d\n" +
