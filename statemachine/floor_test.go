@@ -1,8 +1,12 @@
 package statemachine
 
 import (
+	"context"
+	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -33,4 +37,18 @@ func TestFloorIsKept(t *testing.T) {
 	check("with users again", 9, 9, FloorFormat)
 	raise(9, true)
 	check("after one that is late", 9, 9, FloorFormat)
+}
+
+// Promise A1: enabling authentication reaches the disk without a Sync, for a recovery that has no log.
+func TestFloorIsFlushed(t *testing.T) {
+	dir := t.TempDir()
+	open(t, dir).must(&logv1.Command{Body: &logv1.Command_RaiseFloor{RaiseFloor: &logv1.RaiseFloor{Revision: 7}}})
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for pause.For(ctx, time.Millisecond) {
+		if tables, _ := filepath.Glob(filepath.Join(dir, "db-*", "*.sst")); len(tables) > 0 {
+			return
+		}
+	}
+	t.Fatal("the state has no table")
 }
