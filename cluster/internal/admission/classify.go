@@ -76,10 +76,22 @@ func (b *batch) classifyResponse(command *logv1.Command) limits {
 		return 0
 	}
 	var read, previous int64
-	size := func(key, end []byte) int64 { return b.to.State().KeyBytes(command.GetNamespaceId(), key, end) }
+	var puts []*logv1.Put // which later operations can read
+	size := func(key, end []byte) int64 {
+		bytes := b.to.State().KeyBytes(command.GetNamespaceId(), key, end)
+		for _, put := range puts {
+			if k := string(put.GetKey()); k == string(key) || k > string(key) && (k < string(end) || string(end) == "\x00") {
+				bytes += int64(put.SizeVT())
+			}
+		}
+		return bytes
+	}
 	eachOperation(command, func(op operation) {
 		if put := op.GetPut(); put.GetPrevious() {
 			previous += size(put.GetKey(), nil)
+		}
+		if put := op.GetPut(); put != nil {
+			puts = append(puts, put)
 		}
 		if del := op.GetDeleteRange(); del.GetPrevious() {
 			previous += size(del.GetKey(), del.GetRangeEnd())
