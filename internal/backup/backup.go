@@ -124,7 +124,9 @@ func NewReader(in io.Reader) (*Reader, error) {
 	r := &Reader{plain: in, sum: sha256.New()}
 	r.in = io.TeeReader(in, r.sum)
 	start := make([]byte, len(magic)+1+4)
-	if _, err := io.ReadFull(r.in, start); !Begins(start) {
+	if _, err := io.ReadFull(r.in, start); err != nil && !errors.Is(cutOff(err), ErrDamaged) {
+		return nil, err
+	} else if !Begins(start) {
 		return nil, ErrForeign
 	} else if err != nil {
 		return nil, cutOff(err)
