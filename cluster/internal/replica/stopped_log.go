@@ -58,7 +58,11 @@ func (l *StoppedLog) Last() uint64 { return l.stored.last }
 
 // Next returns the first entry that a state lacks, and false if the log no longer has it.
 func (l *StoppedLog) Next(applied uint64) (uint64, bool) {
-	return max(applied, l.snapshot.Index) + 1, applied >= l.snapshot.OnDiskIndex
+	if applied >= l.snapshot.OnDiskIndex {
+		return max(applied, l.snapshot.Index) + 1, true
+	}
+	first, err := firstRetained(l.snapshot, applied, func(at uint64) ([]pb.Entry, error) { return l.Entries(at, at+1, 0) })
+	return applied + 1, err == nil && first <= applied
 }
 
 // Entries returns about maxBytes of the entries in [from, to), and none if the log lacks the first.
