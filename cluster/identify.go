@@ -28,6 +28,7 @@ func (c *Cluster) identify(ctx context.Context) (id datadir.Identity, err error)
 	case stored == nil:
 		return c.enroll(ctx)
 	default:
+		c.port.Resume()
 		return c.resume(ctx, *stored)
 	}
 }

@@ -2,8 +2,10 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -114,12 +116,14 @@ func TestStateSurvivesItsLog(t *testing.T) {
 // The state of a node that was behind and the log of a node whose state is damaged have all writes. Promise D1
 func TestRescueCombinesStateAndLog(t *testing.T) {
 	testtier.Slow(t)
-	r := newRig(t, 3)
+	r := newRig(t, 3, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 20, 1000 })
 	damaged, lost, behind := r.nodes[0], r.nodes[1], r.nodes[2]
 	damaged.putRandom()
 	behind.put("k", "old")
 	behind.stop()
-	damaged.put("k", "new")
+	for range 60 { // the log is compacted past the other state, but retains these entries
+		damaged.put("k", "new")
+	}
 	damaged.wantValue("k", "new", cluster.ReadOptions{})
 	lost.kill()
 	damaged.stop()
@@ -149,6 +153,33 @@ func TestForceRejectsASurvivorThatIsBehind(t *testing.T) {
 	behind.start()
 	r.startAll(ahead)
 	ahead.wantValue("k", "v", cluster.ReadOptions{})
+}
+
+// A peer that waits for the rebuild of its log has no vote, but its state may be ahead. Promise D1
+func TestForceBesideADamagedSurvivor(t *testing.T) {
+	testtier.Slow(t)
+	r := newRig(t, 3)
+	damaged, forced := r.nodes[0], r.nodes[1]
+	damaged.put("k", "v")
+	for _, n := range r.nodes {
+		n.kill()
+	}
+	damaged.spoil(t, "raft", os.RemoveAll)
+	listener, err := net.Listen("tcp", damaged.address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	waiting, signal := context.WithCancel(within(t))
+	defer signal()
+	config := damaged.config
+	config.PeerListeners, config.Rebuilding = []net.Listener{listener}, signal
+	var starting sync.WaitGroup
+	t.Cleanup(starting.Wait)
+	starting.Go(func() { _, _ = cluster.Start(t.Context(), config) }) // it fails when the test ends
+	<-waiting.Done()
+
+	forced.config.ForceNewCluster = true
+	wantParts(t, forced.try(), "node a is running", "--accept-data-loss")
 }
 
 // Each shard reports its own time, however recent the writes of the others are.

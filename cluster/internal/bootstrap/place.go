@@ -104,8 +104,9 @@ func enterCluster(opts *Options, id datadir.Identity, v *view) (datadir.Identity
 func placeFounder(opts *Options, id datadir.Identity, reports []peers.Report) (datadir.Identity, error) {
 	clusters := views(reports)
 	own := func(v *view) bool { return v.GetClusterId() == id.ClusterID }
-	rival := slices.ContainsFunc(clusters, func(v *view) bool { return !own(v) && v.running() })
-	if i := slices.IndexFunc(clusters, own); i >= 0 && (!rival || clusters[i].founded()) {
+	rival := slices.ContainsFunc(clusters, func(v *view) bool { return !own(v) && v.running(id.Members) })
+	undisclosed := slices.DeleteFunc(slices.Clone(reports), func(r peers.Report) bool { return !r.Undisclosed() })
+	if i := slices.IndexFunc(clusters, own); i >= 0 && (!rival && len(undisclosed) == 0 || clusters[i].founded()) {
 		return enterCluster(opts, id, clusters[i])
 	}
 	clusters = slices.DeleteFunc(clusters, own)
@@ -117,6 +118,9 @@ func placeFounder(opts *Options, id datadir.Identity, reports []peers.Report) (d
 		case v.GetKnown() && v.sameToken: // it was restored or has grown, so its ID does not follow from the flags
 			return enterCluster(opts, id, v)
 		}
+	}
+	if !rival && len(undisclosed) > 0 {
+		return id, waitError{fmt.Errorf("waiting, because a node in --initial-cluster may belong to a running cluster: %s", failures(undisclosed))}
 	}
 	foreign := 0
 	for _, r := range reports {

@@ -1,8 +1,12 @@
 package bootstrap
 
 import (
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"testing"
+
+	"connectrpc.com/connect"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
@@ -33,7 +37,12 @@ func TestJoinerNeedsItsReplicaID(t *testing.T) {
 // Empty nodes do not found a cluster beside a running one that they list.
 func TestFounderBesideAnotherCluster(t *testing.T) {
 	const own, other = 1, 2
-	nodes := func(n int) []*peerv1.IdentifiedNode { return make([]*peerv1.IdentifiedNode, n) }
+	nodes := func(n int) (all []*peerv1.IdentifiedNode) {
+		for i := range n {
+			all = append(all, &peerv1.IdentifiedNode{Name: fmt.Sprint("n", i+1)})
+		}
+		return all
+	}
 	single := &peerv1.IdentifyResponse{ClusterId: other, SameToken: true, Nodes: nodes(1)}
 	for name, test := range map[string]struct {
 		responses []*peerv1.IdentifyResponse
@@ -45,7 +54,8 @@ func TestFounderBesideAnotherCluster(t *testing.T) {
 		"a founder has missed it":       {responses: []*peerv1.IdentifyResponse{single, {ClusterId: own, Awaited: true}}},
 		"its own cluster is running":    {[]*peerv1.IdentifyResponse{single, {ClusterId: own, Awaited: true, Nodes: nodes(2)}}, true},
 		"a founder has other flags":     {[]*peerv1.IdentifyResponse{{ClusterId: other, SameToken: true, Awaited: true}}, true},
-		"rebuild with a new token":      {[]*peerv1.IdentifyResponse{{ClusterId: other, Known: true, Nodes: nodes(3)}}, true},
+		"rebuild with a new token":      {[]*peerv1.IdentifyResponse{{ClusterId: other, Name: "n1", Known: true, Nodes: nodes(3)}}, true},
+		"three of five are listed":      {responses: []*peerv1.IdentifyResponse{{ClusterId: other, Name: "n1", Known: true, Nodes: nodes(5)}}},
 	} {
 		var reports []peers.Report
 		for _, response := range test.responses {
@@ -53,6 +63,16 @@ func TestFounderBesideAnotherCluster(t *testing.T) {
 		}
 		if _, err := place(&Options{}, datadir.Identity{ClusterID: own, Name: "n3", Members: []string{"n1", "n2", "n3"}}, reports); (err == nil) != test.founds {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// A listed node that is there, but does not name its cluster, is not absent.
+func TestFounderWaitsForAnUndisclosedPeer(t *testing.T) {
+	for cause, waits := range map[error]bool{peers.ErrResuming: true, x509.UnknownAuthorityError{}: true, errors.New("connection refused"): false} {
+		reports := []peers.Report{{Err: connect.NewError(connect.CodeUnavailable, cause)}}
+		if _, err := place(&Options{}, datadir.Identity{Name: "n3", Members: []string{"n1", "n2", "n3"}}, reports); errors.As(err, new(waitError)) != waits {
+			t.Errorf("%v: %v", cause, err)
 		}
 	}
 }

@@ -62,8 +62,15 @@ func (v *view) founded() bool { return len(v.GetNodes()) > 0 }
 
 // running reports whether the cluster may be serving clients. The exception is one that is being rebuilt in place:
 // with a new token, by its own members, of which too few are left for a quorum.
-func (v *view) running() bool {
-	rebuilt := !v.sameToken && v.knows() && len(v.nodes) <= len(v.GetNodes())/2
+// Members that are not listed were not asked, so they count as left.
+func (v *view) running(listed []string) bool {
+	left := 0
+	for _, node := range v.GetNodes() {
+		if slices.Contains(v.nodes, node.GetName()) || !slices.Contains(listed, node.GetName()) {
+			left++
+		}
+	}
+	rebuilt := !v.sameToken && v.knows() && left <= len(v.GetNodes())/2
 	return v.founded() && !rebuilt
 }
 

@@ -44,7 +44,8 @@ func (d Dir) PlaceLog(walDir string, id Identity, log zerolog.Logger) error {
 		return nil // CheckLog reports the log as missing, so the interrupted rebuild continues
 	case !exists(place) && id.Complete:
 		return fmt.Errorf("the Raft log of this node is not in %s (--wal-dir): mount its disk or, if it was moved, move it there as %s; "+
-			"if the log is lost, this node must be replaced: see `conclave member replace`", dir, place)
+			"if the log is lost, this node must be replaced: see `conclave member replace`; "+
+			"if no other node has its data, remove the link %s and run `conclave snapshot save --all FILE --data-dir %s`", dir, place, link, d)
 	}
 	if err := fileutil.MkdirAll(place); err != nil {
 		return fmt.Errorf("--wal-dir: %w", err)

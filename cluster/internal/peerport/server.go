@@ -46,7 +46,8 @@ type Server struct {
 	http       *http.Server
 	served     sync.WaitGroup
 	// node is nil until Serve.
-	node atomic.Pointer[handlers]
+	node     atomic.Pointer[handlers]
+	resuming atomic.Bool
 }
 
 // handlers serve a node that has loaded its tables. They differ only in the size of a request.
@@ -99,6 +100,9 @@ func Listen(opts Options) (*Server, error) {
 // Mux returns the part of the port that Raft uses.
 func (s *Server) Mux() *transport.Mux { return s.mux }
 
+// Resume makes the port respond, until Serve, that this node has data. Peers must not take it for lost or empty.
+func (s *Server) Resume() { s.resuming.Store(true) }
+
 // Serve begins to serve PeerService. The node's catalog must be loaded.
 func (s *Server) Serve(node Node) {
 	h := &handlers{catalog: node.Catalog}
@@ -136,6 +140,10 @@ func (s *Server) servePeer(w http.ResponseWriter, r *http.Request) {
 	from, cert := peers.CallerOf(r.Header), transport.Certificate(connOf(r))
 	s.opts.Guard.CheckClaim(from, cert)
 	node := s.node.Load()
+	if node == nil && s.resuming.Load() {
+		_ = connect.NewErrorWriter().Write(w, r, connect.NewError(connect.CodeUnavailable, peers.ErrResuming)) // the caller may be gone
+		return
+	}
 	if node == nil || s.opts.Guard.Err() != nil {
 		http.Error(w, "this node is starting", http.StatusServiceUnavailable)
 		return

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"sync"
 	"time"
@@ -12,6 +13,15 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
+
+// ErrResuming is the response of a node that has data, but does not serve yet. It may be waiting for a rebuild.
+var ErrResuming = errors.New("this node has data, and is starting or waiting for a rebuild")
+
+// Resuming reports whether a call has failed with ErrResuming.
+func Resuming(err error) bool {
+	response, ok := errors.AsType[*connect.Error](err)
+	return ok && response.Message() == ErrResuming.Error()
+}
 
 // IdentifyTimeout is how long a peer may take to respond to Identify.
 const IdentifyTimeout = time.Second
@@ -43,6 +53,13 @@ type Report struct {
 	Err      error
 	// Etcd reports whether the peer is an etcd server. Only FindEtcd sets it.
 	Etcd bool
+}
+
+// Undisclosed reports whether the peer may be a member of a cluster that it has not named: it is starting with
+// data, or its certificate is from another CA.
+func (r Report) Undisclosed() bool {
+	_, untrusted := errors.AsType[x509.UnknownAuthorityError](r.Err)
+	return Resuming(r.Err) || untrusted && !r.Etcd
 }
 
 // Survey sends Identify to the other nodes of the configuration, in parallel. With ownURL, a

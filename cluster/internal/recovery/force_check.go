@@ -78,13 +78,18 @@ func (f *forcing) checkLost(ctx context.Context, last tables) (running map[strin
 		}
 	}
 	running = make(map[string]string)
+	var reached []string
 	votes, all := 0, 0
 	for name, url := range urls {
 		answer := &peerv1.IdentifyResponse{ClusterId: f.id.ClusterID, Name: name}
 		if name != f.id.Name {
-			if answer = f.client.IdentifyAny(ctx, url); answer == nil {
-				url = f.opts.configuredURL(name)
-				answer = f.client.IdentifyAny(ctx, url)
+			answer, err = f.client.Identify(ctx, url)
+			if other := f.opts.configuredURL(name); err != nil && !peers.Resuming(err) && other != "" {
+				url = other
+				answer, err = f.client.Identify(ctx, url)
+			}
+			if peers.Resuming(err) { // it has no vote, but may have writes
+				running[name] = url
 			}
 		}
 		if answer.GetFormerClusterId() == f.id.ClusterID {
@@ -93,7 +98,7 @@ func (f *forcing) checkLost(ctx context.Context, last tables) (running map[strin
 		}
 		here := answer.GetClusterId() == f.id.ClusterID && answer.GetName() == name
 		if here && name != f.id.Name {
-			running[name] = url
+			running[name], reached = url, append(reached, name)
 		}
 		if voters[name] {
 			all++
@@ -102,7 +107,7 @@ func (f *forcing) checkLost(ctx context.Context, last tables) (running map[strin
 			}
 		}
 	}
-	reached := slices.Sorted(maps.Keys(running))
+	slices.Sort(reached)
 	if len(reached) > 0 && votes > all/2 {
 		return nil, false, fmt.Errorf("--force-new-cluster: %s can be reached, so the cluster has a quorum: start this node without the flag",
 			strings.Join(reached, ", "))
