@@ -37,6 +37,9 @@ func (c *Cluster) AddMember(ctx context.Context, name, url string, learner bool)
 
 // RemoveMember removes a node permanently, unless the running nodes would have no quorum without it.
 func (c *Cluster) RemoveMember(ctx context.Context, name string) error {
+	if err := c.repairer.MayDiscard(ctx, name); err != nil {
+		return err
+	}
 	return c.members.Remove(ctx, name)
 }
 
@@ -55,6 +58,9 @@ func (c *Cluster) UpdateMember(ctx context.Context, name, url string) error {
 // shards and adds those of a new node with the same name. Start the new node afterwards, with
 // an empty data directory. A node that is running with its data is not replaced.
 func (c *Cluster) ReplaceMember(ctx context.Context, name string) (*logv1.Node, error) {
+	if err := c.repairer.MayDiscard(ctx, name); err != nil {
+		return nil, err
+	}
 	return c.members.Replace(ctx, name)
 }
 

@@ -155,7 +155,7 @@ func (r *Repairer) respond(ctx context.Context, s *replica.Replica, in *incident
 		err = errReadsMayRecover
 	case !r.hasPeers():
 		err = errors.New("there is no other node: save the readable namespaces with `conclave snapshot save`, and restore them or a backup on a sound disk")
-	case degraded != nil && !degraded.Reopened && !others.majority() && len(others.absent) > 0:
+	case degraded != nil && !degraded.Reopened && len(others.intact) > 0 && !others.majority() && len(others.absent) > 0:
 		// Nothing has needed the damaged data, so there is time to wait for a majority that can be compared.
 		err = fmt.Errorf("the shard needs it for its quorum: start or replace %s", names.List(others.absent))
 	default:

@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/internal/names"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
@@ -51,7 +52,7 @@ func (r *Repairer) survey(ctx context.Context, of subject) census {
 			c.applied[node] = applied[i]
 		}
 		switch {
-		case damaged(node, of.shard):
+		case damaged(node, of.shard), failures[i] == nil && applied[i] == 0: // a new replica has no state yet
 		case failures[i] == nil:
 			c.intact = append(c.intact, node)
 		case slices.Contains(c.voters, node) && !damaged(node, datadir.AllShards):
@@ -59,6 +60,23 @@ func (r *Repairer) survey(ctx context.Context, of subject) census {
 		}
 	}
 	return c
+}
+
+// MayDiscard rejects the removal or replacement of a node that may have the last intact state of a shard.
+func (r *Repairer) MayDiscard(ctx context.Context, node string) error {
+	known := r.Known()
+	for _, damage := range known {
+		shard := damage.GetShardId()
+		own := func(d *peerv1.Damage) bool { return d.GetNode() == node && d.GetShardId() == shard }
+		if shard == datadir.AllShards || damage.GetNode() == "" || !slices.Contains(r.holders(shard), node) || slices.ContainsFunc(known, own) {
+			continue
+		}
+		if len(r.survey(ctx, subject{node, shard}).intact) == 0 {
+			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q may have the only intact state of shard %d: run it with its data directory "+
+				"until the damaged replicas are rebuilt or, if that is lost, see docs/damage.md", node, shard)
+		}
+	}
+	return nil
 }
 
 func (c census) intactVoters() []string {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,6 +38,21 @@ func (c *cluster) checkServes() {
 	})
 }
 
+// checkKept checks that the node with the last intact state is not discarded, and that no warning advises it.
+func (c *cluster) checkKept(n *rig.Node) {
+	c.t.Helper()
+	view, err := c.client.ClusterView(c.ctx)
+	if c.must(err); strings.Contains(fmt.Sprint(view.Warnings), "replace") {
+		c.t.Errorf("the warnings are %q", view.Warnings)
+	}
+	_, replaced := c.client.ReplaceMember(c.ctx, n.Name())
+	for _, err := range []error{replaced, c.client.RemoveMember(c.ctx, n.Name())} {
+		if err == nil || !strings.Contains(err.Error(), "only intact state") {
+			c.t.Fatalf("discarding %s: %v", n.Name(), err)
+		}
+	}
+}
+
 // Damage that no client reads costs no lock while a node is down, even on both other nodes. Promise S7
 func TestScrubKeepsTheLastQuorum(t *testing.T) {
 	for name, pattern := range map[string]string{"data": blobFiles, "system": systemPointer} {
@@ -49,7 +65,9 @@ func TestScrubKeepsTheLastQuorum(t *testing.T) {
 					for _, n := range damaged {
 						c.flip(n, pattern)
 					}
-					c.elapse(20 * time.Second)
+					if c.elapse(20 * time.Second); count == 2 {
+						c.checkKept(down)
+					}
 					c.start(down)
 					for _, n := range damaged {
 						c.awaitLog(n, "was rebuilt")
