@@ -109,6 +109,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	}
 	c.backups.LoadConfirmed()
 	c.started = time.Now()
+	c.time.Continue(c.replicas.LastLogged())
 	c.port.Serve(peerport.Node{
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Router: c.router, Leadership: c.leadership,
 		Failover: c.failover, Registrar: c.registrar, Repairs: c.repairer, Status: c.report,

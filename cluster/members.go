@@ -18,7 +18,7 @@ func (c *Cluster) MembersView(ctx context.Context) []Member {
 	members := c.members.Describe(ctx, c.catalog.Nodes())
 	for i := range members {
 		m := &members[i]
-		m.ClockOffset = c.time.Offset(m.Node.GetName())
+		m.ClockOffset, m.TimeGuessed = c.time.Offset(m.Node.GetName()), c.time.Guessed()
 		if m.Node.GetName() == c.id.Name {
 			m.Status = c.report()
 			m.Uptime, m.FreeBytes = time.Since(c.started), m.Status.FreeBytes

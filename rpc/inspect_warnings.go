@@ -81,7 +81,11 @@ func (w *warnings) addMember(m cluster.Member) {
 		if offset < 0 {
 			direction = "behind"
 		}
-		w.add(fmt.Sprintf("the clock of {} is %v %s the cluster time; check its time synchronization", offset.Abs().Round(time.Second), direction), name)
+		advice := "check its time synchronization"
+		if m.TimeGuessed {
+			advice = "no quorum of clocks agrees, so check the time synchronization of all nodes"
+		}
+		w.add(fmt.Sprintf("the clock of {} is %v %s the cluster time; %s", offset.Abs().Round(time.Second), direction, advice), name)
 	}
 	var state, memory int64
 	for _, shard := range status.GetShards() {

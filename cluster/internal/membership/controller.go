@@ -95,6 +95,8 @@ type Member struct {
 	Status *peerv1.StatusResponse
 	// ClockOffset is how far its clock is ahead of the cluster time. Only Cluster.MembersView sets it.
 	ClockOffset time.Duration
+	// TimeGuessed reports that no quorum of clocks confirms that cluster time.
+	TimeGuessed bool
 }
 
 // List returns the members, by name, each with its current status.

@@ -14,15 +14,10 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/seed"
-	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-const (
-	// readBytes is how much of the log is read at a time.
-	readBytes = 8 << 20
-	// searchedEntries is how many entries are searched for one that has a header.
-	searchedEntries = 100
-)
+// readBytes is how much of the log is read at a time.
+const readBytes = 8 << 20
 
 // source is what a shard is recovered from: an intact state, and the entries of a log that continue it. The two
 // may be from different nodes. The last entries may not have been committed. They are included, because the lost
@@ -85,30 +80,10 @@ func (s *source) scan() error {
 		}
 		s.end = replica.LogEnd{Term: entries[len(entries)-1].Term, Index: entries[len(entries)-1].Index}
 	}
-	_, s.format = lastHeader(log, s.end.Index)
+	_, s.format = log.LastHeader(s.end.Index)
 	// A leader in a minority may have logged its uncommitted entries after the writes of its successor.
-	s.complete, _ = lastHeader(log, min(log.Commit, s.end.Index))
+	s.complete, _ = log.LastHeader(min(log.Commit, s.end.Index))
 	return nil
-}
-
-// lastHeader returns the time and the command format of the last entries up to an index, as far as they state them.
-func lastHeader(log *replica.StoppedLog, last uint64) (at time.Time, format uint32) {
-	for index := last; index > 0 && last-index < searchedEntries && (at.IsZero() || format == 0); index-- {
-		err := readLog(log.Entries, 0, index, index, func(entries []dbsm.Entry) error {
-			decoded, err := entry.Decode(entries[0].Cmd)
-			if err != nil {
-				return err
-			}
-			if format = max(format, decoded.Header.GetFormat()); at.IsZero() && decoded.Header.GetWallMs() != 0 {
-				at = time.UnixMilli(decoded.Header.GetWallMs())
-			}
-			return nil
-		})
-		if err != nil {
-			break // the entry is compacted or damaged
-		}
-	}
-	return at, format
 }
 
 // lossBegins returns a phrase for the time from which the source may lack writes.

@@ -63,6 +63,17 @@ type survey struct {
 	system, confirmed []span
 	// overdue is set if no quorum has agreed for maxHold.
 	overdue bool
+	// logged is the latest time in the node's log at its start, if there is one.
+	logged *time.Duration
+}
+
+// plausible returns the system clocks that are not behind the log, or all if each one is.
+func (s survey) plausible() []span {
+	clocks := slices.DeleteFunc(slices.Clone(s.system), func(c span) bool { return s.logged != nil && c.high+Tolerance < *s.logged })
+	if len(clocks) == 0 {
+		return s.system
+	}
+	return clocks
 }
 
 // decide returns how far a node must move its cluster time, and the new source of that time.
@@ -82,7 +93,7 @@ func (s survey) decide(current source) (time.Duration, source) {
 	case len(times) > 0:
 		return median(times).nearest(), held
 	case heard:
-		return median(s.system).nearest(), guessed
+		return median(s.plausible()).nearest(), guessed
 	}
 	return 0, current
 }

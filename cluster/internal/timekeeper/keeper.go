@@ -67,8 +67,8 @@ type Keeper struct {
 	state atomic.Pointer[state]
 
 	// These belong to Run.
-	lastAgreed time.Time
-	wrong      map[string]bool // the nodes whose clocks were logged as wrong
+	lastAgreed, lastLogged time.Time
+	wrong                  map[string]bool // the nodes whose clocks were logged as wrong
 }
 
 // New returns a keeper that has this node's own time until Run.
@@ -78,6 +78,12 @@ func New(log zerolog.Logger) *Keeper {
 	k.state.Store(&state{anchor: anchor{now.Round(0), now}})
 	return k
 }
+
+// Continue sets the latest cluster time from before this node's start. Call it before Run.
+func (k *Keeper) Continue(lastLogged time.Time) { k.lastLogged = lastLogged }
+
+// Guessed reports whether no quorum of clocks has agreed since the start, so that any of them may be wrong.
+func (k *Keeper) Guessed() bool { return k.state.Load().source == guessed }
 
 // Now returns the cluster time.
 func (k *Keeper) Now() time.Time { return k.state.Load().read(time.Now()) }
@@ -146,6 +152,9 @@ func (k *Keeper) update(now time.Time, voters []string, readings map[string]*pee
 	before := next.advanced(now)
 	next.former = slices.DeleteFunc(slices.Clone(next.former), func(a anchor) bool { return now.Sub(a.at) > stepGrace })
 	all := survey{quorum: len(voters)/2 + 1, overdue: now.Sub(k.lastAgreed) > maxHold}
+	if !k.lastLogged.IsZero() {
+		all.logged = new(k.lastLogged.Sub(before))
+	}
 	systems := make(map[string]span)
 	for node, r := range readings {
 		if r == nil || now.Sub(r.Asked) > readingLasts {

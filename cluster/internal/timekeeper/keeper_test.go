@@ -36,6 +36,8 @@ func TestDecide(t *testing.T) {
 		"a start without peers":         {survey{quorum: 2, system: at(0)}, unknown, unknown, 0},
 		"a start beside one right node": {survey{quorum: 2, system: at(0, 60), confirmed: at(60)}, unknown, held, 60},
 		"two start and disagree":        {survey{quorum: 2, system: at(0, -60)}, unknown, guessed, -60},
+		"one is behind the log":         {survey{quorum: 2, system: at(0, -60), logged: new(-5 * time.Second)}, unknown, guessed, 0},
+		"both are behind the log":       {survey{quorum: 2, system: at(0, -60), logged: new(time.Hour)}, unknown, guessed, -60},
 		"all disagree":                  {survey{quorum: 2, system: at(50, 60, 70)}, agreed, held, 0},
 		"all disagree for long":         {survey{quorum: 2, system: at(50, 60, 70), overdue: true}, held, held, 50},
 		"one of two is wrong for long":  {survey{quorum: 2, system: at(0, -60), overdue: true}, held, held, 0},

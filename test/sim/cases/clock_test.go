@@ -85,6 +85,27 @@ func TestLeaderWithWrongClock(t *testing.T) {
 	})
 }
 
+// Promise T7: of two clocks that disagree after a restart, one that is behind the log is ignored.
+func TestRestartWithASlowClock(t *testing.T) {
+	simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
+		slow, right, down := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
+		tick := c.schedule(right, "tick", "@every 2s")
+		for _, n := range c.Nodes() {
+			n.Kill()
+		}
+		c.must(slow.Start(c.ctx))
+		c.moveClock(-2*time.Hour, slow)
+		c.must(right.Start(c.ctx))
+		c.elapse(10 * time.Second)
+		c.checkTicking("after the restart", tick)
+		view, err := c.client.ClusterView(c.ctx)
+		if c.must(err); !strings.Contains(strings.Join(view.Warnings, "\n"), slow.Name()+" is 2h0m0s behind the cluster time; no quorum") {
+			t.Errorf("the warnings are %q", view.Warnings)
+		}
+		c.start(down)
+	})
+}
+
 // Guarantee P10, for a node that has no other clock to compare its own with.
 func TestSingleClockIsCorrected(t *testing.T) { simulate(t, rig.Config{Nodes: 1}, correctAllClocks) }
 
