@@ -180,7 +180,7 @@ func TestRejectedSuccessorStillResigns(t *testing.T) {
 
 // A former holder writes nothing in the branch that lacks its release, and gets the error of the other branch.
 func TestBothBranchesAreFenced(t *testing.T) {
-	c := alone(t)
+	c := reading(alone(t)) // for the compare
 	s, id := open(t, c), fillQueue(t, c, "q", 1)[0]
 	hold, err := s.Mutex("m").Lock(t.Context())
 	check(t, err)
