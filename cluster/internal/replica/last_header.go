@@ -11,6 +11,9 @@ import (
 // searchedEntries is how many entries are searched for one that has a header.
 const searchedEntries = 100
 
+// clusterTimeFormat is the first command format in which all leaders log the cluster time instead of their own.
+const clusterTimeFormat = 15
+
 // lastHeader returns the time and the command format of the last entry up to an index that states a format.
 // Without one, the format is 0, and the time is that of an earlier entry, or zero.
 func lastHeader(last uint64, read func(index uint64) ([]pb.Entry, error)) (at time.Time, format uint32) {
@@ -45,7 +48,7 @@ func (h *Host) LastLogged() (latest time.Time) {
 			})
 			return found, err
 		})
-		if format != 0 && at.After(latest) {
+		if format >= clusterTimeFormat && at.After(latest) {
 			latest = at
 		}
 	}
