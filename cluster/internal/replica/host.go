@@ -136,7 +136,7 @@ func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *t
 		h.opts.Memory.apply(&config)
 		config.RaftEventListener = leaderEvents{h}
 		config.Expert.LogDBFactory = raftdb.Factory{Durable: &h.durable, Saved: h.updateSaved, Opened: &h.store}
-		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = hostTransports{factory, h}, registry
+		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = hostTransports{factory, h}, hostRegistry{registry, h}
 		return dragonboat.NewNodeHost(config)
 	})
 	if err != nil {
