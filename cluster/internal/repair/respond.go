@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
@@ -149,13 +150,14 @@ func (r *Repairer) respond(ctx context.Context, s *replica.Replica, in *incident
 	if !early {
 		r.yield(ctx, s, others)
 	}
+	withinLog := func(node string) bool { return others.applied[node]+1 >= s.FirstLogIndex() }
 	var err error
 	switch degraded := s.Degraded(); {
 	case early:
 		err = errReadsMayRecover
 	case !r.hasPeers():
 		err = errors.New("there is no other node: save the readable namespaces with `conclave snapshot save`, and restore them or a backup on a sound disk")
-	case degraded != nil && !degraded.Reopened && len(others.intact) > 0 && !others.majority() && len(others.absent) > 0:
+	case degraded != nil && !degraded.Reopened && slices.ContainsFunc(others.intact, withinLog) && !others.majority() && len(others.absent) > 0:
 		// Nothing has needed the damaged data, so there is time to wait for a majority that can be compared.
 		err = fmt.Errorf("the shard needs it for its quorum: start or replace %s", names.List(others.absent))
 	default:

@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/internal/names"
+	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
@@ -17,6 +18,9 @@ import (
 // proposeTimeout limits the wait for a quorum before a rebuild. It is short, because further damage may just
 // have ended the quorum.
 const proposeTimeout = 3 * time.Second
+
+// catchUpTimeout is how long a replica that is up to date may take to apply what another one has applied.
+const catchUpTimeout = time.Second
 
 // census describes the replicas of a shard, except that of one damaged node.
 type census struct {
@@ -71,12 +75,38 @@ func (r *Repairer) MayDiscard(ctx context.Context, node string) error {
 		if shard == datadir.AllShards || damage.GetNode() == "" || !slices.Contains(r.holders(shard), node) || slices.ContainsFunc(known, own) {
 			continue
 		}
-		if len(r.survey(ctx, subject{node, shard}).intact) == 0 {
-			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q may have the only intact state of shard %d: run it with its data directory "+
+		if !r.hasCurrentState(ctx, r.survey(ctx, subject{node, shard})) {
+			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q may have the only intact state of shard %d that is up to date: run it with its data directory "+
 				"until the damaged replicas are rebuilt or, if that is lost, see docs/damage.md", node, shard)
 		}
 	}
 	return nil
+}
+
+// hasCurrentState reports whether a quorum of the replicas in a census is running, and an intact one keeps up with
+// all of them. One that is far behind is of no use, because damaged replicas send no snapshots.
+func (r *Repairer) hasCurrentState(ctx context.Context, c census) bool {
+	running, latest := 0, uint64(0)
+	for _, node := range c.voters {
+		if applied, ok := c.applied[node]; ok {
+			running, latest = running+1, max(latest, applied)
+		}
+	}
+	if 2*running <= len(c.voters) || len(c.intact) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	current := func(node string) bool {
+		applied, err := r.Peers.Applied(ctx, node, c.of.shard)
+		return err == nil && applied >= latest
+	}
+	for !slices.ContainsFunc(c.intact, current) {
+		if !pause.For(ctx, catchUpTimeout/10) {
+			return false
+		}
+	}
+	return true
 }
 
 func (c census) intactVoters() []string {

@@ -38,12 +38,12 @@ func (c *cluster) checkServes() {
 	})
 }
 
-// checkKept checks that the node with the last intact state is not discarded, and that no warning advises it.
+// checkKept checks that the node with the last intact state is not discarded, and that no status advises it.
 func (c *cluster) checkKept(n *rig.Node) {
 	c.t.Helper()
 	view, err := c.client.ClusterView(c.ctx)
-	if c.must(err); strings.Contains(fmt.Sprint(view.Warnings), "replace") {
-		c.t.Errorf("the warnings are %q", view.Warnings)
+	if c.must(err); strings.Contains(fmt.Sprint(view.Problems), "replace") {
+		c.t.Errorf("the problems are %q", view.Problems)
 	}
 	_, replaced := c.client.ReplaceMember(c.ctx, n.Name())
 	for _, err := range []error{replaced, c.client.RemoveMember(c.ctx, n.Name())} {
@@ -77,6 +77,33 @@ func TestScrubKeepsTheLastQuorum(t *testing.T) {
 			})
 		}
 	}
+}
+
+// An intact state that the damaged replica's log cannot bring up to date does not make the third one dispensable. Promise D1
+func TestLastCurrentStateIsKept(t *testing.T) {
+	withPrice(t, rig.Config{Nodes: 3, Flags: slices.Concat(frequentScrubs, frequentSnapshots)}, func(c *cluster) {
+		damaged, lagging, down := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
+		_, err := c.Place(c.ctx, 3)
+		c.must(err)
+		c.stop(lagging)
+		c.elapse(10 * time.Second)
+		c.fill(500)
+		c.stop(down)
+		c.flip(damaged, dataPointer)
+		c.awaitLog(damaged, degraded)
+		c.must(lagging.Start(c.ctx))
+		c.elapse(10 * time.Second)
+		c.checkKept(down)
+		for i := range 20 { // the snapshots that the damaged leader withholds do not disturb the system shard
+			ctx, cancel := context.WithTimeout(c.ctx, 200*time.Millisecond)
+			_, err := c.client.ProtectNamespace(ctx, "default", i%2 == 0)
+			cancel()
+			c.must(err)
+			c.elapse(500 * time.Millisecond)
+		}
+		c.start(down)
+		c.awaitLog(damaged, "was rebuilt")
+	})
 }
 
 // A replica that cannot run is rebuilt from the only other one. Promise S7
