@@ -155,15 +155,8 @@ func TestForceRejectsASurvivorThatIsBehind(t *testing.T) {
 	ahead.wantValue("k", "v", cluster.ReadOptions{})
 }
 
-// A peer that waits for the rebuild of its log has no vote, but its state may be ahead. Promise D1
-func TestForceBesideADamagedSurvivor(t *testing.T) {
-	testtier.Slow(t)
-	r := newRig(t, 3)
-	damaged, forced := r.nodes[0], r.nodes[1]
-	damaged.put("k", "v")
-	for _, n := range r.nodes {
-		n.kill()
-	}
+// startWithoutLog deletes the log of a stopped node, and returns when the node waits for its rebuild.
+func startWithoutLog(t *testing.T, damaged *node) {
 	damaged.spoil(t, "raft", os.RemoveAll)
 	listener, err := net.Listen("tcp", damaged.address)
 	if err != nil {
@@ -177,6 +170,38 @@ func TestForceBesideADamagedSurvivor(t *testing.T) {
 	t.Cleanup(starting.Wait)
 	starting.Go(func() { _, _ = cluster.Start(t.Context(), config) }) // it fails when the test ends
 	<-waiting.Done()
+}
+
+// A shard is neither rescued nor dropped without the data of a node that waits for its rebuild. Promise D1
+func TestRescueBesideADamagedSurvivor(t *testing.T) {
+	testtier.Slow(t)
+	r := newPlacedRig(t, 5)
+	with, _ := r.split(shard)
+	with[0].putIn("default", "k", "v")
+	with[1].kill()
+	with[2].kill()
+	startWithoutLog(t, with[1])
+	wantParts(t, with[0].RescueNamespace(within(t), "default", new(bytes.Buffer)), "node "+with[1].config.Name+" is damaged", "--data-dir")
+	eventually(t, func() error {
+		_, err := with[0].DropShard(within(t), shard, true)
+		if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
+			return err
+		}
+		wantParts(t, err, "node "+with[1].config.Name+" is damaged")
+		return nil
+	})
+}
+
+// A peer that waits for the rebuild of its log has no vote, but its state may be ahead. Promise D1
+func TestForceBesideADamagedSurvivor(t *testing.T) {
+	testtier.Slow(t)
+	r := newRig(t, 3)
+	damaged, forced := r.nodes[0], r.nodes[1]
+	damaged.put("k", "v")
+	for _, n := range r.nodes {
+		n.kill()
+	}
+	startWithoutLog(t, damaged)
 
 	forced.config.ForceNewCluster = true
 	wantParts(t, forced.try(), "node a is running", "--accept-data-loss")

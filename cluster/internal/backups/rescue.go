@@ -26,6 +26,10 @@ func (b *Backups) RescueNamespace(ctx context.Context, name string, out io.Write
 	}
 	var best survivor
 	for _, r := range table.Row(ns.Shard).GetReplicas() {
+		if b.opts.Peers.AwaitsRebuild(ctx, r.GetNode(), ns.Shard) {
+			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %s is damaged or starting, and may have writes to shard %d that the running replicas lack: "+
+				"stop the shard's nodes, and save the namespace from all their directories with --data-dir", r.GetNode(), ns.Shard)
+		}
 		s, err := b.probe(ctx, r.GetNode(), ns)
 		if _, rejected := errors.AsType[*api.RefusedError](err); rejected {
 			return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/planner"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -133,9 +134,10 @@ func (g *Governor) Drop(ctx context.Context, shard uint64, lost bool) ([]string,
 	return result.GetNamespaces(), err
 }
 
-// checkLost rejects a shard of which a quorum responds, even if it is between two leaders.
+// checkLost rejects a shard of which a quorum responds, even if it is between two leaders, or that a starting node may still have.
 func (g *Governor) checkLost(ctx context.Context, row *logv1.Shard) error {
 	var running atomic.Int64
+	var resuming atomic.Pointer[logv1.Replica]
 	var asking sync.WaitGroup
 	voters := 0
 	for _, r := range row.GetReplicas() {
@@ -146,11 +148,17 @@ func (g *Governor) checkLost(ctx context.Context, row *logv1.Shard) error {
 		asking.Go(func() {
 			if _, err := g.Peers.Applied(ctx, r.GetNode(), row.GetId()); err == nil {
 				running.Add(1)
+			} else if peers.Resuming(err) {
+				resuming.Store(r)
 			}
 		})
 	}
 	if asking.Wait(); int(running.Load()) > voters/2 || g.Locator.Leader(row.GetId()).Known {
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "shard %d still has a quorum or a leader, so it is not lost; see `conclave shard list`", row.GetId())
+	}
+	if r := resuming.Load(); r != nil {
+		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %s is damaged or starting, and may have the latest writes to shard %d: "+
+			"stop it, and save them with `conclave snapshot save --data-dir` first", r.GetNode(), row.GetId())
 	}
 	return ctx.Err()
 }

@@ -83,3 +83,14 @@ func (p *Pool) Applied(ctx context.Context, name string, shard uint64) (uint64, 
 	}
 	return 0, api.ErrNoShard
 }
+
+// AwaitsRebuild reports whether a member has data of a shard that it cannot serve now, because it is starting or
+// has quarantined it. The member may be this node.
+func (p *Pool) AwaitsRebuild(ctx context.Context, name string, shard uint64) bool {
+	if name == p.client.id.Name {
+		r, ok := p.replicas.Replica(shard)
+		return ok && r.Quarantined() != nil
+	}
+	_, status, err := p.Describe(ctx, name)
+	return Resuming(err) || Quarantined(status, shard) && ShardOf(status, shard) == nil
+}
