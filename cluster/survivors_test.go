@@ -136,6 +136,38 @@ func TestRescueCombinesStateAndLog(t *testing.T) {
 	wantParts(t, warnings, "is damaged", "the state in "+behind.config.Dir+" and the log in "+damaged.config.Dir)
 }
 
+// Damage in one namespace does not keep another of its shard from being saved. Promise S7
+func TestRescueOfASparedNamespace(t *testing.T) {
+	testtier.Slow(t)
+	r := newRig(t, 1, func(c *cluster.Config) { c.DataShards = 1 })
+	n := r.nodes[0]
+	if _, err := n.CreateNamespace(within(t), "blue"); err != nil {
+		t.Fatal(err)
+	}
+	n.putRandom()
+	n.putIn("blue", "k", "v")
+	n.stop()
+	n.spoil(t, fmt.Sprintf("sm/%d-*/db-*/*.blob", shard), flipMiddle)
+
+	var stopped, running bytes.Buffer
+	save := func(name string) error {
+		return cluster.Rescue(within(t), n.config, cluster.RescueRequest{Dirs: []string{n.config.Dir}, Namespace: name}, &stopped)
+	}
+	wantParts(t, save("default"), "with an intact state")
+	if err := save("blue"); err != nil {
+		t.Fatal(err)
+	}
+	r.startAll(n)
+	if err := n.RescueNamespace(within(t), "blue", &running); err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range [][]byte{stopped.Bytes(), running.Bytes()} {
+		if saved := listed(t, file)[0]; saved.Keys != 1 {
+			t.Errorf("the file has %+v", saved)
+		}
+	}
+}
+
 // Promise D1.
 func TestForceRejectsASurvivorThatIsBehind(t *testing.T) {
 	testtier.Slow(t)

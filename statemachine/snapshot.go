@@ -95,6 +95,21 @@ func (m *Machine) SaveNamespace(token any, namespace uint32, from int64, out io.
 	})
 }
 
+// SaveOnly is SaveSnapshot with only the shard's own records and those of one namespace. It does not read the
+// others, which may be damaged.
+func (m *Machine) SaveOnly(token any, namespace uint32, out io.Writer, stop <-chan struct{}) error {
+	return m.save(token, out, stop, func(view *store.View, add func(key, value []byte) bool) {
+		more := true
+		for _, ns := range []keys.Namespace{keys.Shard, keys.Namespace(namespace)} {
+			prefix := keys.NamespacePrefix(ns)
+			view.Walk(prefix, keys.After(prefix), func(key, value []byte) bool {
+				more = more && add(key, value)
+				return more
+			})
+		}
+	})
+}
+
 // save writes the records that walk adds, in key order.
 func (m *Machine) save(token any, out io.Writer, stop <-chan struct{}, walk func(*store.View, func(key, value []byte) bool)) (err error) {
 	p := token.(*prepared)

@@ -59,7 +59,7 @@ func (r *remains) close() (err error) {
 		r.logs.Close()
 	}
 	for _, s := range r.shards {
-		if closeErr := s.Close(); s.stateDamage == nil {
+		if closeErr := s.Close(); s.stateDamage == nil && s.only == 0 {
 			err = errors.Join(err, closeErr)
 		}
 	}

@@ -69,6 +69,11 @@ func Rescue(ctx context.Context, opts Options, req RescueRequest, program string
 		}
 		header.Shards = []uint64{last.namespaces[i].GetShardId()}
 		header.Namespace = backup.NamespaceOf(last.namespaces[i], last.protected)
+		for _, r := range all {
+			if err := r.shards[header.Shards[0]].narrow(ctx, header.Namespace.ID); err != nil {
+				return err
+			}
+		}
 	}
 	sources, err := findSources(all, last, header.Shards...)
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/internal/fileutil"
-	"github.com/conclavehq/conclave/internal/keys"
 )
 
 // RescueRunning writes the state of a namespace as of the end of a running replica's log. Like Rescue,
@@ -32,11 +31,9 @@ func RescueRunning(ctx context.Context, opts *Options, r *replica.Replica, names
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	err = backup.Pipe(func(isolated io.Writer) error {
-		return backup.Pipe(
-			func(shard io.Writer) error { return r.SaveApplied(ctx, shard) },
-			func(shard io.Reader) error { return backup.Isolate(isolated, shard, keys.Namespace(namespace)) })
-	}, func(isolated io.Reader) error { return s.fill(ctx, opts, r.Shard(), isolated) })
+	err = backup.Pipe(
+		func(isolated io.Writer) error { return r.SaveIsolated(ctx, namespace, isolated) },
+		func(isolated io.Reader) error { return s.fill(ctx, opts, r.Shard(), isolated) })
 	if err != nil {
 		return err
 	}

@@ -101,7 +101,7 @@ func (s *source) origin(ctx context.Context) (origin, error) {
 		return origin{}, err
 	}
 	state, w := io.Pipe()
-	go func() { _ = w.CloseWithError(s.state.SaveSnapshot(token, w, ctx.Done())) }()
+	go func() { _ = w.CloseWithError(s.state.save(ctx, token, w)) }()
 	term := s.end.Term
 	if s.log.log != nil {
 		term = max(term, s.log.log.Term)

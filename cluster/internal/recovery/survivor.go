@@ -21,6 +21,8 @@ type survivor struct {
 	log *replica.StoppedLog
 	// A state with damage is never used. A log with damage is used as far as it can be read.
 	stateDamage, logDamage error
+	// only is the namespace to which the state is narrowed, or 0.
+	only uint32
 }
 
 // openState opens the state, and reads all of its records. Damage is not an error. Call Close even if it fails.
@@ -67,7 +69,25 @@ func (r *survivor) readState(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.SaveSnapshot(token, io.Discard, ctx.Done())
+	return r.save(ctx, token, io.Discard)
+}
+
+// narrow opens a damaged state again for one namespace, which the damage may have spared. r may be nil.
+func (r *survivor) narrow(ctx context.Context, namespace uint32) error {
+	if r == nil || r.stateDamage == nil {
+		return nil
+	}
+	_ = r.Close() // it may report the damage again
+	r.only = namespace
+	return r.openState(ctx, 1)
+}
+
+// save writes a prepared snapshot of the state.
+func (r *survivor) save(ctx context.Context, token any, out io.Writer) error {
+	if r.only != 0 {
+		return replica.SaveIsolated(ctx, r.Machine, token, r.only, out)
+	}
+	return r.SaveSnapshot(token, out, ctx.Done())
 }
 
 // stateProblem describes stateDamage.

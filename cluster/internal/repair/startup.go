@@ -40,7 +40,7 @@ const tolerateAfter = time.Second
 
 // rescueAdvice names the command that saves the data of a node that cannot start.
 func (l *Local) rescueAdvice() string {
-	return fmt.Sprintf("save what is intact with `conclave snapshot save --data-dir %s FILE --all` (after damage to a state, with --namespace for each namespace of the other shards), "+
+	return fmt.Sprintf("save what is intact with `conclave snapshot save --data-dir %s FILE --all` (after damage to a state, with --namespace for each namespace instead), "+
 		"and restore that file or a backup with `conclave snapshot restore FILE --data-dir NEW_DIR`", l.Dir)
 }
 

@@ -6,6 +6,9 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/raftpb"
+
+	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/keys"
 )
 
 // The methods in this file read a serving replica without a quorum.
@@ -20,4 +23,26 @@ func (r *Replica) LogEntries(from, to, maxBytes uint64) ([]raftpb.Entry, error) 
 // SaveApplied writes a snapshot of what the replica has applied, which may be stale.
 func (r *Replica) SaveApplied(ctx context.Context, out io.Writer) error {
 	return r.saveApplied(ctx, out, func(token any, out io.Writer) error { return r.machine.Machine.SaveSnapshot(token, out, ctx.Done()) })
+}
+
+// SaveIsolated is SaveApplied with all namespaces but one dropped.
+func (r *Replica) SaveIsolated(ctx context.Context, namespace uint32, out io.Writer) error {
+	return r.saveApplied(ctx, out, func(token any, out io.Writer) error {
+		return SaveIsolated(ctx, r.machine.Machine, token, namespace, out)
+	})
+}
+
+// partialMachine is a Machine that can skip namespaces. The method is not in Machine because that interface is released.
+type partialMachine interface {
+	SaveOnly(token any, namespace uint32, out io.Writer, stop <-chan struct{}) error
+}
+
+// SaveIsolated writes a prepared snapshot with all namespaces but one dropped. The shard's log can continue it.
+func SaveIsolated(ctx context.Context, m Machine, token any, namespace uint32, out io.Writer) error {
+	return backup.Pipe(func(state io.Writer) error {
+		if partial, ok := m.(partialMachine); ok {
+			return partial.SaveOnly(token, namespace, state, ctx.Done())
+		}
+		return m.SaveSnapshot(token, state, ctx.Done())
+	}, func(state io.Reader) error { return backup.Isolate(out, state, keys.Namespace(namespace)) })
 }
