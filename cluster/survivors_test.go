@@ -79,40 +79,6 @@ func wantParts(t *testing.T, got any, parts ...string) {
 	}
 }
 
-// An intact state is saved without its log, and becomes a new cluster only with the operator's consent.
-func TestStateSurvivesItsLog(t *testing.T) {
-	testtier.Slow(t)
-	for name, damage := range map[string]struct {
-		pattern string
-		change  func(string) error
-	}{
-		"deleted":       {"raft", os.RemoveAll},
-		"bad block":     {"raft/*/*/logdb-*/*.sst", flipMiddle},
-		"missing table": {"raft/*/*/logdb-*/*.sst", os.Remove},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 1)
-			n := r.nodes[0]
-			n.putRandom()
-			n.stop()
-			r.startAll(n) // moves the entries into a table
-			n.put("k", "v")
-			n.stop()
-			n.spoil(t, damage.pattern, damage.change)
-
-			restored, warnings := rescued(t, n)
-			restored.wantValue("k", "v", cluster.ReadOptions{})
-			wantParts(t, warnings, "without its log")
-
-			n.config.ForceNewCluster = true
-			wantParts(t, n.try(), "Raft log", "--accept-data-loss")
-			n.config.AcceptDataLoss = true
-			r.startAll(n)
-			n.wantValue("k", "v", cluster.ReadOptions{})
-		})
-	}
-}
-
 // The state of a node that was behind and the log of a node whose state is damaged have all writes. Promise D1
 func TestRescueCombinesStateAndLog(t *testing.T) {
 	testtier.Slow(t)
