@@ -182,8 +182,8 @@ func (r *Reader) Leases(counts bool, visit func(*queryv1.LeaseInfo)) bool {
 	}, (*queryv1.LeaseInfo).GetLeaseId, visit)
 }
 
-func (r *Reader) countLeases() int64 {
-	return r.Ask(&queryv1.Query{Body: &queryv1.Query_CountLeases{CountLeases: &queryv1.CountLeases{}}}).GetCountLeases().GetLeases()
+func (r *Reader) countLeases() *queryv1.CountLeasesResult {
+	return r.Ask(&queryv1.Query{Body: &queryv1.Query_CountLeases{CountLeases: &queryv1.CountLeases{}}}).GetCountLeases()
 }
 
 func (r *Reader) countKeys() int64 {

@@ -15,6 +15,8 @@ type Namespace struct {
 	Leases, Locks, LockWaiters int64
 	// LongestBlocking is the longest hold of a lock that has waiters.
 	LongestHold, LongestBlocking time.Duration
+	// Disconnected counts the sessions in the grace period of release_on_disconnect.
+	Disconnected int64
 }
 
 // Plus returns the row for both.
@@ -22,6 +24,7 @@ func (a Namespace) Plus(b Namespace) Namespace {
 	return Namespace{
 		Leases: a.Leases + b.Leases, Locks: a.Locks + b.Locks, LockWaiters: a.LockWaiters + b.LockWaiters,
 		LongestHold: max(a.LongestHold, b.LongestHold), LongestBlocking: max(a.LongestBlocking, b.LongestBlocking),
+		Disconnected: a.Disconnected + b.Disconnected,
 	}
 }
 

@@ -165,7 +165,8 @@ func (s *Sampler) sample(ctx context.Context, now time.Time) error {
 
 // read adds a namespace to a sample.
 func (s *Sampler) read(r *Reader, to *Sample, key Key, idle time.Duration) {
-	now, row := to.Taken, Namespace{Leases: r.countLeases()}
+	leases := r.countLeases()
+	now, row := to.Taken, Namespace{Leases: leases.GetLeases(), Disconnected: leases.GetDisconnected()}
 	r.Mutexes(func(m *queryv1.MutexInfo) { row = row.Plus(lockRow(m, now)) })
 	if r.err == nil {
 		to.Namespaces.add(key, row)

@@ -26,6 +26,8 @@ var (
 
 	leasesDesc          = namespaceDesc("leases", "Leases, including sessions.")
 	sessionsExpiredDesc = namespaceDesc("sessions_expired_total", "Leases that expired instead of being revoked, except those that were only a TTL for keys.")
+	disconnectedDesc    = namespaceDesc("sessions_disconnected", "Sessions that are in the grace period of release_on_disconnect.")
+	disconnectEndsDesc  = namespaceDesc("sessions_expired_on_disconnect_total", "Expired sessions that were disconnected; see release_on_disconnect.")
 	holdsLostDesc       = namespaceDesc("holds_lost_total", "Grants (lock, election, claim, barrier or partitions) that expired, or were broken by someone other than their holder.", "kind", "cause")
 	locksDesc           = namespaceDesc("locks_held", "Locks that have a holder.")
 	lockWaitersDesc     = namespaceDesc("lock_waiters", "Waiters of all locks.")
@@ -74,6 +76,7 @@ func (m recipeMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for key, n := range m.sample.Namespaces {
 		s := series{metrics, []string{key.Namespace}}
 		s.gauge(leasesDesc, n.Leases)
+		s.gauge(disconnectedDesc, n.Disconnected)
 		s.gauge(locksDesc, n.Locks)
 		s.gauge(lockWaitersDesc, n.LockWaiters)
 		s.seconds(longestHoldDesc, n.LongestHold)
@@ -82,6 +85,7 @@ func (m recipeMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for key, l := range m.sample.Losses {
 		s := series{metrics, []string{key.Namespace}}
 		s.counter(sessionsExpiredDesc, l.Sessions)
+		s.counter(disconnectEndsDesc, l.Disconnected)
 		for kind, label := range grantKinds {
 			s.counter(holdsLostDesc, l.Expired[kind], label, "expired")
 			s.counter(holdsLostDesc, l.Broken[kind], label, "broken")

@@ -23,6 +23,7 @@ func (n *Node) Kill() {
 	n.stopOnce.Do(func() {
 		now, cancel := context.WithTimeout(context.Background(), 0)
 		defer cancel()
+		_ = n.api.Shutdown(now) // so that the presence streams that end now are not reported
 		_ = n.http.Close()
 		_ = n.api.Shutdown(now) // before Drain would say farewell
 		n.cluster.Kill()

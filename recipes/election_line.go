@@ -102,7 +102,7 @@ func loseTerm(tx Tx, p possession, end sessionEnd) {
 	if e.LeaseId != end.leaseID {
 		panic(fmt.Sprintf("recipes: lease %d owns the term of election %q, which lease %d leads", end.leaseID, p.name, e.LeaseId))
 	}
-	emitLostTerm(tx, p.name, e, end.cause, "", "")
+	emitLostTerm(tx, p.name, e, end.cause, end.reason(), "")
 	endTerm(tx, p.name, e, firstCandidate(tx, p.name, e))
 }
 

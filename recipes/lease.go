@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
@@ -41,8 +42,8 @@ func GrantLease(tx Tx, cmd *logv1.GrantLease) (*logv1.GrantLeaseResult, *logv1.R
 	return &logv1.GrantLeaseResult{LeaseId: leaseID, TtlMs: ttl}, nil
 }
 
-// RenewLease moves a lease's deadline to a full TTL from now. It writes only the
-// deadline, because renewals are the most frequent commands.
+// RenewLease moves a lease's deadline to a full TTL from now. Unless it attaches a presence stream, it
+// writes only the deadline, because renewals are the most frequent commands.
 func RenewLease(tx Tx, cmd *logv1.RenewLease) (*logv1.RenewLeaseResult, *logv1.Refusal) {
 	leaseID := cmd.GetLeaseId()
 	term, alive := liveTerm(tx, leaseID)
@@ -54,6 +55,14 @@ func RenewLease(tx Tx, cmd *logv1.RenewLease) (*logv1.RenewLeaseResult, *logv1.R
 	}
 	var rec storagev1.LeaseRecord
 	load(tx, leaseKey(tx, leaseID), &rec)
+	if cmd.GetAttach() != nil {
+		if refusal := attach(&rec, cmd); refusal != nil {
+			return nil, refusal
+		}
+		save(tx, leaseKey(tx, leaseID), &rec)
+	} else if disconnected(&rec) { // a crashed client's last renewal may arrive late
+		return &logv1.RenewLeaseResult{Disconnected: true}, nil
+	}
 	if caller := tx.Caller().User; rec.Owner == 0 && caller != 0 {
 		rec.Owner = caller // from before there were users: whoever keeps it alive has it
 		save(tx, leaseKey(tx, leaseID), &rec)
@@ -86,7 +95,8 @@ func RevokeLease(tx Tx, cmd *logv1.RevokeLease) (*logv1.RevokeLeaseResult, *logv
 // expireLeases ends the leases whose timers are due, unless they were renewed (promise
 // T4), and returns them. All their waits end before the first of their holds, so that
 // the search for the next in line does not have to skip them one by one.
-func expireLeases(tx Tx, timers []dueTimer) (ended, keyTTLs []int64) {
+func expireLeases(tx Tx, timers []dueTimer) *logv1.ExpireTimersResult {
+	var ended, keyTTLs, gone []int64
 	for _, timer := range timers {
 		leaseID, _, err := keys.ReadI64(timer.columns)
 		if err != nil {
@@ -95,29 +105,37 @@ func expireLeases(tx Tx, timers []dueTimer) (ended, keyTTLs []int64) {
 		tx.Delete(timer.key)
 		if term, found := loadDeadline(tx, leaseID); found && term.deadline <= tx.Clock() {
 			ended = append(ended, leaseID)
-			if since(tx, format8) && isKeyTTL(tx, leaseID) {
+			if since(tx, format8) && isKeyTTL(tx, leaseID, loadLease(tx, leaseID)) {
 				keyTTLs = append(keyTTLs, leaseID)
 			}
 		}
 	}
-	sessions := make([]bool, len(ended))
+	ends := make([]leaseEnd, len(ended))
 	for i, leaseID := range ended {
-		sessions[i] = !isKeyTTL(tx, leaseID)
+		lease := loadLease(tx, leaseID)
+		ends[i] = leaseEnd{event: "expired", session: causeExpired, sessionExpired: !isKeyTTL(tx, leaseID, lease)}
+		if disconnected(lease) {
+			ends[i].disconnected, ends[i].reason, gone = true, leases.Disconnected, append(gone, leaseID)
+		}
 		if !endsInSteps(tx, leaseID) {
 			dropWaits(tx, leaseID, causeExpired)
 		}
 	}
 	for i, leaseID := range ended {
-		endLease(tx, leaseID, leaseEnd{event: "expired", session: causeExpired, sessionExpired: sessions[i]})
+		endLease(tx, leaseID, ends[i])
 	}
-	return ended, keyTTLs
+	return &logv1.ExpireTimersResult{ExpiredLeaseIds: ended, KeyTtlLeaseIds: keyTTLs, DisconnectedLeaseIds: gone}
+}
+
+func loadLease(r Reader, leaseID int64) *storagev1.LeaseRecord {
+	lease := &storagev1.LeaseRecord{}
+	load(r, leaseKey(r, leaseID), lease)
+	return lease
 }
 
 // isKeyTTL reports whether a lease serves only as a TTL for keys, and not as a session.
-func isKeyTTL(r Reader, leaseID int64) bool {
-	var lease storagev1.LeaseRecord
-	load(r, leaseKey(r, leaseID), &lease)
-	return lease.GetCard().GetIdentity() == "" && len(ownedBy(r, leaseID, 1)) == 0
+func isKeyTTL(r Reader, leaseID int64, lease *storagev1.LeaseRecord) bool {
+	return lease.GetPresence() == nil && lease.GetCard().GetIdentity() == "" && len(ownedBy(r, leaseID, 1)) == 0
 }
 
 // leaseEnd describes how a lease ends.
@@ -127,7 +145,7 @@ type leaseEnd struct {
 	reason  string
 	clean   bool
 
-	sessionExpired bool // as in the LeaseEvent
+	sessionExpired, disconnected bool // as in the LeaseEvent
 }
 
 // endLease removes a lease, releases everything that its session owns and deletes the
@@ -146,10 +164,10 @@ func endLease(tx Tx, leaseID int64, end leaseEnd) int64 {
 	case endsInSteps(tx, leaseID):
 		releaseAll = beginCleanup
 	}
-	released := releaseAll(tx, sessionEnd{leaseID: leaseID, cause: end.session, clean: end.clean})
+	released := releaseAll(tx, sessionEnd{leaseID: leaseID, cause: end.session, clean: end.clean, disconnected: end.disconnected})
 	released += deleteAttached(tx, leaseID)
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Lease{Lease: &queryv1.LeaseEvent{
-		LeaseId: leaseID, Cause: end.event, Reason: end.reason, SessionExpired: end.sessionExpired,
+		LeaseId: leaseID, Cause: end.event, Reason: end.reason, SessionExpired: end.sessionExpired, Disconnected: end.disconnected,
 	}}})
 	return released
 }
@@ -222,11 +240,15 @@ func ListLeases(r Reader, q *queryv1.ListLeases) (*queryv1.ListLeasesResult, *lo
 	return result, nil
 }
 
-// CountLeases returns the number of leases.
+// CountLeases returns the number of leases, and of the disconnected sessions among them.
 func CountLeases(r Reader, _ *queryv1.CountLeases) (*queryv1.CountLeasesResult, *logv1.Refusal) {
 	prefix, result := keys.Prefix(r.Namespace(), keys.Lease), &queryv1.CountLeasesResult{}
-	r.Scan(prefix, keys.After(prefix), func(_, _ []byte) bool {
+	r.Scan(prefix, keys.After(prefix), func(key, value []byte) bool {
 		result.Leases++
+		var lease storagev1.LeaseRecord
+		if decode(key, value, &lease); disconnected(&lease) {
+			result.Disconnected++
+		}
 		return true
 	})
 	return result, nil
@@ -241,6 +263,9 @@ func leaseInfo(r Reader, leaseID int64, owns bool) *queryv1.LeaseInfo {
 		RemainingMs: expiresIn(r, leaseID),
 		Card:        rec.GetCard(),
 		Owner:       rec.GetOwner(),
+
+		GraceMs:      rec.GetPresence().GetGraceMs(),
+		Disconnected: disconnected(&rec),
 	}
 	if !owns {
 		return info

@@ -23,6 +23,8 @@ const (
 	endingClosed  = 1
 	// endingLingers is for a session that a restore has ended; see linger.
 	endingLingers = 2
+	// endingDisconnected is endingExpired for a session that was disconnected.
+	endingDisconnected = 3
 )
 
 // cleanupOrder is the order of the steps: exclusive holds first. Shares and claims follow the waits,
@@ -47,7 +49,7 @@ func endingOf(r Reader, leaseID int64) (end sessionEnd, ending bool) {
 	if bytes.Equal(mark, []byte{endingClosed}) {
 		return sessionEnd{leaseID: leaseID, cause: causeClosed, clean: true}, true
 	}
-	return sessionEnd{leaseID: leaseID, cause: causeExpired}, mark != nil
+	return sessionEnd{leaseID: leaseID, cause: causeExpired, disconnected: bytes.Equal(mark, []byte{endingDisconnected})}, mark != nil
 }
 
 // endsInSteps reports whether a session owns too much to release it in one commit.
@@ -61,6 +63,8 @@ func beginCleanup(tx Tx, end sessionEnd) int64 {
 	mark := byte(endingExpired)
 	if end.clean {
 		mark = endingClosed
+	} else if end.disconnected {
+		mark = endingDisconnected
 	}
 	tx.NextRevision() // its guards fail from here on
 	tx.Set(endingKey(tx, end.leaseID), []byte{mark})

@@ -191,7 +191,7 @@ func loseMutex(tx Tx, p possession, end sessionEnd) {
 	if m.LeaseId != end.leaseID {
 		panic(fmt.Sprintf("recipes: lease %d owns mutex %q, which lease %d holds", end.leaseID, p.name, m.LeaseId))
 	}
-	emitLostMutex(tx, p.name, mutexHold(tx, m), end.cause, "", "")
+	emitLostMutex(tx, p.name, mutexHold(tx, m), end.cause, end.reason(), "")
 	endHold(tx, p.name, m, end.clean)
 }
 

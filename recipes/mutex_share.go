@@ -109,7 +109,7 @@ func loseShare(tx Tx, p possession, end sessionEnd) {
 	if share.GetLeaseId() != end.leaseID {
 		panic(fmt.Sprintf("recipes: lease %d owns slot %d of mutex %q, which lease %d holds", end.leaseID, p.slot, p.name, share.GetLeaseId()))
 	}
-	emitLostMutex(tx, p.name, shareHold(tx, p.slot, share), end.cause, "", "")
+	emitLostMutex(tx, p.name, shareHold(tx, p.slot, share), end.cause, end.reason(), "")
 	freeShare(tx, p.name, m, p.slot, share, end.clean)
 	handOn(tx, handOver(tx, p.name, m)...)
 }

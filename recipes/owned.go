@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -79,6 +80,16 @@ type sessionEnd struct {
 	leaseID int64
 	cause   string // causeExpired or causeClosed
 	clean   bool   // without lock-delays
+
+	disconnected bool // it expired while its presence streams were closed
+}
+
+// reason returns the reason in the events of the session's losses.
+func (end sessionEnd) reason() string {
+	if end.disconnected {
+		return leases.Disconnected
+	}
+	return ""
 }
 
 // The causes of a session's end.

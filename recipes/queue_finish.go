@@ -101,7 +101,7 @@ func loseClaim(tx Tx, p possession, end sessionEnd) {
 		return
 	}
 	q := open(tx, p.name)
-	emitLostClaim(tx, p.name, j, end.cause, "")
+	emitLostClaim(tx, p.name, j, end.cause, end.reason())
 	q.fail(j, failure{outcome: attemptLost, reason: end.cause}, 0)
 	q.close()
 }

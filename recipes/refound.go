@@ -77,6 +77,10 @@ func refoundLeases(tx Tx, cmd *logv1.Refound) (due int64) {
 		tx.Delete(leaseTimerKey(tx, term.deadline, leaseID))
 		var rec storagev1.LeaseRecord
 		load(tx, leaseKey(tx, leaseID), &rec)
+		if rec.Presence != nil { // no node of this cluster serves its streams
+			rec.Presence = nil
+			save(tx, leaseKey(tx, leaseID), &rec)
+		}
 		term.deadline = tx.Clock() + Clock(rec.GetTtlMs())
 		if cmd.GetEndSessions() && len(ownedBy(tx, leaseID, 1)) > 0 {
 			if cmd.GetLinger() {

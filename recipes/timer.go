@@ -131,7 +131,7 @@ func ExpireTimers(tx Tx, cmd *logv1.ExpireTimers) (*logv1.ExpireTimersResult, *l
 	if bounded {
 		leases, work = affordableLeases(tx, leases)
 	}
-	expired, keyTTLs := expireLeases(tx, leases)
+	result := expireLeases(tx, leases)
 	fired := len(leases)
 	for _, timer := range dueTimers(tx, keys.Timer, limit-len(leases)) {
 		if bounded && work >= stepWork {
@@ -146,13 +146,8 @@ func ExpireTimers(tx Tx, cmd *logv1.ExpireTimers) (*logv1.ExpireTimersResult, *l
 		work += fireCounted(tx, timer)
 	}
 	due, found := NextDue(tx)
-	return &logv1.ExpireTimersResult{
-		Fired: int32(fired),
-		More:  found && due <= tx.Clock(),
-
-		ExpiredLeaseIds: expired,
-		KeyTtlLeaseIds:  keyTTLs,
-	}, nil
+	result.Fired, result.More = int32(fired), found && due <= tx.Clock()
+	return result, nil
 }
 
 // fire runs the rule that a timer belongs to.

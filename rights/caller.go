@@ -69,7 +69,7 @@ func (t *table) who(ctx context.Context) (*user, *logv1.Refusal) {
 	return nil, notLoggedIn()
 }
 
-// theNode reads on its own behalf.
+// theNode acts on its own behalf.
 var theNode = &user{root: true}
 
 func notLoggedIn() *logv1.Refusal {

@@ -136,7 +136,7 @@ var singleRights = []logv1.Right{logv1.Right_RIGHT_READ, logv1.Right_RIGHT_WRITE
 func (u *user) may(namespace uint32, need entry.Need) bool {
 	switch {
 	case need.Right&logv1.Right_RIGHT_NOBODY != 0:
-		return false
+		return u == theNode
 	case u.root:
 		return true
 	case need.Right == logv1.Right_RIGHT_USER:

@@ -13,6 +13,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/edge"
+	"github.com/conclavehq/conclave/rpc/internal/presence"
 	"github.com/conclavehq/conclave/rpc/leaders"
 	"github.com/conclavehq/conclave/rpc/translate"
 )
@@ -31,6 +32,9 @@ type core struct {
 	// clusterID does not change while the node runs.
 	clusterID uint64
 	now       func() time.Time
+
+	presence    *presence.Reporter
+	attachments attachments
 }
 
 // whileLed returns a context that is also done once a shard has had no leader for long.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/listener"
 )
 
 // HTTPServer returns an http.Server for a Server's handler: HTTP/1.1 for curl and
@@ -18,7 +20,7 @@ func HTTPServer(handler http.Handler) *http.Server {
 	protocols.SetUnencryptedHTTP2(true)
 	return &http.Server{
 		Handler:           restoreTLS(patient(handler)),
-		ConnContext:       rememberTLS,
+		ConnContext:       rememberConnection,
 		Protocols:         protocols,
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       2 * time.Minute,
@@ -34,7 +36,21 @@ func HTTPServer(handler http.Handler) *http.Server {
 	}
 }
 
-type tlsStateKey struct{}
+type (
+	connectionKey struct{}
+	tlsStateKey   struct{}
+)
+
+// rememberConnection gives the requests of a connection what connectionOf and restoreTLS need.
+func rememberConnection(ctx context.Context, conn net.Conn) context.Context {
+	return rememberTLS(context.WithValue(ctx, connectionKey{}, listener.TrackedUnder(conn)), conn)
+}
+
+// connectionOf returns a request's connection, or nil if its listener is not a node's.
+func connectionOf(ctx context.Context) *listener.Tracked {
+	conn, _ := ctx.Value(connectionKey{}).(*listener.Tracked)
+	return conn
+}
 
 // rememberTLS records the TLS state of a connection that the etcd port has wrapped. net/http
 // takes such a connection for an unencrypted one.

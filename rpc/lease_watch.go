@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -12,38 +13,71 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// watchLease sends what a session loses, and ends with the session.
-func (s *core) watchLease(ctx context.Context, req *conclavev1.WatchLeaseRequest, send func(*conclavev1.WatchLeaseResponse) error) error {
-	where, err := s.cluster.Namespace(ctx, req.GetNamespace())
+// leaseWatch is one call of WatchLease.
+type leaseWatch struct {
+	*core
+	where   cluster.Namespace
+	leaseID int64
+	events  *feed.Subscription
+	stream  sender[*conclavev1.WatchLeaseResponse]
+	// heartbeat is the interval between the confirmations of a presence stream, and 0 for other streams.
+	heartbeat  time.Duration
+	sendFailed bool
+}
+
+// WatchLease sends what a session loses, and ends with the session.
+func (h leaseHandler) WatchLease(ctx context.Context, req *conclavev1.WatchLeaseRequest, stream sender[*conclavev1.WatchLeaseResponse]) error {
+	err := asked(req, func(c *check) {
+		c.lease("lease_id", req.GetLeaseId())
+		c.presence(req.GetPresence())
+	})
 	if err != nil {
+		return err
+	}
+	w := leaseWatch{core: h.core, leaseID: req.GetLeaseId(), stream: stream}
+	if w.where, err = h.cluster.Namespace(ctx, req.GetNamespace()); err != nil {
 		return apierror.Unanswered(ctx, err)
 	}
-	ctx, done := s.whileLed(ctx, where.Shard)
+	if h.avoided(req.GetPresence()) {
+		return w.send(&conclavev1.WatchLeaseResponse{Avoided: true})
+	}
+	ctx, done := h.whileLed(ctx, w.where.Shard)
 	defer done()
-	sub, err := s.cluster.Subscribe(ctx, where.Shard, feed.Lease(where.ID, req.GetLeaseId()))
-	if err != nil {
+	if w.events, err = h.cluster.Subscribe(ctx, w.where.Shard, feed.Lease(w.where.ID, w.leaseID)); err != nil {
 		return apierror.Unanswered(ctx, err)
 	}
-	defer sub.Close()
-	if _, err := s.leaseRevision(ctx, where, req.GetLeaseId(), linearizable); err != nil {
+	defer w.events.Close()
+	if req.GetPresence() != nil {
+		return w.servePresence(ctx, req.GetPresence())
+	}
+	return w.serveLosses(ctx)
+}
+
+// serveLosses serves a stream that is not attached.
+func (w *leaseWatch) serveLosses(ctx context.Context) error {
+	if _, err := w.leaseRevision(ctx, w.where, w.leaseID, linearizable); err != nil {
 		return err
 	}
 	// From here on, the caller will hear of every loss.
-	if err := send(&conclavev1.WatchLeaseResponse{}); err != nil {
+	if err := w.send(&conclavev1.WatchLeaseResponse{}); err != nil {
 		return err
 	}
+	return w.follow(ctx)
+}
 
+// follow sends the session's losses. It returns nil only when the session has ended.
+func (w *leaseWatch) follow(ctx context.Context) error {
 	for {
-		batch, err := sub.Next(ctx)
+		batch, err := w.next(ctx)
 		if errors.Is(err, feed.ErrLagging) || errors.Is(err, feed.ErrReset) {
-			return s.missedLosses(ctx, where, req.GetLeaseId(), send)
+			return w.missedLosses(ctx, w.where, w.leaseID, w.send)
 		}
 		if err != nil {
 			return apierror.Unanswered(ctx, err)
 		}
 		lost, ended := losses(batch.Events)
 		if len(lost) > 0 {
-			if err := send(&conclavev1.WatchLeaseResponse{Lost: lost}); err != nil {
+			if err := w.send(&conclavev1.WatchLeaseResponse{Lost: lost}); err != nil {
 				return err
 			}
 		}
@@ -51,6 +85,26 @@ func (s *core) watchLease(ctx context.Context, req *conclavev1.WatchLeaseRequest
 			return nil
 		}
 	}
+}
+
+// next waits for events. If a heartbeat is due first, it sends that and returns no events.
+func (w *leaseWatch) next(ctx context.Context) (feed.Batch, error) {
+	if w.heartbeat == 0 {
+		return w.events.Next(ctx)
+	}
+	idle, cancel := context.WithTimeout(ctx, w.heartbeat)
+	defer cancel()
+	batch, err := w.events.Next(idle)
+	if errors.Is(err, context.DeadlineExceeded) && idle.Err() != nil && ctx.Err() == nil {
+		err = w.confirm()
+	}
+	return batch, err
+}
+
+func (w *leaseWatch) send(res *conclavev1.WatchLeaseResponse) error {
+	err := w.stream.Send(res)
+	w.sendFailed = err != nil
+	return err
 }
 
 // leaseRevision returns the revision at which a lease exists, or LEASE_NOT_FOUND.

@@ -39,6 +39,7 @@ func (m *Machine) commit() error {
 	m.changed.add(a.touched)
 	m.countLosses(a.events)
 	m.holds.Record(a.events)
+	m.disconnects.Record(a.events)
 	m.feed.PublishExcept(omitted, a.events, progress, a.shard.GetAppliedIndex())
 	for _, ns := range a.dropped {
 		m.feed.ResetNamespace(uint32(ns))

@@ -17,6 +17,7 @@ import (
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/statemachine/feed"
 	"github.com/conclavehq/conclave/statemachine/holds"
+	"github.com/conclavehq/conclave/statemachine/internal/disconnects"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
@@ -38,9 +39,10 @@ type Machine struct {
 	// a command has changed one.
 	old, scheduled scheduleEvents
 	// operations is for metrics, and no part of the state.
-	operations stats.Operations
-	holds      holds.History
-	changed    changedNamespaces
+	operations  stats.Operations
+	holds       holds.History
+	disconnects disconnects.History
+	changed     changedNamespaces
 	// historyEvents is how many events a watcher reads from disk in one go.
 	historyEvents int
 

@@ -55,6 +55,9 @@ func (m *Machine) countLosses(events []*queryv1.Event) {
 				continue
 			}
 			losses.Sessions = 1
+			if body.Lease.GetDisconnected() {
+				losses.Disconnected = 1
+			}
 		case *queryv1.Event_Lost:
 			switch expired, broken := recipes.LossCause(body.Lost); {
 			case expired:

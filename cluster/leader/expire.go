@@ -76,15 +76,16 @@ func (l *Leader) expireDue(ctx context.Context, expiry *duty) bool {
 	return fired > 0 || idle && l.state.Clock() >= now
 }
 
-// logExpired logs all expired sessions in one line. Leases that only gave keys a TTL are meant
+// logExpired logs the expired sessions, in one line for each cause. Leases that only gave keys a TTL are meant
 // to expire, and are left out.
 func (l *Leader) logExpired(result *logv1.ExpireTimersResult) {
-	leases := slices.DeleteFunc(slices.Clone(result.GetExpiredLeaseIds()), func(id int64) bool {
-		return slices.Contains(result.GetKeyTtlLeaseIds(), id)
-	})
-	if len(leases) == 0 {
-		return
+	log := func(leases []int64, message string) {
+		if len(leases) > 0 {
+			l.config.Log.Info().Int("count", len(leases)).Ints64("leases", leases[:min(len(leases), 10)]).Msg(message)
+		}
 	}
-	l.config.Log.Info().Int("count", len(leases)).Ints64("leases", leases[:min(len(leases), 10)]).
-		Msg("leases expired: their sessions did not renew them")
+	log(result.GetDisconnectedLeaseIds(), "leases expired: their sessions were disconnected")
+	log(slices.DeleteFunc(slices.Clone(result.GetExpiredLeaseIds()), func(id int64) bool {
+		return slices.Contains(result.GetKeyTtlLeaseIds(), id) || slices.Contains(result.GetDisconnectedLeaseIds(), id)
+	}), "leases expired: their sessions did not renew them")
 }

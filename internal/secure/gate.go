@@ -132,6 +132,9 @@ func (b *Begun) Read(into []byte) (int, error) {
 	return n, nil
 }
 
+// NetConn returns the wrapped connection.
+func (b *Begun) NetConn() net.Conn { return b.Conn }
+
 // CloseWrite ends what is sent, as net/http does before it closes a connection.
 func (b *Begun) CloseWrite() error {
 	if half, ok := b.Conn.(interface{ CloseWrite() error }); ok {

@@ -7,7 +7,8 @@ const GrantKinds = 6
 
 // Losses counts what the clients of one namespace have lost. It is a plain value.
 type Losses struct {
-	Sessions int64
+	// Sessions counts those that expired, and Disconnected those among them that were disconnected.
+	Sessions, Disconnected int64
 	// Expired and Broken count grants by LostEvent.Kind.
 	Expired, Broken [GrantKinds]int64
 }
@@ -15,6 +16,7 @@ type Losses struct {
 // Plus returns the sum of two counts.
 func (l Losses) Plus(other Losses) Losses {
 	l.Sessions += other.Sessions
+	l.Disconnected += other.Disconnected
 	for kind := range GrantKinds {
 		l.Expired[kind] += other.Expired[kind]
 		l.Broken[kind] += other.Broken[kind]

@@ -96,6 +96,7 @@ func namespaceOf(request proto.Message) string {
 // WrapStreamingHandler wraps streams.
 func (e *Edge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // nginx would hold back the messages
 		return e.Stream(ctx, conn.Spec().Procedure, func(ctx context.Context) error { return next(ctx, conn) })
 	}
 }

@@ -41,6 +41,9 @@ func (c *movedConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// NetConn returns the wrapped connection.
+func (c *movedConn) NetConn() net.Conn { return c.Conn }
+
 // TLSState returns the state for rpc.HTTPServer, or nil without TLS. It must not be called
 // ConnectionState: net/http serves only HTTP/1.1 on a wrapper with that method.
 func (c *movedConn) TLSState() *tls.ConnectionState {

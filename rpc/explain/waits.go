@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/inspect"
+	"github.com/conclavehq/conclave/internal/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -14,6 +15,7 @@ import (
 
 func (e *Explainer) mutex() {
 	g := e.Reader.Graph(e.name, e.Now)
+	defer e.lastHolder()
 	if len(g.Locks) == 0 {
 		return
 	}
@@ -33,6 +35,15 @@ func (e *Explainer) mutex() {
 	}
 	if m.GetHold() != nil {
 		e.say(0, "to force its release: {}", sentence.Command("mutex break", "--reason TEXT", e.name))
+	}
+}
+
+// lastHolder reports it if a disconnect ended the mutex's latest finished hold.
+func (e *Explainer) lastHolder() {
+	holds := e.ask(&queryv1.Query{Body: &queryv1.Query_ListHolds{ListHolds: &queryv1.ListHolds{Name: e.name}}}).GetListHolds().GetHolds()
+	if len(holds) > 0 && holds[0].GetCause() == "session expired" && holds[0].GetReason() == leases.Disconnected {
+		e.say(0, "{} lost mutex {} at {}, because its session was disconnected",
+			holds[0].GetCard(), translate.ResourceRef(logv1.Thing_THING_MUTEX, e.name), sentence.Time(holds[0].GetEndedMs()))
 	}
 }
 
@@ -114,7 +125,11 @@ func (e *Explainer) waits(depth int, leaseID int64, card *logv1.Card, mutexes []
 	for _, name := range mutexes {
 		add(target{logv1.Thing_THING_MUTEX, name})
 	}
-	for _, p := range e.session(leaseID).GetPossessions() {
+	session := e.session(leaseID)
+	if lease := session.GetLease(); lease.GetDisconnected() {
+		e.say(depth, "{} is disconnected, and its session expires in {} unless it reconnects", card, sentence.Millis(lease.GetRemainingMs()))
+	}
+	for _, p := range session.GetPossessions() {
 		if p.GetWaits() {
 			add(target{p.GetThing(), string(p.GetName())})
 		}

@@ -10,7 +10,7 @@ func Lease(l *queryv1.LeaseInfo) *conclavev1.Lease {
 	if l == nil {
 		return nil
 	}
-	return &conclavev1.Lease{
+	lease := &conclavev1.Lease{
 		LeaseId:   l.GetLeaseId(),
 		Ttl:       Duration(l.GetTtlMs()),
 		Remaining: Duration(l.GetRemainingMs()),
@@ -18,4 +18,8 @@ func Lease(l *queryv1.LeaseInfo) *conclavev1.Lease {
 		Keys:      Each(l.GetKeys(), printable),
 		Owns:      l.GetOwns(),
 	}
+	if grace := l.GetGraceMs(); grace > 0 {
+		lease.ReleaseOnDisconnect, lease.Disconnected = Duration(grace), l.GetDisconnected()
+	}
+	return lease
 }

@@ -5,7 +5,6 @@
 package connlimit
 
 import (
-	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -60,7 +59,7 @@ func (l *guardedListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		if l.limiter.open.Add(1) <= l.limiter.limit {
-			return &countedConn{Conn: rawtcp.Wrap(conn), limiter: l.limiter}, nil
+			return &countedConn{Tracked: listener.Track(rawtcp.Wrap(conn)), limiter: l.limiter}, nil
 		}
 		l.limiter.open.Add(-1)
 		l.limiter.rejected.Add(1)
@@ -72,19 +71,13 @@ func (l *guardedListener) Accept() (net.Conn, error) {
 
 // countedConn is a connection that is counted until it is closed.
 type countedConn struct {
-	net.Conn
+	*listener.Tracked
 	limiter *Limiter
 	once    sync.Once
 }
 
-// CloseWrite ends what is sent. Without it, net/http and pipelines could not let clients
-// read the last response before the connection ends.
-func (g *countedConn) CloseWrite() error {
-	if half, ok := g.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return errors.ErrUnsupported
-}
+// NetConn returns the wrapped connection.
+func (g *countedConn) NetConn() net.Conn { return g.Tracked }
 
 // Close closes the connection, and stops counting it.
 func (g *countedConn) Close() error {

@@ -351,7 +351,9 @@ type RenewLeaseResponse struct {
 	// The result of check, read after the renewal was committed.
 	Checked *GrantCheck `protobuf:"bytes,3,opt,name=checked,proto3" json:"checked,omitempty"`
 	// The namespace's revision at the renewal. A higher token was granted after it.
-	Revision      int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Both presence streams of the session are closed, so the lease was not extended, and ttl is absent.
+	Disconnected  bool `protobuf:"varint,5,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -414,6 +416,13 @@ func (x *RenewLeaseResponse) GetRevision() int64 {
 	return 0
 }
 
+func (x *RenewLeaseResponse) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
+}
+
 // GrantCheck is the result of checking grants. It is absent if the request named none, or if
 // the node's version cannot check them. An absent result confirms nothing.
 type GrantCheck struct {
@@ -471,7 +480,11 @@ type Lease struct {
 	Card      *Card                  `protobuf:"bytes,4,opt,name=card,proto3" json:"card,omitempty"`
 	Keys      []string               `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
 	// What it holds, waits for and registers, e.g. "mutex/invoice".
-	Owns          []string `protobuf:"bytes,6,rep,name=owns,proto3" json:"owns,omitempty"`
+	Owns []string `protobuf:"bytes,6,rep,name=owns,proto3" json:"owns,omitempty"`
+	// The grace period, if the session has presence streams.
+	ReleaseOnDisconnect *durationpb.Duration `protobuf:"bytes,7,opt,name=release_on_disconnect,json=releaseOnDisconnect,proto3" json:"release_on_disconnect,omitempty"`
+	// Both streams are closed. The session expires unless one attaches within the remaining time.
+	Disconnected  bool `protobuf:"varint,8,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -546,6 +559,20 @@ func (x *Lease) GetOwns() []string {
 		return x.Owns
 	}
 	return nil
+}
+
+func (x *Lease) GetReleaseOnDisconnect() *durationpb.Duration {
+	if x != nil {
+		return x.ReleaseOnDisconnect
+	}
+	return nil
+}
+
+func (x *Lease) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
 }
 
 type GetLeaseRequest struct {
@@ -820,9 +847,11 @@ func (x *ListLeasesResponse) GetMore() bool {
 }
 
 type WatchLeaseRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	LeaseId       int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	LeaseId   int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// Makes this stream one of the session's two presence streams; see docs/client-protocol.md.
+	Presence      *Presence `protobuf:"bytes,3,opt,name=presence,proto3" json:"presence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -871,16 +900,111 @@ func (x *WatchLeaseRequest) GetLeaseId() int64 {
 	return 0
 }
 
+func (x *WatchLeaseRequest) GetPresence() *Presence {
+	if x != nil {
+		return x.Presence
+	}
+	return nil
+}
+
+// Presence attaches a stream to a session. The session expires once the client's side of both of its
+// streams has been closed for the grace period.
+type Presence struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random and not 0. All streams of a session have the same.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// 0 or 1.
+	Index uint32 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// 1, 2, 3, ... for the attempts at this index. A stream replaces those with lower numbers.
+	Number uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	// The grace period, from 50 ms to half the TTL.
+	ReleaseOnDisconnect *durationpb.Duration `protobuf:"bytes,4,opt,name=release_on_disconnect,json=releaseOnDisconnect,proto3" json:"release_on_disconnect,omitempty"`
+	// The node of the other stream. That node responds with avoided, unless it is the only one.
+	AvoidNode     string `protobuf:"bytes,5,opt,name=avoid_node,json=avoidNode,proto3" json:"avoid_node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Presence) Reset() {
+	*x = Presence{}
+	mi := &file_conclave_v1_lease_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Presence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Presence) ProtoMessage() {}
+
+func (x *Presence) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_lease_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Presence.ProtoReflect.Descriptor instead.
+func (*Presence) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Presence) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Presence) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Presence) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Presence) GetReleaseOnDisconnect() *durationpb.Duration {
+	if x != nil {
+		return x.ReleaseOnDisconnect
+	}
+	return nil
+}
+
+func (x *Presence) GetAvoidNode() string {
+	if x != nil {
+		return x.AvoidNode
+	}
+	return ""
+}
+
 type WatchLeaseResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Lost          []*Lost                `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Lost  []*Lost                `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`
+	// Set in the first message of a presence stream, and in its heartbeats. If a first message has neither
+	// this nor avoided, the cluster does not support presence yet, and the stream only reports losses.
+	Attached *Attachment `protobuf:"bytes,2,opt,name=attached,proto3" json:"attached,omitempty"`
+	// The request reached avoid_node, and changed nothing. This is the stream's only message.
+	Avoided       bool `protobuf:"varint,3,opt,name=avoided,proto3" json:"avoided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchLeaseResponse) Reset() {
 	*x = WatchLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[13]
+	mi := &file_conclave_v1_lease_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -892,7 +1016,7 @@ func (x *WatchLeaseResponse) String() string {
 func (*WatchLeaseResponse) ProtoMessage() {}
 
 func (x *WatchLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[13]
+	mi := &file_conclave_v1_lease_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -905,7 +1029,7 @@ func (x *WatchLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLeaseResponse.ProtoReflect.Descriptor instead.
 func (*WatchLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{13}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WatchLeaseResponse) GetLost() []*Lost {
@@ -913,6 +1037,84 @@ func (x *WatchLeaseResponse) GetLost() []*Lost {
 		return x.Lost
 	}
 	return nil
+}
+
+func (x *WatchLeaseResponse) GetAttached() *Attachment {
+	if x != nil {
+		return x.Attached
+	}
+	return nil
+}
+
+func (x *WatchLeaseResponse) GetAvoided() bool {
+	if x != nil {
+		return x.Avoided
+	}
+	return false
+}
+
+// Attachment confirms that a presence stream is attached.
+type Attachment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the node that serves the stream.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The cluster has no other node.
+	OnlyNode bool `protobuf:"varint,2,opt,name=only_node,json=onlyNode,proto3" json:"only_node,omitempty"`
+	// As in RenewLeaseResponse.
+	ClusterId     uint64 `protobuf:"varint,3,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Attachment) Reset() {
+	*x = Attachment{}
+	mi := &file_conclave_v1_lease_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Attachment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Attachment) ProtoMessage() {}
+
+func (x *Attachment) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_lease_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
+func (*Attachment) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Attachment) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Attachment) GetOnlyNode() bool {
+	if x != nil {
+		return x.OnlyNode
+	}
+	return false
+}
+
+func (x *Attachment) GetClusterId() uint64 {
+	if x != nil {
+		return x.ClusterId
+	}
+	return 0
 }
 
 var File_conclave_v1_lease_proto protoreflect.FileDescriptor
@@ -944,23 +1146,26 @@ const file_conclave_v1_lease_proto_rawDesc = "" +
 	"\x11RenewLeaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12(\n" +
-	"\x05check\x18\x03 \x03(\v2\x12.conclave.v1.GrantR\x05check\"\xaf\x01\n" +
+	"\x05check\x18\x03 \x03(\v2\x12.conclave.v1.GrantR\x05check\"\xd3\x01\n" +
 	"\x12RenewLeaseResponse\x12+\n" +
 	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\x04R\tclusterId\x121\n" +
 	"\achecked\x18\x03 \x01(\v2\x17.conclave.v1.GrantCheckR\achecked\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\x03R\brevision\"3\n" +
+	"\brevision\x18\x04 \x01(\x03R\brevision\x12\"\n" +
+	"\fdisconnected\x18\x05 \x01(\bR\fdisconnected\"3\n" +
 	"\n" +
 	"GrantCheck\x12%\n" +
-	"\x04lost\x18\x01 \x03(\v2\x11.conclave.v1.LostR\x04lost\"\xd7\x01\n" +
+	"\x04lost\x18\x01 \x03(\v2\x11.conclave.v1.LostR\x04lost\"\xca\x02\n" +
 	"\x05Lease\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x127\n" +
 	"\tremaining\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tremaining\x12%\n" +
 	"\x04card\x18\x04 \x01(\v2\x11.conclave.v1.CardR\x04card\x12\x12\n" +
 	"\x04keys\x18\x05 \x03(\tR\x04keys\x12\x12\n" +
-	"\x04owns\x18\x06 \x03(\tR\x04owns\"\xc1\x01\n" +
+	"\x04owns\x18\x06 \x03(\tR\x04owns\x12M\n" +
+	"\x15release_on_disconnect\x18\a \x01(\v2\x19.google.protobuf.DurationR\x13releaseOnDisconnect\x12\"\n" +
+	"\fdisconnected\x18\b \x01(\bR\fdisconnected\"\xc1\x01\n" +
 	"\x0fGetLeaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x12\n" +
@@ -981,12 +1186,28 @@ const file_conclave_v1_lease_proto_rawDesc = "" +
 	"\x05limit\x18\x03 \x01(\x05R\x05limit\"T\n" +
 	"\x12ListLeasesResponse\x12*\n" +
 	"\x06leases\x18\x01 \x03(\v2\x12.conclave.v1.LeaseR\x06leases\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"L\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\x7f\n" +
 	"\x11WatchLeaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
-	"\blease_id\x18\x02 \x01(\x03R\aleaseId\";\n" +
+	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x121\n" +
+	"\bpresence\x18\x03 \x01(\v2\x15.conclave.v1.PresenceR\bpresence\"\xb6\x01\n" +
+	"\bPresence\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\rR\x05index\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\x12M\n" +
+	"\x15release_on_disconnect\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x13releaseOnDisconnect\x12\x1d\n" +
+	"\n" +
+	"avoid_node\x18\x05 \x01(\tR\tavoidNode\"\x8a\x01\n" +
 	"\x12WatchLeaseResponse\x12%\n" +
-	"\x04lost\x18\x01 \x03(\v2\x11.conclave.v1.LostR\x04lost2\xf1\x03\n" +
+	"\x04lost\x18\x01 \x03(\v2\x11.conclave.v1.LostR\x04lost\x123\n" +
+	"\battached\x18\x02 \x01(\v2\x17.conclave.v1.AttachmentR\battached\x12\x18\n" +
+	"\aavoided\x18\x03 \x01(\bR\aavoided\"\\\n" +
+	"\n" +
+	"Attachment\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
+	"\tonly_node\x18\x02 \x01(\bR\bonlyNode\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x03 \x01(\x04R\tclusterId2\xf1\x03\n" +
 	"\fLeaseService\x12M\n" +
 	"\n" +
 	"GrantLease\x12\x1e.conclave.v1.GrantLeaseRequest\x1a\x1f.conclave.v1.GrantLeaseResponse\x12P\n" +
@@ -1013,7 +1234,7 @@ func file_conclave_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_lease_proto_rawDescData
 }
 
-var file_conclave_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_conclave_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_conclave_v1_lease_proto_goTypes = []any{
 	(*GrantLeaseRequest)(nil),   // 0: conclave.v1.GrantLeaseRequest
 	(*GrantLeaseResponse)(nil),  // 1: conclave.v1.GrantLeaseResponse
@@ -1028,49 +1249,55 @@ var file_conclave_v1_lease_proto_goTypes = []any{
 	(*ListLeasesRequest)(nil),   // 10: conclave.v1.ListLeasesRequest
 	(*ListLeasesResponse)(nil),  // 11: conclave.v1.ListLeasesResponse
 	(*WatchLeaseRequest)(nil),   // 12: conclave.v1.WatchLeaseRequest
-	(*WatchLeaseResponse)(nil),  // 13: conclave.v1.WatchLeaseResponse
-	(*RequestId)(nil),           // 14: conclave.v1.RequestId
-	(*durationpb.Duration)(nil), // 15: google.protobuf.Duration
-	(*Card)(nil),                // 16: conclave.v1.Card
-	(*Grant)(nil),               // 17: conclave.v1.Grant
-	(*Lost)(nil),                // 18: conclave.v1.Lost
+	(*Presence)(nil),            // 13: conclave.v1.Presence
+	(*WatchLeaseResponse)(nil),  // 14: conclave.v1.WatchLeaseResponse
+	(*Attachment)(nil),          // 15: conclave.v1.Attachment
+	(*RequestId)(nil),           // 16: conclave.v1.RequestId
+	(*durationpb.Duration)(nil), // 17: google.protobuf.Duration
+	(*Card)(nil),                // 18: conclave.v1.Card
+	(*Grant)(nil),               // 19: conclave.v1.Grant
+	(*Lost)(nil),                // 20: conclave.v1.Lost
 }
 var file_conclave_v1_lease_proto_depIdxs = []int32{
-	14, // 0: conclave.v1.GrantLeaseRequest.request_id:type_name -> conclave.v1.RequestId
-	15, // 1: conclave.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
-	16, // 2: conclave.v1.GrantLeaseRequest.card:type_name -> conclave.v1.Card
-	15, // 3: conclave.v1.GrantLeaseResponse.ttl:type_name -> google.protobuf.Duration
-	14, // 4: conclave.v1.RevokeLeaseRequest.request_id:type_name -> conclave.v1.RequestId
-	17, // 5: conclave.v1.RenewLeaseRequest.check:type_name -> conclave.v1.Grant
-	15, // 6: conclave.v1.RenewLeaseResponse.ttl:type_name -> google.protobuf.Duration
+	16, // 0: conclave.v1.GrantLeaseRequest.request_id:type_name -> conclave.v1.RequestId
+	17, // 1: conclave.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
+	18, // 2: conclave.v1.GrantLeaseRequest.card:type_name -> conclave.v1.Card
+	17, // 3: conclave.v1.GrantLeaseResponse.ttl:type_name -> google.protobuf.Duration
+	16, // 4: conclave.v1.RevokeLeaseRequest.request_id:type_name -> conclave.v1.RequestId
+	19, // 5: conclave.v1.RenewLeaseRequest.check:type_name -> conclave.v1.Grant
+	17, // 6: conclave.v1.RenewLeaseResponse.ttl:type_name -> google.protobuf.Duration
 	6,  // 7: conclave.v1.RenewLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
-	18, // 8: conclave.v1.GrantCheck.lost:type_name -> conclave.v1.Lost
-	15, // 9: conclave.v1.Lease.ttl:type_name -> google.protobuf.Duration
-	15, // 10: conclave.v1.Lease.remaining:type_name -> google.protobuf.Duration
-	16, // 11: conclave.v1.Lease.card:type_name -> conclave.v1.Card
-	17, // 12: conclave.v1.GetLeaseRequest.check:type_name -> conclave.v1.Grant
-	7,  // 13: conclave.v1.GetLeaseResponse.lease:type_name -> conclave.v1.Lease
-	6,  // 14: conclave.v1.GetLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
-	17, // 15: conclave.v1.GetLeaseResponse.grants:type_name -> conclave.v1.Grant
-	7,  // 16: conclave.v1.ListLeasesResponse.leases:type_name -> conclave.v1.Lease
-	18, // 17: conclave.v1.WatchLeaseResponse.lost:type_name -> conclave.v1.Lost
-	0,  // 18: conclave.v1.LeaseService.GrantLease:input_type -> conclave.v1.GrantLeaseRequest
-	2,  // 19: conclave.v1.LeaseService.RevokeLease:input_type -> conclave.v1.RevokeLeaseRequest
-	4,  // 20: conclave.v1.LeaseService.RenewLease:input_type -> conclave.v1.RenewLeaseRequest
-	8,  // 21: conclave.v1.LeaseService.GetLease:input_type -> conclave.v1.GetLeaseRequest
-	10, // 22: conclave.v1.LeaseService.ListLeases:input_type -> conclave.v1.ListLeasesRequest
-	12, // 23: conclave.v1.LeaseService.WatchLease:input_type -> conclave.v1.WatchLeaseRequest
-	1,  // 24: conclave.v1.LeaseService.GrantLease:output_type -> conclave.v1.GrantLeaseResponse
-	3,  // 25: conclave.v1.LeaseService.RevokeLease:output_type -> conclave.v1.RevokeLeaseResponse
-	5,  // 26: conclave.v1.LeaseService.RenewLease:output_type -> conclave.v1.RenewLeaseResponse
-	9,  // 27: conclave.v1.LeaseService.GetLease:output_type -> conclave.v1.GetLeaseResponse
-	11, // 28: conclave.v1.LeaseService.ListLeases:output_type -> conclave.v1.ListLeasesResponse
-	13, // 29: conclave.v1.LeaseService.WatchLease:output_type -> conclave.v1.WatchLeaseResponse
-	24, // [24:30] is the sub-list for method output_type
-	18, // [18:24] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	20, // 8: conclave.v1.GrantCheck.lost:type_name -> conclave.v1.Lost
+	17, // 9: conclave.v1.Lease.ttl:type_name -> google.protobuf.Duration
+	17, // 10: conclave.v1.Lease.remaining:type_name -> google.protobuf.Duration
+	18, // 11: conclave.v1.Lease.card:type_name -> conclave.v1.Card
+	17, // 12: conclave.v1.Lease.release_on_disconnect:type_name -> google.protobuf.Duration
+	19, // 13: conclave.v1.GetLeaseRequest.check:type_name -> conclave.v1.Grant
+	7,  // 14: conclave.v1.GetLeaseResponse.lease:type_name -> conclave.v1.Lease
+	6,  // 15: conclave.v1.GetLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
+	19, // 16: conclave.v1.GetLeaseResponse.grants:type_name -> conclave.v1.Grant
+	7,  // 17: conclave.v1.ListLeasesResponse.leases:type_name -> conclave.v1.Lease
+	13, // 18: conclave.v1.WatchLeaseRequest.presence:type_name -> conclave.v1.Presence
+	17, // 19: conclave.v1.Presence.release_on_disconnect:type_name -> google.protobuf.Duration
+	20, // 20: conclave.v1.WatchLeaseResponse.lost:type_name -> conclave.v1.Lost
+	15, // 21: conclave.v1.WatchLeaseResponse.attached:type_name -> conclave.v1.Attachment
+	0,  // 22: conclave.v1.LeaseService.GrantLease:input_type -> conclave.v1.GrantLeaseRequest
+	2,  // 23: conclave.v1.LeaseService.RevokeLease:input_type -> conclave.v1.RevokeLeaseRequest
+	4,  // 24: conclave.v1.LeaseService.RenewLease:input_type -> conclave.v1.RenewLeaseRequest
+	8,  // 25: conclave.v1.LeaseService.GetLease:input_type -> conclave.v1.GetLeaseRequest
+	10, // 26: conclave.v1.LeaseService.ListLeases:input_type -> conclave.v1.ListLeasesRequest
+	12, // 27: conclave.v1.LeaseService.WatchLease:input_type -> conclave.v1.WatchLeaseRequest
+	1,  // 28: conclave.v1.LeaseService.GrantLease:output_type -> conclave.v1.GrantLeaseResponse
+	3,  // 29: conclave.v1.LeaseService.RevokeLease:output_type -> conclave.v1.RevokeLeaseResponse
+	5,  // 30: conclave.v1.LeaseService.RenewLease:output_type -> conclave.v1.RenewLeaseResponse
+	9,  // 31: conclave.v1.LeaseService.GetLease:output_type -> conclave.v1.GetLeaseResponse
+	11, // 32: conclave.v1.LeaseService.ListLeases:output_type -> conclave.v1.ListLeasesResponse
+	14, // 33: conclave.v1.LeaseService.WatchLease:output_type -> conclave.v1.WatchLeaseResponse
+	28, // [28:34] is the sub-list for method output_type
+	22, // [22:28] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_lease_proto_init() }
@@ -1085,7 +1312,7 @@ func file_conclave_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_lease_proto_rawDesc), len(file_conclave_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -837,7 +837,8 @@ type Lost struct {
 	JobId uint64                 `protobuf:"varint,4,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
 	// What ended it, e.g. "broken", "handed over", "session expired".
 	Cause string `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
-	// The reason that the administrator who ended it gave.
+	// The reason that the administrator who ended it gave, or "disconnected" for a session that expired
+	// by release_on_disconnect.
 	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	Actor  string `protobuf:"bytes,7,opt,name=actor,proto3" json:"actor,omitempty"`
 	// KIND_MUTEX: that of a hold that shared the mutex.

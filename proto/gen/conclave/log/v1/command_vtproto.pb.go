@@ -167,6 +167,15 @@ func (m *Command_ExpireTimers) CloneVT() isCommand_Body {
 	return r
 }
 
+func (m *Command_DetachStream) CloneVT() isCommand_Body {
+	if m == nil {
+		return (*Command_DetachStream)(nil)
+	}
+	r := new(Command_DetachStream)
+	r.DetachStream = m.DetachStream.CloneVT()
+	return r
+}
+
 func (m *Command_AcquireMutex) CloneVT() isCommand_Body {
 	if m == nil {
 		return (*Command_AcquireMutex)(nil)
@@ -1061,6 +1070,15 @@ func (m *Result_ExpireTimers) CloneVT() isResult_Body {
 	}
 	r := new(Result_ExpireTimers)
 	r.ExpireTimers = m.ExpireTimers.CloneVT()
+	return r
+}
+
+func (m *Result_DetachStream) CloneVT() isResult_Body {
+	if m == nil {
+		return (*Result_DetachStream)(nil)
+	}
+	r := new(Result_DetachStream)
+	r.DetachStream = m.DetachStream.CloneVT()
 	return r
 }
 
@@ -2190,6 +2208,31 @@ func (this *Command_ExpireTimers) EqualVT(thatIface isCommand_Body) bool {
 		}
 		if q == nil {
 			q = &ExpireTimers{}
+		}
+		if !p.EqualVT(q) {
+			return false
+		}
+	}
+	return true
+}
+
+func (this *Command_DetachStream) EqualVT(thatIface isCommand_Body) bool {
+	that, ok := thatIface.(*Command_DetachStream)
+	if !ok {
+		return false
+	}
+	if this == that {
+		return true
+	}
+	if this == nil && that != nil || this != nil && that == nil {
+		return false
+	}
+	if p, q := this.DetachStream, that.DetachStream; p != q {
+		if p == nil {
+			p = &DetachStream{}
+		}
+		if q == nil {
+			q = &DetachStream{}
 		}
 		if !p.EqualVT(q) {
 			return false
@@ -4656,6 +4699,31 @@ func (this *Result_ExpireTimers) EqualVT(thatIface isResult_Body) bool {
 		}
 		if q == nil {
 			q = &ExpireTimersResult{}
+		}
+		if !p.EqualVT(q) {
+			return false
+		}
+	}
+	return true
+}
+
+func (this *Result_DetachStream) EqualVT(thatIface isResult_Body) bool {
+	that, ok := thatIface.(*Result_DetachStream)
+	if !ok {
+		return false
+	}
+	if this == that {
+		return true
+	}
+	if this == nil && that != nil || this != nil && that == nil {
+		return false
+	}
+	if p, q := this.DetachStream, that.DetachStream; p != q {
+		if p == nil {
+			p = &DetachStreamResult{}
+		}
+		if q == nil {
+			q = &DetachStreamResult{}
 		}
 		if !p.EqualVT(q) {
 			return false
@@ -7211,6 +7279,27 @@ func (m *Command_ExpireTimers) MarshalToSizedBufferVT(dAtA []byte) (int, error) 
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Command_DetachStream) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Command_DetachStream) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.DetachStream != nil {
+		size, err := m.DetachStream.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc2
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Command_AcquireMutex) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -9314,6 +9403,27 @@ func (m *Result_ExpireTimers) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Result_DetachStream) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Result_DetachStream) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.DetachStream != nil {
+		size, err := m.DetachStream.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc2
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Result_AcquireMutex) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -11334,6 +11444,18 @@ func (m *Command_ExpireTimers) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Command_DetachStream) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.DetachStream != nil {
+		l = m.DetachStream.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Command_AcquireMutex) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -12523,6 +12645,18 @@ func (m *Result_ExpireTimers) SizeVT() (n int) {
 	_ = l
 	if m.ExpireTimers != nil {
 		l = m.ExpireTimers.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Result_DetachStream) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.DetachStream != nil {
+		l = m.DetachStream.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -14391,6 +14525,47 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Command_ExpireTimers{ExpireTimers: v}
+			}
+			iNdEx = postIndex
+		case 24:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DetachStream", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Command_DetachStream); ok {
+				if err := oneof.DetachStream.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &DetachStream{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_DetachStream{DetachStream: v}
 			}
 			iNdEx = postIndex
 		case 30:
@@ -18523,6 +18698,47 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Result_ExpireTimers{ExpireTimers: v}
+			}
+			iNdEx = postIndex
+		case 24:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DetachStream", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Result_DetachStream); ok {
+				if err := oneof.DetachStream.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &DetachStreamResult{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Result_DetachStream{DetachStream: v}
 			}
 			iNdEx = postIndex
 		case 30:
@@ -22940,6 +23156,47 @@ func (m *Command) UnmarshalVTUnsafe(dAtA []byte) error {
 				m.Body = &Command_ExpireTimers{ExpireTimers: v}
 			}
 			iNdEx = postIndex
+		case 24:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DetachStream", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Command_DetachStream); ok {
+				if err := oneof.DetachStream.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &DetachStream{}
+				if err := v.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_DetachStream{DetachStream: v}
+			}
+			iNdEx = postIndex
 		case 30:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field AcquireMutex", wireType)
@@ -27070,6 +27327,47 @@ func (m *Result) UnmarshalVTUnsafe(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Result_ExpireTimers{ExpireTimers: v}
+			}
+			iNdEx = postIndex
+		case 24:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DetachStream", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Result_DetachStream); ok {
+				if err := oneof.DetachStream.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &DetachStreamResult{}
+				if err := v.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Result_DetachStream{DetachStream: v}
 			}
 			iNdEx = postIndex
 		case 30:

@@ -235,8 +235,12 @@ func (x *RevokeLeaseResult) GetReleased() int64 {
 
 // RenewLease sets the lease's deadline to a full TTL from now.
 type RenewLease struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	LeaseId       int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// Attaches a presence stream. Only such a renewal extends a session that is disconnected.
+	Attach *PresenceStream `protobuf:"bytes,2,opt,name=attach,proto3" json:"attach,omitempty"`
+	// With attach: how long the session outlasts its last stream.
+	GraceMs       int64 `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,9 +282,25 @@ func (x *RenewLease) GetLeaseId() int64 {
 	return 0
 }
 
+func (x *RenewLease) GetAttach() *PresenceStream {
+	if x != nil {
+		return x.Attach
+	}
+	return nil
+}
+
+func (x *RenewLease) GetGraceMs() int64 {
+	if x != nil {
+		return x.GraceMs
+	}
+	return 0
+}
+
 type RenewLeaseResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TtlMs         int64                  `protobuf:"varint,1,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	TtlMs int64                  `protobuf:"varint,1,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	// The session is disconnected, so its deadline has not moved.
+	Disconnected  bool `protobuf:"varint,2,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -322,6 +342,194 @@ func (x *RenewLeaseResult) GetTtlMs() int64 {
 	return 0
 }
 
+func (x *RenewLeaseResult) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
+}
+
+// PresenceStream identifies one of the streams by which a session shows that its process is alive.
+type PresenceStream struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random, and the same for all streams of a session. It distinguishes sessions that reuse a lease ID.
+	PresenceId uint64 `protobuf:"fixed64,1,opt,name=presence_id,json=presenceId,proto3" json:"presence_id,omitempty"`
+	// 0 or 1.
+	Index uint32 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// It increases with each attempt to attach a stream at this index.
+	Number uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	// Chosen at random by the serving node. It distinguishes the copies of a request that a proxy has resent.
+	StreamId      uint64 `protobuf:"fixed64,4,opt,name=stream_id,json=streamId,proto3" json:"stream_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PresenceStream) Reset() {
+	*x = PresenceStream{}
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PresenceStream) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PresenceStream) ProtoMessage() {}
+
+func (x *PresenceStream) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PresenceStream.ProtoReflect.Descriptor instead.
+func (*PresenceStream) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *PresenceStream) GetPresenceId() uint64 {
+	if x != nil {
+		return x.PresenceId
+	}
+	return 0
+}
+
+func (x *PresenceStream) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *PresenceStream) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *PresenceStream) GetStreamId() uint64 {
+	if x != nil {
+		return x.StreamId
+	}
+	return 0
+}
+
+// DetachStream reports that the client's side has closed a presence stream, which may not be attached yet.
+// When the streams at both indexes are closed, the session's grace period begins.
+type DetachStream struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Stream  *PresenceStream        `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
+	// The user who opened the stream. The node proposes this command as itself.
+	User          uint64 `protobuf:"varint,3,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DetachStream) Reset() {
+	*x = DetachStream{}
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DetachStream) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DetachStream) ProtoMessage() {}
+
+func (x *DetachStream) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DetachStream.ProtoReflect.Descriptor instead.
+func (*DetachStream) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DetachStream) GetLeaseId() int64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *DetachStream) GetStream() *PresenceStream {
+	if x != nil {
+		return x.Stream
+	}
+	return nil
+}
+
+func (x *DetachStream) GetUser() uint64 {
+	if x != nil {
+		return x.User
+	}
+	return 0
+}
+
+type DetachStreamResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// This report has begun the grace period.
+	Disconnected  bool `protobuf:"varint,1,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DetachStreamResult) Reset() {
+	*x = DetachStreamResult{}
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DetachStreamResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DetachStreamResult) ProtoMessage() {}
+
+func (x *DetachStreamResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DetachStreamResult.ProtoReflect.Descriptor instead.
+func (*DetachStreamResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *DetachStreamResult) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
+}
+
 // ExpireTimers ends what is due at the batch's clock. The rules check each
 // due timer against its record, so a timer that was moved since does nothing
 // (promise T4).
@@ -335,7 +543,7 @@ type ExpireTimers struct {
 
 func (x *ExpireTimers) Reset() {
 	*x = ExpireTimers{}
-	mi := &file_conclave_log_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +555,7 @@ func (x *ExpireTimers) String() string {
 func (*ExpireTimers) ProtoMessage() {}
 
 func (x *ExpireTimers) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +568,7 @@ func (x *ExpireTimers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireTimers.ProtoReflect.Descriptor instead.
 func (*ExpireTimers) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{6}
+	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ExpireTimers) GetLimit() int32 {
@@ -380,13 +588,15 @@ type ExpireTimersResult struct {
 	// Those among them without owner metadata, holds or waits: ordinary key TTLs.
 	// Set from command format 8 on.
 	KeyTtlLeaseIds []int64 `protobuf:"varint,4,rep,packed,name=key_ttl_lease_ids,json=keyTtlLeaseIds,proto3" json:"key_ttl_lease_ids,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Those among them that were disconnected. From command format 15.
+	DisconnectedLeaseIds []int64 `protobuf:"varint,5,rep,packed,name=disconnected_lease_ids,json=disconnectedLeaseIds,proto3" json:"disconnected_lease_ids,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *ExpireTimersResult) Reset() {
 	*x = ExpireTimersResult{}
-	mi := &file_conclave_log_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -398,7 +608,7 @@ func (x *ExpireTimersResult) String() string {
 func (*ExpireTimersResult) ProtoMessage() {}
 
 func (x *ExpireTimersResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -411,7 +621,7 @@ func (x *ExpireTimersResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireTimersResult.ProtoReflect.Descriptor instead.
 func (*ExpireTimersResult) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{7}
+	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExpireTimersResult) GetFired() int32 {
@@ -442,11 +652,18 @@ func (x *ExpireTimersResult) GetKeyTtlLeaseIds() []int64 {
 	return nil
 }
 
+func (x *ExpireTimersResult) GetDisconnectedLeaseIds() []int64 {
+	if x != nil {
+		return x.DisconnectedLeaseIds
+	}
+	return nil
+}
+
 var File_conclave_log_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/lease.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"i\n" +
+	"\x1bconclave/log/v1/lease.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"i\n" +
 	"\n" +
 	"GrantLease\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x15\n" +
@@ -459,19 +676,35 @@ const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"/\n" +
 	"\x11RevokeLeaseResult\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\x03R\breleased\"'\n" +
+	"\breleased\x18\x01 \x01(\x03R\breleased\"\x8f\x01\n" +
 	"\n" +
 	"RenewLease\x12\x19\n" +
-	"\blease_id\x18\x01 \x01(\x03R\aleaseId\")\n" +
+	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12A\n" +
+	"\x06attach\x18\x02 \x01(\v2\x1f.conclave.log.v1.PresenceStreamB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\x06attach\x12#\n" +
+	"\bgrace_ms\x18\x03 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\agraceMs\"M\n" +
 	"\x10RenewLeaseResult\x12\x15\n" +
-	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\"$\n" +
+	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12\"\n" +
+	"\fdisconnected\x18\x02 \x01(\bR\fdisconnected\"|\n" +
+	"\x0ePresenceStream\x12\x1f\n" +
+	"\vpresence_id\x18\x01 \x01(\x06R\n" +
+	"presenceId\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\rR\x05index\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x1b\n" +
+	"\tstream_id\x18\x04 \x01(\x06R\bstreamId\"v\n" +
+	"\fDetachStream\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x127\n" +
+	"\x06stream\x18\x02 \x01(\v2\x1f.conclave.log.v1.PresenceStreamR\x06stream\x12\x12\n" +
+	"\x04user\x18\x03 \x01(\x04R\x04user\"8\n" +
+	"\x12DetachStreamResult\x12\"\n" +
+	"\fdisconnected\x18\x01 \x01(\bR\fdisconnected\"$\n" +
 	"\fExpireTimers\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\x05R\x05limit\"\x95\x01\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\"\xcb\x01\n" +
 	"\x12ExpireTimersResult\x12\x14\n" +
 	"\x05fired\x18\x01 \x01(\x05R\x05fired\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12*\n" +
 	"\x11expired_lease_ids\x18\x03 \x03(\x03R\x0fexpiredLeaseIds\x12)\n" +
-	"\x11key_ttl_lease_ids\x18\x04 \x03(\x03R\x0ekeyTtlLeaseIdsB\xbf\x01\n" +
+	"\x11key_ttl_lease_ids\x18\x04 \x03(\x03R\x0ekeyTtlLeaseIds\x124\n" +
+	"\x16disconnected_lease_ids\x18\x05 \x03(\x03R\x14disconnectedLeaseIdsB\xbf\x01\n" +
 	"\x13com.conclave.log.v1B\n" +
 	"LeaseProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 
@@ -487,7 +720,7 @@ func file_conclave_log_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_log_v1_lease_proto_rawDescData
 }
 
-var file_conclave_log_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_conclave_log_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_conclave_log_v1_lease_proto_goTypes = []any{
 	(*GrantLease)(nil),         // 0: conclave.log.v1.GrantLease
 	(*GrantLeaseResult)(nil),   // 1: conclave.log.v1.GrantLeaseResult
@@ -495,17 +728,22 @@ var file_conclave_log_v1_lease_proto_goTypes = []any{
 	(*RevokeLeaseResult)(nil),  // 3: conclave.log.v1.RevokeLeaseResult
 	(*RenewLease)(nil),         // 4: conclave.log.v1.RenewLease
 	(*RenewLeaseResult)(nil),   // 5: conclave.log.v1.RenewLeaseResult
-	(*ExpireTimers)(nil),       // 6: conclave.log.v1.ExpireTimers
-	(*ExpireTimersResult)(nil), // 7: conclave.log.v1.ExpireTimersResult
-	(*Card)(nil),               // 8: conclave.log.v1.Card
+	(*PresenceStream)(nil),     // 6: conclave.log.v1.PresenceStream
+	(*DetachStream)(nil),       // 7: conclave.log.v1.DetachStream
+	(*DetachStreamResult)(nil), // 8: conclave.log.v1.DetachStreamResult
+	(*ExpireTimers)(nil),       // 9: conclave.log.v1.ExpireTimers
+	(*ExpireTimersResult)(nil), // 10: conclave.log.v1.ExpireTimersResult
+	(*Card)(nil),               // 11: conclave.log.v1.Card
 }
 var file_conclave_log_v1_lease_proto_depIdxs = []int32{
-	8, // 0: conclave.log.v1.GrantLease.card:type_name -> conclave.log.v1.Card
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	11, // 0: conclave.log.v1.GrantLease.card:type_name -> conclave.log.v1.Card
+	6,  // 1: conclave.log.v1.RenewLease.attach:type_name -> conclave.log.v1.PresenceStream
+	6,  // 2: conclave.log.v1.DetachStream.stream:type_name -> conclave.log.v1.PresenceStream
+	3,  // [3:3] is the sub-list for method output_type
+	3,  // [3:3] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_lease_proto_init() }
@@ -513,6 +751,7 @@ func file_conclave_log_v1_lease_proto_init() {
 	if File_conclave_log_v1_lease_proto != nil {
 		return
 	}
+	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -520,7 +759,7 @@ func file_conclave_log_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_lease_proto_rawDesc), len(file_conclave_log_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

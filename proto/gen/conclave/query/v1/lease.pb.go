@@ -340,7 +340,10 @@ type LeaseInfo struct {
 	// The user whose session it is.
 	Owner uint64 `protobuf:"varint,7,opt,name=owner,proto3" json:"owner,omitempty"`
 	// Only set with ListLeases.counts.
-	Counts        *PossessionCounts `protobuf:"bytes,8,opt,name=counts,proto3" json:"counts,omitempty"`
+	Counts *PossessionCounts `protobuf:"bytes,8,opt,name=counts,proto3" json:"counts,omitempty"`
+	// The grace period of release_on_disconnect, or 0.
+	GraceMs       int64 `protobuf:"varint,9,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
+	Disconnected  bool  `protobuf:"varint,10,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -429,6 +432,20 @@ func (x *LeaseInfo) GetCounts() *PossessionCounts {
 		return x.Counts
 	}
 	return nil
+}
+
+func (x *LeaseInfo) GetGraceMs() int64 {
+	if x != nil {
+		return x.GraceMs
+	}
+	return 0
+}
+
+func (x *LeaseInfo) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
 }
 
 // ListLeases is a query for the leases of a namespace, by id.
@@ -601,8 +618,10 @@ func (*CountLeases) Descriptor() ([]byte, []int) {
 }
 
 type CountLeasesResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Leases        int64                  `protobuf:"varint,1,opt,name=leases,proto3" json:"leases,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Leases int64                  `protobuf:"varint,1,opt,name=leases,proto3" json:"leases,omitempty"`
+	// The sessions among them that are in their grace period.
+	Disconnected  int64 `protobuf:"varint,2,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -640,6 +659,13 @@ func (*CountLeasesResult) Descriptor() ([]byte, []int) {
 func (x *CountLeasesResult) GetLeases() int64 {
 	if x != nil {
 		return x.Leases
+	}
+	return 0
+}
+
+func (x *CountLeasesResult) GetDisconnected() int64 {
+	if x != nil {
+		return x.Disconnected
 	}
 	return 0
 }
@@ -1167,7 +1193,7 @@ const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x12\n" +
-	"\x04user\x18\x05 \x01(\tR\x04user\"\x86\x02\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\"\xc5\x02\n" +
 	"\tLeaseInfo\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12!\n" +
@@ -1176,7 +1202,10 @@ const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\x04keys\x18\x05 \x03(\fR\x04keys\x12\x12\n" +
 	"\x04owns\x18\x06 \x03(\tR\x04owns\x12\x14\n" +
 	"\x05owner\x18\a \x01(\x04R\x05owner\x12;\n" +
-	"\x06counts\x18\b \x01(\v2#.conclave.query.v1.PossessionCountsR\x06counts\"\x96\x01\n" +
+	"\x06counts\x18\b \x01(\v2#.conclave.query.v1.PossessionCountsR\x06counts\x12\x19\n" +
+	"\bgrace_ms\x18\t \x01(\x03R\agraceMs\x12\"\n" +
+	"\fdisconnected\x18\n" +
+	" \x01(\bR\fdisconnected\"\x96\x01\n" +
 	"\n" +
 	"ListLeases\x12$\n" +
 	"\x0eafter_lease_id\x18\x01 \x01(\x03R\fafterLeaseId\x12\x14\n" +
@@ -1187,9 +1216,10 @@ const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\x10ListLeasesResult\x124\n" +
 	"\x06leases\x18\x01 \x03(\v2\x1c.conclave.query.v1.LeaseInfoR\x06leases\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"\r\n" +
-	"\vCountLeases\"+\n" +
+	"\vCountLeases\"O\n" +
 	"\x11CountLeasesResult\x12\x16\n" +
-	"\x06leases\x18\x01 \x01(\x03R\x06leases\"\x1f\n" +
+	"\x06leases\x18\x01 \x01(\x03R\x06leases\x12\"\n" +
+	"\fdisconnected\x18\x02 \x01(\x03R\fdisconnected\"\x1f\n" +
 	"\tListWaits\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\fR\x04from\"T\n" +
 	"\x0fListWaitsResult\x12-\n" +

@@ -2464,8 +2464,10 @@ type LeaseEvent struct {
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// It expired, and was a session rather than only a TTL for keys.
 	SessionExpired bool `protobuf:"varint,4,opt,name=session_expired,json=sessionExpired,proto3" json:"session_expired,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// It expired while it was disconnected.
+	Disconnected  bool `protobuf:"varint,5,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LeaseEvent) Reset() {
@@ -2522,6 +2524,13 @@ func (x *LeaseEvent) GetReason() string {
 func (x *LeaseEvent) GetSessionExpired() bool {
 	if x != nil {
 		return x.SessionExpired
+	}
+	return false
+}
+
+func (x *LeaseEvent) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
 	}
 	return false
 }
@@ -2863,13 +2872,14 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\rInstanceEvent\x125\n" +
 	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"~\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xa2\x01\n" +
 	"\n" +
 	"LeaseEvent\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12'\n" +
-	"\x0fsession_expired\x18\x04 \x01(\bR\x0esessionExpired\"R\n" +
+	"\x0fsession_expired\x18\x04 \x01(\bR\x0esessionExpired\x12\"\n" +
+	"\fdisconnected\x18\x05 \x01(\bR\fdisconnected\"R\n" +
 	"\n" +
 	"MutexEvent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +

@@ -2937,6 +2937,16 @@ func (m *LeaseEvent) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Disconnected {
+		i--
+		if m.Disconnected {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.SessionExpired {
 		i--
 		if m.SessionExpired {
@@ -4713,6 +4723,9 @@ func (m *LeaseEvent) SizeVT() (n int) {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.SessionExpired {
+		n += 2
+	}
+	if m.Disconnected {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -10767,6 +10780,26 @@ func (m *LeaseEvent) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.SessionExpired = bool(v != 0)
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Disconnected", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Disconnected = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

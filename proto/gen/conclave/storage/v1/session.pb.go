@@ -25,14 +25,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// LeaseRecord is the part of a lease that does not change while it lives.
+// LeaseRecord is the part of a lease that plain renewals do not change.
 type LeaseRecord struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	TtlMs     int64                  `protobuf:"varint,1,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	Card      *v1.Card               `protobuf:"bytes,2,opt,name=card,proto3" json:"card,omitempty"`
 	GrantedMs int64                  `protobuf:"varint,3,opt,name=granted_ms,json=grantedMs,proto3" json:"granted_ms,omitempty"`
 	// The user whose session it is, 0 if it was opened without users.
-	Owner         uint64 `protobuf:"varint,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner uint64 `protobuf:"varint,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Absent until a presence stream attaches. Since command format 15.
+	Presence      *PresenceRecord `protobuf:"bytes,5,opt,name=presence,proto3" json:"presence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -95,6 +97,136 @@ func (x *LeaseRecord) GetOwner() uint64 {
 	return 0
 }
 
+func (x *LeaseRecord) GetPresence() *PresenceRecord {
+	if x != nil {
+		return x.Presence
+	}
+	return nil
+}
+
+// PresenceRecord is the state of a session with release_on_disconnect.
+type PresenceRecord struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	PresenceId uint64                 `protobuf:"fixed64,1,opt,name=presence_id,json=presenceId,proto3" json:"presence_id,omitempty"`
+	GraceMs    int64                  `protobuf:"varint,2,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
+	// The latest stream at each of the two indexes.
+	Streams       []*StreamRecord `protobuf:"bytes,3,rep,name=streams,proto3" json:"streams,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PresenceRecord) Reset() {
+	*x = PresenceRecord{}
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PresenceRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PresenceRecord) ProtoMessage() {}
+
+func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PresenceRecord.ProtoReflect.Descriptor instead.
+func (*PresenceRecord) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PresenceRecord) GetPresenceId() uint64 {
+	if x != nil {
+		return x.PresenceId
+	}
+	return 0
+}
+
+func (x *PresenceRecord) GetGraceMs() int64 {
+	if x != nil {
+		return x.GraceMs
+	}
+	return 0
+}
+
+func (x *PresenceRecord) GetStreams() []*StreamRecord {
+	if x != nil {
+		return x.Streams
+	}
+	return nil
+}
+
+// StreamRecord is a presence stream. It is empty at an index that has had none.
+type StreamRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	StreamId      uint64                 `protobuf:"fixed64,2,opt,name=stream_id,json=streamId,proto3" json:"stream_id,omitempty"`
+	Closed        bool                   `protobuf:"varint,3,opt,name=closed,proto3" json:"closed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StreamRecord) Reset() {
+	*x = StreamRecord{}
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StreamRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StreamRecord) ProtoMessage() {}
+
+func (x *StreamRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StreamRecord.ProtoReflect.Descriptor instead.
+func (*StreamRecord) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *StreamRecord) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *StreamRecord) GetStreamId() uint64 {
+	if x != nil {
+		return x.StreamId
+	}
+	return 0
+}
+
+func (x *StreamRecord) GetClosed() bool {
+	if x != nil {
+		return x.Closed
+	}
+	return false
+}
+
 // TicketRecord records the state of a wait. It outlives the wait by a minute, so
 // that a reconnecting waiter learns how it ended.
 type TicketRecord struct {
@@ -120,7 +252,7 @@ type TicketRecord struct {
 
 func (x *TicketRecord) Reset() {
 	*x = TicketRecord{}
-	mi := &file_conclave_storage_v1_session_proto_msgTypes[1]
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -132,7 +264,7 @@ func (x *TicketRecord) String() string {
 func (*TicketRecord) ProtoMessage() {}
 
 func (x *TicketRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_session_proto_msgTypes[1]
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -145,7 +277,7 @@ func (x *TicketRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketRecord.ProtoReflect.Descriptor instead.
 func (*TicketRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{1}
+	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TicketRecord) GetOutcome() v1.TicketOutcome {
@@ -228,7 +360,7 @@ type DedupeClientRecord struct {
 
 func (x *DedupeClientRecord) Reset() {
 	*x = DedupeClientRecord{}
-	mi := &file_conclave_storage_v1_session_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -240,7 +372,7 @@ func (x *DedupeClientRecord) String() string {
 func (*DedupeClientRecord) ProtoMessage() {}
 
 func (x *DedupeClientRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_session_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -253,7 +385,7 @@ func (x *DedupeClientRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DedupeClientRecord.ProtoReflect.Descriptor instead.
 func (*DedupeClientRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{2}
+	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DedupeClientRecord) GetDoneBelow() uint64 {
@@ -302,7 +434,7 @@ type DedupeResultsRecord struct {
 
 func (x *DedupeResultsRecord) Reset() {
 	*x = DedupeResultsRecord{}
-	mi := &file_conclave_storage_v1_session_proto_msgTypes[3]
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -314,7 +446,7 @@ func (x *DedupeResultsRecord) String() string {
 func (*DedupeResultsRecord) ProtoMessage() {}
 
 func (x *DedupeResultsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_session_proto_msgTypes[3]
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -327,7 +459,7 @@ func (x *DedupeResultsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DedupeResultsRecord.ProtoReflect.Descriptor instead.
 func (*DedupeResultsRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{3}
+	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DedupeResultsRecord) GetResults() []*DedupeResult {
@@ -352,7 +484,7 @@ type DedupeResult struct {
 
 func (x *DedupeResult) Reset() {
 	*x = DedupeResult{}
-	mi := &file_conclave_storage_v1_session_proto_msgTypes[4]
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -364,7 +496,7 @@ func (x *DedupeResult) String() string {
 func (*DedupeResult) ProtoMessage() {}
 
 func (x *DedupeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_session_proto_msgTypes[4]
+	mi := &file_conclave_storage_v1_session_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -377,7 +509,7 @@ func (x *DedupeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DedupeResult.ProtoReflect.Descriptor instead.
 func (*DedupeResult) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{4}
+	return file_conclave_storage_v1_session_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DedupeResult) GetSlot() uint32 {
@@ -405,13 +537,23 @@ var File_conclave_storage_v1_session_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_session_proto_rawDesc = "" +
 	"\n" +
-	"!conclave/storage/v1/session.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\x84\x01\n" +
+	"!conclave/storage/v1/session.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\xc5\x01\n" +
 	"\vLeaseRecord\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12)\n" +
 	"\x04card\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1d\n" +
 	"\n" +
 	"granted_ms\x18\x03 \x01(\x03R\tgrantedMs\x12\x14\n" +
-	"\x05owner\x18\x04 \x01(\x04R\x05owner\"\x83\x02\n" +
+	"\x05owner\x18\x04 \x01(\x04R\x05owner\x12?\n" +
+	"\bpresence\x18\x05 \x01(\v2#.conclave.storage.v1.PresenceRecordR\bpresence\"\x89\x01\n" +
+	"\x0ePresenceRecord\x12\x1f\n" +
+	"\vpresence_id\x18\x01 \x01(\x06R\n" +
+	"presenceId\x12\x19\n" +
+	"\bgrace_ms\x18\x02 \x01(\x03R\agraceMs\x12;\n" +
+	"\astreams\x18\x03 \x03(\v2!.conclave.storage.v1.StreamRecordR\astreams\"[\n" +
+	"\fStreamRecord\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1b\n" +
+	"\tstream_id\x18\x02 \x01(\x06R\bstreamId\x12\x16\n" +
+	"\x06closed\x18\x03 \x01(\bR\x06closed\"\x83\x02\n" +
 	"\fTicketRecord\x128\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x1e.conclave.log.v1.TicketOutcomeR\aoutcome\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x16\n" +
@@ -449,25 +591,29 @@ func file_conclave_storage_v1_session_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_session_proto_rawDescData
 }
 
-var file_conclave_storage_v1_session_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_conclave_storage_v1_session_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_conclave_storage_v1_session_proto_goTypes = []any{
 	(*LeaseRecord)(nil),         // 0: conclave.storage.v1.LeaseRecord
-	(*TicketRecord)(nil),        // 1: conclave.storage.v1.TicketRecord
-	(*DedupeClientRecord)(nil),  // 2: conclave.storage.v1.DedupeClientRecord
-	(*DedupeResultsRecord)(nil), // 3: conclave.storage.v1.DedupeResultsRecord
-	(*DedupeResult)(nil),        // 4: conclave.storage.v1.DedupeResult
-	(*v1.Card)(nil),             // 5: conclave.log.v1.Card
-	(v1.TicketOutcome)(0),       // 6: conclave.log.v1.TicketOutcome
+	(*PresenceRecord)(nil),      // 1: conclave.storage.v1.PresenceRecord
+	(*StreamRecord)(nil),        // 2: conclave.storage.v1.StreamRecord
+	(*TicketRecord)(nil),        // 3: conclave.storage.v1.TicketRecord
+	(*DedupeClientRecord)(nil),  // 4: conclave.storage.v1.DedupeClientRecord
+	(*DedupeResultsRecord)(nil), // 5: conclave.storage.v1.DedupeResultsRecord
+	(*DedupeResult)(nil),        // 6: conclave.storage.v1.DedupeResult
+	(*v1.Card)(nil),             // 7: conclave.log.v1.Card
+	(v1.TicketOutcome)(0),       // 8: conclave.log.v1.TicketOutcome
 }
 var file_conclave_storage_v1_session_proto_depIdxs = []int32{
-	5, // 0: conclave.storage.v1.LeaseRecord.card:type_name -> conclave.log.v1.Card
-	6, // 1: conclave.storage.v1.TicketRecord.outcome:type_name -> conclave.log.v1.TicketOutcome
-	4, // 2: conclave.storage.v1.DedupeResultsRecord.results:type_name -> conclave.storage.v1.DedupeResult
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	7, // 0: conclave.storage.v1.LeaseRecord.card:type_name -> conclave.log.v1.Card
+	1, // 1: conclave.storage.v1.LeaseRecord.presence:type_name -> conclave.storage.v1.PresenceRecord
+	2, // 2: conclave.storage.v1.PresenceRecord.streams:type_name -> conclave.storage.v1.StreamRecord
+	8, // 3: conclave.storage.v1.TicketRecord.outcome:type_name -> conclave.log.v1.TicketOutcome
+	6, // 4: conclave.storage.v1.DedupeResultsRecord.results:type_name -> conclave.storage.v1.DedupeResult
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_session_proto_init() }
@@ -481,7 +627,7 @@ func file_conclave_storage_v1_session_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_session_proto_rawDesc), len(file_conclave_storage_v1_session_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

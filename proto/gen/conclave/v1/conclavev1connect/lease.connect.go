@@ -64,7 +64,8 @@ type LeaseServiceClient interface {
 	ListLeases(context.Context, *v1.ListLeasesRequest) (*v1.ListLeasesResponse, error)
 	// WatchLease streams what a session loses: holds that are broken, handed over or
 	// canceled, and finally the session itself, which ends the stream. It only makes the
-	// report faster: a holder must check its grants with RenewLease.
+	// report faster: a holder must check its grants with RenewLease. With presence, the end of the
+	// stream also tells the cluster that the caller may have crashed.
 	WatchLease(context.Context, *v1.WatchLeaseRequest) (*connect.ServerStreamForClient[v1.WatchLeaseResponse], error)
 }
 
@@ -196,7 +197,8 @@ type LeaseServiceHandler interface {
 	ListLeases(context.Context, *v1.ListLeasesRequest) (*v1.ListLeasesResponse, error)
 	// WatchLease streams what a session loses: holds that are broken, handed over or
 	// canceled, and finally the session itself, which ends the stream. It only makes the
-	// report faster: a holder must check its grants with RenewLease.
+	// report faster: a holder must check its grants with RenewLease. With presence, the end of the
+	// stream also tells the cluster that the caller may have crashed.
 	WatchLease(context.Context, *v1.WatchLeaseRequest, *connect.ServerStream[v1.WatchLeaseResponse]) error
 }
 
