@@ -173,6 +173,11 @@ func newLeaseGetCommand(a *cli.App) *cobra.Command {
 					Plain: func(w io.Writer) {
 						fmt.Fprintf(w, "lease:     %d\nTTL:       %s\nremaining: %s\nowner:     %s\n",
 							lease.ID, output.FormatDuration(lease.TTL), output.FormatDuration(lease.Remaining), lease.Card)
+						if grace := output.FormatDuration(lease.ReleaseOnDisconnect); lease.Disconnected {
+							fmt.Fprintf(w, "presence:  disconnected; in its grace period of %s\n", grace)
+						} else if lease.ReleaseOnDisconnect > 0 {
+							fmt.Fprintf(w, "presence:  connected; expires %s after a disconnect\n", grace)
+						}
 						for _, key := range lease.Keys {
 							fmt.Fprintf(w, "key:       %s\n", output.Printable(key))
 						}
@@ -214,7 +219,11 @@ func leaseRow(l *conclave.Lease) []string {
 	for _, key := range l.Keys {
 		owns = append(owns, "key/"+key)
 	}
-	return []string{l.ID.String(), output.FormatDuration(l.TTL), output.FormatDuration(l.Remaining), l.Card.String(), strings.Join(owns, " ")}
+	remaining := output.FormatDuration(l.Remaining)
+	if l.Disconnected {
+		remaining += " (disconnected)"
+	}
+	return []string{l.ID.String(), output.FormatDuration(l.TTL), remaining, l.Card.String(), strings.Join(owns, " ")}
 }
 
 type leaseJSON struct {
@@ -224,10 +233,14 @@ type leaseJSON struct {
 	Owner     *output.Card     `json:"owner,omitempty"`
 	Keys      []output.Text    `json:"keys,omitempty"`
 	Owns      []string         `json:"owns,omitempty"`
+
+	ReleaseOnDisconnect output.Duration `json:"release_on_disconnect,omitempty"`
+	Disconnected        bool            `json:"disconnected,omitempty"`
 }
 
 func leaseView(l *conclave.Lease) leaseJSON {
 	view := leaseJSON{ID: l.ID, TTL: output.Duration(l.TTL), Remaining: output.Duration(l.Remaining), Owner: output.NewCard(&l.Card), Owns: l.Owns}
+	view.ReleaseOnDisconnect, view.Disconnected = output.Duration(l.ReleaseOnDisconnect), l.Disconnected
 	for _, key := range l.Keys {
 		view.Keys = append(view.Keys, output.Text(key))
 	}
