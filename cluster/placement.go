@@ -1,6 +1,10 @@
 package cluster
 
-import "context"
+import (
+	"context"
+
+	"github.com/conclavehq/conclave/cluster/internal/governor"
+)
 
 // Placement returns this node's view of the placement policy, the nodes and the data shards. It needs
 // no quorum, and also describes a cluster without placement.
@@ -29,5 +33,10 @@ func (c *Cluster) MoveShard(ctx context.Context, shard uint64, from, to string) 
 // DropShard deletes a shard without namespaces or, with lost, one without a quorum. It returns the
 // names of the namespaces that it has deleted. The default namespace is then created again, empty.
 func (c *Cluster) DropShard(ctx context.Context, shard uint64, lost bool) ([]string, error) {
-	return c.governor.Drop(ctx, shard, lost)
+	return c.governor.Drop(ctx, shard, governor.DropOptions{Lost: lost})
+}
+
+// DiscardLostShard is DropShard for a lost shard that has quarantined replicas, which it deletes too.
+func (c *Cluster) DiscardLostShard(ctx context.Context, shard uint64) ([]string, error) {
+	return c.governor.Drop(ctx, shard, governor.DropOptions{Lost: true, Quarantined: true})
 }

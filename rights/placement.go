@@ -89,3 +89,12 @@ func (g *Guard) DropShard(ctx context.Context, shard uint64, lost bool) (namespa
 	})
 	return namespaces, err
 }
+
+// DiscardLostShard is DropShard for a lost shard that has quarantined replicas.
+func (g *Guard) DiscardLostShard(ctx context.Context, shard uint64) (namespaces []string, err error) {
+	err = g.administer(ctx, fmt.Sprintf("drop lost shard %d with its quarantined replicas", shard), func(ctx context.Context) error {
+		namespaces, err = g.cluster.DiscardLostShard(ctx, shard)
+		return err
+	})
+	return namespaces, err
+}

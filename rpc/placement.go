@@ -32,6 +32,7 @@ type placer interface {
 	AddShards(ctx context.Context, count int) ([]uint64, error)
 	MoveShard(ctx context.Context, shard uint64, from, to string) error
 	DropShard(ctx context.Context, shard uint64, lost bool) ([]string, error)
+	DiscardLostShard(ctx context.Context, shard uint64) ([]string, error)
 }
 
 var _, _ placer = (*cluster.Cluster)(nil), (*rights.Guard)(nil)
@@ -186,7 +187,11 @@ func (h placementHandler) DropShard(ctx context.Context, req *conclavev1.DropSha
 	c.dataShard(req.GetShardId())
 	out := &conclavev1.DropShardResponse{}
 	err := h.change(ctx, &c, func(p placer) (err error) {
-		out.Namespaces, err = p.DropShard(ctx, req.GetShardId(), req.GetLost())
+		if req.GetLost() && req.GetDiscardQuarantined() {
+			out.Namespaces, err = p.DiscardLostShard(ctx, req.GetShardId())
+		} else {
+			out.Namespaces, err = p.DropShard(ctx, req.GetShardId(), req.GetLost())
+		}
 		return err
 	})
 	if err != nil {

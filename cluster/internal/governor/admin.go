@@ -109,9 +109,16 @@ func (g *Governor) Move(ctx context.Context, shard uint64, from, to string) erro
 	return err
 }
 
-// Drop deletes a shard that has no namespace or, with lost, one that has no leader. It returns the
-// names of the deleted namespaces.
-func (g *Governor) Drop(ctx context.Context, shard uint64, lost bool) ([]string, error) {
+// DropOptions say what a drop may delete.
+type DropOptions struct {
+	// Lost allows the namespaces of a shard without a quorum.
+	Lost bool
+	// Quarantined allows the replicas of such a shard that a rescue cannot read.
+	Quarantined bool
+}
+
+// Drop deletes a shard, and returns the names of the deleted namespaces.
+func (g *Governor) Drop(ctx context.Context, shard uint64, opts DropOptions) ([]string, error) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
 	_, row, err := g.latestRow(ctx, shard)
@@ -119,11 +126,11 @@ func (g *Governor) Drop(ctx context.Context, shard uint64, lost bool) ([]string,
 		return nil, err
 	}
 	if slices.ContainsFunc(g.Catalog.Namespaces(), func(ns *logv1.Namespace) bool { return ns.GetShardId() == shard }) {
-		if !lost {
+		if !opts.Lost {
 			return nil, api.Reject(logv1.Reason_REASON_WRONG_STATE,
 				"shard %d has namespaces: delete them first or, if the shard has lost its quorum permanently, save them and add --lost", shard)
 		}
-		if err := g.checkLost(ctx, row); err != nil {
+		if err := g.checkLost(ctx, row, opts); err != nil {
 			return nil, err
 		}
 	}
@@ -134,10 +141,11 @@ func (g *Governor) Drop(ctx context.Context, shard uint64, lost bool) ([]string,
 	return result.GetNamespaces(), err
 }
 
-// checkLost rejects a shard of which a quorum responds, even if it is between two leaders, or that a starting node may still have.
-func (g *Governor) checkLost(ctx context.Context, row *logv1.Shard) error {
+// checkLost rejects a shard of which a quorum responds, even if it is between two leaders, or whose latest writes
+// a starting node or a quarantined replica may have.
+func (g *Governor) checkLost(ctx context.Context, row *logv1.Shard, opts DropOptions) error {
 	var running atomic.Int64
-	var resuming atomic.Pointer[logv1.Replica]
+	var resuming, quarantined atomic.Pointer[logv1.Replica]
 	var asking sync.WaitGroup
 	voters := 0
 	for _, r := range row.GetReplicas() {
@@ -145,6 +153,11 @@ func (g *Governor) checkLost(ctx context.Context, row *logv1.Shard) error {
 			continue
 		}
 		voters++
+		asking.Go(func() {
+			if !opts.Quarantined && g.Peers.AwaitsRebuild(ctx, r.GetNode(), row.GetId()) {
+				quarantined.Store(r)
+			}
+		})
 		asking.Go(func() {
 			if _, err := g.Peers.Applied(ctx, r.GetNode(), row.GetId()); err == nil {
 				running.Add(1)
@@ -159,6 +172,10 @@ func (g *Governor) checkLost(ctx context.Context, row *logv1.Shard) error {
 	if r := resuming.Load(); r != nil {
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %s is damaged or starting, and may have the latest writes to shard %d: "+
 			"stop it, and save them with `conclave snapshot save --data-dir` first", r.GetNode(), row.GetId())
+	}
+	if r := quarantined.Load(); r != nil {
+		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %s has a quarantined replica, which may have the latest writes to shard %d: "+
+			"save them with `conclave snapshot save --data-dir`, and then add --discard-quarantined", r.GetNode(), row.GetId())
 	}
 	return ctx.Err()
 }

@@ -96,7 +96,7 @@ replicas into one zone than necessary is reverted.`,
 }
 
 func newShardDropCommand(a *cli.App) *cobra.Command {
-	var lost bool
+	var lost, quarantined bool
 	cmd := &cobra.Command{
 		Use:   "drop SHARD",
 		Short: "Delete an empty shard, or one that has lost its quorum",
@@ -114,9 +114,12 @@ conclave snapshot save --rescue.`,
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) (err error) {
 				var deleted []string
-				if lost {
+				switch {
+				case lost && quarantined:
+					deleted, err = c.DiscardLostShard(ctx, id)
+				case lost:
 					deleted, err = c.DropLostShard(ctx, id)
-				} else {
+				default:
 					err = c.DropShard(ctx, id)
 				}
 				if err != nil {
@@ -132,5 +135,6 @@ conclave snapshot save --rescue.`,
 		},
 	}
 	cmd.Flags().BoolVar(&lost, "lost", false, "the shard has lost its quorum permanently: delete its namespaces too")
+	cmd.Flags().BoolVar(&quarantined, "discard-quarantined", false, "with --lost, also delete quarantined replicas, which --rescue cannot read")
 	return cmd
 }

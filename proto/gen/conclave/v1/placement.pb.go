@@ -861,9 +861,11 @@ type DropShardRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	ShardId uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
 	// The shard has lost its quorum permanently: delete its namespaces, too.
-	Lost          bool `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Lost bool `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	// With lost: also delete replicas that are quarantined, and so could not be rescued.
+	DiscardQuarantined bool `protobuf:"varint,3,opt,name=discard_quarantined,json=discardQuarantined,proto3" json:"discard_quarantined,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *DropShardRequest) Reset() {
@@ -906,6 +908,13 @@ func (x *DropShardRequest) GetShardId() uint64 {
 func (x *DropShardRequest) GetLost() bool {
 	if x != nil {
 		return x.Lost
+	}
+	return false
+}
+
+func (x *DropShardRequest) GetDiscardQuarantined() bool {
+	if x != nil {
+		return x.DiscardQuarantined
 	}
 	return false
 }
@@ -1022,10 +1031,11 @@ const file_conclave_v1_placement_proto_rawDesc = "" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\"\x13\n" +
-	"\x11MoveShardResponse\"A\n" +
+	"\x11MoveShardResponse\"r\n" +
 	"\x10DropShardRequest\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x12\n" +
-	"\x04lost\x18\x02 \x01(\bR\x04lost\"3\n" +
+	"\x04lost\x18\x02 \x01(\bR\x04lost\x12/\n" +
+	"\x13discard_quarantined\x18\x03 \x01(\bR\x12discardQuarantined\"3\n" +
 	"\x11DropShardResponse\x12\x1e\n" +
 	"\n" +
 	"namespaces\x18\x01 \x03(\tR\n" +
