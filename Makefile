@@ -6,7 +6,7 @@ SHELL       := bash
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .PHONY: help build packages image manifest run fuzz soak generate bench clean ci ci-full
-.PHONY: test test-integration test-product test-timed test-production test-e2e test-process test-system test-released
+.PHONY: test test-integration test-cluster test-product test-timed test-production test-e2e test-process test-system test-released
 .PHONY: test-remote test-hostile test-scale test-harness test-packages test-chart compat faults race race-build
 .PHONY: test-clients test-clients-full test-database test-database-full bench-database sim test-sim
 .PHONY: lint lint-windows check-generated check-breaking console test-console vuln
@@ -141,10 +141,14 @@ test: ## Run the fast tests of the core packages; needs only Go
 	@echo 'Running the fast tests. `make help` lists the other tiers.'
 	@$(GOTEST) -vet=off -short -p=3 $(FAST)
 
-test-integration: test-product test-timed ## Run the product's packages in full: clusters, random walks, CLI scripts
+test-integration: test-product test-cluster test-timed ## Run the product's packages in full: clusters, random walks, CLI scripts
 
 test-product: build
-	$(TEST) -p=3 -skip='^($(TIMED)|$(DEBIAN))$$' $(PRODUCT)
+	$(TEST) -p=3 -skip='^($(TIMED)|$(DEBIAN))$$' $(filter-out ./cluster,$(PRODUCT))
+
+# Its slow tests run one at a time, for seven minutes. `make test` has the others.
+test-cluster:
+	$(TEST) ./cluster
 
 test-timed: build
 	$(TEST) -p=1 -run='^($(TIMED))$$' ./rpc ./cmd/conclave/internal/runner
