@@ -37,6 +37,31 @@ test("a new namespace says how to fill it", async (t) => {
   await check(page, "not-found");
 });
 
+test("a disconnected session is shown, and so is its end", async (t) => {
+  const ns = await newNamespace();
+  const leaseId = await ns.session("crashed");
+  await ns.api("Mutex/AcquireMutex", { name: "m", leaseId });
+  const attach = async (index, number, releaseOnDisconnect) => {
+    const message = Buffer.from(JSON.stringify({ namespace: ns.name, leaseId, presence: { id: 1, index, number, releaseOnDisconnect } }));
+    const body = Buffer.concat([Buffer.from([0, 0, 0, 0, message.length]), message]);
+    const response = await fetch(`${site.nodes[0].url}/conclave.v1.LeaseService/WatchLease`, { method: "POST", headers: { "Content-Type": "application/connect+json" }, body });
+    return () => response.body.cancel();
+  };
+  const streams = [await attach(0, 1, "300s"), await attach(1, 1, "300s")];
+  const page = await enter(t, `${ns.name}/sessions/${leaseId}`, /status of 404/);
+  await page.sees("after a disconnect");
+  for (const close of streams) await close();
+  await page.sees("Disconnected");
+  await check(page, "disconnected");
+  await page.visit(`${ns.name}/sessions`);
+  await page.sees("Disconnected", "table");
+  await (await attach(0, 2, "0.05s"))();
+  await page.visit(`${ns.name}/sessions/${leaseId}`);
+  await page.sees("It expired because its client disconnected");
+  await page.visit(`${ns.name}/locks/m`);
+  await page.sees("disconnected");
+});
+
 test("a wait-for cycle is drawn", async (t) => {
   const ns = await newNamespace();
   const names = ["a", "b", "c"];

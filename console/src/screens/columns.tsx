@@ -178,7 +178,7 @@ export const listings: Partial<Record<ResourceKind, Listing>> = {
     columns: columnsOf("session", "Session", [
       ["Host", "text soft wide", (s) => optional(s.card?.host)],
       ["Age", "number soft wide", (s) => age(s.card?.since)],
-      ["TTL", "number soft wide", (s) => duration(millis(s.ttl))],
+      ["TTL", "number soft wide", (s) => (s.disconnected ? <Tag tone="amber">Disconnected</Tag> : duration(millis(s.ttl)))],
       ["Holds", "number", (_, { possessions: p }) => (p ? <Count of={p.grants} /> : dash)],
       ["Waits", "number", (_, { possessions: p }) => (p ? <Count of={p.waits} /> : dash)],
       ["Instances", "number wide", (_, { possessions: p }) => (p ? <Count of={p.instances} /> : dash)],

@@ -60,6 +60,7 @@ export function SessionScreen(): JSX.Element {
         <Title name={`Session ${name}`} />
         <div class="card">
           <Empty icon="pulse" title="This session has ended">
+            {polled.error.rawMessage.includes("release_on_disconnect") && "It expired because its client disconnected. "}
             Everything that it held was released with it.
           </Empty>
         </div>
@@ -89,6 +90,7 @@ export function SessionScreen(): JSX.Element {
       {duration(left)} of {duration(ttl)} left
     </span>
   );
+  const presence = session.disconnected ? <Tag tone="amber">Disconnected</Tag> : session.releaseOnDisconnect && `Expires ${duration(millis(session.releaseOnDisconnect))} after a disconnect`;
   return (
     <>
       <Title name={identity(session.card, session.leaseId)} />
@@ -97,7 +99,7 @@ export function SessionScreen(): JSX.Element {
           <Table columns={columns} rows={possessions} id={(p) => [p.resource?.kind, nameOf(p), p.waits, p.slot, p.jobId, p.instanceId].join("\n")} empty={<Empty icon="pulse" title="Nothing that you may see" />} />
         </Card>
         <Card title="Session">
-          <Facts of={[["Lease ID", <code>{name}</code>], ...ownerFacts(session.card), ["Since", <When at={session.card?.since} />], ["Lease", lease]]} />
+          <Facts of={[["Lease ID", <code>{name}</code>], ...ownerFacts(session.card), ["Since", <When at={session.card?.since} />], ["Lease", lease], ["Presence", presence]]} />
         </Card>
       </div>
     </>
