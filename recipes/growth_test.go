@@ -80,6 +80,7 @@ var commandRows = []string{
 	"import-keys source=etcd leases='lease_id:3 ttl_ms:1000' ended-lease-ids=1",
 	"grant-lease id=3 ttl=1h",
 	"renew-lease id=1",
+	"renew-lease id=1 grace=1s attach=number:1; detach-stream id=1 stream=number:1; detach-stream id=1 stream='index:1 number:1'",
 	"revoke-lease id=100",
 	"grant-lease id=3 ttl=1s; acquire-mutex name=x lease=3 wait=forever; expire-timers",
 	"acquire-mutex name=x lease=2 wait=forever",

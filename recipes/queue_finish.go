@@ -102,7 +102,11 @@ func loseClaim(tx Tx, p possession, end sessionEnd) {
 	}
 	q := open(tx, p.name)
 	emitLostClaim(tx, p.name, j, end.cause, end.reason())
-	q.fail(j, failure{outcome: attemptLost, reason: end.cause}, 0)
+	reason := end.cause
+	if end.disconnected {
+		reason = "session expired after a disconnect"
+	}
+	q.fail(j, failure{outcome: attemptLost, reason: reason}, 0)
 	q.close()
 }
 

@@ -132,6 +132,10 @@ func (g *generator) jobCursor() *logv1.JobCursor {
 	return &logv1.JobCursor{LastJobId: g.rng.Uint64N(20), AfterJobId: g.rng.Uint64N(20), SecondPass: g.rng.IntN(2) == 0}
 }
 
+func (g *generator) stream() *logv1.PresenceStream {
+	return &logv1.PresenceStream{PresenceId: 1, Index: uint32(g.small(2)), Number: uint64(g.small(4))}
+}
+
 // bodies fill in a command's body by its field name in the log format.
 var bodies = map[string]func(g *generator, c *logv1.Command){
 	"put": func(g *generator, c *logv1.Command) { c.Body = &logv1.Command_Put{Put: g.put()} },
@@ -155,6 +159,12 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	},
 	"renew_lease": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: g.lease()}}
+		if g.small(2) == 0 {
+			c.GetRenewLease().Attach, c.GetRenewLease().GraceMs = g.stream(), 50
+		}
+	},
+	"detach_stream": func(g *generator, c *logv1.Command) {
+		c.Body = &logv1.Command_DetachStream{DetachStream: &logv1.DetachStream{LeaseId: g.lease(), Stream: g.stream()}}
 	},
 	"expire_timers": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_ExpireTimers{ExpireTimers: &logv1.ExpireTimers{Limit: g.small(4)}}

@@ -35,7 +35,7 @@ var tables = map[keys.Table]layout{
 		0x13: holds(new(storagev1.RefoundRecord)),
 		0x16: {since: 7, message: new(storagev1.OrphanedJobsRecord)},
 		0x17: {since: 9},
-		0x19: {since: 9, values: spans{{0, 1, 9}, {2, 2, 14}}},
+		0x19: {since: 9, values: spans{{0, 1, 9}, {2, 2, 14}, {3, 3, 15}}},
 	}},
 	keys.Timer: {kindOffset: 8, kinds: map[byte]layout{
 		1: plain, 2: plain, 3: plain, 4: plain, 5: plain, 6: plain, 7: plain, 8: plain, 9: plain, 10: plain, 11: plain, 12: plain,

@@ -35,6 +35,7 @@ const (
 		`register_node{node{name:"c" incarnation:3 replica_id:3 peer_url:"http://c:1" format:15}}; `
 	withNamespace = `create_namespace{name:"default" shard_ids:2}; create_namespace{name:"x" shard_ids:2}; `
 	withPlacement = withNodes + `set_placement{placement{replicas:1} shard_ids:2}; `
+	theAttachment = `renew_lease{lease_id:1 grace_ms:50 attach{presence_id:1 number:1 stream_id:1}}`
 	theClaim      = `{queue:"x" job_id:1 receipt:$rev}`
 	thePermission = `{role:"r" permission{thing:THING_KEY key:"k" right:RIGHT_READ}}`
 )
@@ -49,6 +50,7 @@ var exemptRows = []string{
 	withKey + `delete_range{key:"k"}; txn{success{range{key:"k" revision:2}} success{delete_range{key:"other"}}}`,
 	withKey + `compact{revision:2}`,
 	withMutex + withClaim + `revoke_lease{lease_id:1}`, `renew_lease{lease_id:1}`, `expire_timers{}`,
+	theAttachment, theAttachment + `; detach_stream{lease_id:1 stream{presence_id:1 number:2 stream_id:1}}`,
 	withMutex + `release_mutex{name:"x" token:2}`, withMutex + `cancel_acquire{name:"x" lease_id:2}`, withMutex + `break_mutex{name:"x"}`,
 	withShares + `release_locks{holds{name:"x" token:2}}`, withShares + `cancel_locks{lease_id:2 ask:1 parts{name:"x"}}`,
 	withShares + `change_lock{hold{name:"x" token:2} alone:true wait_ms:1000 ask:2}`, `set_mutex_limit{name:"x" remove:true}`,
