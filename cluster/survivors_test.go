@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/internal/testtier"
 )
 
@@ -188,6 +189,30 @@ func TestRescueBesideADamagedSurvivor(t *testing.T) {
 		wantParts(t, err, "node "+with[1].config.Name+" is damaged")
 		return nil
 	})
+}
+
+// A rescue cannot read a quarantined replica, so only an explicit request deletes it. Promise D1
+func TestDropBesideAQuarantinedSurvivor(t *testing.T) {
+	testtier.Slow(t)
+	r := newPlacedRig(t, 5)
+	with, without := r.split(shard)
+	with[1].kill()
+	with[2].kill()
+	survivor, _ := cluster.ReplicaOf(with[0].Cluster, shard)
+	survivor.Quarantine(datadir.Quarantine{Reason: "its hash differs", Diverged: true})
+	for _, n := range []*node{with[0], without[0]} {
+		eventually(t, func() error {
+			_, err := n.DropShard(within(t), shard, true)
+			if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
+				return err
+			}
+			wantParts(t, err, "node "+with[0].config.Name+" has a quarantined replica", "--discard-quarantined")
+			return nil
+		})
+	}
+	if names, err := without[0].DiscardLostShard(within(t), shard); err != nil || len(names) != 1 {
+		t.Errorf("the drop deleted %v: %v", names, err)
+	}
 }
 
 // A peer that waits for the rebuild of its log has no vote, but its state may be ahead. Promise D1
