@@ -13,7 +13,7 @@ async def handle(job: conclave.aio.Job) -> None:
 
 
 async def main() -> None:
-    async with conclave.aio.Client() as client:
+    async with conclave.aio.Client(release_on_disconnect=0.1) as client:
         try:
             await client.queue("example/sleeps").work(handle, concurrency=4)
         except conclave.HandlersAbandoned as error:

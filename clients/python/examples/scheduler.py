@@ -24,7 +24,7 @@ async def schedule(client: conclave.aio.Client) -> None:
 
 
 async def main() -> None:
-    async with conclave.aio.Client(exit_on_loss=True) as client:
+    async with conclave.aio.Client(exit_on_loss=True, release_on_disconnect=0.1) as client:
         task = asyncio.create_task(schedule(client))
         for number in (signal.SIGINT, signal.SIGTERM):
             asyncio.get_running_loop().add_signal_handler(number, task.cancel)

@@ -17,7 +17,10 @@ class Hello(BaseHTTPRequestHandler):
 
 def main() -> None:
     stop = conclave.Stop.on_signals()
-    with ThreadingHTTPServer(("127.0.0.1", 0), Hello) as server, conclave.Client() as client:
+    with (
+        ThreadingHTTPServer(("127.0.0.1", 0), Hello) as server,
+        conclave.Client(release_on_disconnect=0.1) as client,
+    ):
         threading.Thread(target=server.serve_forever, daemon=True).start()
         address = f"127.0.0.1:{server.server_port}"
         with client.register("example-web", address) as registration:

@@ -11,7 +11,7 @@ import conclave
 
 def main() -> None:
     stop = conclave.Stop.on_signals()
-    with conclave.Client() as client:
+    with conclave.Client(release_on_disconnect=0.1) as client:
         while not stop.is_set():
             try:
                 with client.lock("example/worker", stop=stop) as hold:

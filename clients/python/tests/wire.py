@@ -26,19 +26,26 @@ def emit(request_id, fields=None, error=None):
             "completed": isinstance(error, conclave.LostAfterBlock),
         }
     with _writing:
-        print(json.dumps(message), flush=True)
+        sys.stdout.write(json.dumps(message) + "\n")  # one write, because the test shares the pipe
+        sys.stdout.flush()
 
 
-class _ErrorEvents(logging.Handler):
+class _LogEvents(logging.Handler):
     def emit(self, record):
-        emit(0, {"event": "logged", "message": record.getMessage()})
+        event = "logged" if record.levelno >= logging.ERROR else "warned"
+        emit(0, {"event": event, "message": record.getMessage()})
 
 
 def settings():
     """Sets up the logger, and returns the arguments for the client."""
-    for handler in (_ErrorEvents(logging.ERROR), logging.StreamHandler()):
+    grace = int(os.environ.get("DRIVER_RELEASE_ON_DISCONNECT_MS") or 0) / 1000
+    for handler in (_LogEvents(logging.WARNING if grace else logging.ERROR), logging.StreamHandler()):
         logging.getLogger("conclave").addHandler(handler)
-    return {"job_headers": inject, "exit_on_loss": "DRIVER_EXIT_ON_LOSS" in os.environ}
+    return {
+        "job_headers": inject,
+        "exit_on_loss": "DRIVER_EXIT_ON_LOSS" in os.environ,
+        "release_on_disconnect": grace,
+    }
 
 
 def stall(hold):

@@ -20,7 +20,7 @@ from ._enqueue import JobHeaders, check_hook
 from ._exit import load_timers
 from ._health import Check, to_function
 from ._kv import Event, Fence, Guards, KeyValue, Snapshot, key_value
-from ._lease import DEFAULT_TTL, MIN_TTL
+from ._lifetime import DEFAULT_TTL, check_grace
 from ._lock import Lock
 from ._method import ClientStream, Req, Res, ServerStream, Unary
 from ._pool import Pool
@@ -59,6 +59,10 @@ class Client:
     in a transaction. A job's own headers take precedence. It does not apply to schedules.
 
     With `exit_on_loss`, the process exits with code 4 if code keeps running under a lost lock or term.
+
+    With `release_on_disconnect`, a session expires once its connections have been closed for that long, so
+    a crashed process is replaced before its `ttl` ends. The range is 0.05 s to half the `ttl`. Each method
+    that takes a `ttl` can override it, and 0 turns it off.
     """
 
     def __init__(
@@ -76,11 +80,12 @@ class Client:
         job_headers: JobHeaders | None = None,
         identity: str | None = None,
         exit_on_loss: bool = False,
+        release_on_disconnect: Seconds | None = None,
     ) -> None:
         self._job_headers = check_hook(job_headers)
-        files = (cacert, cert, key)
+        files, grace = (cacert, cert, key), check_grace(release_on_disconnect)
         self._core = Core(
-            configure(endpoints, namespace, user, password, files, ssl_context, identity, exit_on_loss)
+            configure(endpoints, namespace, user, password, files, ssl_context, identity, exit_on_loss, grace)
         )
         if exit_on_loss:
             load_timers()  # which warns if there are none
@@ -165,9 +170,9 @@ class Client:
         """Yields each change after this call, or from `start_revision`: once, in order, across failures."""
         return _kv.watch(self._caller, to_span(key, prefix), start_revision, signal_of(stop))
 
-    def session(self, ttl: Seconds = DEFAULT_TTL) -> Session:
+    def session(self, ttl: Seconds = DEFAULT_TTL, *, release_on_disconnect: Seconds | None = None) -> Session:
         """Opens a session, which expires `ttl` seconds after this process has stopped renewing it."""
-        return Session(self._caller, ttl)
+        return Session(self._caller, self._core.lifetime(ttl, release_on_disconnect))
 
     def lock(
         self,
@@ -177,6 +182,7 @@ class Client:
         slots: int | None = None,
         timeout: Seconds | None = None,
         ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
         lock_delay: Seconds = 0,
         purpose: str = "",
         stop: Stop | None = None,
@@ -187,15 +193,17 @@ class Client:
         with WaitTimeout after `timeout`, or with Canceled after `stop`. If the holder dies, the next one
         gets the lock after `ttl` plus `lock_delay`. `purpose` is shown to administrators.
         """
-        source = self._source(ttl)
+        source = self._source(ttl, release_on_disconnect)
         return Lock(source, name, shared, slots, timeout, lock_delay, purpose, stop)
 
-    def election(self, name: str, *, ttl: Seconds = DEFAULT_TTL) -> Election:
+    def election(
+        self, name: str, *, ttl: Seconds = DEFAULT_TTL, release_on_disconnect: Seconds | None = None
+    ) -> Election:
         """Returns an election. If its leader dies, the next one takes over after `ttl`."""
-        return Election(self._source(ttl), name)
+        return Election(self._source(ttl, release_on_disconnect), name)
 
-    def _source(self, ttl: Seconds) -> Source:
-        return Source(self._caller, self._pool, check_seconds("ttl", ttl, MIN_TTL))
+    def _source(self, ttl: Seconds, release_on_disconnect: Seconds | None) -> Source:
+        return Source(self._caller, self._pool, self._core.lifetime(ttl, release_on_disconnect))
 
     def queue(self, name: str) -> Queue:
         """Returns a job queue."""
@@ -224,6 +232,7 @@ class Client:
         zone: str = "",
         metadata: Mapping[str, str] | None = None,
         ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
         check: Check | None = None,
         check_every: Seconds = 5,
         check_cacert: FilePath | None = None,
@@ -252,7 +261,7 @@ class Client:
             "metadata": dict(metadata or {}),
         }
         return Registration(
-            self._caller, instance, check_seconds("ttl", ttl, MIN_TTL), background, probe, every
+            self._caller, instance, self._core.lifetime(ttl, release_on_disconnect), background, probe, every
         )
 
     def balancer(self, service: str) -> Balancer:

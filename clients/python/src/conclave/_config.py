@@ -55,6 +55,7 @@ class Config:
     """Returns the context for a new connection."""
     identity: str
     exit_on_loss: bool
+    release_on_disconnect: float
 
 
 def _setting(value: FilePath | None, name: str) -> str:
@@ -70,6 +71,7 @@ def configure(
     context: ssl.SSLContext | None,
     identity: str | None,
     exit_on_loss: bool,
+    release_on_disconnect: float,
 ) -> Config:
     if context is not None and any(files):
         raise InvalidArgument("set either ssl_context, or cacert, cert and key")
@@ -104,7 +106,8 @@ def configure(
     if not isinstance(exit_on_loss, bool):
         raise TypeError(f"exit_on_loss must be a bool, not {type(exit_on_loss).__name__}")
     namespace = _setting(namespace, "NAMESPACE") or "default"
-    return Config(parsed, namespace, name, secret, tls, identity or _program_name(), exit_on_loss)
+    identity = identity or _program_name()
+    return Config(parsed, namespace, name, secret, tls, identity, exit_on_loss, release_on_disconnect)
 
 
 def _fixed(context: ssl.SSLContext) -> Callable[[], ssl.SSLContext]:

@@ -13,12 +13,14 @@ from . import api
 from ._clock import now
 from ._config import Config
 from ._ids import RequestIDs
+from ._lifetime import Lifetime, check_lifetime
 from ._log import log
 from ._login import Login
 from ._nodes import Nodes
 from ._signal import Signal, scope
 from ._threads import Threads
 from ._transport import close_inherited_connections
+from ._values import Seconds
 from .errors import Closed, Error, SessionLost
 
 _CLOSE_TIMEOUT = 3.0
@@ -52,6 +54,7 @@ class Core:
         self.closed = Signal()
         """Fires when the sessions are revoked, and interrupts all calls."""
         self.warned_at = -math.inf
+        self._warnings: dict[str, object] = {}
         self._start()
         _cores.add(self)
 
@@ -64,6 +67,8 @@ class Core:
         self.threads = Threads()
         self.handlers = Threads()
         """Runs only job handlers, so that as few threads as possible open a connection to a database."""
+        self.presence = Threads()
+        """Runs the presence streams, which outlast `close` unless their session is revoked."""
         self.nodes = Nodes(self.config)
         self.login = Login(self.config, self.threads, self.closed)
         self.ids = RequestIDs()
@@ -74,6 +79,13 @@ class Core:
     def signals(self) -> tuple[Signal, ...]:
         """Returns the signals that interrupt a call of the current thread."""
         return () if outlives_close.get() else (*scope.get(), self.closed)
+
+    def lifetime(self, ttl: Seconds, release_on_disconnect: Seconds | None) -> Lifetime:
+        return check_lifetime(ttl, release_on_disconnect, self.config.release_on_disconnect)
+
+    def warn_once(self, message: str, *args: object) -> None:
+        if self._warnings.setdefault(message, own := object()) is own:
+            log.warning(message, *args)
 
     def delay_close(self, done: Signal, *, in_this_thread: bool = False) -> None:
         """Makes `close` wait briefly for a task that needs its session to clean up after `closing`."""
@@ -101,6 +113,7 @@ class Core:
         deadline = now() + (0 if self.leases else _CLOSE_TIMEOUT)  # open blocks have had their time
         if running := sum(pool.close(max(deadline - now(), 0.1)) for pool in (self.handlers, self.threads)):
             log.warning("%d threads, such as those of open blocks, are still running after close()", running)
+        self.presence.close(0.1)
         log.flush()
 
     def _close_leases(

@@ -57,13 +57,13 @@ class ExitTimer:
     """Ends the process at a deadline even if no Python code can run, because a call keeps the GIL.
 
     Each of two POSIX timers calls a C function on a new thread: `warnx` writes the reason, and `_exit`
-    follows after `patience`. Unlike a signal, that also ends PID 1. Unlike faulthandler's watchdog, the
+    follows after a delay. Unlike a signal, that also ends PID 1. Unlike faulthandler's watchdog, the
     timers are not shared with the application, and the child of a fork does not inherit them.
     """
 
-    def __init__(self, reason: str, patience: float) -> None:
+    def __init__(self, reason: str) -> None:
         self._library = load_timers()
-        self._patience = patience
+        self._patience = 0.0
         self._pid = os.getpid()
         self._lock = threading.RLock()  # keeps `set` from using a deleted timer
         self._ids: list[Any] = []
@@ -93,21 +93,22 @@ class ExitTimer:
             raise OSError(ctypes.get_errno(), "cannot create a timer")
         self._ids.append(timer)
 
-    def set(self, deadline: Callable[[], float]) -> None:
-        """Moves the deadline. It is read under the lock, so that the last caller sets the latest value."""
+    def set(self, schedule: Callable[[], tuple[float, float]]) -> None:
+        """Sets the deadline and the delay. They are read under the lock, so that the latest values apply."""
         if not self._ids or self._pid != os.getpid():
             return
         import ctypes
 
         with self._lock:
-            if (at := deadline()) == self._deadline:
+            at, patience = schedule()
+            if (at, patience) == (self._deadline, self._patience):
                 return
             for position, timer in enumerate(self._ids):
-                seconds, fraction = divmod(at + position * self._patience, 1)
+                seconds, fraction = divmod(at + position * patience, 1)
                 setting = (ctypes.c_long * 4)(0, 0, int(seconds), int(fraction * 1e9))
                 if self._library.timer_settime(timer, _TIMER_ABSTIME, setting, None):
                     log.error("cannot set the timer of exit_on_loss: %s", os.strerror(ctypes.get_errno()))
-            self._deadline = at
+            self._deadline, self._patience = at, patience
 
     def close(self) -> None:
         if self._ids and self._pid == os.getpid():

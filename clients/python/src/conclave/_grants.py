@@ -128,10 +128,10 @@ class Grants:
         return list(self._open.copy().values())
 
     def lose(self, key: Key, error: Error) -> None:
-        """Ends a grant now, or when it arrives. Only the loss stream's thread may call it."""
+        """Ends a grant now, or when it arrives."""
         self._early[key] = error
         if len(self._early) > _MAX_REMEMBERED:
-            del self._early[next(iter(self._early))]
+            self._early.pop(next(iter(self._early.copy())), None)
         if grant := self._open.get(key):
             end_lost(grant, error)
 

@@ -1,5 +1,6 @@
 """An HTTP/1.1 connection that another thread can interrupt."""
 
+import math
 import socket
 import ssl
 import threading
@@ -7,12 +8,15 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from typing import TypeVar
 
 from ._clock import now
 from ._config import Endpoint
 from ._forks import T, between_forks
 from ._os_signals import raised_by_handler
 from ._patching import wrap_socket
+
+S = TypeVar("S", bound=socket.socket)
 
 _CONNECT_TIMEOUT = 2.0
 _MAX_HEAD = 64 << 10
@@ -28,6 +32,7 @@ class Connection:
         self.sent = False
         """Whether the server may have received the current request."""
         self.idle_since = 0.0
+        self.failed_at = math.inf
         self._tls = tls if endpoint.secure else None
         self._socket: socket.socket | None = None
         self._negotiating = False  # until the first response, which follows the TLS session tickets
@@ -41,7 +46,7 @@ class Connection:
         """Sends a POST, and returns the status and headers of the response."""
         self.sent = self._keep_alive = False
         if self._socket is None:
-            self._connect(deadline)
+            self.connect(deadline)
         head = f"POST {path} HTTP/1.1\r\nHost: {self.endpoint.authority}\r\nContent-Length: {len(body)}\r\n"
         sock = self._until(deadline)
         self.sent = True
@@ -127,16 +132,26 @@ class Connection:
             if previous is not None:
                 previous.close()
 
-    def _connect(self, deadline: float) -> None:
+    def _create_socket(self, create: Callable[[], S]) -> S:
+        """The child of a fork could not close a socket that is created but not yet stored."""
+
+        def store() -> S:
+            self._replace_socket(sock := create())
+            return sock
+
+        with self._lock:
+            return between_forks(store)
+
+    def connect(self, deadline: float) -> None:
         endpoint = self.endpoint
         if endpoint.socket_path:
-            self._replace_socket(socket.socket(socket.AF_UNIX))
+            self._create_socket(partial(socket.socket, socket.AF_UNIX))
             self._until(deadline).connect(endpoint.socket_path)
             return
         addresses = socket.getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
         for index, (family, kind, protocol, _, address) in enumerate(addresses, 1):
             try:
-                self._replace_socket(sock := socket.socket(family, kind, protocol))
+                sock = self._create_socket(partial(socket.socket, family, kind, protocol))
                 self._until(min(deadline, now() + _CONNECT_TIMEOUT)).connect(address)
                 break
             except OSError as error:
@@ -145,8 +160,7 @@ class Connection:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         if self._tls is not None:
-            with self._lock:
-                self._socket = secure = between_forks(partial(wrap_socket, self._tls, sock, endpoint.host))
+            secure = self._create_socket(partial(wrap_socket, self._tls, sock, endpoint.host))
             self._negotiating = True
             self._negotiate(secure.do_handshake, deadline)
 

@@ -29,10 +29,12 @@ class Renewable(OpenLease, Protocol):
     core: Core
     id: int
     ttl: float
-    cluster: int
-    until: float
     grants: Grants
 
+    @property
+    def until(self) -> float: ...
+    def check_cluster(self, cluster: int) -> None: ...
+    def end_if_unnoticed(self, sent: float) -> None: ...
     def extend(self, sent: float, ttl: float, /) -> None: ...
     def tend(self) -> None: ...
     def end_if_gone(self, error: Error) -> None: ...
@@ -135,7 +137,7 @@ class Keeper:
     def _send(self, attempt: _Attempt) -> None:
         try:
             with interrupted_by(attempt.obsolete):
-                attempt.revision = self._renew_at(attempt.node)
+                attempt.revision = self._renew_at(attempt.node, attempt.sent)
         except Error as error:
             attempt.error = error
             self._lease.end_if_gone(error)
@@ -143,7 +145,7 @@ class Keeper:
                 self._lease.core.nodes.fail_over(attempt.node)
         self._results.put(attempt)
 
-    def _renew_at(self, node: Node) -> float:
+    def _renew_at(self, node: Node, sent: float) -> float:
         """Renews the lease and confirms all its grants. Returns the revision of the renewal."""
         lease, core = self._lease, self._lease.core
         grants, signals = lease.grants.list(), core.signals()
@@ -158,10 +160,10 @@ class Keeper:
             return response
 
         renewed = core.login.send(node, post, deadline, signals)
-        cluster = number(renewed, "clusterId")
-        lease.cluster = lease.cluster or cluster
-        if cluster not in (0, lease.cluster):
-            raise SessionLost("its cluster has been replaced by another one")
+        lease.check_cluster(number(renewed, "clusterId"))
+        if renewed.get("disconnected"):
+            lease.end_if_unnoticed(sent)
+            raise Error("the session is disconnected")
         if "ttl" not in renewed:
             raise Error("the response to a renewal is incomplete")
         if "checked" in renewed:

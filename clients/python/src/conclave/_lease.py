@@ -12,28 +12,30 @@ from ._clock import Backoff, margin, now, slack
 from ._core import REVOKE_TIMEOUT, Core, outlives_close
 from ._grants import Expiring, Grant, Grants, Key, end_lost, loss_of
 from ._keeper import MAX_CHECKED, Keeper
+from ._lifetime import Lifetime
 from ._line import Line
 from ._log import log
 from ._method import Unary
+from ._presence import Presence
 from ._running import Supervisor
 from ._signal import interrupted_by, isolated, pause, raise_if_fired, wait_any
 from ._stream import Feed
 from ._values import from_duration, number, to_duration
 from .errors import Closed, Error, Lost, NotFound, NotUpgraded, OutcomeUnknown, SessionLost, Unavailable
 
-DEFAULT_TTL = 10.0
-MIN_TTL = 0.1
-
 _BLOCK_PATIENCE = 2.0
 
 
 class Lease(Expiring):
-    def __init__(self, core: Core, granted: api.GrantLeaseResponse, sent: float) -> None:
+    def __init__(self, core: Core, granted: api.GrantLeaseResponse, sent: float, grace: float) -> None:
         super().__init__()
         self.core = core
         self.id = number(granted, "leaseId")
         self.ttl = from_duration(granted["ttl"])
         self.cluster = number(granted, "clusterId")
+        self.grace = grace
+        self._presence = Presence(self) if grace else None
+        self._cutoff = math.inf  # when the server has reported a disconnect
         self.grants = Grants(self)
         self.supervisor = Supervisor(core, self, self.ttl, self._settle)
         self.claims_jobs = False
@@ -41,12 +43,27 @@ class Lease(Expiring):
         self.asks = itertools.count(1)
         self.extend(sent, self.ttl)
         self.keeper = Keeper(self, sent)
-        self._admissions = itertools.count()
+        self._listeners = itertools.count()
         self._listening = False
         self._unreleased: dict[Grant, bool] = {}  # what it held when it was closed
 
+    @property
+    def cutoff(self) -> float:
+        """The limit of hold-until while the session is disconnected."""
+        if self._presence is None:
+            return self._cutoff
+        return min(self._cutoff, self._presence.broken_at + self.grace * 3 / 4)
+
+    @property
+    def until(self) -> float:
+        return min(self._renewed_until, self.cutoff)
+
+    @until.setter
+    def until(self, until: float) -> None:
+        self._renewed_until = until
+
     @classmethod
-    def open(cls, caller: Caller, ttl: float) -> "Lease":
+    def open(cls, caller: Caller, lifetime: Lifetime) -> "Lease":
         core, deadline, backoff = caller.core, caller.deadline(), Backoff()
         while True:
             raise_if_fired([core.closing])
@@ -55,14 +72,14 @@ class Lease(Expiring):
                 granted = call(
                     core,
                     api.GRANT_LEASE,
-                    api.GrantLeaseRequest(ttl=to_duration(ttl), card=core.card),
+                    api.GrantLeaseRequest(ttl=to_duration(lifetime.ttl), card=core.card),
                     deadline,
                 )
             except OutcomeUnknown as error:  # an unused lease has no effect
                 raise Unavailable("cannot open a session: the cluster did not respond in time") from error
-            lease = cls(core, granted, sent)
-            try:
-                if lease._start(deadline):
+            lease = cls(core, granted, sent, lifetime.grace)
+            try:  # the attachments are further requests, so they have their own timeout
+                if lease._start(caller.deadline() if lease.grace else deadline):
                     return lease
             except BaseException:
                 lease.discard()
@@ -70,22 +87,37 @@ class Lease(Expiring):
             lease.discard()
             raise_if_fired([core.closing])
             if now() >= deadline:
-                raise Unavailable("cannot open a session: the cluster responds too slowly for its ttl")
-            log.warning("a new session expired before its first renewal; opening another")
+                raise Unavailable(f"cannot open a session: {lease._obstacle()}")
+            log.warning("a new session expired before its first use; opening another")
             pause(backoff.next(), core.signals())
 
     def _start(self, deadline: float) -> bool:
         self.core.leases.add(self)
         raise_if_fired([self.core.closing])
         self.core.threads.spawn(self.keeper.run)
-        signals = self.core.signals()
-        if not self.keeper.fresh.fired:
-            wait_any((self.keeper.fresh, self.ended, *signals), deadline - now())
-            raise_if_fired(signals)
-        return self.keeper.fresh.fired and self.alive()
+        signals, steps = self.core.signals(), [self.keeper.fresh]
+        if self._presence is not None:
+            self._presence.start(deadline)
+            steps.append(self._presence.ready)
+        for step in steps:
+            if not step.fired:
+                wait_any((step, self.ended, *signals), deadline - now())
+                raise_if_fired(signals)
+        return all(step.fired for step in steps) and self.alive()
+
+    def _obstacle(self) -> str:
+        if self._presence is None or self._presence.ready.fired:
+            return "the cluster responds too slowly for its ttl"
+        return (
+            f"the streams of release_on_disconnect are not attached: {self._presence.failure or 'timed out'}"
+        )
 
     def expired(self, late: float) -> Error:
         message = "the session expired, because no renewal was acknowledged in time"
+        if self.cutoff < self._renewed_until:
+            message = (
+                f"the session expired, because it was disconnected (release_on_disconnect={self.grace:g})"
+            )
         if late > 2:
             message += f"; this process was stalled or suspended for at least {late:.1f} s"
         return SessionLost(message, "SESSION_EXPIRED")
@@ -97,6 +129,24 @@ class Lease(Expiring):
     def tend(self) -> None:
         self.supervisor.tend()
 
+    def reschedule(self) -> None:
+        self.supervisor.reschedule()
+
+    def check_cluster(self, cluster: int) -> None:
+        self.cluster = self.cluster or cluster
+        if cluster not in (0, self.cluster):
+            raise SessionLost("its cluster has been replaced by another one")
+
+    def end_if_unnoticed(self, sent: float) -> None:
+        """Handles a renewal that has found the session disconnected, for an unknown time."""
+        if self._presence is None or not self._presence.was_broken(sent):
+            self._end_disconnected()
+
+    def _end_disconnected(self) -> None:
+        self._cutoff = min(self._cutoff, now())
+        self.alive()
+        self.reschedule()
+
     def abandon(self, why: str) -> None:
         """Stops the renewals, which would otherwise keep a grant that nobody uses."""
         if self.alive():
@@ -104,7 +154,9 @@ class Lease(Expiring):
             self.ended.fire(SessionLost(why))
 
     def end_if_gone(self, error: Error) -> None:
-        if error.reason in ("LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND", "SESSION_LOST"):
+        if error.reason in ("LEASE_NOT_FOUND", "SESSION_LOST") and error.info and self.cutoff < math.inf:
+            self._end_disconnected()
+        elif error.reason in ("LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND", "SESSION_LOST"):
             self.ended.fire(SessionLost(f"the server has ended the session: {error}"))
 
     def admit(self, keys: list[Key], sent: float, resent: bool) -> list[Grant]:
@@ -113,8 +165,8 @@ class Lease(Expiring):
             raise Error("the response has no valid fencing token")
         grants = [self.grants.add(key) for key in keys]
         try:
-            if grants and next(self._admissions) == 0:
-                self.core.threads.spawn(self._listen)
+            if grants and self._presence is None:
+                self.listen()
             slow = now() - sent > slack(self.ttl)
             self.confirm([g for g in grants if resent or (slow and self.keeper.may_follow(g.key.token))])
         except BaseException:
@@ -147,6 +199,11 @@ class Lease(Expiring):
                     grant.ended.wait(explained - now())  # the stream has the reason for a recent break
                 end_lost(grant, loss_of(lost))
 
+    def listen(self) -> None:
+        """Opens the loss stream of a session without presence streams, once."""
+        if next(self._listeners) == 0:
+            self.core.threads.spawn(self._listen)
+
     def _listen(self) -> None:
         """Learns of losses sooner than the next renewal would. Safety does not depend on it."""
         feed = Feed(self.core, api.WATCH_LEASE, lambda: {"leaseId": self.id}, optional=True)
@@ -162,15 +219,22 @@ class Lease(Expiring):
                     report("the loss stream failed; renewals detect losses until it reopens: %s", error)
                     self.ended.wait(backoff.next())
                 continue
-            self._listening = True
-            if feed.is_first:
-                self.core.threads.spawn(self._find_missed_losses)
-            for lost in reversed(response.get("lost", [])):  # the end of the session comes last
-                if "kind" in lost:
-                    self.grants.lose(Key.of(lost), loss_of(lost))
-                else:
-                    self.ended.fire(loss_of(lost))
+            self.apply_losses(response, feed.is_first)
         feed.close()
+
+    def apply_losses(self, response: api.WatchLeaseResponse, first: bool) -> bool:
+        """Handles a message of WatchLease, and reports whether it has the end of the session."""
+        self._listening, losses = True, response.get("lost", [])
+        if first and self.grants.list():
+            self.core.threads.spawn(self._find_missed_losses)
+        for lost in reversed(losses):  # the end of the session comes last
+            if (lost.get("cause"), lost.get("reason")) == ("session expired", "disconnected"):
+                self._end_disconnected()
+            elif "kind" in lost:
+                self.grants.lose(Key.of(lost), loss_of(lost))
+            else:
+                self.ended.fire(loss_of(lost))
+        return any("kind" not in lost for lost in losses)
 
     def _find_missed_losses(self) -> None:
         try:
@@ -205,7 +269,9 @@ class Lease(Expiring):
     def _settle(self) -> None:
         """Revokes a closed session. While it has open blocks, this releases only its other grants."""
         if not (in_use := {block.grant for block in self.supervisor.blocks()}):
-            self.give_up(api.REVOKE_LEASE, {"leaseId": self.id}, f"session {self.id}")
+            revoked = self.give_up(api.REVOKE_LEASE, {"leaseId": self.id}, f"session {self.id}")
+            if revoked and self._presence is not None:
+                self._presence.close()
             self.core.leases.discard(self)
             return
         for grant in self._unreleased.copy():

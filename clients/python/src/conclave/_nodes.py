@@ -18,6 +18,8 @@ class Node:
         self.url = endpoint.url
         self.transport = Transport(endpoint, config.tls)
         self.failed_at = -math.inf
+        self.silent_at = -math.inf
+        """When an attempt to attach a presence stream has last timed out."""
 
 
 class Nodes:

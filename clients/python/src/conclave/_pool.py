@@ -6,6 +6,7 @@ from ._call import Caller
 from ._clock import now
 from ._core import Core
 from ._lease import Lease
+from ._lifetime import Lifetime
 
 _IDLE_SECONDS = 5.0
 
@@ -18,14 +19,14 @@ class Pool:
         self._idle: dict[Lease, float] = {}  # since when; the caller that removes a session owns it
         self._reapers: dict[int, object] = {}  # by process ID
 
-    def take(self, caller: Caller, ttl: float) -> tuple[Lease, bool]:
+    def take(self, caller: Caller, lifetime: Lifetime) -> tuple[Lease, bool]:
         """Returns a session that nothing else uses, and whether it was used before."""
         for lease in reversed(self._idle.copy()):
-            if round(lease.ttl, 3) == round(ttl, 3) and self._idle.pop(lease, None) is not None:
-                if lease.alive() and lease.until - now() > ttl / 3:
+            if (lease.ttl, lease.grace) == lifetime and self._idle.pop(lease, None) is not None:
+                if lease.alive() and lease.until - now() > lease.ttl / 3:
                     return lease, True
                 lease.discard()
-        return Lease.open(caller, ttl), False
+        return Lease.open(caller, lifetime), False
 
     def give_back(self, lease: Lease, clean: bool) -> None:
         """Keeps a session only if it certainly holds and awaits nothing."""

@@ -10,7 +10,7 @@ from ._call import Caller
 from ._enqueue import JobHeaders, job_request, with_headers
 from ._job import Job
 from ._kv import Fence, Guards
-from ._lease import DEFAULT_TTL, MIN_TTL
+from ._lifetime import DEFAULT_TTL, MIN_TTL
 from ._results import outcome
 from ._signal import Stop, signal_of
 from ._values import (
@@ -245,6 +245,7 @@ class Queue:
         claim_for: Seconds = 30,
         grace: Seconds = 20,
         ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
         stop: Stop | None = None,
         around: Callable[[Job], AbstractContextManager[object]] | None = None,
     ) -> None:
@@ -272,7 +273,7 @@ class Queue:
             with around(job) if around else nullcontext():
                 return outcome(handler(job))
 
-        self._worker(handle, concurrency, claim_for, grace, ttl).run(signal_of(stop))
+        self._worker(handle, concurrency, claim_for, grace, ttl, release_on_disconnect).run(signal_of(stop))
 
     def _worker(
         self,
@@ -281,6 +282,7 @@ class Queue:
         claim_for: Seconds,
         grace: Seconds,
         ttl: Seconds,
+        release_on_disconnect: Seconds | None,
     ) -> Worker:
         return Worker(
             self._caller,
@@ -289,5 +291,5 @@ class Queue:
             concurrency=check_count("concurrency", concurrency),
             claim_for=check_seconds("claim_for", claim_for, MIN_TTL),
             grace=check_seconds("grace", grace),
-            ttl=check_seconds("ttl", ttl, MIN_TTL),
+            lifetime=self._caller.core.lifetime(ttl, release_on_disconnect),
         )

@@ -14,6 +14,7 @@ from ._discovery import Instance, Status, instance_from, to_status
 from ._grants import Expiring
 from ._health import Checker
 from ._lease import Lease
+from ._lifetime import Lifetime
 from ._log import log
 from ._os_signals import STOP_SIGNALS, Handlers, handled_by_event_loop
 from ._owned import Block, Loss
@@ -41,13 +42,13 @@ class Registration(Block):
         self,
         caller: Caller,
         instance: api.Instance,
-        ttl: float,
+        lifetime: Lifetime,
         background: bool,
         check: Callable[[], object] | None,
         every: float,
     ) -> None:
         self._caller = caller
-        self._ttl = ttl
+        self._lifetime = lifetime
         self._life = Expiring()
         self.lost = Loss(self._life)
         self._pid = os.getpid()
@@ -181,7 +182,7 @@ class Registration(Block):
     def _register(self) -> Lease:
         lease, self._standby = self._standby, None
         if lease is None or not lease.alive():
-            lease = Lease.open(self._caller, self._ttl)
+            lease = Lease.open(self._caller, self._lifetime)
         instance: api.Instance = self._instance | {"leaseId": lease.id, "card": self._caller.core.card}
         instance |= {"createRevision": 0, "modRevision": 0}
         if not instance.get("weight"):
@@ -226,7 +227,7 @@ class Registration(Block):
         try:
             while not (ended.fired or closing.fired):
                 lease = self._standby or self._lease
-                if lease is not None and lease.alive() and wait_any((ended, lease.ended), self._ttl / 3):
+                if lease is not None and lease.alive() and wait_any((ended, lease.ended), lease.ttl / 3):
                     continue
                 try:
                     with interrupted_by(ended, closing), self._lock.get():

@@ -10,14 +10,14 @@ import threading
 from collections.abc import Callable, Sequence
 from contextvars import ContextVar
 from functools import partial
-from typing import TypeVar
+from typing import Protocol, TypeVar
 
 from ._clock import MAX_SLEEP, now, slack
 from ._core import Core
 from ._exit import ExitTimer, exit_process
-from ._grants import Expiring, Grant
+from ._grants import Grant
 from ._log import log
-from ._signal import Signal, isolated
+from ._signal import Signal, isolated, wait_any
 from ._work import Work
 from .errors import Closed, Error
 
@@ -54,10 +54,22 @@ class Unrunnable(Closed):
     """Raised in place of a handler that can no longer run in this process."""
 
 
+class Supervised(Protocol):
+    """What a supervisor needs of its session."""
+
+    ended: Signal
+    grace: float
+
+    @property
+    def until(self) -> float: ...
+    @property
+    def cutoff(self) -> float: ...
+
+
 class Supervisor:
     """The code that runs under the grants of one session. Like Signal, it takes no lock."""
 
-    def __init__(self, core: Core, session: Expiring, ttl: float, settle: Callable[[], None]) -> None:
+    def __init__(self, core: Core, session: Supervised, ttl: float, settle: Callable[[], None]) -> None:
         """`settle` gives up what a closed session no longer needs."""
         self.core = core
         self.session = session
@@ -68,6 +80,8 @@ class Supervisor:
         self.abandoned = False
         """Whether the client has stopped renewing a session that the server still has."""
         self.running: set[Running] = set()
+        self.rescheduled = Signal()
+        """Fires, and is replaced, when the session is disconnected or connected again."""
 
     @property
     def will_expire(self) -> bool:
@@ -89,6 +103,13 @@ class Supervisor:
         for each in self.running.copy():
             each.tend()
 
+    def reschedule(self) -> None:
+        """Must be called after each change of the session's cutoff. It does not block."""
+        for each in self.running.copy():
+            each.set_timer()
+        rescheduled, self.rescheduled = self.rescheduled, Signal()
+        rescheduled.fire()
+
 
 class Running:
     """The code under one grant. A hold without a block is supervised only for `exit_on_loss`."""
@@ -98,7 +119,7 @@ class Running:
         self.is_block = False
         self.thread: int | None = None
         self.work = Work()
-        self.slack = slack(min(supervisor.ttl, claim_for))
+        self._slack = slack(min(supervisor.ttl, claim_for))
         self.safe_until = math.inf
         """When the time to stop begins. It is known once the grant has ended."""
         self.stopped = Signal()
@@ -110,19 +131,32 @@ class Running:
         self._gone: Callable[[], bool] | None = None
         self._recover: Callable[[], None] = self.stop
         self._timer: ExitTimer | None = None
-        self._exit_delay = min(self.slack / 8, _MAX_EXIT_DELAY)
         if supervisor.core.config.exit_on_loss and grant.key.kind != "KIND_CLAIM":
             self._arm()
         grant.ended.subscribe(self._on_end)
 
+    @property
+    def slack(self) -> float:
+        """The time from hold-until to the earliest start of a successor."""
+        session = self._supervisor.session
+        return min(self._slack, session.grace / 4) if session.cutoff < math.inf else self._slack
+
+    @property
+    def _exit_delay(self) -> float:
+        return min(self.slack / 8, _MAX_EXIT_DELAY)
+
+    def must_stop(self) -> bool:
+        """Reports whether the time to stop has begun."""
+        return now() >= min(self.safe_until, self._supervisor.session.cutoff)
+
     def _arm(self) -> None:
         supervisor = self._supervisor
-        self._timer = ExitTimer(self._exit_reason("it has ended"), self._exit_delay)
+        self._timer = ExitTimer(self._exit_reason("it has ended"))
         self.stopped.subscribe(self._timer.close)
         supervisor.running.add(self)
         for closed in (supervisor.closed, supervisor.core.closing):
             self.stopped.subscribe(closed.subscribe(self._on_close))
-        self._set_timer()
+        self.set_timer()
 
     def begin(
         self, gone: Callable[[], bool] | None = None, recover: Callable[[], None] | None = None
@@ -167,13 +201,17 @@ class Running:
         if self.is_gone():
             self._recover()
             self._gone = None
-        self._set_timer()
+        self.set_timer()
 
     def _hold_until(self) -> float:
         return min(self.safe_until, self.grant.until, self._supervisor.session.until)
 
     def _start_of_time_to_stop(self) -> float:
         return min(self._hold_until(), math.inf if self._supervisor.will_expire else now())
+
+    def _end_of_time_to_stop(self) -> float:
+        session = self._supervisor.session
+        return min(self._hold_until() + self._slack / 2, session.cutoff + session.grace / 8)
 
     def interrupt_soon(self, interrupt: Signal, error: Error | None, done: Signal) -> None:
         """Gives a call half of the time to stop, so that a reachable node can still report its outcome."""
@@ -189,10 +227,10 @@ class Running:
         except RuntimeError:  # no thread can start
             interrupt.fire(error or loss)
 
-    def _set_timer(self) -> None:
+    def set_timer(self) -> None:
         """The timer is due after `_watch`, which explains more, and before a successor can start."""
         if self._timer is not None:
-            self._timer.set(lambda: self._hold_until() + self.slack / 2 + self._exit_delay)
+            self._timer.set(lambda: (self._end_of_time_to_stop() + self._exit_delay, self._exit_delay))
 
     def _on_close(self) -> None:
         if not self.is_block:
@@ -206,7 +244,7 @@ class Running:
             self.stop()
             return
         self.safe_until = self._start_of_time_to_stop()
-        self._set_timer()
+        self.set_timer()
         if self.is_block or self._timer is not None:
             try:
                 self._supervisor.core.threads.spawn(self._watch)
@@ -215,8 +253,11 @@ class Running:
 
     def _watch(self) -> None:
         """Reports code that outlasts its time to stop."""
-        while not self.stopped.fired and (left := self.safe_until + self.slack / 2 - now()) > 0:
-            self.stopped.wait(min(left, MAX_SLEEP))
+        while not self.stopped.fired:
+            rescheduled = self._supervisor.rescheduled  # first, so that no change is missed
+            if (left := self._end_of_time_to_stop() - now()) <= 0:
+                break
+            wait_any((self.stopped, rescheduled), min(left, MAX_SLEEP))
             self.tend()
         self.tend()
         if self.stopped.fired:

@@ -1,12 +1,13 @@
 """Sessions that the application manages."""
 
 from ._call import Caller
-from ._lease import MIN_TTL, Lease
+from ._lease import Lease
+from ._lifetime import Lifetime
 from ._lock import Lock
 from ._owned import Block, Owned
 from ._signal import Stop
 from ._tenure import Source
-from ._values import Seconds, check_seconds
+from ._values import Seconds
 from .errors import Lost
 
 
@@ -16,9 +17,9 @@ class Session(Owned, Block):
     A session is a single holder: threads that compete for a lock need a session each.
     """
 
-    def __init__(self, caller: Caller, ttl: Seconds) -> None:
-        self._lease = Lease.open(caller, check_seconds("ttl", ttl, MIN_TTL))
-        self._source = Source(caller, self._lease)
+    def __init__(self, caller: Caller, lifetime: Lifetime) -> None:
+        self._lease = Lease.open(caller, lifetime)
+        self._source = Source(caller, self._lease, lifetime)
         super().__init__(self._lease)
 
     @property

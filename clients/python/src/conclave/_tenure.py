@@ -11,7 +11,8 @@ from typing import Any, TypeVar
 from ._call import Caller
 from ._clock import now
 from ._grants import Grant, Key
-from ._lease import DEFAULT_TTL, Lease
+from ._lease import Lease
+from ._lifetime import Lifetime
 from ._log import log
 from ._method import Req, Res, Unary
 from ._owned import Block, Fenced
@@ -67,7 +68,7 @@ class Source:
 
     caller: Caller
     sessions: Lease | Pool
-    ttl: float = DEFAULT_TTL
+    lifetime: Lifetime
 
     def acquire(
         self, tenure: type[T], ask: Callable[[Lease], Ask[Any, Any]], timeout: float | None, stop: Signal
@@ -78,7 +79,7 @@ class Source:
         while True:
             raise_if_fired((*self.caller.core.signals(), stop))
             if isinstance(self.sessions, Pool):
-                lease, reused = isolated(partial(self.sessions.take, opener, self.ttl), stop)
+                lease, reused = isolated(partial(self.sessions.take, opener, self.lifetime), stop)
             else:
                 lease, reused = self.sessions, False
             asked = None

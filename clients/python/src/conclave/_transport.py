@@ -91,19 +91,23 @@ class Transport:
     def open(
         self, name: str, requests: Iterable[object], token: str, deadline: float, signals: Iterable[Signal]
     ) -> "Reader":
-        body = b"".join(b"\0" + len(data).to_bytes(4) + data for data in map(encode, requests))
-        headers = _headers("application/connect+json", token)
         connection = self._take()
         try:
-            with _interruptible(connection, signals):
-                status, _ = connection.request(f"/conclave.v1.{name}", headers, body, deadline)
-                data = b"" if status == 200 else connection.read_all(deadline)
-            if status != 200:
-                raise _rejection(self._endpoint, status, _parse(data), data)
+            return open_stream(connection, name, requests, token, deadline, signals)
         except BaseException:
             connection.close()
             raise
-        return Reader(connection)
+
+    def connect(self, deadline: float, signals: Iterable[Signal]) -> Connection:
+        """Returns a new connection, which the caller must close."""
+        connection = self._create()
+        try:
+            with _interruptible(connection, signals):
+                connection.connect(deadline)
+        except BaseException:
+            connection.close()
+            raise
+        return connection
 
     def _take(self) -> Connection:
         while connection := self._pop():
@@ -111,6 +115,9 @@ class Transport:
             if idle < 0.05 or (idle < _MAX_IDLE_SECONDS and connection.is_open()):
                 return connection
             connection.close()
+        return self._create()
+
+    def _create(self) -> Connection:
         connection = Connection(self._endpoint, self._tls() if self._tls else None)
         _connections[id(connection)] = connection
         return connection
@@ -172,6 +179,24 @@ class Reader:
         self._connection.close()
 
 
+def open_stream(
+    connection: Connection,
+    name: str,
+    requests: Iterable[object],
+    token: str,
+    deadline: float,
+    signals: Iterable[Signal],
+) -> Reader:
+    body = b"".join(b"\0" + len(data).to_bytes(4) + data for data in map(encode, requests))
+    headers = _headers("application/connect+json", token)
+    with _interruptible(connection, signals):
+        status, _ = connection.request(f"/conclave.v1.{name}", headers, body, deadline)
+        data = b"" if status == 200 else connection.read_all(deadline)
+    if status != 200:
+        raise _rejection(connection.endpoint, status, _parse(data), data)
+    return Reader(connection)
+
+
 def _headers(content_type: str, token: str) -> str:
     return f"Content-Type: {content_type}\r\n" + (f"Authorization: Bearer {token}\r\n" if token else "")
 
@@ -182,6 +207,7 @@ def _interruptible(connection: Connection, signals: Iterable[Signal]) -> Iterato
     try:
         yield
     except (OSError, ValueError) as cause:
+        connection.failed_at = now()  # first, because the next call may wait for the GIL
         connection.clear_tls_errors()
         if raised_by_handler(cause):
             raise

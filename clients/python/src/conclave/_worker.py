@@ -11,6 +11,7 @@ from ._clock import Backoff, now
 from ._grants import Grant, Key
 from ._job import STOP_PATIENCE, Job, Run
 from ._lease import Lease
+from ._lifetime import Lifetime
 from ._log import log
 from ._method import Req, Res
 from ._signal import Signal, interrupted_by, pause, raise_if_fired, wait_any
@@ -73,7 +74,7 @@ class Worker:
         concurrency: int,
         claim_for: float,
         grace: float,
-        ttl: float,
+        lifetime: Lifetime,
     ) -> None:
         self._caller = caller
         self._queue = queue
@@ -81,7 +82,7 @@ class Worker:
         self._concurrency = concurrency
         self._claim_for = claim_for
         self._grace = grace
-        self._ttl = ttl
+        self._lifetime = lifetime
         self._lease: Lease | None = None
         self._running: list[Signal] = []  # the ends of the runs, including those of lost sessions
         self.stopping = Signal()
@@ -140,7 +141,7 @@ class Worker:
             free = self._free_handlers(signals)
             try:
                 if self._lease is None or not self._lease.alive():
-                    self._lease = Lease.open(self._caller, self._ttl)
+                    self._lease = Lease.open(self._caller, self._lifetime)
                     self._lease.claims_jobs = True
                 self._claim(self._lease, free)
                 backoff.failures = 0

@@ -13,7 +13,7 @@ from .._discovery import Instance, Status
 from .._enqueue import JobHeaders
 from .._health import Check
 from .._kv import Event, KeyValue
-from .._lease import DEFAULT_TTL
+from .._lifetime import DEFAULT_TTL
 from .._method import ClientStream, Req, Res, ServerStream, Unary
 from .._signal import Signal
 from .._values import Seconds
@@ -43,6 +43,7 @@ class Client(Bridge[_client.Client]):
         job_headers: JobHeaders | None = None,
         identity: str | None = None,
         exit_on_loss: bool = False,
+        release_on_disconnect: Seconds | None = None,
     ) -> None:
         sync = _client.Client(
             endpoints,
@@ -57,6 +58,7 @@ class Client(Bridge[_client.Client]):
             job_headers=job_headers,
             identity=identity,
             exit_on_loss=exit_on_loss,
+            release_on_disconnect=release_on_disconnect,
         )
         super().__init__(sync._core, sync)
 
@@ -108,11 +110,14 @@ class Client(Bridge[_client.Client]):
         """Yields each change from now, or from `start_revision`: once, in order, across failures."""
         return Stream(self._core, lambda: self._sync.watch(key, prefix=prefix, start_revision=start_revision))
 
-    def session(self, ttl: Seconds = DEFAULT_TTL) -> Opening[Session]:
+    def session(
+        self, ttl: Seconds = DEFAULT_TTL, *, release_on_disconnect: Seconds | None = None
+    ) -> Opening[Session]:
         """Opens a session, which expires `ttl` seconds after this process has stopped renewing it."""
 
         async def start() -> Session:
-            session = await run(self._core, lambda: self._sync.session(ttl), _session.Session.close)
+            open_session = partial(self._sync.session, ttl, release_on_disconnect=release_on_disconnect)
+            session = await run(self._core, open_session, _session.Session.close)
             return Session(self._core, session)
 
         return Opening(start)
@@ -125,18 +130,30 @@ class Client(Bridge[_client.Client]):
         slots: int | None = None,
         timeout: Seconds | None = None,
         ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
         lock_delay: Seconds = 0,
         purpose: str = "",
     ) -> Lock:
         """Returns a mutex, a read lock (`shared`), or a semaphore with a number of `slots`."""
         lock = self._sync.lock(
-            name, shared=shared, slots=slots, timeout=timeout, ttl=ttl, lock_delay=lock_delay, purpose=purpose
+            name,
+            shared=shared,
+            slots=slots,
+            timeout=timeout,
+            ttl=ttl,
+            release_on_disconnect=release_on_disconnect,
+            lock_delay=lock_delay,
+            purpose=purpose,
         )
         return Lock(self._core, lock)
 
-    def election(self, name: str, *, ttl: Seconds = DEFAULT_TTL) -> Election:
+    def election(
+        self, name: str, *, ttl: Seconds = DEFAULT_TTL, release_on_disconnect: Seconds | None = None
+    ) -> Election:
         """Returns an election. If its leader dies, the next one takes over after `ttl`."""
-        return Election(self._core, self._sync.election(name, ttl=ttl))
+        return Election(
+            self._core, self._sync.election(name, ttl=ttl, release_on_disconnect=release_on_disconnect)
+        )
 
     def queue(self, name: str) -> Queue:
         """Returns a job queue."""
@@ -165,6 +182,7 @@ class Client(Bridge[_client.Client]):
         zone: str = "",
         metadata: Mapping[str, str] | None = None,
         ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
         check: Check | None = None,
         check_every: Seconds = 5,
         check_cacert: FilePath | None = None,
@@ -183,6 +201,7 @@ class Client(Bridge[_client.Client]):
                 zone=zone,
                 metadata=metadata,
                 ttl=ttl,
+                release_on_disconnect=release_on_disconnect,
                 check=on_loop(self._core, check) if callable(check) else check,
                 check_every=check_every,
                 check_cacert=check_cacert,

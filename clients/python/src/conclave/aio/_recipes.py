@@ -8,7 +8,7 @@ from functools import partial
 from .. import _balancer, _counter, _job, _queue, _rate, _schedule
 from .._core import Core
 from .._discovery import Instance
-from .._lease import DEFAULT_TTL
+from .._lifetime import DEFAULT_TTL
 from .._values import Data, Payload, Seconds
 from ._bridge import Bridge, bridged, run
 from ._owned import Fenced
@@ -62,6 +62,7 @@ class Queue(Bridge[_queue.Queue]):
         claim_for: Seconds = 30,
         grace: Seconds = 20,
         ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
         around: Callable[[Job], AbstractAsyncContextManager[object]] | None = None,
     ) -> None:
         """Runs `handler(job)` in up to `concurrency` tasks, across outages, until it is canceled.
@@ -85,7 +86,8 @@ class Queue(Bridge[_queue.Queue]):
         def handle(job: _job.Job) -> object:
             return tasks.run(lambda: within(Job(self._core, job)), job, lambda c: c.follow(job.lost._signal))
 
-        tasks, worker = Tasks(self._core), self._sync._worker(handle, concurrency, claim_for, grace, ttl)
+        tasks = Tasks(self._core)
+        worker = self._sync._worker(handle, concurrency, claim_for, grace, ttl, release_on_disconnect)
         worker.on_abandon = partial(watch_executor, asyncio.get_running_loop(), worker)
         tasks.hurry.subscribe(worker.grace_over.fire)
         await tasks.serve(lambda: worker.run(tasks.stop._signal))

@@ -32,10 +32,10 @@ class Canceler:
     def __init__(self, task: asyncio.Task[Any], running: Running | None, wanted: Callable[[], bool]) -> None:
         self.task = task
         self.patience = _PATIENCE
-        self.urgent: Callable[[], bool] = lambda: running is not None and now() >= running.safe_until
+        self.urgent: Callable[[], bool] = lambda: running is not None and running.must_stop()
         """Reports whether a successor may start soon. Until then, cancellations are `patience` apart."""
         self._wanted = wanted
-        self._tick = min(max(running.slack / 10, _MIN_TICK), _MAX_TICK) if running else _MAX_TICK
+        self._running = running
         self._before = task.cancelling()
         self._count = 0
         self._last: float | None = None
@@ -56,7 +56,8 @@ class Canceler:
         if self.urgent() or self._last is None or now() - self._last >= self.patience:
             self._last = now()
             self._count += self.task.cancel()
-        self.task.get_loop().call_later(self._tick, self._cancel)
+        tick = min(max(self._running.slack / 10, _MIN_TICK), _MAX_TICK) if self._running else _MAX_TICK
+        self.task.get_loop().call_later(tick, self._cancel)
 
     @property
     def has_canceled(self) -> bool:
