@@ -180,7 +180,7 @@ func (b *block) overran(cause error) {
 	}
 	c.warnings.Error("conclave: code is still running under a lost grant, which another process may hold", attrs...)
 	if c.exitOnLoss && b.claim == nil && key.kind != conclavev1.Lost_KIND_BARRIER {
-		c.exit(key, cause, slack(b.session.ttl)/4)
+		c.exit(key, cause, b.session.exitTimeout())
 	}
 	b.end()
 }

@@ -42,6 +42,7 @@ type Client struct {
 	lapsed        lapsed
 	registrations registrations
 	suspends      suspendWatch
+	presences     presences
 	rateWaits     rateWaits
 	abandoned     sync.Map // counts the abandoned handlers of each queue that has had one
 
@@ -95,6 +96,9 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	if cfg.dialTimeout < 0 || cfg.requestTimeout < 0 {
 		return nil, invalid("timeouts must not be negative")
 	}
+	if cfg.disconnect != 0 && cfg.disconnect < minDisconnectGrace {
+		return nil, invalid("WithReleaseOnDisconnect must be from %v to half the TTL, not %v", minDisconnectGrace, cfg.disconnect)
+	}
 
 	c := &Client{
 		space:          newIncarnation(cfg.namespace),
@@ -105,6 +109,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		scheme:         cfg.scheme(),
 		user:           cfg.user,
 		hints:          hints{off: cfg.fixed},
+		presences:      presences{grace: cfg.disconnect},
 		connections: connection.NewPool(connection.Config{
 			HTTPClient:  cfg.httpClient,
 			TLS:         cfg.tls,
@@ -143,6 +148,9 @@ const flushTimeout = time.Second
 // their goroutines have ended. It does not revoke open sessions, whose holds stay
 // taken until the TTL expires, so close sessions first. Closing twice does
 // nothing. Calls on a closed client fail with ErrClosed.
+//
+// With WithReleaseOnDisconnect, an unrevoked session that held something keeps its two streams
+// until its TTL expires or the process exits, so that its code has time to stop.
 func (c *Client) Close() error {
 	c.rateWaits.awaitCanceled()
 	// Cancel first: when start fails, its caller reports the cause of a context.

@@ -27,6 +27,8 @@ type credentials struct {
 	greeted atomic.Bool
 	// logins counts the tokens that the client has had.
 	logins atomic.Int64
+	// refresh holds the time at which the latest token should be replaced, until refreshTokens takes it.
+	refresh chan time.Time
 
 	mu sync.Mutex // protects the fields below; requests with a valid token never take it
 	// pending has the logins in progress. There is one per node, so that an unresponsive node
@@ -48,7 +50,7 @@ type login struct {
 // again when its token expires. A client with a certificate needs no user.
 func WithUser(name, password string) Option {
 	return optionFunc(func(cfg *config) {
-		cfg.user = &credentials{name: name, password: password, pending: make(map[*node]*login)}
+		cfg.user = &credentials{name: name, password: password, pending: make(map[*node]*login), refresh: make(chan time.Time, 1)}
 	})
 }
 
@@ -74,8 +76,7 @@ func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Durat
 		if err == nil {
 			return nil
 		}
-		// Without a token, the node takes the client for the user in its certificate.
-		if e := fromWire(err); e.Reason != reasonUnauthenticated && (logins > 0 || e.Reason != reasonPermissionDenied) {
+		if !wantsLogin(fromWire(err), logins) {
 			return err
 		}
 		if time.Since(sent) > backoffLast {
@@ -99,6 +100,12 @@ func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Durat
 			return err
 		}
 	}
+}
+
+// wantsLogin reports whether a login may cure the error of a request that was sent after so many logins.
+func wantsLogin(e *Error, logins int64) bool {
+	// Without a token, the node takes the client for the user in its certificate.
+	return e.Reason == reasonUnauthenticated || logins == 0 && e.Reason == reasonPermissionDenied
 }
 
 // greet logs in before the client's first requests, so that no node has to reject and audit
@@ -178,6 +185,7 @@ func (c *Client) runLogin(at *node, l *login, delay time.Duration) {
 	if err == nil {
 		c.connections.SetToken(res.GetToken())
 		u.logins.Add(1)
+		u.scheduleRefresh(res.GetExpires().AsTime())
 		u.backoff.reset()
 		u.greeted.Store(true)
 		return

@@ -24,7 +24,7 @@ func slack(ttl time.Duration) time.Duration { return margin(ttl, 0) - drift(ttl)
 // packet arrives, and the context's Err method checks the clock, in case this
 // process was stopped and the timer has not fired yet.
 type deadline struct {
-	expired func() error // returns the cause; it must not block
+	expired func() error // returns the cause; it runs under mu, and must not block
 	cancel  context.CancelCauseFunc
 	grace   time.Duration // see margin
 
@@ -34,6 +34,9 @@ type deadline struct {
 	span  time.Duration // between sent and hold-until
 	ended bool
 	timer *time.Timer
+	// outage is set while both presence streams are broken. reconnects counts the earlier ones.
+	outage     *outage
+	reconnects int
 }
 
 // newDeadline starts the deadline of a grant that was requested at sent. It
@@ -106,11 +109,15 @@ func (d *deadline) lapsed() bool {
 func (d *deadline) timeToStop(ended bool) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	left := d.leftLocked()
+	left := d.span - d.sent.age()
 	if ended {
 		left = min(left, 0)
 	}
-	return left + d.ttl - d.span - drift(d.ttl) - slack(d.ttl)/2
+	left += d.ttl - d.span - drift(d.ttl) - slack(d.ttl)/2
+	if d.outage.final() {
+		left = min(left, d.outage.timeToStop())
+	}
+	return left
 }
 
 // stop cancels the context early.
@@ -133,7 +140,13 @@ func (d *deadline) ring() {
 	}
 }
 
-func (d *deadline) leftLocked() time.Duration { return d.span - d.sent.age() }
+func (d *deadline) leftLocked() time.Duration {
+	left := d.span - d.sent.age()
+	if d.outage != nil {
+		left = min(left, d.outage.left())
+	}
+	return left
+}
 
 func (d *deadline) endLocked() bool {
 	if d.ended {
@@ -144,6 +157,9 @@ func (d *deadline) endLocked() bool {
 	}
 	d.ended = true
 	d.timer.Stop()
+	if d.outage.final() {
+		d.expired = d.outage.expired
+	}
 	d.cancel(d.expired())
 	return true
 }

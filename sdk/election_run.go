@@ -12,7 +12,7 @@ import (
 const steadyTerm = 5 * time.Second
 
 // RunOption configures Election.Run: those of a session and of a campaign. Options: FinishWithin, WithGrace,
-// WithIdentity, WithLabels, WithLeaseID, WithPriority, WithPurpose, WithTTL and WithWait.
+// WithIdentity, WithLabels, WithLeaseID, WithPriority, WithPurpose, WithReleaseOnDisconnect, WithTTL and WithWait.
 type RunOption interface {
 	runOption()
 }

@@ -36,6 +36,17 @@ func fromWire(err error) *Error {
 	if !ok {
 		return noAnswer("no response", err)
 	}
+	info := infoOf(failure)
+	if info == nil {
+		return fromCode(failure)
+	}
+	e := fromInfo(failure.Message(), info)
+	e.tooManyConns = e.Reason == reasonOverloaded && failure.Code() == connect.CodeUnavailable
+	return e
+}
+
+// infoOf returns the details of an error to which a node has given a reason, and otherwise nil.
+func infoOf(failure *connect.Error) *conclavev1.ErrorInfo {
 	for _, detail := range failure.Details() {
 		value, err := detail.Value()
 		if err != nil {
@@ -43,12 +54,10 @@ func fromWire(err error) *Error {
 		}
 		info, ok := value.(*conclavev1.ErrorInfo)
 		if ok && info.GetReason() != conclavev1.ErrorReason_ERROR_REASON_UNSPECIFIED {
-			e := fromInfo(failure.Message(), info)
-			e.tooManyConns = e.Reason == reasonOverloaded && failure.Code() == connect.CodeUnavailable
-			return e
+			return info
 		}
 	}
-	return fromCode(failure)
+	return nil
 }
 
 // noAnswer returns the error of a node that did not answer, or that proved to be another
@@ -216,7 +225,7 @@ func refusesCertificate(err *net.OpError) bool {
 // old for them.
 func nodeUnreachable(err error) bool {
 	e := fromWire(err)
-	return e.Reason == reasonShuttingDown || e.tooManyConns || e.Reason == reasonUnavailable && e.hadNoEffect() && !e.notConclave
+	return e.Reason == reasonShuttingDown || e.tooManyConns || unsent(e)
 }
 
 // isReason reports whether err is an *Error with one of the reasons.

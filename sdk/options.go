@@ -18,8 +18,8 @@ const (
 )
 
 // Option configures a Client. Options: FromEnv, WithDialTimeout, WithExitOnLoss, WithFixedEndpoints, WithHTTPClient,
-// WaitForAnswer, WithJobHeaders, WithLogger, WithNamespace, WithRequestTimeout, WithTLS, WithTLSFiles,
-// WithUser and WithoutPipeline.
+// WaitForAnswer, WithJobHeaders, WithLogger, WithNamespace, WithReleaseOnDisconnect, WithRequestTimeout, WithTLS,
+// WithTLSFiles, WithUser and WithoutPipeline.
 type Option interface {
 	apply(*config)
 }
@@ -42,6 +42,7 @@ type config struct {
 	fixed          bool
 	jobHeaders     func(context.Context, map[string]string)
 	exitOnLoss     bool
+	disconnect     time.Duration
 	fromEnv        bool
 	endpoints      []string // for a Dial without any
 	envErr         error
@@ -141,7 +142,8 @@ func (cfg *config) loadTLS(ca, cert, key, caName, certName, keyName string) {
 // WithHTTPClient replaces the SDK's own connections, e.g. by in-memory ones. The
 // client is used for calls and streams alike and should have no timeout. WithTLS
 // then has no effect, and WithDialTimeout limits only the opening of shared
-// streams.
+// streams. With WithReleaseOnDisconnect, list several endpoints: the SDK cannot make such a client open a second
+// connection to one. Its pings and timeouts can also close both streams during a partition.
 func WithHTTPClient(client *http.Client) Option {
 	return optionFunc(func(cfg *config) { cfg.httpClient = client })
 }

@@ -153,7 +153,8 @@ var (
 	ErrBroken = newSentinel("broken by an administrator", reasonBroken)
 	// ErrSessionLost matches every end of a session that its owner did not cause.
 	ErrSessionLost = newSentinel("the session is lost", reasonSessionLost, reasonSessionExpired)
-	// ErrSessionExpired means that no renewal was acknowledged in time.
+	// ErrSessionExpired means that no renewal was acknowledged in time, or that a session with
+	// WithReleaseOnDisconnect was disconnected.
 	ErrSessionExpired = newSentinel("the session expired", reasonSessionExpired)
 	// ErrSessionClosed means that the program closed the session.
 	ErrSessionClosed = newSentinel("the session is closed", reasonSessionClosed)

@@ -72,6 +72,7 @@ func (s *Session) revoke(ctx context.Context) error {
 		s.client.lapsed.add(s.id, s.card)
 		return withOp(err, "close session %d", s.id)
 	}
+	s.presence.revoked()
 	return nil
 }
 

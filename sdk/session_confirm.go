@@ -44,7 +44,7 @@ func (s *Session) admit(ctx context.Context, from origin, keys ...grantKey) ([]*
 		return nil, noToken()
 	}
 	admitted := each(keys, func(key grantKey) *grant {
-		s.losses.Do(func() { s.start(s.watchLosses) })
+		s.listenForLosses()
 		return s.grants.add(s.ctx, key, func() { s.deadline.passed() })
 	})
 	if err := s.confirmLate(ctx, from, admitted); err != nil {

@@ -6,9 +6,17 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/conclavehq/conclave/internal/leases"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
+
+// listenForLosses starts watchLosses once, unless presence streams report the losses.
+func (s *Session) listenForLosses() {
+	if !s.presence.reportsLosses() {
+		s.losses.Do(func() { s.start(s.watchLosses) })
+	}
+}
 
 // watchLosses listens for what the service takes away: holds that are broken, handed over or
 // canceled, and finally the session itself. Without it, the session learns the same from its next
@@ -78,6 +86,9 @@ func (s *Session) lose(lost *conclavev1.Lost) {
 	cause := lossOf(lost)
 	if lost.GetKind() == conclavev1.Lost_KIND_UNSPECIFIED {
 		cause.Reason = reasonSessionLost
+		if lost.GetCause() == "session expired" && lost.GetReason() == leases.Disconnected {
+			cause = disconnected("the server has ended it")
+		}
 		s.deadline.stop(cause)
 	} else {
 		s.grants.lose(keyOfLost(lost), cause)

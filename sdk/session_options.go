@@ -12,7 +12,7 @@ import (
 const ttlDefault = 10 * time.Second
 
 // SessionOption configures a session. Options: WithGrace, WithIdentity,
-// WithLabels, WithLeaseID, WithPurpose and WithTTL.
+// WithLabels, WithLeaseID, WithPurpose, WithReleaseOnDisconnect and WithTTL.
 type SessionOption interface {
 	RunOption
 	applySession(*sessionConfig)
@@ -23,6 +23,8 @@ type sessionConfig struct {
 	grace time.Duration
 	id    LeaseID
 	card  *conclavev1.Card
+	// disconnect is nil if the client's default applies.
+	disconnect *time.Duration
 }
 
 type sessionOptionFunc func(*sessionConfig)

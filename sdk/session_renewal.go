@@ -27,7 +27,14 @@ func (r *sessionRenewal) send(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.session.deadline.left())
 	defer cancel()
 	check := each(r.asked[:min(len(r.asked), maxChecked)], belief.proto)
+	wasBroken := r.session.deadline.watchOutages()
 	r.response, err = r.session.client.renewOnce(ctx, r.at, r.session.id, check)
+	if r.response.GetDisconnected() { // rule 8 of presence streams
+		if !wasBroken() {
+			r.session.deadline.stop(r.session.lostByDisconnect("the nodes saw both presence streams close"))
+		}
+		return &Error{Reason: reasonUnavailable, Message: "the session is disconnected"}
+	}
 	return err
 }
 
@@ -42,10 +49,15 @@ func (r *sessionRenewal) finish() (time.Duration, error) {
 		s.cluster = renewed.GetClusterId()
 	}
 	if renewed.GetClusterId() != 0 && renewed.GetClusterId() != s.cluster {
-		s.client.lapsed.add(s.id, s.card)
-		return 0, &Error{Reason: reasonLeaseNotFound, Message: "the cluster in which the session was opened has been replaced by another one"}
+		return 0, s.clusterReplaced()
 	}
 	return renewed.GetTtl().AsDuration(), s.confirmRenewal(r.asked, renewed.GetChecked())
+}
+
+// clusterReplaced records that another cluster has responded, and returns the error that ends the session.
+func (s *Session) clusterReplaced() error {
+	s.client.lapsed.add(s.id, s.card)
+	return &Error{Reason: reasonLeaseNotFound, Message: "the cluster in which the session was opened has been replaced by another one"}
 }
 
 // renewOnce makes one attempt to renew a lease. It shares the stream of the waits,

@@ -34,6 +34,9 @@ func socketOf(host string) (path string, ok bool) {
 	return string(decoded), ok && err == nil
 }
 
+// noKeepAlive is the key of a context value that turns off the TCP keepalive probes of a new connection.
+type noKeepAlive struct{}
+
 // dial connects to a host and port, or to the socket that the host stands for.
 func (p *Pool) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if host, _, err := net.SplitHostPort(address); err == nil {
@@ -41,7 +44,11 @@ func (p *Pool) dial(ctx context.Context, network, address string) (net.Conn, err
 			network, address = "unix", path
 		}
 	}
-	return p.dialer.DialContext(ctx, network, address)
+	dialer := *p.dialer
+	if ctx.Value(noKeepAlive{}) != nil {
+		dialer.KeepAlive = -1
+	}
+	return dialer.DialContext(ctx, network, address)
 }
 
 // nameHost names the host of a request to a socket as other programs do.

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -54,6 +55,8 @@ var (
 	writing    sync.Mutex
 )
 
+var disconnectMs = os.Getenv("DRIVER_RELEASE_ON_DISCONNECT_MS")
+
 // logging is locked by block_log.
 var logging sync.RWMutex
 
@@ -66,15 +69,19 @@ func (b blockable) Enabled(ctx context.Context, level slog.Level) bool {
 	return b.Handler.Enabled(ctx, level)
 }
 
-// Handle also emits errors as events.
+// Handle also emits errors as events, and warnings if the sessions have presence streams.
 func (b blockable) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level >= slog.LevelError {
+	event := "logged"
+	if r.Level < slog.LevelError {
+		event = "warned"
+	}
+	if r.Level >= slog.LevelError || r.Level >= slog.LevelWarn && disconnectMs != "" {
 		text := r.Message
 		r.Attrs(func(a slog.Attr) bool {
 			text += " " + a.String()
 			return true
 		})
-		new(operation).emit(fields{"event": "logged", "message": text}, nil)
+		new(operation).emit(fields{"event": event, "message": text}, nil)
 	}
 	return b.Handler.Handle(ctx, r)
 }
@@ -113,6 +120,13 @@ func main() {
 		conclave.WithLogger(slog.New(blockable{slog.NewTextHandler(os.Stderr, nil)}))}
 	if os.Getenv("DRIVER_EXIT_ON_LOSS") != "" {
 		opts = append(opts, conclave.WithExitOnLoss())
+	}
+	if disconnectMs != "" {
+		grace, err := time.ParseDuration(disconnectMs + "ms")
+		if err != nil {
+			log.Fatal(err)
+		}
+		opts = append(opts, conclave.WithReleaseOnDisconnect(grace))
 	}
 	var err error
 	if client, err = conclave.Dial(context.Background(), nil, opts...); err != nil {

@@ -1,0 +1,56 @@
+package conclave
+
+import (
+	"time"
+
+	"github.com/conclavehq/conclave/internal/pause"
+)
+
+const (
+	// minRefresh limits the rate of logins if tokens are short-lived.
+	minRefresh = 250 * time.Millisecond
+	// blindRefresh is the interval of logins if this machine's clock is so far ahead that new tokens seem expired.
+	blindRefresh = time.Minute
+)
+
+// scheduleRefresh records that a new token should be replaced after half of its lifetime. It needs u.mu.
+func (u *credentials) scheduleRefresh(expires time.Time) {
+	after := blindRefresh
+	if time.Until(expires) > 0 {
+		after = max(time.Until(expires.Truncate(time.Second))/2, minRefresh) // a token has whole seconds
+	}
+	select {
+	case <-u.refresh:
+	default:
+	}
+	u.refresh <- time.Now().Add(after)
+}
+
+// refreshTokens logs in before each token expires, because a login can take longer than the grace period
+// in which a presence stream must be replaced. It ends with the client.
+func (c *Client) refreshTokens() {
+	var due <-chan time.Time
+	for {
+		select {
+		case <-c.ctx.Done():
+			return
+		case at := <-c.user.refresh:
+			due = time.After(time.Until(at))
+		case <-due:
+			c.refreshToken()
+		}
+	}
+}
+
+func (c *Client) refreshToken() {
+	for logins, failures := c.user.count(), (backoff{}); ; {
+		err := c.logIn(c.ctx, c.endpoints.configured(), c.requestTimeout, logins)
+		if err == nil {
+			return
+		}
+		c.log.Debug("cannot log in before the token expires", "error", err)
+		if e := fromWire(err); !e.retryable() || !pause.For(c.ctx, max(failures.next(0), e.RetryAfter)) {
+			return
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package conclave
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/leases"
+	"github.com/conclavehq/conclave/sdk/internal/connection"
+)
+
+// The files presence*.go implement "Presence streams" of docs/client-protocol.md, and cite its rules by number.
+
+// presences is what the presence streams of a client's sessions share.
+type presences struct {
+	grace time.Duration // the default
+	setUp sync.Once
+	// routes has one route for each index and configured endpoint, so the streams of a session share
+	// no connection, and failovers and leader hints do not affect them (rules 2 and 3).
+	routes [leases.Streams][]*connection.Route
+	// second is the endpoint at which a stream with index 1 last attached.
+	second                        atomic.Int64
+	warnUnsupported, warnSameNode sync.Once
+}
+
+// presence keeps the two presence streams of a session. Only run and what it calls change its state.
+type presence struct {
+	session     *Session
+	id, cluster uint64
+	grace       time.Duration
+
+	// ctx is that of the streams. It outlives the session and the client (rule 11).
+	ctx    context.Context
+	close  context.CancelFunc
+	events chan presenceEvent
+	// opened gets one result: nil once the session may be used, or the error that prevents that.
+	opened chan error
+	// failure is the error of the latest failed attempt.
+	failure atomic.Pointer[Error]
+	// unsupported is set if the cluster cannot attach streams.
+	unsupported atomic.Bool
+
+	streams [leases.Streams]presenceStream
+	opening bool
+	losses  []reportedLoss // the latest ones, because both streams report each
+}
+
+// presenceStream is the state of one index.
+type presenceStream struct {
+	index  int
+	other  *presenceStream
+	number uint64 // of the latest attempt
+	// attached is the open request that was confirmed last, and attempt one without a response. Each may be nil.
+	attached, attempt *presenceRequest
+	// broken is the time of the first unexplained end since the last attachment, or nil (rule 6).
+	broken *stamp
+
+	endpoint int // of the next attempt
+	retries  presenceRetries
+}
+
+// attachPresence attaches both streams (rule 1). It also returns nil if the session has been lost meanwhile. After an
+// error, the session is closed.
+func (s *Session) attachPresence(ctx context.Context, grace time.Duration, cluster uint64) (err error) {
+	c := s.client
+	c.presences.setUp.Do(c.setUpPresence)
+	p := &presence{
+		session: s, id: 1 + rand.Uint64N(math.MaxInt64), cluster: cluster, grace: grace,
+		events: make(chan presenceEvent), opened: make(chan error, 1), opening: true,
+	}
+	p.ctx, p.close = context.WithCancel(context.Background())
+	for i, endpoint := range []int64{c.endpoints.current.Load(), c.presences.second.Load()} {
+		p.streams[i] = presenceStream{index: i, other: &p.streams[1-i], endpoint: int(endpoint)}
+	}
+	s.presence = p
+	go p.run()
+	select {
+	case err = <-p.opened:
+	case <-s.ctx.Done():
+	case <-ctx.Done():
+		err = interrupted(ctx, p.failure.Load(), false)
+	}
+	if err != nil && s.end("the session could not be opened") {
+		c.lapsed.add(s.id, s.card)
+		c.start(s.revokeLate)
+	}
+	return err
+}
+
+func (c *Client) setUpPresence() {
+	for i := range c.presences.routes {
+		c.presences.routes[i] = each(c.endpoints.nodes, func(n *node) *connection.Route { return c.connections.Route(n.address) })
+	}
+	c.presences.second.Store(rand.Int64N(int64(len(c.endpoints.nodes))))
+	if c.user != nil {
+		c.start(c.refreshTokens)
+	}
+}
+
+// run keeps the streams attached while the session lasts, and open for as long as its code may run.
+func (p *presence) run() {
+	defer p.close()
+	s, timer := p.session, time.NewTimer(p.session.ttl)
+	defer timer.Stop()
+	for s.ctx.Err() == nil {
+		timer.Reset(p.maintain())
+		select {
+		case e := <-p.events:
+			p.handle(e)
+		case <-timer.C:
+		case <-s.ctx.Done():
+		}
+	}
+	p.linger(timer)
+}
+
+// linger keeps the open streams of a session that has ended, and attaches no more (rule 11).
+func (p *presence) linger(timer *time.Timer) {
+	s := p.session
+	for closed := s.client.ctx.Done(); p.streams[0].open() || p.streams[1].open() || p.bothBroken(); {
+		left := s.deadline.streamsNeeded()
+		if left <= 0 {
+			s.shortenTimeToStop()
+			return
+		}
+		timer.Reset(left)
+		select {
+		case e := <-p.events:
+			p.handle(e)
+		case <-timer.C:
+		case <-p.ctx.Done():
+			return
+		case <-closed:
+			if closed = nil; len(s.grants.beliefs()) == 0 && len(s.blocks.list()) == 0 {
+				return // no code can depend on them
+			}
+		}
+	}
+}
+
+func (st *presenceStream) open() bool { return st.attached != nil || st.attempt != nil }
+
+// intact reports whether the cluster has the stream attached, as far as the client knows.
+func (st *presenceStream) intact() bool { return st.attached != nil && st.broken == nil }
+
+func (p *presence) bothBroken() bool {
+	return p.streams[0].broken != nil && p.streams[1].broken != nil
+}
+
+// sameNode reports whether both streams are at one of several nodes.
+func (p *presence) sameNode() bool {
+	a, b := &p.streams[0], &p.streams[1]
+	return a.intact() && b.intact() && a.attached.at.GetNode() == b.attached.at.GetNode() && !a.attached.at.GetOnlyNode()
+}
+
+// finishOpening lets attachPresence return. Further calls do nothing.
+func (p *presence) finishOpening(err error) {
+	if p.opening {
+		p.opening = false
+		p.opened <- err
+	}
+}
+
+// reportsLosses reports whether the session needs no other loss stream. p may be nil.
+func (p *presence) reportsLosses() bool { return p != nil && !p.unsupported.Load() }
+
+// revoked closes the streams (rule 10). p may be nil.
+func (p *presence) revoked() {
+	if p != nil {
+		p.close()
+	}
+}
