@@ -4,6 +4,7 @@ import contextvars
 import os
 import sys
 import threading
+import time
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from functools import cache
@@ -136,6 +137,7 @@ class Operation(Request):
             try:
                 held = hold.held
                 client.counter(self.name).add()
+                time.sleep(self.fields.get("linger_ms", 0) / 1000)
                 with suppress(conclave.LockLost):  # what leaving the blocks does at a normal exit
                     hold.release()
                 client.close()
