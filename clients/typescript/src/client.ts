@@ -7,7 +7,7 @@ import { Counter } from "./counter.js";
 import { type Instance, listInstances, watchInstances } from "./discovery.js";
 import { Election } from "./election.js";
 import * as keys from "./keys.js";
-import { checkTtl, Leases } from "./lease/leases.js";
+import { Leases } from "./lease/leases.js";
 import { inOwnSession, Wait } from "./lease/wait.js";
 import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
 import { knownOptions } from "./options.js";
@@ -38,7 +38,7 @@ export class Conclave implements AsyncDisposable {
     this.#rpc = new Rpc(config);
     this.#rpc.options.check("Conclave", options, knownOptions.client);
     this.#rpc.options.check("tls", options.tls, knownOptions.tls);
-    this.#leases = new Leases(this.#rpc, config.identity);
+    this.#leases = new Leases(this.#rpc, config.identity, config.releaseOnDisconnectMs);
   }
 
   /**
@@ -61,9 +61,7 @@ export class Conclave implements AsyncDisposable {
   async #lock(name: string, options: ClientLockOptions): Promise<Hold> {
     checkLock(name, options);
     using wait = new Wait(`lock "${name}"`, options);
-    return await inOwnSession(this.#leases, options.ttlMs, wait, (lease, done) =>
-      takeLock(lease, name, options, wait, done),
-    );
+    return await inOwnSession(this.#leases, options, wait, (lease, done) => takeLock(lease, name, options, wait, done));
   }
 
   /** Takes a lock if it is free. */
@@ -75,7 +73,7 @@ export class Conclave implements AsyncDisposable {
   /** Opens a session, for ephemeral keys or for many locks under one lease. */
   async session(options: SessionOptions & CallOptions = {}): Promise<Session> {
     this.#rpc.options.check("session", options, knownOptions.session);
-    return new Session(this.#leases, await this.#leases.open(checkTtl(options.ttlMs), callOptions(options)));
+    return new Session(this.#leases, await this.#leases.open(this.#leases.settings(options), callOptions(options)));
   }
 
   /** Returns a key, if it exists. */

@@ -1,5 +1,6 @@
 import { basename } from "node:path";
 import { messageOf } from "./errors.js";
+import { checkGrace } from "./lease/settings.js";
 import { checkHook, type JobHeaders } from "./new-job.js";
 import { Certificates, type TlsOptions } from "./rpc/tls.js";
 import { checkFunction, checkMs, checkName, checkString, describe, invalid } from "./util/arguments.js";
@@ -43,6 +44,12 @@ export interface ClientOptions {
    * successor start. It works while the event loop is blocked. Default: false.
    */
   exitOnLoss?: boolean;
+  /**
+   * Lets a session expire once its connections have been closed for this grace period, so that the locks, terms,
+   * jobs and instances of a crashed process pass on before the TTL. From 50 to half of `ttlMs`: use 100 for direct
+   * connections, and at least 1000 behind a proxy. Default: off.
+   */
+  releaseOnDisconnectMs?: number;
 }
 
 export interface Config {
@@ -55,6 +62,7 @@ export interface Config {
   attemptTimeoutMs: number;
   log: Required<Logger>;
   exitOnLoss: boolean;
+  releaseOnDisconnectMs: number | undefined;
   jobHeaders: JobHeaders | undefined;
 }
 
@@ -78,6 +86,7 @@ export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): C
     attemptTimeoutMs: checkMs("attemptTimeoutMs", options.attemptTimeoutMs ?? 5000, 1, 3_600_000),
     log: resolveLogger(options.logger),
     exitOnLoss,
+    releaseOnDisconnectMs: checkGrace(options.releaseOnDisconnectMs),
     jobHeaders: checkHook(options.jobHeaders),
   };
 }

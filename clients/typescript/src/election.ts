@@ -152,7 +152,7 @@ export class Election {
     const line = `the leadership of "${name}"`;
     const value = toValue(options.value ?? "");
     using wait = new Wait(line, options);
-    return await inOwnSession(this.#leases, options.ttlMs, wait, async (lease, done) => {
+    return await inOwnSession(this.#leases, options, wait, async (lease, done) => {
       const leaseId = lease.id;
       const resign = ({ token }: GrantKey): Promise<unknown> => lease.call(method.resign, { name, term: token });
       const { grants } = await acquire(lease, {

@@ -22,6 +22,7 @@ function flushAll(): void {
 export class Log implements Logger {
   readonly #logger: Required<Logger>;
   readonly #pending: { level: keyof Logger; message: string; due: number }[] = [];
+  readonly #warned = new Set<string>();
   #dropped = 0;
   #holds = 0;
   #scheduled = false;
@@ -38,6 +39,12 @@ export class Log implements Logger {
   warn(message: string): void {
     if (this.#pending.length < maxPending) this.#add("warn", message);
     else this.#dropped++;
+  }
+
+  /** Warns unless it has before. The message must be a constant. */
+  warnOnce(message: string): void {
+    if (!this.#warned.has(message)) this.warn(message);
+    this.#warned.add(message);
   }
 
   /** A backlog of warnings does not displace it. */

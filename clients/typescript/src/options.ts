@@ -5,12 +5,12 @@ function names<Name extends string>(all: Record<Name, true>): readonly Name[] {
 }
 
 const signal = true;
-const ttlMs = true;
+const session = { ttlMs: true, releaseOnDisconnectMs: true } as const;
 const call = { signal, timeoutMs: true } as const;
 const write = { ...call, guard: true, guards: true } as const;
 const span = { prefix: true, end: true } as const;
 const lock = { signal, shared: true, slots: true, lockDelayMs: true, purpose: true, keeps: true } as const;
-const candidacy = { signal, ttlMs, value: true, priority: true } as const;
+const candidacy = { signal, ...session, value: true, priority: true } as const;
 const instance = { status: true, weight: true, metadata: true } as const;
 const job = {
   priority: true,
@@ -39,15 +39,16 @@ export const knownOptions = {
     logger: true,
     jobHeaders: true,
     exitOnLoss: true,
+    releaseOnDisconnectMs: true,
   }),
   tls: names({ ca: true, cert: true, key: true }),
   call: names(call),
   // Connect itself calls the two callbacks.
   api: names({ ...call, headers: true, onHeader: true, onTrailer: true }),
   stream: names({ signal }),
-  session: names({ ...call, ttlMs }),
-  lock: names({ ...lock, ...call, ttlMs }),
-  tryLock: names({ ...lock, ttlMs }),
+  session: names({ ...call, ...session }),
+  lock: names({ ...lock, ...call, ...session }),
+  tryLock: names({ ...lock, ...session }),
   sessionLock: names({ ...lock, ...call }),
   sessionTryLock: names(lock),
   campaign: names({ ...candidacy, ...call }),
@@ -65,7 +66,7 @@ export const knownOptions = {
   pause: names({ ...call, reason: true, durationMs: true }),
   outbox: names({ jobHeaders: true }),
   outboxJob: names({ ...job, format: true }),
-  work: names({ signal, ttlMs, concurrency: true, graceMs: true, claimMs: true }),
+  work: names({ signal, ...session, concurrency: true, graceMs: true, claimMs: true }),
   schedule: names({
     ...call,
     cron: true,
@@ -82,7 +83,7 @@ export const knownOptions = {
   register: names({
     ...instance,
     ...call,
-    ttlMs,
+    ...session,
     id: true,
     zone: true,
     check: true,

@@ -7,7 +7,8 @@ import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
 import { type InstanceSchema, RegistryService } from "./gen/conclave/v1/registry_pb.js";
 import { type Check, keepChecked, toCheck } from "./health.js";
 import type { Lease } from "./lease/lease.js";
-import { checkTtl, type Leases } from "./lease/leases.js";
+import type { Leases } from "./lease/leases.js";
+import type { LeaseSettings } from "./lease/settings.js";
 import { knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import type { SessionOptions } from "./session.js";
@@ -60,7 +61,7 @@ export class Registration implements AsyncDisposable {
   /** Aborts when the registration is closed, is removed by another client, or cannot be restored. */
   readonly signal: AbortSignal;
   readonly #leases: Leases;
-  readonly #ttlMs: number;
+  readonly #settings: LeaseSettings;
   readonly #scope: Scope;
   /** The last known state, which is registered again after an outage. */
   #instance: Instance;
@@ -77,11 +78,11 @@ export class Registration implements AsyncDisposable {
   /** Settles when the instance has been registered again. */
   #restored: Promise<void> | undefined;
 
-  private constructor(leases: Leases, instance: Instance, ttlMs: number) {
+  private constructor(leases: Leases, instance: Instance, settings: LeaseSettings) {
     this.service = instance.service;
     this.id = instance.id;
     this.#leases = leases;
-    this.#ttlMs = ttlMs;
+    this.#settings = settings;
     this.#instance = instance;
     this.#scope = new Scope(leases.rpc.closing);
     this.signal = this.#scope.signal;
@@ -91,7 +92,7 @@ export class Registration implements AsyncDisposable {
   static async open(leases: Leases, service: string, address: string, options: RegisterOptions): Promise<Registration> {
     const check = toCheck(options.check, address, options.checkCa);
     const everyMs = checkMs("checkEveryMs", options.checkEveryMs ?? 5000, 1, 86_400_000);
-    const ttlMs = checkTtl(options.ttlMs ?? (check && Math.min(Math.max(2 * everyMs, 2000), 10_000)));
+    const settings = leases.settings(options, check && Math.min(Math.max(2 * everyMs, 2000), 10_000));
     const { status = "serving" } = options;
     toStatus(status); // rejects other values
     leases.rpc.closing.throwIfAborted();
@@ -104,7 +105,7 @@ export class Registration implements AsyncDisposable {
       zone: options.zone ?? "",
       metadata: defined(options.metadata),
     };
-    const registration = new Registration(leases, instance, ttlMs);
+    const registration = new Registration(leases, instance, settings);
     try {
       if (!options.background) await registration.#register(callOptions(options));
     } catch (error) {
@@ -192,7 +193,7 @@ export class Registration implements AsyncDisposable {
   }
 
   async #register(options: CallOptions): Promise<void> {
-    const lease = this.#standby?.alive ? this.#standby : await this.#leases.open(this.#ttlMs, options);
+    const lease = this.#standby?.alive ? this.#standby : await this.#leases.open(this.#settings, options);
     this.#standby = undefined;
     try {
       const { timeoutMs = lease.rpc.timeoutMs, signal } = options;
@@ -264,7 +265,7 @@ export class Registration implements AsyncDisposable {
       }
     };
     for (;;) {
-      await pause(this.#ttlMs / 3, { signal });
+      await pause(this.#settings.ttlMs / 3, { signal });
       const lost = await removed().catch((error) => {
         if (!signal.aborted) lease.rpc.log.warn(`checking ${this.#description} failed, retrying: ${messageOf(error)}`);
       });
@@ -296,7 +297,7 @@ export class Registration implements AsyncDisposable {
     const { signal } = this;
     const { log } = this.#leases.rpc;
     const backoff = new Backoff();
-    for (; !signal.aborted; await pause(this.#standby ? this.#ttlMs / 3 : backoff.next(), { signal })) {
+    for (; !signal.aborted; await pause(this.#standby ? this.#settings.ttlMs / 3 : backoff.next(), { signal })) {
       try {
         return await this.#register({ signal });
       } catch (error) {

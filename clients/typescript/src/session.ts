@@ -8,6 +8,8 @@ import { defined } from "./util/arguments.js";
 export interface SessionOptions {
   /** How long the session outlives its last renewal, and so how long a crash blocks others. Default: 10 s. */
   ttlMs?: number;
+  /** Replaces the client's `releaseOnDisconnectMs` for this session. */
+  releaseOnDisconnectMs?: number;
 }
 
 /**

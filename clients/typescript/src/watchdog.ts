@@ -13,8 +13,8 @@ const monotonicNs = process.hrtime.bigint;
 
 /** Ends the process at a deadline. */
 export interface Alarm {
-  /** Moves the deadline. `why` explains the loss, once it is known. */
-  set(inMs: number, why?: string): void;
+  /** Moves the deadline. The exit takes less than half of `slackMs`. `why` explains the loss, once it is known. */
+  set(inMs: number, slackMs: number, why?: string): void;
   cancel(): void;
 }
 
@@ -55,18 +55,20 @@ export class Watchdog {
   }
 
   /** Returns an alarm for the code under a grant. It has no deadline yet. */
-  alarm(grant: string, slackMs: number): Alarm {
+  alarm(grant: string): Alarm {
     if (this.#free.length === 0) this.#addPage();
     const alarm = this.#free.pop() as BigInt64Array;
     const text = new Uint8Array(alarm.buffer, alarm.byteOffset, alarmLayout.bytes).subarray(8 * alarmLayout.words);
     const explain = (why: string): void => {
       alarm[alarmLayout.length] = BigInt(encoder.encodeInto(`${grant}: ${why}`, text).written);
     };
-    explain("its session was not renewed in time; the cluster was unreachable or the event loop was blocked");
-    alarm[alarmLayout.slackMs] = BigInt(Math.floor(slackMs));
+    explain(
+      "its session was not renewed or reconnected in time; the cluster was unreachable or the event loop was blocked",
+    );
     this.#alarms++;
     return {
-      set: (inMs, why) => {
+      set: (inMs, slackMs, why) => {
+        alarm[alarmLayout.slackMs] = BigInt(Math.floor(slackMs));
         if (why) explain(why);
         const inUs = BigInt(Math.max(0, Math.ceil(inMs * 1000)));
         Atomics.store(alarm, alarmLayout.wall, BigInt(wallMs() + 1) * 1000n + inUs);

@@ -13,7 +13,8 @@ import { type Block, stopWaitMs } from "./lease/block.js";
 import { Stamp } from "./lease/deadline.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
-import { checkTtl, type Leases } from "./lease/leases.js";
+import type { Leases } from "./lease/leases.js";
+import type { LeaseSettings } from "./lease/settings.js";
 import type { SessionOptions } from "./session.js";
 import { type Slot, Slots } from "./slots.js";
 import { Turns } from "./turns.js";
@@ -58,7 +59,7 @@ export class Worker<T> {
   readonly #queue: string;
   readonly #codec: Codec;
   readonly #handler: JobHandler<T>;
-  readonly #options: Required<Omit<WorkOptions, "signal">>;
+  readonly #options: Required<Omit<WorkOptions, "signal" | keyof LeaseSettings>> & LeaseSettings;
   readonly #stop: Scope;
   readonly #slots: Slots;
   readonly #turns = new Turns();
@@ -83,7 +84,7 @@ export class Worker<T> {
       concurrency: checkCount("concurrency", options.concurrency ?? 1),
       graceMs: checkMs("graceMs", options.graceMs ?? 20_000),
       claimMs: checkMs("claimMs", options.claimMs ?? 30_000, 100, 86_400_000),
-      ttlMs: checkTtl(options.ttlMs),
+      ...leases.settings(options),
     };
     this.#slots = new Slots(this.#options.concurrency);
     this.#stop = new Scope(checkSignal(options.signal), leases.rpc.closing);
@@ -116,7 +117,7 @@ export class Worker<T> {
     const { free } = this.#slots;
     if (free <= 0) return this.#slots.awaitFree(1, Infinity, this.#stop);
     if (!this.#lease?.alive) {
-      this.#lease = await this.#leases.open(this.#options.ttlMs, { signal: this.#stop.signal });
+      this.#lease = await this.#leases.open(this.#options, { signal: this.#stop.signal });
     }
     try {
       await this.#claim(this.#lease, Math.min(free, maxJobsPerCall));

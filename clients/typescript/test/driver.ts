@@ -75,8 +75,15 @@ function logError(message: string): void {
   log(message);
 }
 
+function logWarning(message: string): void {
+  if (releaseOnDisconnectMs) send({ id: 0, event: "warned", message });
+  log(message);
+}
+
+const releaseOnDisconnectMs = Number(process.env.DRIVER_RELEASE_ON_DISCONNECT_MS) || undefined;
 const exitOnLoss = Boolean(process.env.DRIVER_EXIT_ON_LOSS);
-const client = new Conclave({ logger: { debug: log, warn: log, error: logError }, jobHeaders, exitOnLoss });
+const logger = { debug: log, warn: logWarning, error: logError };
+const client = new Conclave({ logger, jobHeaders, exitOnLoss, releaseOnDisconnectMs });
 const realTime = Date.now;
 const states = new Map<number | undefined, State>();
 

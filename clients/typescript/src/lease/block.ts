@@ -48,7 +48,7 @@ export class Block {
     this.#lease = lease;
     this.#grant = grant;
     this.#claimStopInMs = claimStopInMs;
-    this.#alarm = this.isJob ? undefined : lease.rpc.watchdog?.alarm(describeGrant(grant.key), slackMs(lease.ttlMs));
+    this.#alarm = this.isJob ? undefined : lease.rpc.watchdog?.alarm(describeGrant(grant.key));
     lease.blocks.add(this);
     this.setAlarm();
     this.#unsubscribe = onAbort(grant.lifetime, () => {
@@ -101,7 +101,14 @@ export class Block {
 
   /** Passes the current time to stop to the watchdog, which cannot ask a blocked event loop for it. */
   setAlarm(why?: string): void {
-    this.#alarm?.set(this.#stopInMs, why);
+    this.#alarm?.set(this.#stopInMs, this.#lease.deadline.slackMs, why);
+  }
+
+  /** Applies a time to stop that a disconnect has changed. */
+  reschedule(): void {
+    this.setAlarm();
+    clearTimeout(this.#timer);
+    if (this.#grant.lifetime.aborted) this.#awaitOverrun();
   }
 
   get #stopInMs(): number {

@@ -32,9 +32,11 @@ export function pollDeadlines(): void {
 /** The hold-until time of a lease or a claim. Its timer keeps the process alive. */
 export class Deadline {
   readonly #validMs: number;
-  readonly #stopMs: number;
+  readonly #ttlMs: number;
   readonly #onExpiry: (ageMs: number) => void;
   #since: Stamp;
+  /** The grace period, while both presence streams are broken. */
+  #grace: { ms: number; began: Stamp } | undefined;
   #timer: NodeJS.Timeout | undefined;
   #keepAlive = true;
   #ended = false;
@@ -43,19 +45,36 @@ export class Deadline {
   constructor(since: Stamp, ttlMs: number, onExpiry: (ageMs: number) => void) {
     this.#since = since;
     this.#validMs = ttlMs - marginMs(ttlMs);
-    this.#stopMs = slackMs(ttlMs) / 2;
+    this.#ttlMs = ttlMs;
     this.#onExpiry = onExpiry;
     running.add(this);
     this.#schedule();
   }
 
   get leftMs(): number {
-    return this.#validMs - this.#since.ageMs;
+    return Math.min(this.#validMs - this.#since.ageMs, this.#graceLeftMs(3 / 4));
   }
 
   /** The time until the application's code must have ended, because the server may soon start a successor. */
   get stopInMs(): number {
-    return this.leftMs + this.#stopMs;
+    return Math.min(this.#validMs + slackMs(this.#ttlMs) / 2 - this.#since.ageMs, this.#graceLeftMs(7 / 8));
+  }
+
+  /** The time from hold-until to the earliest successor. */
+  get slackMs(): number {
+    return Math.min(slackMs(this.#ttlMs), (this.#grace?.ms ?? Infinity) / 4);
+  }
+
+  /** The time until the whole TTL has passed. */
+  get expiresInMs(): number {
+    return this.#ttlMs - this.#since.ageMs;
+  }
+
+  /** Begins a grace period now, or ends it. After an expiry, it only affects the time to stop. */
+  setGrace(ms: number | undefined): void {
+    this.#grace = ms === undefined ? undefined : { ms, began: new Stamp() };
+    clearTimeout(this.#timer);
+    if (!this.#ended) this.#schedule();
   }
 
   /** Reads the clock, and signals the expiry if it is due. The timer is late after a blocked event loop. */
@@ -81,6 +100,10 @@ export class Deadline {
     this.#ended = true;
     running.delete(this);
     clearTimeout(this.#timer);
+  }
+
+  #graceLeftMs(part: number): number {
+    return this.#grace ? this.#grace.ms * part - this.#grace.began.ageMs : Infinity;
   }
 
   #schedule(): void {

@@ -1,7 +1,7 @@
 import { type ConclaveError, createError } from "../errors.js";
 import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import type { Endpoint } from "../rpc/endpoints.js";
-import { toFailure } from "../rpc/failure.js";
+import { Failure, toFailure } from "../rpc/failure.js";
 import { onAbort, pause, Scope, type Signal, settles } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
 import type { Block } from "./block.js";
@@ -15,8 +15,17 @@ export interface Renewable extends Confirmable {
   readonly lifetime: Signal;
   readonly alive: boolean;
   readonly blocks: Set<Block>;
+  readonly presence: { reportedDisconnected(sentAt: number): void } | undefined;
   lose(loss: ConclaveError): void;
   loseIfGone(error: unknown): void;
+}
+
+/** Reports whether a response is from another cluster than the grant, which loses the session. */
+export function loseIfOtherCluster(lease: Renewable, clusterId: bigint): boolean {
+  if (clusterId === 0n || clusterId === lease.clusterId) return false;
+  const message = "the session was lost: another cluster responds, such as one restored from a backup";
+  lease.lose(createError("SESSION_LOST", message));
+  return true;
 }
 
 /** Renews a lease until its session ends. */
@@ -90,15 +99,17 @@ export class Keeper {
     const lease = this.#lease;
     const method = LeaseService.method.renewLease;
     const sent = new Stamp();
+    const sentAt = performance.now();
     const grants = lease.grants.list();
     const listed = grants.slice(0, maxChecked);
     const check = listed.map((grant) => grant.key);
     const request = await lease.rpc.prepare<typeof method.input>(method, { leaseId: lease.id, check }, {});
     const options = { signal: round, timeoutMs: lease.deadline.leftMs };
     const { message: renewed } = await lease.rpc.attempt(node, method, request.message, options);
-    if (renewed.clusterId !== 0n && renewed.clusterId !== lease.clusterId) {
-      const message = "the session was lost: another cluster responds, such as one restored from a backup";
-      return lease.lose(createError("SESSION_LOST", message));
+    if (loseIfOtherCluster(lease, renewed.clusterId)) return;
+    if (renewed.disconnected) {
+      lease.presence?.reportedDisconnected(sentAt);
+      throw new Failure(createError("UNAVAILABLE", "the session is disconnected"), { failOver: false });
     }
     if (renewed.checked) await endLost(lease, renewed.checked.lost);
     const unchecked = renewed.checked ? grants.slice(listed.length) : grants;

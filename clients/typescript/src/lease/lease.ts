@@ -8,6 +8,8 @@ import { Deadline, type Stamp } from "./deadline.js";
 import { Grants } from "./grants.js";
 import { Keeper } from "./keeper.js";
 import { watchLosses } from "./losses.js";
+import { Presence } from "./presence.js";
+import type { LeaseSettings } from "./settings.js";
 
 /** How long closing a session may take. Otherwise, its lease expires by itself. */
 const revokeTimeoutMs = 3000;
@@ -19,10 +21,9 @@ export interface Card {
   pid: bigint;
 }
 
-export interface Granted {
+export interface Granted extends LeaseSettings {
   id: bigint;
   clusterId: bigint;
-  ttlMs: number;
   card: Card;
   /** When the first attempt of GrantLease was sent. */
   sent: Stamp;
@@ -37,6 +38,8 @@ export class Lease {
   readonly card: Card;
   readonly deadline: Deadline;
   readonly keeper: Keeper;
+  /** It exists with `releaseOnDisconnectMs`. */
+  readonly presence: Presence | undefined;
   readonly grants = new Grants();
   /** The application's code that runs under its grants. */
   readonly blocks = new Set<Block>();
@@ -70,9 +73,10 @@ export class Lease {
     this.card = granted.card;
     this.deadline = new Deadline(granted.sent, granted.ttlMs, (ageMs) => {
       const message = `the session expired: no renewal was confirmed for ${Math.round(ageMs)} ms, with a TTL of ${this.ttlMs} ms; the cluster was unreachable or the event loop was blocked`;
-      this.lose(createError("SESSION_EXPIRED", message), { expires: true });
+      this.lose(this.#disconnect() ?? createError("SESSION_EXPIRED", message), { expires: true });
     });
     this.keeper = new Keeper(this, granted.sent);
+    this.presence = granted.releaseOnDisconnectMs ? new Presence(this, granted.releaseOnDisconnectMs) : undefined;
   }
 
   /** Reads the clock, and reports whether the session is still valid. */
@@ -91,9 +95,9 @@ export class Lease {
     if (!this.alive) throw this.lifetime.reason;
   }
 
-  /** Opens the loss stream. It is not needed before the first grant. */
+  /** Opens the loss stream. It is not needed before the first grant, or beside presence streams. */
   watch(): void {
-    if (this.#watching) return;
+    if (this.#watching || this.presence?.supported) return;
     this.#watching = true;
     void watchLosses(this);
   }
@@ -115,7 +119,8 @@ export class Lease {
 
   loseIfGone(error: unknown): void {
     if (hasReason(error, "LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND", "SESSION_LOST")) {
-      this.lose(createError("SESSION_LOST", `the server has ended the session: ${error.message}`, { cause: error }));
+      const message = `the server has ended the session: ${error.message}`;
+      this.lose(this.#disconnect() ?? createError("SESSION_LOST", message, { cause: error }));
     }
   }
 
@@ -127,6 +132,7 @@ export class Lease {
     this.displaced = !expires;
     this.#end(loss);
     this.#invalidate(loss);
+    void this.presence?.linger();
     const problem = closed ? "it is closed, but was not revoked, because code still runs under it" : loss.message;
     this.rpc.log.warn(`session ${this.id}: ${problem}`);
   }
@@ -156,6 +162,11 @@ export class Lease {
     if (!this.valid) return;
     this.#invalidate(this.lifetime.reason);
     await this.#revoke();
+    this.presence?.close(); // any earlier, the session could expire, which starts its lock-delays
+  }
+
+  #disconnect(): ConclaveError | undefined {
+    return this.presence?.disconnected ? this.presence.expiry() : undefined;
   }
 
   async #revoke(): Promise<void> {
@@ -164,7 +175,7 @@ export class Lease {
       await this.rpc.call(LeaseService.method.revokeLease, { leaseId: this.id }, options);
     } catch (error) {
       if (hasReason(error, "LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND")) return;
-      this.rpc.log.warn(`session ${this.id} was not revoked, and expires with its TTL: ${messageOf(error)}`);
+      this.rpc.log.warn(`session ${this.id} was not revoked, and is left to expire: ${messageOf(error)}`);
     }
   }
 

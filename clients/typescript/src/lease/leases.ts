@@ -10,24 +10,23 @@ import { Backoff } from "../util/backoff.js";
 import { stopWaitMs } from "./block.js";
 import { Stamp } from "./deadline.js";
 import { type Card, Lease } from "./lease.js";
+import { checkSettings, type LeaseSettings } from "./settings.js";
 
-const defaultTtlMs = 10_000;
 /** How long an unused session is kept for the next lock, and how many are. */
 const idleMs = 3000;
 const maxIdle = 64;
+/** How much too early a timer can fire. */
+const timerErrorMs = 2;
 /** How long closing the client waits for tasks that return jobs or tokens. A worker first waits for its handlers. */
 const taskWaitMs = stopWaitMs + 1000;
 /** How long it waits for handlers. One of them may be the caller, which must return before it is abandoned. */
 const handlerWaitMs = stopWaitMs - 500;
 
-export function checkTtl(ttlMs: number | undefined): number {
-  return checkMs("ttlMs", ttlMs ?? defaultTtlMs, 100, 86_400_000);
-}
-
 /** The leases of a client, with a pool of idle ones, so that a lock does not cost a new lease and stream. */
 export class Leases {
   readonly rpc: Rpc;
   readonly #card: Card;
+  readonly #releaseOnDisconnectMs: number | undefined;
   readonly #open = new Set<Lease>();
   readonly #idle: { lease: Lease; timer: NodeJS.Timeout }[] = [];
   readonly #tasks = new Set<Promise<unknown>>();
@@ -35,13 +34,20 @@ export class Leases {
   /** The revocations, including those that wait for a block. */
   readonly #revocations = new Set<Promise<unknown>>();
 
-  constructor(rpc: Rpc, identity: string) {
+  constructor(rpc: Rpc, identity: string, releaseOnDisconnectMs?: number) {
     this.rpc = rpc;
+    this.#releaseOnDisconnectMs = releaseOnDisconnectMs;
     this.#card = { identity, host: hostname(), pid: BigInt(process.pid) };
   }
 
+  /** Validates the options of a session, and fills in the defaults. */
+  settings(options: Partial<LeaseSettings>, defaultTtlMs?: number): LeaseSettings {
+    return checkSettings(options.ttlMs ?? defaultTtlMs, options.releaseOnDisconnectMs ?? this.#releaseOnDisconnectMs);
+  }
+
   /** Opens a new session. */
-  async open(ttlMs: number, { signal, timeoutMs = this.rpc.timeoutMs }: Limits): Promise<Lease> {
+  async open(settings: LeaseSettings, { signal, timeoutMs = this.rpc.timeoutMs }: Limits): Promise<Lease> {
+    const { ttlMs } = settings;
     if (this.rpc.watchdog) {
       using scope = new Scope(signal, this.rpc.closing);
       await this.rpc.watchdog.ready(scope);
@@ -50,22 +56,34 @@ export class Leases {
     const left = (): number => Math.max(1, deadline - performance.now());
     for (const backoff = new Backoff(); ; await pause(backoff.next(), { signal })) {
       const sent = new Stamp();
-      const lease = await this.#grant(ttlMs, sent, { signal, timeoutMs: left() });
+      const lease = await this.#grant(settings, sent, { signal, timeoutMs: left() });
       const fresh = sent.ageMs <= ttlMs / 10 || (await settles(lease.keeper.renew(), left(), { signal }));
-      if (fresh && lease.alive && !this.rpc.closing.aborted) return lease;
+      const { presence } = lease;
+      const ready = fresh && (!presence || (await presence.attach(left(), signal)));
+      if (ready && lease.alive && !this.rpc.closing.aborted) return lease;
       void this.discard(lease);
       signal?.throwIfAborted();
       this.rpc.closing.throwIfAborted();
-      const problem = `the cluster responds too slowly for a session with a TTL of ${ttlMs} ms`;
-      if (performance.now() >= deadline) throw createError("UNAVAILABLE", `${problem}; raise ttlMs`);
+      const [problem, advice] =
+        fresh && presence
+          ? [
+              `the streams for releaseOnDisconnectMs were not attached (${presence.problem})`,
+              "check that no proxy buffers responses",
+            ]
+          : [`the cluster responds too slowly for a session with a TTL of ${ttlMs} ms`, "raise ttlMs"];
+      if (left() <= timerErrorMs) throw createError("UNAVAILABLE", `${problem}; ${advice}`);
       this.rpc.log.warn(`${problem}; opening another`);
     }
   }
 
   /** Takes a session from the pool, if there is one whose renewals are on time. */
-  reuse(ttlMs: number): Lease | undefined {
+  reuse({ ttlMs, releaseOnDisconnectMs }: LeaseSettings): Lease | undefined {
     const index = this.#idle.findLastIndex(
-      ({ lease }) => lease.ttlMs === ttlMs && lease.alive && lease.deadline.leftMs > ttlMs / 2,
+      ({ lease }) =>
+        lease.ttlMs === ttlMs &&
+        lease.presence?.graceMs === releaseOnDisconnectMs &&
+        lease.alive &&
+        lease.deadline.leftMs > ttlMs / 2,
     );
     const [entry] = index < 0 ? [] : this.#idle.splice(index, 1);
     clearTimeout(entry?.timer);
@@ -124,7 +142,7 @@ export class Leases {
     void Promise.all(this.#revocations).then(() => rpc.stop());
   }
 
-  async #grant(ttlMs: number, sent: Stamp, options: Limits): Promise<Lease> {
+  async #grant({ ttlMs, releaseOnDisconnectMs }: LeaseSettings, sent: Stamp, options: Limits): Promise<Lease> {
     const card = this.#card;
     const request = { ttl: durationFromMs(ttlMs), card };
     // An unknown outcome is not reported, because an unused lease expires by itself.
@@ -135,6 +153,7 @@ export class Leases {
       id: granted.leaseId,
       clusterId: granted.clusterId,
       ttlMs: Math.min(ttlMs, durationMs(granted.ttl)),
+      releaseOnDisconnectMs,
       card,
       sent,
     });

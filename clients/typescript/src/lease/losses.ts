@@ -9,7 +9,7 @@ import { lossError } from "./grants.js";
 import type { Keeper, Renewable } from "./keeper.js";
 
 /** What the loss stream needs of its lease. */
-interface Watchable extends Renewable {
+export interface Watchable extends Renewable {
   readonly keeper: Keeper;
   listening: boolean;
 }
@@ -25,8 +25,7 @@ export async function watchLosses(lease: Watchable): Promise<void> {
       for await (const { message, first } of stream) {
         lease.listening = true;
         if (first) void findMissedLosses(lease);
-        // The end of the session is last, and explains the other losses.
-        for (const lost of message.lost.toReversed()) report(lease, lost);
+        reportLosses(lease, message.lost);
       }
     } catch (error) {
       lease.listening = false;
@@ -36,6 +35,12 @@ export async function watchLosses(lease: Watchable): Promise<void> {
       rpc.log[backoff.failures === 5 ? "warn" : "debug"](`${message}: ${messageOf(error)}`);
     }
   }
+}
+
+/** Ends the grants in a message of a stream. */
+export function reportLosses(lease: Watchable, losses: Lost[]): void {
+  // The end of the session is last, and explains the other losses.
+  for (const lost of losses.toReversed()) report(lease, lost);
 }
 
 function report(lease: Watchable, lost: Lost): void {
@@ -50,7 +55,7 @@ function report(lease: Watchable, lost: Lost): void {
 }
 
 /** Checks for the losses that happened while the stream was closed. */
-async function findMissedLosses(lease: Watchable): Promise<void> {
+export async function findMissedLosses(lease: Watchable): Promise<void> {
   try {
     await confirm(lease, lease.grants.list(), { timeoutMs: lease.ttlMs / 3 });
   } catch (error) {

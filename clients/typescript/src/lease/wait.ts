@@ -4,7 +4,8 @@ import type { Limits } from "../rpc/rpc.js";
 import { Scope, type Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import type { Lease } from "./lease.js";
-import { checkTtl, type Leases } from "./leases.js";
+import type { Leases } from "./leases.js";
+import type { LeaseSettings } from "./settings.js";
 
 /** The longest timeout that the server accepts for a wait. */
 const maxServerWaitMs = 600_000;
@@ -49,17 +50,17 @@ export class Wait implements Disposable {
 /** Calls `take` with a session of its own. After a success, `take`'s result must call `done` when it ends. */
 export async function inOwnSession<T>(
   leases: Leases,
-  ttl: number | undefined,
+  options: Partial<LeaseSettings>,
   wait: Wait,
   take: (lease: Lease, done: () => void) => Promise<T>,
 ): Promise<T> {
   const { rpc } = leases;
-  const ttlMs = checkTtl(ttl);
+  const settings = leases.settings(options);
   const began = performance.now();
   wait.signal.throwIfAborted();
-  for (let reused = leases.reuse(ttlMs); ; reused = undefined) {
+  for (let reused = leases.reuse(settings); ; reused = undefined) {
     const timeoutMs = Math.min(rpc.timeoutMs, wait.blocks ? Math.max(wait.leftMs, minOpenMs) : Infinity);
-    const lease = reused ?? (await leases.open(ttlMs, { signal: wait.signal, timeoutMs }));
+    const lease = reused ?? (await leases.open(settings, { signal: wait.signal, timeoutMs }));
     try {
       return await take(lease, () => leases.recycle(lease));
     } catch (error) {

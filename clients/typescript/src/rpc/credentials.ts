@@ -3,7 +3,7 @@ import { createError, hasReason, share } from "../errors.js";
 import { AuthService } from "../gen/conclave/v1/auth_pb.js";
 import { pause, type Signal, settles } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
-import type { Endpoint } from "./endpoints.js";
+import type { Endpoint, Endpoints } from "./endpoints.js";
 import { Failure, toFailure } from "./failure.js";
 import { unary } from "./unary.js";
 
@@ -11,10 +11,14 @@ import { unary } from "./unary.js";
 const loginTimeoutMs = 10_000;
 /** How many new tokens may be rejected in quick succession before a call fails. */
 const maxRejections = 5;
+/** How often `keepFresh` looks at the token, which other calls can replace. */
+const refreshCheckMs = 1000;
 
 /** The result of a login. It has no headers if authentication is disabled. */
 interface Token {
   headers?: Record<string, string>;
+  /** When `keepFresh` replaces it, as a time of `performance.now`. */
+  refreshAt?: number;
 }
 
 export interface AttemptOptions {
@@ -22,6 +26,12 @@ export interface AttemptOptions {
   timeoutMs: number;
   /** Called before a request is resent with a new token. */
   onRejected?: () => void;
+}
+
+/** Returns when two thirds of a new token's lifetime have passed. It prefers the node's clock, which has whole seconds. */
+function refreshTime(expiresSeconds: bigint, date = ""): number {
+  const lifetimeMs = Number(expiresSeconds - 1n) * 1000 - (Date.parse(date) || Date.now());
+  return performance.now() + Math.max((lifetimeMs * 2) / 3, refreshCheckMs);
 }
 
 /** Logs in, and adds the token to requests. */
@@ -73,6 +83,31 @@ export class Credentials {
     }
   }
 
+  /** Logs in before each token expires, until the signal aborts. Its callers share the logins. It never rejects. */
+  async keepFresh(endpoints: Endpoints, signal: Signal): Promise<void> {
+    const options = { signal, background: true };
+    for (const backoff = new Backoff(); this.#login && !signal.aborted; ) {
+      const token = this.#token;
+      const dueMs = (token?.refreshAt ?? Infinity) - performance.now();
+      if (!token || dueMs > 0) {
+        backoff.reset();
+        await pause(Math.min(dueMs, refreshCheckMs), options);
+        continue;
+      }
+      const node = endpoints.current;
+      try {
+        await this.#awaitLogin(node, signal, Infinity);
+      } catch (thrown) {
+        if (signal.aborted) return;
+        const { error, retryable, failOver } = toFailure(thrown, node.url);
+        if (!retryable) token.refreshAt = undefined; // repeating a wrong password would lock the user out
+        if (failOver) endpoints.failOver(node);
+        this.#log.debug(`logging in before the token expires failed: ${error.message}`);
+        await pause(Math.max(backoff.next(), error.retryAfterMs), options);
+      }
+    }
+  }
+
   async #awaitLogin(node: Endpoint, signal: Signal, timeoutMs: number): Promise<Token> {
     let login = this.#pending.get(node);
     if (!login && !signal.aborted) {
@@ -86,8 +121,9 @@ export class Credentials {
   async #logIn(node: Endpoint): Promise<Token> {
     try {
       const options = { signal: this.#stopped, timeoutMs: loginTimeoutMs };
-      const { message } = await unary(node.connections, AuthService.method.login, { ...this.#login }, options);
-      this.#token = { headers: { authorization: `Bearer ${message.token}` } };
+      const { message, headers } = await unary(node.connections, AuthService.method.login, { ...this.#login }, options);
+      const refreshAt = message.expires && refreshTime(message.expires.seconds, headers.date);
+      this.#token = { headers: { authorization: `Bearer ${message.token}` }, refreshAt };
     } catch (thrown) {
       const failure = toFailure(thrown, node.url);
       share(failure.error);

@@ -1,7 +1,7 @@
 import type { Transport } from "@connectrpc/connect";
 import { createTransport } from "@connectrpc/connect/protocol-connect";
 import { Scope } from "../util/abort.js";
-import { Connections, maxMessageBytes } from "./http.js";
+import { Connections, maxMessageBytes, type StreamKind } from "./http.js";
 import type { TlsSource } from "./tls.js";
 
 /** The minimum time between two moves to a leader. */
@@ -16,15 +16,20 @@ export class Endpoint {
   readonly transport: Transport;
   /** @internal For streams that do not keep the process alive. */
   readonly background: Transport;
+  /** @internal For presence streams. */
+  readonly presence: Transport;
   readonly connections: Connections;
   failedAt = -Infinity;
+  /** When a request for a presence stream timed out, unless a later one had a response. */
+  silentAt = -Infinity;
   #stay = new Scope();
 
   constructor(url: string, tls: TlsSource | undefined) {
     this.url = url;
     this.connections = new Connections(url, tls);
-    this.transport = this.#createTransport(false);
-    this.background = this.#createTransport(true);
+    this.transport = this.#createTransport("foreground");
+    this.background = this.#createTransport("background");
+    this.presence = this.#createTransport("presence");
   }
 
   /** Aborts when the client moves to another node. Waits and streams then move too. */
@@ -38,10 +43,10 @@ export class Endpoint {
     stay.abort();
   }
 
-  #createTransport(background: boolean): Transport {
+  #createTransport(kind: StreamKind): Transport {
     return createTransport({
       baseUrl: this.connections.baseUrl,
-      httpClient: (request) => this.connections.stream(request, background),
+      httpClient: (request) => this.connections.stream(request, kind),
       useBinaryFormat: true,
       interceptors: [],
       acceptCompression: [],

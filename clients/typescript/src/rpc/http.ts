@@ -12,6 +12,9 @@ export const maxMessageBytes = 64 << 20;
 /** Nodes close idle connections after two minutes. Closing them first avoids a race with a new request. */
 const idleTimeoutMs = 60_000;
 
+/** Only a stream in the foreground keeps the process alive. */
+export type StreamKind = "foreground" | "background" | "presence";
+
 export interface HttpResponse {
   status: number;
   headers: http.IncomingHttpHeaders;
@@ -42,6 +45,8 @@ export class Connections {
   readonly #agent: http.Agent;
   /** Renewals keep their own connections, so that they need no handshake after a burst of waits. */
   readonly #renewals: http.Agent;
+  /** Each presence stream has a new connection, which may reach another node. Only its session closes it. */
+  readonly #presence: http.Agent;
   readonly #handshakes = new Handshakes();
   readonly #target: http.RequestOptions;
 
@@ -49,13 +54,14 @@ export class Connections {
     const socketPath = /^unix:\/\/(.+)/.exec(endpoint)?.[1];
     this.baseUrl = socketPath ? "http://localhost" : endpoint;
     const { protocol, hostname, port } = new URL(this.baseUrl);
-    const options = { keepAlive: true, keepAliveMsecs: 15_000, timeout: idleTimeoutMs, noDelay: true };
-    const createAgent = (): http.Agent => {
+    const pooled = { keepAlive: true, keepAliveMsecs: 15_000, timeout: idleTimeoutMs, noDelay: true };
+    const createAgent = (options: http.AgentOptions): http.Agent => {
       if (protocol !== "https:") return new http.Agent(options);
       return tls ? new TlsAgent(options, tls) : new https.Agent(options);
     };
-    this.#agent = createAgent();
-    this.#renewals = createAgent();
+    this.#agent = createAgent(pooled);
+    this.#renewals = createAgent(pooled);
+    this.#presence = createAgent({ noDelay: true });
     this.#target = { protocol, host: hostname.replace(/^\[|\]$/g, ""), port, socketPath };
   }
 
@@ -69,7 +75,8 @@ export class Connections {
       throw new NetworkError(new Error(messageOf(signal.reason)), false);
     }
     return new Promise((resolve, reject) => {
-      const outgoing = this.#request(path, headers, reject, endTurn);
+      const agent = isRenewal(path) ? this.#renewals : this.#agent;
+      const outgoing = this.#request(agent, path, headers, reject, endTurn);
       outgoing.on(
         "close",
         onAbort(signal, () => outgoing.destroy(new Error(messageOf(signal.reason)))),
@@ -94,18 +101,19 @@ export class Connections {
     });
   }
 
-  /** @internal Opens a stream for Connect. In the background, its connection does not keep the process alive. */
-  async stream(request: UniversalClientRequest, background: boolean): Promise<UniversalClientResponse> {
+  /** @internal Opens a stream for Connect. */
+  async stream(request: UniversalClientRequest, kind: StreamKind): Promise<UniversalClientResponse> {
     const body = await readBody(request.body);
     request.signal?.throwIfAborted();
     return new Promise((resolve, reject) => {
       const outgoing = this.#request(
+        kind === "presence" ? this.#presence : this.#agent,
         request.url.slice(this.baseUrl.length),
         Object.fromEntries(request.header),
         reject,
       );
       let response: http.IncomingMessage | undefined;
-      if (background) outgoing.on("socket", (socket) => socket.unref());
+      if (kind !== "foreground") outgoing.on("socket", (socket) => socket.unref());
       outgoing.on("response", (incoming) => {
         response = incoming;
         const header = toHeaders(incoming.headers);
@@ -126,12 +134,12 @@ export class Connections {
   }
 
   #request(
+    agent: http.Agent,
     path: string,
     headers: http.OutgoingHttpHeaders,
     fail: (error: NetworkError) => void,
     endTurn?: () => void,
   ): http.ClientRequest {
-    const agent = isRenewal(path) ? this.#renewals : this.#agent;
     const outgoing = http.request({ ...this.#target, agent, method: "POST", path, headers });
     let connected = false;
     outgoing.on("socket", (socket) => {
