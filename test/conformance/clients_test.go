@@ -37,8 +37,8 @@ type client struct {
 var inBackground = []string{"RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections"}
 
 var clients = []*client{
-	{name: "go", dir: "../../sdk", extra: []string{"UnknownDowngrade"}, partitions: true},
-	{name: "python", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: append([]string{"Fork"}, inBackground...), unreachable: true},
+	{name: "go", dir: "../../sdk", extra: []string{"UnknownDowngrade", "Presence/Killed/partitions"}, partitions: true},
+	{name: "python", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: append([]string{"Fork", "Presence/Fork", "Presence/ForkedChildOutlives"}, inBackground...), unreachable: true},
 	{name: "asyncio", dir: "../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: inBackground, unreachable: true},
 	{
 		name: "typescript", dir: "../../clients/typescript", extra: inBackground,

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"maps"
@@ -18,34 +19,46 @@ func TestMain(m *testing.M) {
 // cases has all cases by name.
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
-	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, codeCases, exitCases, wrapperCases} {
+	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, codeCases, exitCases, wrapperCases,
+		attachCases, breakCases, takeoverCases} {
 		maps.Copy(all, group)
 	}
 	return all
 }()
 
 // optionalCases need a feature that only some clients have.
-var optionalCases = append([]string{"Fork", "UnknownDowngrade"}, inBackground...)
+var optionalCases = append([]string{"Fork", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade"}, inBackground...)
 
-func TestOpen(t *testing.T) { runCases(t, openCluster(t)) }
+// securedCases need TLS or users.
+var securedCases = []string{"OneLogin", "ReplacedCertificates", "Presence/ExpiringToken"}
+
+func TestOpen(t *testing.T) {
+	runCases(t, openCluster(t), func(name string) bool { return !slices.Contains(securedCases, name) })
+}
 
 func TestProduction(t *testing.T) {
 	c, _ := productionCluster(t)
-	runCases(t, c)
+	runCases(t, c, func(name string) bool { return !isSlow(name) })
 }
 
-func runCases(t *testing.T, c *cluster) {
+// TestSlowInProduction runs the cases that TestProduction has no time for.
+func TestSlowInProduction(t *testing.T) {
+	c, _ := productionCluster(t)
+	runCases(t, c, isSlow)
+}
+
+func runCases(t *testing.T, c *cluster, selected func(name string) bool) {
 	for _, client := range append(clients, wrapper) {
 		t.Run(client.name, func(t *testing.T) {
 			t.Parallel()
 			start := client.driver(t)
 			for _, name := range slices.Sorted(maps.Keys(cases)) {
 				if client != wrapper && (wrapperCases[name] != nil || slices.Contains(optionalCases, name) && !slices.Contains(client.extra, name)) ||
-					(name == "OneLogin" || name == "ReplacedCertificates") && c.env == nil {
+					!selected(name) {
 					continue
 				}
 				t.Run(name, func(t *testing.T) {
-					if why := notForWrapper[name]; client == wrapper && why != "" {
+					if why := cmp.Or(notForWrapper[name], whyNoPresence(name)); client == wrapper && why != "" {
 						t.Skip("does not apply: ", why)
 					}
 					runCase(t, c, client, start, cases[name])

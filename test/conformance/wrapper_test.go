@@ -41,6 +41,14 @@ const (
 	noCommit      = "only the wrapper releases its hold, after its child has ended"
 )
 
+// whyNoPresence returns why a case about presence streams cannot apply to the CLI, or "" for another case.
+func whyNoPresence(name string) string {
+	if !isPresence(name) {
+		return ""
+	}
+	return "the CLI has no release_on_disconnect, because the descendants of a killed wrapper keep running"
+}
+
 // notForWrapper has the cases that cannot apply to the CLI, with the reasons.
 var notForWrapper = map[string]string{
 	"AbandonedHandlersFreeTheirSlots":        killsItsChild,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -43,6 +44,7 @@ type Call struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	messages atomic.Int32
+	relay    atomic.Pointer[relay]
 }
 
 func newCall(p *Proxy, node int, target string, w http.ResponseWriter, r *http.Request) (*Call, error) {
@@ -96,6 +98,27 @@ func (c *Call) encode(m proto.Message) []byte {
 // Messages returns how many messages of a stream the client has been sent.
 func (c *Call) Messages() int { return int(c.messages.Load()) }
 
+// Connection identifies the client's connection.
+func (c *Call) Connection() string {
+	return fmt.Sprint(c.r.RemoteAddr, " to ", c.Node)
+}
+
+// Open reports whether the client's end of the call is open.
+func (c *Call) Open() bool { return c.ctx.Err() == nil }
+
+// Cut closes both ends of the call.
+func (c *Call) Cut() { c.cancel() }
+
+// Redirect selects the URL of the node that the request is forwarded to, as a load balancer does.
+func (c *Call) Redirect(target string) { c.target = target }
+
+// Rewrite replaces the request that is forwarded.
+func (c *Call) Rewrite(request proto.Message) {
+	if c.body = c.encode(request); c.streams() {
+		c.body = append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(c.body))), c.body...)
+	}
+}
+
 // Abort breaks the connection without a response. It does not return.
 func (c *Call) Abort() { panic(http.ErrAbortHandler) }
 
@@ -142,50 +165,6 @@ func (c *Call) Pass() {
 	} else {
 		c.Reply(c.fetch(c.ctx))
 	}
-}
-
-// PassMessages is Pass for a stream that breaks after n messages.
-func (c *Call) PassMessages(n int) { c.passMessages(n, nil, c.Abort) }
-
-// HangAfter is Pass for a stream that stays open and silent after n messages.
-func (c *Call) HangAfter(n int) { c.passMessages(n, nil, c.Hang) }
-
-// PassChanged is Pass for a stream whose messages are modified.
-func (c *Call) PassChanged(change func(proto.Message)) { c.passMessages(-1, change, c.Abort) }
-
-func (c *Call) passMessages(n int, change func(proto.Message), then func()) {
-	res := c.send(c.ctx)
-	defer res.Body.Close()
-	c.hangIfFrozen()
-	maps.Copy(c.w.Header(), res.Header)
-	if c.w.WriteHeader(res.StatusCode); res.StatusCode != http.StatusOK {
-		_, err := io.Copy(c.w, res.Body)
-		c.check(err)
-		return
-	}
-	for ; n != 0; n-- {
-		envelope := make([]byte, envelopeBytes)
-		_, err := io.ReadFull(res.Body, envelope)
-		if err == io.EOF {
-			return
-		}
-		c.check(err)
-		message := make([]byte, binary.BigEndian.Uint32(envelope[1:]))
-		_, err = io.ReadFull(res.Body, message)
-		c.check(err)
-		if change != nil && envelope[0] == 0 { // not the end of the stream
-			decoded := c.decode(c.method.Output(), message)
-			change(decoded)
-			message = c.encode(decoded)
-			binary.BigEndian.PutUint32(envelope[1:], uint32(len(message)))
-		}
-		c.hangIfFrozen()
-		c.check(c.ctx.Err()) // a message that was read just before Reset is lost too
-		_, err = c.w.Write(append(envelope, message...))
-		c.check(errors.Join(err, http.NewResponseController(c.w).Flush()))
-		c.messages.Add(1)
-	}
-	then()
 }
 
 // Response is a node's response to a unary call.

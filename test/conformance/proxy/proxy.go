@@ -5,6 +5,7 @@ package proxy
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"log"
 	"net/http"
@@ -66,6 +67,14 @@ func (p *Proxy) Close() {
 		s.Close()
 	}
 	p.upstream.CloseIdleConnections()
+}
+
+// StopListening makes all endpoints refuse new connections.
+func (p *Proxy) StopListening() (err error) {
+	for _, s := range p.servers {
+		err = errors.Join(err, s.Listener.Close())
+	}
+	return err
 }
 
 func (p *Proxy) serve(node int, target string, w http.ResponseWriter, r *http.Request) {
