@@ -10,7 +10,7 @@ import express from "express";
 const address = process.env.ADDRESS;
 const { hostname, port } = new URL(`http://${address}`);
 const stopped = Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
-const conclave = new Conclave();
+const conclave = new Conclave({ releaseOnDisconnectMs: 100 });
 
 const app = express();
 app.get("/healthz", (_request, response) => response.send("ok"));

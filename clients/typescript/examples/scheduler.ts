@@ -7,8 +7,8 @@ import { Conclave, type Term } from "@conclavehq/client";
 const stop = new AbortController();
 for (const name of ["SIGINT", "SIGTERM"]) process.once(name, () => stop.abort());
 
-// If `lead` still runs when another copy may take over, the process exits.
-await using conclave = new Conclave({ exitOnLoss: true });
+// If `lead` still runs when another copy may take over, the process exits. A killed leader is replaced after 100 ms.
+await using conclave = new Conclave({ exitOnLoss: true, releaseOnDisconnectMs: 100 });
 const reports = conclave.queue<{ due: string }>("reports");
 
 async function lead(term: Term): Promise<void> {

@@ -14,7 +14,8 @@ const server = createServer((_request, response) => response.end("hello\n")).lis
 await once(server, "listening");
 const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
 
-await using conclave = new Conclave();
+// If this process is killed, its instance is removed after 100 ms.
+await using conclave = new Conclave({ releaseOnDisconnectMs: 100 });
 await using web = await conclave.register("web", address);
 console.log(`registered ${web.id} at ${address}`);
 

@@ -7,7 +7,8 @@ const stop = new AbortController();
 for (const name of ["SIGINT", "SIGTERM"]) process.once(name, () => stop.abort());
 const { signal } = stop;
 
-await using conclave = new Conclave();
+// If this process is killed, the lock passes on after 100 ms.
+await using conclave = new Conclave({ releaseOnDisconnectMs: 100 });
 
 while (!signal.aborted) {
   try {

@@ -227,7 +227,7 @@ export class Presence {
     replaced?.stream.close();
     slot.backoff.reset();
     if (!this.#sharesNode) {
-      slot.misses = 0;
+      for (const each of this.#slots) each.misses = 0;
       this.#searches = 0;
     }
     this.#setBroken(slot, false);
