@@ -142,7 +142,7 @@ class Connection:
         with self._lock:
             return between_forks(store)
 
-    def connect(self, deadline: float) -> None:
+    def connect(self, deadline: float, *, tcp_keepalive: bool = True) -> None:
         endpoint = self.endpoint
         if endpoint.socket_path:
             self._create_socket(partial(socket.socket, socket.AF_UNIX))
@@ -158,7 +158,7 @@ class Connection:
                 if index == len(addresses) or raised_by_handler(error):
                     raise
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, int(tcp_keepalive))
         if self._tls is not None:
             secure = self._create_socket(partial(wrap_socket, self._tls, sock, endpoint.host))
             self._negotiating = True

@@ -6,6 +6,7 @@ the expiry on time.
 """
 
 import math
+import sys
 import threading
 from contextlib import closing, suppress
 from functools import partial
@@ -241,7 +242,8 @@ class Presence:
     def _break(self, slot: Slot, request: Request, at: float) -> None:
         with self._lock:
             if not (slot.broken or request.replaced.fired or self._closed.fired):
-                slot.broken_at = at
+                # While another thread computes, the two readers wait for the GIL in turn.
+                slot.broken_at = at - min(2 * sys.getswitchinterval(), self._lease.grace / 10)
                 self._update()
 
     def _update(self) -> None:

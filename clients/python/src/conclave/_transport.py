@@ -99,11 +99,11 @@ class Transport:
             raise
 
     def connect(self, deadline: float, signals: Iterable[Signal]) -> Connection:
-        """Returns a new connection, which the caller must close."""
+        """Returns a new connection, which the caller must close. A partition does not end it while idle."""
         connection = self._create()
         try:
             with _interruptible(connection, signals):
-                connection.connect(deadline)
+                connection.connect(deadline, tcp_keepalive=False)
         except BaseException:
             connection.close()
             raise
