@@ -60,9 +60,12 @@ export class Deadline {
     return Math.min(this.#validMs + slackMs(this.#ttlMs) / 2 - this.#since.ageMs, this.#graceLeftMs(7 / 8));
   }
 
-  /** The time from hold-until to the earliest successor. */
+  /** The slack of the TTL or of the grace period, whichever ends first. Half of it follows the time to stop. */
   get slackMs(): number {
-    return Math.min(slackMs(this.#ttlMs), (this.#grace?.ms ?? Infinity) / 4);
+    const ofTtl = slackMs(this.#ttlMs);
+    if (!this.#grace) return ofTtl;
+    const successorInMs = Math.min(this.#validMs + ofTtl - this.#since.ageMs, this.#graceLeftMs(1));
+    return 2 * (successorInMs - this.stopInMs);
   }
 
   /** The time until the whole TTL has passed. */
