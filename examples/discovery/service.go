@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclavehq/conclave/examples/internal/cluster"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -60,5 +61,5 @@ func serve(ctx context.Context, client *conclave.Client, name string, out *log.L
 		finishing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
 		return errors.Join(drainErr, server.Shutdown(finishing))
-	}, conclave.WithIdentity(name))
+	}, conclave.WithIdentity(name), conclave.WithReleaseOnDisconnect(cluster.DisconnectGrace))
 }

@@ -26,7 +26,7 @@ type worker struct {
 }
 
 func (w *worker) session(ctx context.Context) (*conclave.Session, error) {
-	return w.client.NewSession(ctx, conclave.WithTTL(w.ttl), conclave.WithIdentity(w.name))
+	return w.client.NewSession(ctx, conclave.WithTTL(w.ttl), conclave.WithIdentity(w.name), conclave.WithReleaseOnDisconnect(cluster.DisconnectGrace))
 }
 
 // run increments the counter, and starts over if the worker loses its session or

@@ -26,8 +26,8 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	// The process exits if a job outlasts the term, because gocron cannot interrupt it.
-	client, err := conclave.Dial(ctx, nil, conclave.FromEnv(), conclave.WithExitOnLoss())
+	// The process exits if a job outlasts the term, because gocron cannot interrupt it. A crashed leader is replaced after a second.
+	client, err := conclave.Dial(ctx, nil, conclave.FromEnv(), conclave.WithExitOnLoss(), conclave.WithReleaseOnDisconnect(time.Second))
 	if err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	}
 	err = client.WithSession(working, func(ctx context.Context, s *conclave.Session) error {
 		return s.Worker("mails").Work(ctx, *handlers, send)
-	}, conclave.WithIdentity(*name))
+	}, conclave.WithIdentity(*name), conclave.WithReleaseOnDisconnect(cluster.DisconnectGrace))
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}

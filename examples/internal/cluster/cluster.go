@@ -17,6 +17,10 @@ import (
 // patience is how long the cluster may take to answer the first call.
 const patience = 5 * time.Second
 
+// DisconnectGrace is how soon the grants of a killed example pass on. It suits direct connections;
+// behind a proxy, use at least a second (docs/takeover.md).
+const DisconnectGrace = 100 * time.Millisecond
+
 // Connect dials endpoints, a comma-separated list of URLs, and fails if no
 // cluster answers there. If the list is empty, it first starts a node in a
 // temporary directory. The caller must call leave, which closes the client and
