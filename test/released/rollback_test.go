@@ -101,6 +101,7 @@ func testRollback(t *testing.T, release string) {
 		}
 	}
 	releaseWithoutPermission(t, c)
+	fallback := holdWithoutPresence(t, app)
 	if _, err := app.FinalizeUpgrade(ctx); !errors.Is(err, conclave.ErrPermissionDenied) {
 		t.Fatalf("an application finalizes the upgrade: %v", err)
 	}
@@ -130,7 +131,24 @@ func testRollback(t *testing.T, release string) {
 	if found != keys || keys < 20 || !hold.Held() {
 		t.Errorf("%d of %d keys exist, and the lock is held: %t", found, keys, hold.Held())
 	}
-	check(hold.Unlock(ctx))
+	check(errors.Join(hold.Unlock(ctx), fallback.Unlock(ctx), holdWithoutPresence(t, app).Unlock(ctx)))
+}
+
+// holdWithoutPresence takes a lock with release_on_disconnect, and checks that its session falls back to the TTL.
+func holdWithoutPresence(t *testing.T, app *conclave.Client) *conclave.Hold {
+	t.Helper()
+	s, err := app.NewSession(t.Context(), conclave.WithTTL(30*time.Second), conclave.WithReleaseOnDisconnect(100*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if lease, err := app.GetLease(t.Context(), s.ID()); err != nil || lease.ReleaseOnDisconnect != 0 {
+		t.Fatalf("before the upgrade is finalized, the session is %+v, %v", lease, err)
+	}
+	hold, err := s.Mutex("fallback").Lock(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return hold
 }
 
 // releaseWithoutPermission checks that a user whose role was revoked can release its lock. That needs no
