@@ -23,7 +23,7 @@ const (
 // once runs one workload on one system, in a cluster of its own.
 func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System) (r measure.Result, err error) {
 	duration, extra := cmp.Or(s.duration, w.Duration, defaultDuration), slack
-	if w.Group == "growth" || s.count > w.Size {
+	if w.Group == "growth" || w.Name == "presence-faults" || s.count > w.Size {
 		extra = longSlack
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.warmup+duration+extra)
@@ -44,12 +44,13 @@ func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System
 		sys = system.ConclaveAsEtcd{}
 	}
 	program := s.binaries[sys.Name()]
-	if peer, ok := sys.(system.Installed); ok {
+	peer, installed := sys.(system.Installed)
+	if installed {
 		if program, err = peer.Program(); err != nil {
 			return r, err
 		}
 	}
-	if w.Production {
+	if w.Production && !installed {
 		if err := system.Certify(dir); err != nil {
 			return r, err
 		}

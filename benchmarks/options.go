@@ -21,16 +21,16 @@ const (
 )
 
 // pageFlags are the flags that a run for RESULTS.md may have.
-var pageFlags = []string{"dir", "keep", "out", "pairs", "render"}
+var pageFlags = []string{"add", "dir", "keep", "out", "pairs", "render"}
 
 // options are the command line.
 type options struct {
-	pairs            int
-	duration, warmup time.Duration
-	workloads        string
-	groups           []string
-	list, render     bool
-	tls, users       bool
+	pairs             int
+	duration, warmup  time.Duration
+	workloads         string
+	groups            []string
+	list, render, add bool
+	tls, users        bool
 
 	count    int
 	clients  int
@@ -63,7 +63,8 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.users, "users", false, "the same with users and 1,000 roles instead of TLS")
 	f.BoolVar(&o.list, "list", false, "list the workloads")
 	f.BoolVar(&o.render, "render", false, "measure nothing; write RESULTS.md from results.json")
-	f.IntVar(&o.count, "count", 0, "number of sessions or keys in the workloads sessions, growth, backup and kubernetes")
+	f.BoolVar(&o.add, "add", false, "measure only the new sections of RESULTS.md, which then name their own commit")
+	f.IntVar(&o.count, "count", 0, "number of sessions or keys in the workloads sessions, growth, backup and kubernetes, or of faults in the group takeover")
 	f.IntVar(&o.clients, "clients", 1, "client objects per system that the callers share")
 	f.StringVar(&o.systems, "systems", "", "what to measure, such as conclave (default: all)")
 	f.StringVar(&o.dir, "dir", "", "where the servers keep their data (default: the system's directory for temporary files)")
@@ -102,6 +103,8 @@ func (o *options) check(rest []string) error {
 		return errors.New("-pairs and -clients must be at least 1")
 	case o.duration < 0 || o.warmup < 0 || o.count < 0:
 		return errors.New("-duration, -warmup and -count must not be negative")
+	case o.add && o.out == "":
+		return errors.New("-add needs the default settings")
 	case o.render && o.out == "":
 		return errors.New("-render takes no other flag than -out")
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/benchmarks/report"
@@ -14,8 +13,8 @@ import (
 )
 
 func run(ctx context.Context, args []string) error {
-	if len(args) == 3 && args[0] == system.InstancesCommand {
-		return holdInstances(ctx, args[1], args[2])
+	if len(args) == 2 && args[0] == system.HolderCommand {
+		return system.RunHolder(ctx, args[1])
 	}
 	o, err := parse(args)
 	switch {
@@ -74,14 +73,22 @@ func writePage(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	s, err := newStage(ctx, o, report.PageWorkloads())
+	workloads := report.PageWorkloads()
+	if o.add {
+		workloads = r.Missing()
+	}
+	s, err := newStage(ctx, o, workloads)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	if r.Commit != commit || r.Pairs != o.pairs || len(r.Missing()) == 0 {
+	date, machine := time.Now().UTC().Format(time.DateOnly), report.Machine(ctx, s.dir)
+	if o.add {
+		s.pairs = r.Pairs
+		r.Extend(commit, date, machine)
+	} else if r.Commit != commit || r.Pairs != o.pairs || len(r.Missing()) == 0 {
 		r = &report.Run{
-			Commit: commit, Date: time.Now().UTC().Format(time.DateOnly), Machine: report.Machine(ctx, s.dir), Pairs: o.pairs,
+			Commit: commit, Date: date, Machine: machine, Pairs: o.pairs,
 			Versions: make(map[string]string), Measured: make(report.Measured),
 		}
 		for _, sys := range s.list {
@@ -94,23 +101,4 @@ func writePage(ctx context.Context, o options) error {
 		return fmt.Errorf("%w\nRESULTS.md is unchanged; repeat the command to measure the %d missing workloads", err, len(r.Missing()))
 	}
 	return nil
-}
-
-// holdInstances is the child process of the workload that times the removal of instances.
-func holdInstances(ctx context.Context, name, endpoint string) error {
-	all := system.All()
-	i := slices.IndexFunc(all, func(s system.System) bool { return s.Name() == name })
-	if i < 0 {
-		return fmt.Errorf("unknown system %q", name)
-	}
-	client, err := all[i].Dial(ctx, []string{endpoint})
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	registry, ok := client.(system.Registry)
-	if !ok {
-		return fmt.Errorf("%s has no registry", name)
-	}
-	return workload.HoldInstances(ctx, registry)
 }

@@ -29,7 +29,7 @@ func (r *Run) page() string {
 	var out strings.Builder
 	fmt.Fprintf(&out, introduction, r.Commit, r.Date, r.Machine, strings.Join(peers, ", "), r.Pairs)
 	for _, section := range workload.Page() {
-		fmt.Fprintf(&out, "\n## %s\n\n%s\n\n", section.Title, section.Text)
+		fmt.Fprintf(&out, "\n## %s\n\n%s\n\n", section.Title, strings.TrimSpace(section.Text+"\n"+r.Added[section.Title]))
 		for i, cells := range table(section.Workloads, r.Measured) {
 			fmt.Fprintf(&out, "| %s |\n", strings.Join(cells, " | "))
 			if i == 0 {

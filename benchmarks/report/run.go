@@ -4,6 +4,7 @@ package report
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -27,6 +28,8 @@ type Run struct {
 	// Versions are by system.
 	Versions map[string]string `json:"versions"`
 	Measured Measured          `json:"measured"`
+	// Added says how the sections were measured that are newer than the run, by title.
+	Added map[string]string `json:"added,omitempty"`
 }
 
 // Open reads the run in a directory. Without a file it is empty.
@@ -52,8 +55,22 @@ func PageWorkloads() (all []workload.Workload) {
 
 // Missing returns the workloads of RESULTS.md that the run lacks.
 func (r *Run) Missing() []workload.Workload {
-	return slices.DeleteFunc(PageWorkloads(), func(w workload.Workload) bool { return r.Measured[w.Name] != nil })
+	return slices.DeleteFunc(PageWorkloads(), func(w workload.Workload) bool { return !r.lacks(w) })
 }
+
+// Extend records that the incomplete sections are measured at another commit.
+func (r *Run) Extend(commit, date, machine string) {
+	if r.Added == nil {
+		r.Added = make(map[string]string)
+	}
+	for _, section := range workload.Page() {
+		if slices.ContainsFunc(section.Workloads, r.lacks) {
+			r.Added[section.Title] = fmt.Sprintf("This section measured commit `%s` on %s, on %s.", commit, date, machine)
+		}
+	}
+}
+
+func (r *Run) lacks(w workload.Workload) bool { return r.Measured[w.Name] == nil }
 
 // Write stores the run in a directory. If it is complete, Write also replaces RESULTS.md and its plot.
 func (r *Run) Write(dir string) error {

@@ -42,6 +42,7 @@ type unreplicated interface{ singleNode() }
 
 func (Redis) singleNode()    {}
 func (Postgres) singleNode() {}
+func (Curator) singleNode()  {}
 
 // Start makes a new cluster with its data in an empty directory, and returns
 // when every node serves.

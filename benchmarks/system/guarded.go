@@ -15,6 +15,7 @@ type Guarded struct{ System }
 const (
 	manyRoles = 1000
 	loadUser  = "load"
+	loadRole  = "role0000"
 	password  = "load"
 )
 
@@ -72,7 +73,7 @@ func enableUsers(admin etcdClient, roles int) error {
 	if err := adding.Wait(); err != nil {
 		return err
 	}
-	if _, err := c.RoleGrantPermission(ctx, "role0000", "\x00", "\x00", clientv3.PermissionType(clientv3.PermReadWrite)); err != nil {
+	if _, err := c.RoleGrantPermission(ctx, loadRole, "\x00", "\x00", clientv3.PermissionType(clientv3.PermReadWrite)); err != nil {
 		return err
 	}
 	_, err := c.AuthEnable(ctx)

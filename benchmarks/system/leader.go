@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -47,6 +48,11 @@ func (c *Cluster) DialNode(ctx context.Context, node int) (Client, error) {
 
 // Kill sends SIGKILL to a node and returns at once. Call Revive before anything else.
 func (c *Cluster) Kill(node int) error { return c.running[node].cmd.Process.Kill() }
+
+// Terminate is Kill with SIGTERM.
+func (c *Cluster) Terminate(node int) error {
+	return c.running[node].cmd.Process.Signal(syscall.SIGTERM)
+}
 
 // Revive starts a node again after Kill, and returns when it serves.
 func (c *Cluster) Revive(ctx context.Context, node int) error {

@@ -60,6 +60,9 @@ func (p postgresSession) Lock(ctx context.Context, name string) (Release, error)
 	}, nil
 }
 
+// Lost is never closed: PostgreSQL reports a loss only to the next query.
+func (postgresSession) Lost() <-chan struct{} { return nil }
+
 func (p postgresSession) Close(context.Context) error {
 	p.conn.Release()
 	return nil

@@ -3,9 +3,6 @@ package system
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -14,48 +11,21 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-const (
-	// InstancesCommand is the first argument with which this program holds instances. The name of
-	// a system and its endpoint follow.
-	InstancesCommand = "hold-instances"
+const service = "web"
 
-	service = "web"
-)
-
-// Registry is a client that registers and watches the instances of one service.
+// Registry is a client that watches the instances of one service.
 type Registry interface {
-	// Register adds an instance with its own session, which lasts as long as the process.
-	Register(ctx context.Context, id string, ttl time.Duration) error
 	// WatchInstances reports the number of instances after each change, until more returns false.
 	WatchInstances(ctx context.Context, more func(count int) bool) error
 }
 
-// StartInstances runs this program with InstancesCommand. kill sends it SIGKILL and waits for its end.
-func (c *Cluster) StartInstances() (kill func() error, err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	n := c.nodes[0]
-	p, err := start("instances", filepath.Join(filepath.Dir(n.Dir), "instances.log"), self, InstancesCommand, c.System(), n.ClientURL)
-	if err != nil {
-		return nil, err
-	}
-	return func() error {
-		if err := p.cmd.Process.Kill(); err != nil {
-			return fmt.Errorf("killing the instances: %w: %s", err, p.lastWords())
-		}
-		<-p.ended
-		return nil
-	}, nil
+// registrant is a session that can add an instance to that service.
+type registrant interface {
+	register(ctx context.Context, id string) error
 }
 
-func (s conclaveClient) Register(ctx context.Context, id string, ttl time.Duration) error {
-	session, err := s.c.NewSession(ctx, conclave.WithTTL(ttl))
-	if err != nil {
-		return err
-	}
-	_, err = session.Register(ctx, conclave.Instance{Service: service, ID: id, Address: "10.0.0.1:80"})
+func (s conclaveSession) register(ctx context.Context, id string) error {
+	_, err := s.s.Register(ctx, conclave.Instance{Service: service, ID: id, Address: "10.0.0.1:80"})
 	return err
 }
 
@@ -96,13 +66,32 @@ type silent struct{}
 
 func (silent) Printf(string, ...any) {}
 
-func (z zooKeeperClient) Register(_ context.Context, id string, ttl time.Duration) error {
+type zooKeeperSession struct {
+	Session // what it cannot do
+	conn    *zk.Conn
+}
+
+func (z zooKeeperClient) Session(_ context.Context, ttl time.Duration) (Session, error) {
 	conn, err := z.connect(ttl)
-	if err != nil {
-		return err
-	}
-	_, err = conn.Create("/"+service+"/"+id, []byte("10.0.0.1:80"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
+	return zooKeeperSession{conn: conn}, err
+}
+
+func (z zooKeeperSession) register(_ context.Context, id string) error {
+	_, err := z.conn.Create("/"+service+"/"+id, []byte("10.0.0.1:80"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
 	return err
+}
+
+func (z zooKeeperSession) Lock(_ context.Context, name string) (Release, error) {
+	lock := zk.NewLock(z.conn, "/locks/"+name, zk.WorldACL(zk.PermAll))
+	return func(context.Context) error { return lock.Unlock() }, lock.Lock()
+}
+
+// Lost is never closed: no workload counts ZooKeeper's losses.
+func (zooKeeperSession) Lost() <-chan struct{} { return nil }
+
+func (z zooKeeperSession) Close(context.Context) error {
+	z.conn.Close()
+	return nil
 }
 
 func (z zooKeeperClient) WatchInstances(ctx context.Context, more func(int) bool) error {

@@ -29,8 +29,13 @@ func Page() []Section {
 			redis-lock-1 redis-lock-256 postgres-lock-1 postgres-lock-256 postgres-mutex-32 python-lock typescript-lock`,
 			"One node unless noted. A handoff lasts from the start of an unlock until the next caller holds the lock. Redis locks with `SET NX`.\n"+
 				"PostgreSQL's advisory locks are in memory only. Neither has a fencing token. The locks of redis-py and etcd3 poll."),
+		section("Takeover after a crash", `takeover-lock curator-takeover-lock postgres-takeover-lock takeover-term takeover-job takeover-instance
+			presence-cycle presence-mass`,
+			"Each run sends SIGKILL to 34 small processes, one at a time. Sessions have a TTL of 10 s, and Conclave's have\n"+
+				"[`release_on_disconnect`](../docs/takeover.md) with a grace period of 100 ms unless noted. Without it, or if the holder's machine fails, Conclave\n"+
+				"waits for the TTL too. Conclave and etcd have three nodes with TLS and authentication. ZooKeeper and PostgreSQL (an advisory lock) have one, with neither."),
 		section("Service registration", "curator-removal dns-10000",
-			"A process with 30 instances is killed, and a watcher times their removal. Each has its own session with a TTL of 10 s."),
+			"A process with 30 instances is killed, and a watcher times their removal. Each has its own session with a TTL of 10 s, and without `release_on_disconnect`."),
 		section("Job queues", `jetstream-0ms-enqueue jetstream-0ms-backlog-1 jetstream-0ms-backlog-16 jetstream-0ms-backlog-256 jetstream-0ms-wake
 			jetstream-10ms-enqueue jetstream-10ms-backlog-1 jetstream-10ms-backlog-16 jetstream-10ms-backlog-256 jetstream-10ms-wake
 			bullmq-backlog-16 bullmq-limit pg-boss-limit river-backlog-256 river-outbox-flow river-outbox-wake`,

@@ -3,14 +3,11 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/benchmarks/measure"
 	"github.com/conclavehq/conclave/benchmarks/system"
-	"github.com/conclavehq/conclave/internal/pause"
 )
 
 const (
@@ -27,47 +24,40 @@ func removal() Workload {
 	}
 }
 
-// HoldInstances is the process that runRemoval kills. It registers its instances evenly over one TTL,
-// so that the time since their last renewals varies as it does between processes.
-func HoldInstances(ctx context.Context, registry system.Registry) error {
-	for i := range removalInstances {
-		if err := registry.Register(ctx, fmt.Sprint(i), removalTTL); err != nil {
-			return err
-		}
-		pause.For(ctx, removalTTL/removalInstances)
-	}
-	<-ctx.Done()
-	return nil
-}
-
+// runRemoval registers the instances evenly over one TTL, so that the time since their last renewals
+// varies as it does between processes.
 func runRemoval(ctx context.Context, b *Bench) error {
-	registry, ok := b.Client(0).(system.Registry)
-	if !ok {
-		return errors.New("this system has no registry")
-	}
-	kill, err := b.Cluster.StartInstances()
+	holder, err := b.Cluster.StartHolder(ctx, system.Holdings{
+		Grant: system.Instance, Count: removalInstances, TTL: removalTTL, Interval: removalTTL / removalInstances,
+	})
 	if err != nil {
 		return err
 	}
-	kill = sync.OnceValue(kill)
-	var killed time.Time
-	var removed []float64
+	killed := time.Now()
+	holder.Close()
+	removed, err := awaitRemovals(ctx, b, removalInstances)
+	if err != nil {
+		return err
+	}
+	var seconds []float64
+	for _, at := range removed {
+		seconds = append(seconds, at.Sub(killed).Seconds())
+	}
+	b.Extra["median_seconds"], b.Extra["longest_seconds"] = measure.Median(seconds), slices.Max(seconds)
+	return nil
+}
+
+// awaitRemovals returns the times at which a watcher saw each of the service's instances leave.
+func awaitRemovals(ctx context.Context, b *Bench, instances int) (removed []time.Time, err error) {
+	registry, ok := b.Client(0).(system.Registry)
+	if !ok {
+		return nil, errors.New("this system has no registry")
+	}
 	err = registry.WatchInstances(ctx, func(count int) bool {
-		if killed.IsZero() {
-			if count == removalInstances {
-				killed = time.Now()
-				return kill() == nil
-			}
-			return true
-		}
-		for len(removed) < removalInstances-count {
-			removed = append(removed, time.Since(killed).Seconds())
+		for len(removed) < instances-count {
+			removed = append(removed, time.Now())
 		}
 		return count > 0
 	})
-	if err := errors.Join(err, kill()); err != nil {
-		return err
-	}
-	b.Extra["median_seconds"], b.Extra["longest_seconds"] = measure.Median(removed), slices.Max(removed)
-	return nil
+	return removed, err
 }

@@ -48,16 +48,8 @@ func runManySessions(ctx context.Context, b *Bench) error {
 	if err := errors.Join(failed[:]...); err != nil {
 		return err
 	}
-	lost := 0
-	for _, s := range all {
-		select {
-		case <-s.Lost():
-			lost++
-		default:
-		}
-	}
 	b.Extra["sessions"] = float64(len(all))
-	b.Extra["sessions_lost"] = float64(lost)
+	b.Extra["sessions_lost"] = float64(system.CountLost(all))
 	b.Extra["server_cores"] = (used[1].CPU - used[0].CPU).Seconds() / b.Duration.Seconds()
 	b.Extra["resident_mib"] = mib(used[1].Resident)
 	return nil

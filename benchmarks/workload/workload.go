@@ -32,7 +32,7 @@ type Workload struct {
 	Size     int
 	// Nodes is the size of the cluster.
 	Nodes int
-	// RoundTrip is the delay between nodes, and Production enables TLS and authentication.
+	// RoundTrip is the delay between nodes, and Production enables TLS and authentication for Conclave and etcd.
 	RoundTrip  time.Duration
 	Production bool
 	// RemoteClients also puts RoundTrip between the clients and the nodes.
