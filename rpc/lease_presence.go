@@ -86,7 +86,7 @@ func (w *leaseWatch) servePresence(ctx context.Context, p *conclavev1.Presence) 
 	if err == nil || !w.closedByClient(ctx) {
 		return err
 	}
-	w.presence.Report(w.where, &logv1.DetachStream{LeaseId: w.leaseID, Stream: stream, User: attach.GetUser()})
+	w.presence.Await(w.presence.Report(w.where, &logv1.DetachStream{LeaseId: w.leaseID, Stream: stream, User: attach.GetUser()}))
 	// A client that has closed only one direction still reads this. Another reason would tell it that nothing was reported.
 	return apierror.From(cluster.ErrOutcomeUnknown).EndedBy(ctx)
 }

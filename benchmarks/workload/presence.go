@@ -91,7 +91,10 @@ func runMassDisconnect(ctx context.Context, b *Bench) error {
 		for err == nil && pause.Unless(ctx, done, time.Millisecond) {
 			began := time.Now()
 			_, err = b.Client(0).Put(ctx, "probe", "")
-			longest = max(longest, time.Since(began))
+			took := time.Since(began)
+			if longest = max(longest, took); took > 100*time.Millisecond {
+				b.Say("a put took %v, %v after the kill", took.Round(time.Millisecond), began.Sub(killed).Round(time.Millisecond))
+			}
 		}
 		return err
 	})

@@ -23,6 +23,8 @@ const (
 	maxQueued = 200_000
 	// maxAge is how long a report is retried.
 	maxAge = time.Minute
+	// maxAwait is how long a handler may stay for its report.
+	maxAwait = 10 * time.Second
 	// The pause before a retry doubles between these bounds.
 	minPause, maxPause = 10 * time.Millisecond, time.Second
 )
@@ -48,6 +50,7 @@ type Reporter struct {
 type report struct {
 	command *logv1.Command
 	queued  time.Time
+	taken   chan struct{}
 }
 
 // NewReporter returns a Reporter that works until ctx is done or Close is called.
@@ -65,13 +68,21 @@ func (r *Reporter) Close() {
 	r.senders.Wait()
 }
 
-// Report queues the report of a closed stream. It does not block.
-func (r *Reporter) Report(where cluster.Namespace, closed *logv1.DetachStream) {
+// Report queues the report of a closed stream. The channel is closed when it leaves the queue, unless the
+// Reporter is closed first.
+func (r *Reporter) Report(where cluster.Namespace, closed *logv1.DetachStream) (taken <-chan struct{}) {
 	command := &logv1.Command{NamespaceId: where.ID, Body: &logv1.Command_DetachStream{DetachStream: closed}}
-	if full := r.enqueue(where.Shard, report{command, time.Now()}); full {
+	next := report{command, time.Now(), make(chan struct{})}
+	if full := r.enqueue(where.Shard, next); full {
+		close(next.taken)
 		r.log.Warn().Uint64("shard", where.Shard).Msg("too many closed presence streams to report; some sessions will expire by their TTL")
 	}
+	return next.taken
 }
+
+// Await waits a limited time for a channel of Report. Thousands of streams can close at once, and their handlers
+// would otherwise all clean up ahead of other clients' requests.
+func (r *Reporter) Await(taken <-chan struct{}) { pause.Unless(r.ctx, taken, maxAwait) }
 
 func (r *Reporter) enqueue(shard uint64, next report) (full bool) {
 	r.mu.Lock()
@@ -93,6 +104,9 @@ func (r *Reporter) fill(shard uint64, batch []report) []report {
 	defer r.mu.Unlock()
 	queue := r.queues[shard]
 	n := min(len(queue), batchSize-len(batch))
+	for _, next := range queue[:n] {
+		close(next.taken)
+	}
 	batch, r.queues[shard] = append(batch, queue[:n]...), queue[n:]
 	if clear(queue[:n]); len(batch) == 0 {
 		delete(r.queues, shard)

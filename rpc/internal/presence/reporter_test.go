@@ -66,6 +66,13 @@ func TestReporter(t *testing.T) {
 		s.down.Store(0)
 		commits("after its return", 2*maxPause, 1, 1)
 
+		report(2, 5*batchSize)
+		began := time.Now()
+		if r.Await(r.Report(cluster.Namespace{Shard: 2}, nil)); time.Since(began) < 9*commitTime || time.Since(began) > 11*commitTime {
+			t.Errorf("a handler behind five batches waited %v", time.Since(began))
+		}
+		commits("with a waiting handler", time.Second, 5*batchSize+1, 5*batchSize+1)
+
 		s.down.Store(4)
 		report(4, 1)
 		commits("in a long outage", 2*maxAge, 0, 0)
