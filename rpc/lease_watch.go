@@ -19,13 +19,12 @@ type leaseWatch struct {
 	where   cluster.Namespace
 	leaseID int64
 	events  *feed.Subscription
-	stream  sender[*conclavev1.WatchLeaseResponse]
+	write   func(*conclavev1.WatchLeaseResponse) error
 	// heartbeat is the interval between the confirmations of a presence stream, and 0 for other streams.
 	heartbeat  time.Duration
 	sendFailed bool
 }
 
-// WatchLease sends what a session loses, and ends with the session.
 func (h leaseHandler) WatchLease(ctx context.Context, req *conclavev1.WatchLeaseRequest, stream sender[*conclavev1.WatchLeaseResponse]) error {
 	err := asked(req, func(c *check) {
 		c.lease("lease_id", req.GetLeaseId())
@@ -34,16 +33,21 @@ func (h leaseHandler) WatchLease(ctx context.Context, req *conclavev1.WatchLease
 	if err != nil {
 		return err
 	}
-	w := leaseWatch{core: h.core, leaseID: req.GetLeaseId(), stream: stream}
-	if w.where, err = h.cluster.Namespace(ctx, req.GetNamespace()); err != nil {
+	return h.watchLease(ctx, req, stream.Send)
+}
+
+// watchLease sends what a session loses, and ends with the session.
+func (s *core) watchLease(ctx context.Context, req *conclavev1.WatchLeaseRequest, send func(*conclavev1.WatchLeaseResponse) error) (err error) {
+	w := leaseWatch{core: s, leaseID: req.GetLeaseId(), write: send}
+	if w.where, err = s.cluster.Namespace(ctx, req.GetNamespace()); err != nil {
 		return apierror.Unanswered(ctx, err)
 	}
-	if h.avoided(req.GetPresence()) {
+	if s.avoided(req.GetPresence()) {
 		return w.send(&conclavev1.WatchLeaseResponse{Avoided: true})
 	}
-	ctx, done := h.whileLed(ctx, w.where.Shard)
+	ctx, done := s.whileLed(ctx, w.where.Shard)
 	defer done()
-	if w.events, err = h.cluster.Subscribe(ctx, w.where.Shard, feed.Lease(w.where.ID, w.leaseID)); err != nil {
+	if w.events, err = s.cluster.Subscribe(ctx, w.where.Shard, feed.Lease(w.where.ID, w.leaseID)); err != nil {
 		return apierror.Unanswered(ctx, err)
 	}
 	defer w.events.Close()
@@ -102,7 +106,7 @@ func (w *leaseWatch) next(ctx context.Context) (feed.Batch, error) {
 }
 
 func (w *leaseWatch) send(res *conclavev1.WatchLeaseResponse) error {
-	err := w.stream.Send(res)
+	err := w.write(res)
 	w.sendFailed = err != nil
 	return err
 }
