@@ -105,6 +105,7 @@ var checkers = []checker{
 	{"meeting", checkMeetings},
 	{"partition", checkPartitions},
 	{"grant", checkGrants},
+	{"disconnect", checkDisconnects},
 	{"incarnations", checkIncarnations},
 	{"namespaces", checkNamespaces},
 	{"compactions", checkCompactions},

@@ -23,6 +23,7 @@
 //	meeting    rounds of a barrier begin and end for all parties together
 //	partition  a partition has one owner at a time, and at rest each member has its part
 //	grant      no hold without a grant; a break fences at once and ends the hold within a TTL
+//	disconnect a killed client loses its session after the grace period, and a connected one never early
 //	incarnations tokens increase when a namespace is recreated
 //	namespaces nothing of a dropped namespace is seen in its successor
 //	compactions what is refused and what is answered of the past

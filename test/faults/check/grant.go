@@ -18,11 +18,14 @@ import (
 //   - no holder believes in a hold one TTL after its break was acknowledged, even if the
 //     grant's response arrived after the break.
 //
+// With release_on_disconnect, the second and third have two more exceptions; see disconnects.excuses.
+//
 // There is no tolerance: a hold counts only until its context was last seen to be live.
 // That a connected holder learns of a break much sooner is not checked.
 func checkGrants(b *book, t *tally) {
 	names := make(map[[2]string]*contest)
 	var order []*contest
+	disconnects := b.disconnects()
 	for i := range b.records {
 		r := &b.records[i]
 		if r.Grant == nil {
@@ -31,7 +34,7 @@ func checkGrants(b *book, t *tally) {
 		key := [2]string{r.Namespace, r.Grant.Name}
 		c := names[key]
 		if c == nil {
-			c = &contest{tally: t}
+			c = &contest{tally: t, disconnects: disconnects}
 			names[key], order = c, append(order, c)
 		}
 		switch {
@@ -56,6 +59,7 @@ func checkGrants(b *book, t *tally) {
 // contest has the records of one name.
 type contest struct {
 	*tally
+	disconnects   *disconnects
 	holds, writes []int
 	breaks        []int // that took effect, or may have
 }
@@ -65,6 +69,11 @@ func (c *contest) mayBeBroken(hold *history.Record, by time.Duration) bool {
 	return slices.ContainsFunc(c.breaks, func(i int) bool {
 		return c.records[i].Grant.Token == hold.Grant.Token && c.records[i].Call <= by
 	})
+}
+
+// supersedes reports whether a hold follows one whose client was disconnected, and could not know that yet.
+func (c *contest) supersedes(next, stale *history.Record) bool {
+	return stale.Grant.Token < next.Grant.Token && stale.Lease != next.Lease && c.disconnects.excuses(stale, next.Call, true)
 }
 
 func (c *contest) hold(i int) {
@@ -89,6 +98,7 @@ func (c *contest) hold(i int) {
 		other := &c.records[o]
 		switch {
 		case o == i, !g.Exclusive && !other.Grant.Exclusive, other.Call < r.Call:
+		case c.supersedes(r, other), c.supersedes(other, r):
 		case other.Call > r.Return:
 			if other.Succeeded && other.Lease != r.Lease && other.Grant.Token <= g.Token && !c.mayBeBroken(other, other.Call) {
 				c.violation([]int{o, i}, "the %s %q was held with the token %d after %d", g.Recipe, g.Name, other.Grant.Token, g.Token)

@@ -261,7 +261,16 @@
 //	GrantHeld        as above. An upgrade or a downgrade begins a new record
 //	GrantBroken      its namespace was deleted. Unknown: its user's role was revoked (R7)
 //	TurnFailed       Reason (the error); only for the reader
-//	WorkerDisrupted  Value (how); only for the reader
+//	WorkerDisrupted  Value (how), from Call to Return
+//	SessionOpened    Lease, TTL, Grace. Only sessions with release_on_disconnect have this
+//	                 record and the next two
+//	SessionTaken     Lease, Reason: the cluster reported its end or its disconnect before the
+//	                 client's hold-until
+//	SessionOrphaned  Lease, TTL, Grace, Token (of its hold, if any): its client was killed at
+//	                 Call. It or the hold was last seen by a read that began at Return.
+//	                 Succeeded: a later read found both gone
+//	ConnectionsCut   Value: an event of R7 at Call. It is NodeEnds, or WhilePaused with a pause
+//	                 that ended at Return
 //
 // Permissions: a Txn for each write after a revocation, and a Complaint if the user saw it.
 //

@@ -123,6 +123,17 @@ const (
 	ShardPlaced
 	WorkerDisrupted
 	TurnFailed
+	SessionOpened
+	SessionTaken
+	SessionOrphaned
+	ConnectionsCut
+)
+
+// The disruptions of workers that checkers have to know.
+const (
+	Kill        = "kill"
+	WhilePaused = "reset while paused"
+	NodeEnds    = "reset of the nodes' ends"
 )
 
 // Outcome is what a client knows of its call in the end.
@@ -197,6 +208,7 @@ type Record struct {
 	Partitions []Partition
 
 	Grant *Grant
+	Grace time.Duration // of a session with release_on_disconnect
 }
 
 // Grant is a hold of any recipe: a lock, a term, a barrier round, a partition or a claim.

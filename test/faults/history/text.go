@@ -28,6 +28,7 @@ var kindNames = [...]string{
 	PartitionsWorked: "partitions worked", MembershipEnded: "membership ended", MembershipBroken: "membership broken", GroupRested: "group rested",
 	GrantHeld: "grant held", GrantBroken: "grant broken", ClientClosed: "client closed", ScheduleFired: "schedule fired",
 	AutoCompaction: "AUTO-COMPACTION", ClockMoved: "CLOCK MOVED", WorkerDisrupted: "DISRUPTED", TurnFailed: "turn failed",
+	SessionOpened: "session opened", SessionTaken: "session taken", SessionOrphaned: "session orphaned", ConnectionsCut: "CONNECTIONS CUT",
 }
 
 // String is the kind's name.

@@ -415,6 +415,31 @@ var All = []Plant{
 		Package: "./recipes", Test: "TestQueueFlowKeepsItsLimits",
 	},
 	{
+		Name: "mutant_101", Bug: "one closed presence stream disconnects a session",
+		Fault: "F01", Workloads: "Workers", Checker: "two holders; an early end of a session",
+		Package: "./test/holds", Test: "TestSessionEndsWithItsSecondStream",
+	},
+	{
+		Name: "mutant_102", Bug: "the server waits for half of the grace period",
+		Fault: "F01", Workloads: "Workers", Checker: "two holders",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_103", Bug: "a node does not report the second presence stream",
+		Fault: "F01", Workloads: "Workers", Checker: "a killed client's grant remains",
+		Package: "./sdk/servertest", Test: "TestDisconnectEndsAllGrants",
+	},
+	{
+		Name: "mutant_104", Bug: "the SDK keeps its hold-until after a disconnect",
+		Fault: "F01", Workloads: "Workers", Checker: "two holders",
+		Package: "./sdk/servertest", Test: "TestDisconnectEndsAllGrants",
+	},
+	{
+		Name: "mutant_105", Bug: "the SDK attaches both presence streams at one index",
+		Fault: "F01", Workloads: "Workers", Checker: "a killed client's grant remains",
+		Package: "./sdk/servertest", Test: "TestDisconnectEndsAllGrants",
+	},
+	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
 		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,

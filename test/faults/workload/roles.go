@@ -20,6 +20,8 @@ var (
 	workerTasks  = []profile.Task{profile.Lock, profile.Campaign, profile.JoinPartitions, profile.Work}
 	// steadyWorker can also make guarded writes.
 	steadyWorker = profile.NamedUser("worker", append(workerTasks, profile.WriteKeys, profile.ReadMutexes, profile.ReadElections, profile.ReadPartitions)...)
+	// observer reads what killed workers have left.
+	observer = profile.NamedUser("observer", profile.ReadLeases, profile.ReadMutexes, profile.ReadElections, profile.ReadPartitions, profile.ReadQueues)
 )
 
 // revocableWorker returns the user whose role one crew revokes.
@@ -63,7 +65,7 @@ func userOf(w history.Workload, via history.Via) profile.User {
 }
 
 func usersByName() map[string]profile.User {
-	all := map[string]profile.User{secretReader.Name: secretReader, steadyWorker.Name: steadyWorker}
+	all := map[string]profile.User{secretReader.Name: secretReader, steadyWorker.Name: steadyWorker, observer.Name: observer}
 	for lane := range crews {
 		all[revocableWorker(lane).Name] = revocableWorker(lane)
 	}

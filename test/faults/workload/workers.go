@@ -45,8 +45,10 @@ type Machine interface {
 	Cut(node int, requests, responses bool)
 	// DelayResponses delays the data from all nodes.
 	DelayResponses(by time.Duration)
-	// Reset resets all its connections.
-	Reset()
+	// Reset resets one end or both of its connections to a node.
+	Reset(node int, clientEnds, nodeEnds bool)
+	// StartProxy starts a TCP proxy for some addresses on the machine. It always has the same address.
+	StartProxy(targets []string) (address string, kill func())
 }
 
 // workers: in each round, client processes compete for one hold while they are paused, killed, suspended
@@ -77,6 +79,8 @@ type crew struct {
 	// space is the name of the namespace, and name that of the hold.
 	space, name  string
 	ttl, longest time.Duration // of sessions and holds
+	// disconnects is set if most workers use release_on_disconnect.
+	disconnects bool
 
 	workers []*worker // all that were started
 	// ending is closed when the workers are to finish their turns.
@@ -103,6 +107,8 @@ func newCrew(c *client, lane int, origin time.Duration) *crew {
 	}
 	if k.name = fmt.Sprintf("line/%s/%s", k.recipe.name, c.load.value()); k.recipe.etcd != nil {
 		k.space, k.ttl = "default", max(k.ttl, foreignTTL)
+	} else {
+		k.disconnects = c.chance(2)
 	}
 	return k
 }
@@ -185,8 +191,11 @@ func (k *crew) restore() error {
 // end kills the workers, and adds their records. The events of R7 count as breaks.
 func (k *crew) end() {
 	for _, w := range k.workers {
-		w.machine.Signal(syscall.SIGKILL)
+		k.kill(w)
 		for _, r := range w.records {
+			if r.Kind == history.WorkerDisrupted { // by its own transport
+				r.Return = k.now()
+			}
 			k.load.history.Add(*r)
 			if r.Kind != history.GrantHeld {
 				continue

@@ -29,10 +29,7 @@ var ofMachines = []disruption{
 		w.resumes = k.now() + d
 		w.machine.Suspend(d)
 	}},
-	{"kill", func(k *crew, w *worker, _ time.Duration) {
-		w.machine.Signal(syscall.SIGKILL)
-		k.start(false)
-	}},
+	{history.Kill, (*crew).replace},
 	{"terminate", func(k *crew, w *worker, _ time.Duration) {
 		w.machine.Signal(syscall.SIGTERM)
 		k.start(false)
@@ -42,7 +39,7 @@ var ofMachines = []disruption{
 		k.start(false)
 	}},
 	{"wall clock", func(k *crew, w *worker, _ time.Duration) { w.machine.MoveWallClock(k.between(-time.Hour, time.Hour)) }},
-	{"reset", func(_ *crew, w *worker, _ time.Duration) { w.machine.Reset() }},
+	{"reset", func(k *crew, w *worker, _ time.Duration) { k.reset(w, true, true) }},
 	{"partition", func(k *crew, w *worker, d time.Duration) { k.cut(w, d, 1) }},
 	// A deadline that is counted from a response instead of its request is now too late.
 	{"slow responses", func(k *crew, w *worker, d time.Duration) {
@@ -68,6 +65,11 @@ func (k *crew) disrupt(length time.Duration) {
 	if k.chance(2) { // only the holder's own clock can end its hold in time
 		kinds = append(kinds, disruption{"expiry", func(k *crew, w *worker, d time.Duration) { k.cut(w, k.ttl+d, 1) }})
 	}
+	if k.disconnects {
+		for _, i := range k.rand.Perm(len(ofConnections))[:3] {
+			kinds = append(kinds, ofConnections[i])
+		}
+	}
 	for end := k.now() + length; k.now() < end && k.rest(k.between(0, time.Second)); {
 		w, kind := k.victim(), kinds[k.rand.IntN(len(kinds))]
 		if w == nil {
@@ -81,6 +83,7 @@ func (k *crew) disrupt(length time.Duration) {
 		k.disruptions.Go(func() {
 			r := k.begin(history.WorkerDisrupted)
 			kind.do(k, w, []time.Duration{k.scale(k.ttl), k.between(0, 2*k.ttl)}[k.rand.IntN(2)])
+			pause.For(k.load.life, closeArrives) // or the next disruption could pause the worker before it sees a close
 			r.Client, r.Key, r.Value, r.Return, w.disrupted = w.number, k.name, kind.name, k.now(), false
 			k.load.history.Add(r)
 		})

@@ -37,6 +37,12 @@ type worker struct {
 	revocable bool
 	// passive: it learns of a loss only from Done. Calling Err would hide a late timer.
 	passive bool
+	// grace is its release_on_disconnect, or 0. present is the record of its live session with that.
+	grace   time.Duration
+	present *history.Record
+	// proxy is its only endpoint, unless that is empty.
+	proxy     string
+	killProxy func()
 
 	state   string
 	address string // of the namespace of its latest session
@@ -65,10 +71,19 @@ func (k *crew) start(last bool) *worker {
 		requested: make(map[*history.Record]time.Duration),
 	}
 	w.machine = k.load.cfg.Machines.Spawn(fmt.Sprint("c", w.number), w.main)
+	if k.disconnects && !k.chance(4) {
+		w.grace = (minGrace + k.scale(k.ttl/2-minGrace)).Truncate(time.Millisecond)
+		if k.chance(3) {
+			w.startProxy()
+		}
+	}
 	k.workers = append(k.workers, w)
 	k.load.watchers.Go(func() {
 		w.machine.Wait()
-		w.ended = true
+		if w.ended = true; w.proxy != "" {
+			pause.For(k.load.life, closeArrives)
+			w.killProxy()
+		}
 	})
 	return w
 }

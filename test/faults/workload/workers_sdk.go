@@ -16,9 +16,9 @@ import (
 
 // workerRecipes are used only by workers, in addition to the recipes that have a rival.
 var workerRecipes = []recipe{
-	{name: "changing-lock", acquire: lockUpgradable, rival: lockMutex, changes: true},
-	{name: "short-claim", exclusive: true, offer: enqueueJob, acquire: claimJob(shortClaim), rival: claimJob(shortClaim)},
-	{name: "lead", exclusive: true, acquire: leadTerm, rival: campaign},
+	{name: "changing-lock", acquire: lockUpgradable, rival: lockMutex, find: findHold, changes: true},
+	{name: "short-claim", exclusive: true, offer: enqueueJob, acquire: claimJob(shortClaim), rival: claimJob(shortClaim), find: findClaim},
+	{name: "lead", exclusive: true, acquire: leadTerm, rival: campaign, find: findTerm},
 	{name: "etcd-lock", etcd: etcdLock},
 	{name: "etcd-campaign", etcd: etcdCampaign},
 }
@@ -53,12 +53,20 @@ func (w *sdkWorker) dial(ctx context.Context) (err error) {
 		if w.revocable {
 			user = revocableWorker(w.lane)
 		}
-		opts = append(append(opts, p.DialOptions(user)...), conclave.WithTLS(cheap(p.TLS())))
+		secure := cheap(p.TLS())
+		if w.proxy != "" {
+			secure.ServerName = "127.0.0.1" // in the certificate of every node
+		}
+		opts = append(append(opts, p.DialOptions(user)...), conclave.WithTLS(secure))
 	}
-	if w.chance(3) {
+	endpoints := pool.endpoints(lane{node: everyNode, etcdPort: w.chance(4)})
+	if w.proxy != "" {
+		endpoints, opts = []string{w.proxy}, append(opts, conclave.WithFixedEndpoints())
+	} else if w.chance(3) {
+		w.record(history.WorkerDisrupted).Value = "rare errors"
 		opts = append(opts, conclave.WithoutPipeline(), conclave.WithHTTPClient(&http.Client{Transport: rareErrors{pool.newTransport(), w.crew}}))
 	}
-	w.sdk, err = conclave.Dial(ctx, pool.endpoints(lane{node: everyNode, etcdPort: w.chance(4)}), opts...)
+	w.sdk, err = conclave.Dial(ctx, endpoints, opts...)
 	return err
 }
 
@@ -74,13 +82,16 @@ func (w *sdkWorker) join(ctx context.Context) (err error) {
 		_, _, err = w.sdk.Queue(w.name).EnqueueUnique(ctx, "only", []byte("job"),
 			conclave.WithMaxAttempts(1000), conclave.WithBackoff(time.Millisecond, time.Millisecond))
 	}
+	requested := w.now()
 	if err == nil {
-		w.session, err = w.sdk.NewSession(ctx, conclave.WithTTL(w.ttl))
+		w.session, err = w.sdk.NewSession(ctx, conclave.WithTTL(w.ttl), conclave.WithReleaseOnDisconnect(w.grace))
 	}
 	if _, reason := judge(err); reason == "NAMESPACE_NOT_FOUND" {
 		w.close() // a client never moves to a recreated namespace
 	} else if err == nil {
-		w.address = w.sdk.NamespaceAddress()
+		if w.address = w.sdk.NamespaceAddress(); w.grace > 0 {
+			w.watchSession(w.session, requested)
+		}
 	}
 	return err
 }
@@ -131,7 +142,12 @@ func (w *sdkWorker) checkFailedWait(wait context.Context, err error) {
 	if errors.Is(err, conclave.ErrPermissionDenied) && reason == "OUTCOME_UNKNOWN" { // a retried confirmation
 		reason = "PERMISSION_DENIED"
 	}
-	if wait.Err() == nil && w.session.Context().Err() == nil && !slices.Contains(endsWait, reason) {
+	switch {
+	case wait.Err() != nil || w.session.Context().Err() != nil || slices.Contains(endsWait, reason):
+	case w.grace > 0 && (reason == "SESSION_LOST" || reason == "LEASE_NOT_FOUND"): // the checker requires an event of R7
+		r := w.record(history.SessionTaken)
+		r.Lease, r.Reason = int64(w.session.ID()), err.Error()
+	default:
 		w.record(history.Complaint).Reason = fmt.Sprintf("the wait of a live session ended with %s: %v", reason, err)
 	}
 }

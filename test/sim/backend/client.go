@@ -62,8 +62,11 @@ func (c *client) DelayResponses(by time.Duration) {
 	c.relink()
 }
 
-func (c *client) Reset() {
-	for _, node := range c.nodes {
-		c.Host.Reset(node)
+func (c *client) Reset(node int, clientEnds, nodeEnds bool) {
+	if clientEnds {
+		c.ResetOwnEnds(c.nodes[node])
+	}
+	if nodeEnds {
+		c.nodes[node].ResetOwnEnds(c.Host)
 	}
 }

@@ -90,6 +90,17 @@ func (h *Host) Reset(with *Host) {
 	}
 }
 
+// ResetOwnEnds resets only h's ends of its connections with another host, as a firewall can. That host finds out
+// when it next writes.
+func (h *Host) ResetOwnEnds(with *Host) {
+	for _, c := range h.world.conns {
+		if c.owner.host == h && c.peer.owner.host == with {
+			c.shut = true
+			c.resetAt(Now())
+		}
+	}
+}
+
 // arrival draws when a packet arrives at another host.
 func (h *Host) arrival(to *Host, sent time.Duration) time.Duration {
 	link := h.links[to.address]
