@@ -109,7 +109,9 @@ func (p *presence) markBroken(st *presenceStream, at stamp) {
 	}
 	if st.broken = &at; p.bothBroken() {
 		p.session.deadline.disconnect(at, p.grace, func() error {
-			return p.session.lostByDisconnect("both presence streams broke, and neither was replaced in time")
+			cause := p.session.lostByDisconnect("both presence streams broke, and neither was replaced in time")
+			cause.givenUp = true // so the code has all of its time to stop (rule 9)
+			return cause
 		})
 	}
 }

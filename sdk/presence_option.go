@@ -63,7 +63,7 @@ func disconnected(detail string) *Error {
 }
 
 // lostByDisconnect records such a loss of a session that the service may still have, and returns its cause.
-func (s *Session) lostByDisconnect(detail string) error {
+func (s *Session) lostByDisconnect(detail string) *Error {
 	cause := disconnected(detail)
 	s.client.log.Warn(cause.Message, "session", s.id)
 	s.client.lapsed.add(s.id, s.card)
