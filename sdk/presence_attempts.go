@@ -89,8 +89,8 @@ func (p *presence) attempt(st *presenceStream) {
 		}
 	}
 	timeout := min(s.ttl/5, s.client.requestTimeout)
-	if p.opening { // a slow cluster must not prevent a session that it could renew
-		timeout <<= min(st.retries.timeouts, 3)
+	if !p.bothBroken() { // the cluster may be slow, and each abandoned attempt costs it two commits
+		timeout <<= min(st.retries.timeouts, 2)
 	}
 	r.endpoint, r.due, r.patience = st.endpoint, time.Now().Add(timeout), timeout
 	if len(s.client.endpoints.nodes) > 1 {
