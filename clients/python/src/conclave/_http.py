@@ -13,6 +13,7 @@ from typing import TypeVar
 from ._clock import now
 from ._config import Endpoint
 from ._forks import T, between_forks
+from ._hangup import hangup_time
 from ._os_signals import raised_by_handler
 from ._patching import wrap_socket
 
@@ -33,6 +34,7 @@ class Connection:
         """Whether the server may have received the current request."""
         self.idle_since = 0.0
         self.failed_at = math.inf
+        self._closed_at = math.inf
         self._tls = tls if endpoint.secure else None
         self._socket: socket.socket | None = None
         self._negotiating = False  # until the first response, which follows the TLS session tickets
@@ -97,6 +99,12 @@ class Connection:
                 raise
             return isinstance(error, BlockingIOError)
         return False
+
+    def ended_at(self) -> float:
+        """Returns when it failed or the peer closed it, or infinity. Any thread may call it."""
+        if (closed := hangup_time(self._socket)) < self._closed_at:
+            self._closed_at = closed
+        return min(self._closed_at, self.failed_at)
 
     def clear_tls_errors(self) -> None:
         """Must be called after a failure, by the same thread.

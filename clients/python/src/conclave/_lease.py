@@ -52,7 +52,7 @@ class Lease(Expiring):
         """The limit of hold-until while the session is disconnected."""
         if self._presence is None:
             return self._cutoff
-        return min(self._cutoff, self._presence.broken_at + self.grace * 3 / 4)
+        return min(self._cutoff, self._presence.closed_at() + self.grace * 3 / 4)
 
     @property
     def until(self) -> float:

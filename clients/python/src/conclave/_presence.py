@@ -77,6 +77,16 @@ class Presence:
     def close(self) -> None:
         self._closed.fire()
 
+    def closed_at(self) -> float:
+        """Is `broken_at`, but also counts closed connections that their threads have not read yet."""
+        latest = -math.inf
+        for slot in self._slots:
+            connection = stream.connection if (stream := slot.stream) else None
+            at = min(connection.ended_at() if connection else math.inf, slot.broken_at)
+            if (latest := max(latest, at)) == math.inf:
+                break
+        return latest
+
     def was_broken(self, since: float) -> bool:
         """Reports whether both streams have been broken at some time."""
         return self.broken_at < math.inf or self._reconnected_at >= since
@@ -168,6 +178,7 @@ class Presence:
         with closing(request.node.transport.connect(request.deadline, signals)) as connection:
             if not (lease.alive() and (presence := self._describe(slot, request))):
                 return None
+            request.connection = connection
             explained, messages = False, [message | {"presence": presence}]
             try:
                 reader = open_stream(
@@ -187,7 +198,7 @@ class Presence:
                 return error
             finally:
                 if connection.sent and not explained:  # before the node can see the close
-                    self._break(slot, request, min(connection.failed_at, now()))
+                    self._break(slot, request, min(connection.ended_at(), now()))
 
     def _describe(self, slot: Slot, request: Request) -> api.Presence | None:
         """Returns None if the other stream has broken while this attempt was connecting."""

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from . import api
 from ._clock import Backoff, now
+from ._http import Connection
 from ._nodes import Node
 from ._signal import Signal
 
@@ -25,6 +26,7 @@ class Request:
     """When the attempt is abandoned."""
     optional: bool
     """Whether it only tries to move a working stream away from the node of the other one."""
+    connection: Connection | None = None
     attachment: api.Attachment | None = None
     heard: float = -math.inf
     replaced: Signal = field(default_factory=Signal)
