@@ -1,6 +1,7 @@
 package holds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,7 @@ type present struct {
 	grace   time.Duration
 	http2   bool
 	numbers uint64
+	proxy   string // replaces the URLs of the nodes
 }
 
 func (r *rig) present(grace time.Duration) *present {
@@ -85,7 +87,7 @@ func (p *present) tryAttach(index uint32, node int, avoid string) (*presenceStre
 	(&http.Request{Header: call.RequestHeader()}).SetBasicAuth(p.user.Name, p.user.Password)
 	ctx, s.cancel = context.WithCancel(ctx)
 	p.numbers++
-	stream, err := conclavev1connect.NewLeaseServiceClient(client, p.Nodes[node].URL(p.port)).WatchLease(ctx, &conclavev1.WatchLeaseRequest{
+	stream, err := conclavev1connect.NewLeaseServiceClient(client, cmp.Or(p.proxy, p.Nodes[node].URL(p.port))).WatchLease(ctx, &conclavev1.WatchLeaseRequest{
 		LeaseId:  int64(p.ID()),
 		Presence: &conclavev1.Presence{Id: 7, Index: index, Number: p.numbers, ReleaseOnDisconnect: durationpb.New(p.grace), AvoidNode: avoid},
 	})
