@@ -236,6 +236,61 @@ planted:
       proof: |-
         complaint: some node: "queue/limited" cannot be had 20s after everybody left it: count the jobs of "queue/limited": context deadline exceeded
         list the lanes of "queue/limited": context deadline exceeded
+    - tag: mutant_101
+      name: one closed presence stream disconnects a session
+      fault: F01
+      simulated: true
+      commit: "2499058183"
+      expected: Workers
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [workers]
+      proof: 'disconnect: the cluster ended the session 2684868394825513 before its client''s hold-until: the session expired because it was disconnected: the nodes saw both presence streams close'
+    - tag: mutant_102
+      name: the server waits for half of the grace period
+      fault: F01
+      simulated: true
+      commit: "2499058183"
+      expected: Workers
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [workers]
+      proof: 'grant: the semaphore "line/semaphore/v3" had two holders without a break, with the tokens 8 and 9'
+    - tag: mutant_103
+      name: a node does not report the second presence stream
+      fault: F01
+      simulated: true
+      commit: "2499058183"
+      expected: Workers
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [workers]
+      proof: 'disconnect: the session 2171507878910931 or its grant remained 1.05031164s after its client was killed, with a grace period of 55ms'
+    - tag: mutant_104
+      name: the SDK keeps its hold-until after a disconnect
+      fault: F01
+      simulated: true
+      commit: "2499058183"
+      expected: Workers
+      took: 4s
+      seed: 1
+      runs: 1
+      by: [workers]
+      proof: 'grant: the semaphore "line/semaphore/v3" had two holders without a break, with the tokens 8 and 12'
+    - tag: mutant_105
+      name: the SDK attaches both presence streams at one index
+      fault: F01
+      simulated: true
+      commit: "2499058183"
+      expected: Workers
+      took: 7s
+      seed: 1
+      runs: 1
+      by: [workers]
+      proof: 'disconnect: the session 1955719229983641 or its grant remained 945.261147ms after its client was killed, with a grace period of 66ms'
     - tag: mutant_11
       name: a slow watch loses changes in silence
       fault: F27
