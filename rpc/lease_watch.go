@@ -124,6 +124,10 @@ func (s *core) leaseRevision(ctx context.Context, where cluster.Namespace, id in
 func (s *core) missedLosses(ctx context.Context, where cluster.Namespace, id int64, send func(*conclavev1.WatchLeaseResponse) error) error {
 	revision, err := s.leaseRevision(ctx, where, id, local)
 	if refusedWith(err, logv1.Reason_REASON_LEASE_NOT_FOUND) {
+		// The leader attaches a presence stream, so this replica may not have applied the grant yet.
+		revision, err = s.leaseRevision(ctx, where, id, linearizable)
+	}
+	if refusedWith(err, logv1.Reason_REASON_LEASE_NOT_FOUND) {
 		return send(&conclavev1.WatchLeaseResponse{Lost: []*conclavev1.Lost{{Cause: "session ended"}}})
 	}
 	if err != nil {

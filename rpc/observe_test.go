@@ -211,9 +211,9 @@ func TestWatchInstances(t *testing.T) {
 func TestWatchLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
-		exists := true
-		f.query = func(context.Context, cluster.ReadOptions, *queryv1.Query) (*queryv1.Answer, error) {
-			if !exists {
+		exists, lagging := true, false
+		f.query = func(_ context.Context, read cluster.ReadOptions, _ *queryv1.Query) (*queryv1.Answer, error) {
+			if !exists || lagging && read != linearizable {
 				return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_LEASE_NOT_FOUND}}, nil
 			}
 			return &queryv1.Answer{Revision: f.at()}, nil
@@ -253,8 +253,15 @@ func TestWatchLease(t *testing.T) {
 		}
 		told, ended = watch()
 		<-told
-		exists = false
+		lagging = true
 		f.feed.Reset(nil, 10)
+		if err := <-ended; reasonOf(err) != "RESYNC" || len(told) != 0 {
+			t.Errorf("after a gap at a replica that lacks the grant: %v", err)
+		}
+		told, ended = watch()
+		<-told
+		exists = false
+		f.feed.Reset(nil, 11)
 		if lost := (<-told).GetLost(); len(lost) != 1 || <-ended != nil {
 			t.Errorf("after a gap in which the session ended: %v", lost)
 		}
