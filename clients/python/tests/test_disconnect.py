@@ -164,7 +164,7 @@ def test_exit_while_the_event_loop_is_blocked(settings, client, code):
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs TCP_INFO")
 def test_check_sees_a_cut_that_no_other_thread_has_read(settings):
-    """The main thread keeps the GIL from before its proxy dies until after its only check."""
+    """The main thread keeps the GIL from before its proxy dies until after its last check."""
     program = """
         import urllib.parse
         target = urllib.parse.urlsplit(os.environ["CONCLAVE_ENDPOINTS"])
@@ -189,7 +189,9 @@ def test_check_sees_a_cut_that_no_other_thread_has_read(settings):
         libc.kill(proxy, 9)
         libc.waitpid(proxy, None, 0)
         libc.usleep(350_000)
-        print(before, hold.held, flush=True)
+        first = hold.held  # the socket may still have an explanation by the node
+        libc.usleep(350_000)
+        print(before, first, hold.held, flush=True)
         os._exit(0)
     """
-    assert run_holder(program, settings).stdout == "True False\n"
+    assert run_holder(program, settings).stdout == "True True False\n"

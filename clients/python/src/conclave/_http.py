@@ -34,7 +34,7 @@ class Connection:
         """Whether the server may have received the current request."""
         self.idle_since = 0.0
         self.failed_at = math.inf
-        self._closed_at = math.inf
+        self._seen_closed_at = math.inf
         self._tls = tls if endpoint.secure else None
         self._socket: socket.socket | None = None
         self._negotiating = False  # until the first response, which follows the TLS session tickets
@@ -100,11 +100,15 @@ class Connection:
             return isinstance(error, BlockingIOError)
         return False
 
+    def seen_closed_at(self) -> float:
+        """Returns when a call first found it closed by the peer, or infinity. Any thread may call it."""
+        if self._seen_closed_at == math.inf and hangup_time(self._socket) < math.inf:
+            self._seen_closed_at = now()
+        return self._seen_closed_at
+
     def ended_at(self) -> float:
-        """Returns when it failed or the peer closed it, or infinity. Any thread may call it."""
-        if (closed := hangup_time(self._socket)) < self._closed_at:
-            self._closed_at = closed
-        return min(self._closed_at, self.failed_at)
+        """Returns the earliest known time of its end."""
+        return min(hangup_time(self._socket), self._seen_closed_at, self.failed_at, now())
 
     def clear_tls_errors(self) -> None:
         """Must be called after a failure, by the same thread.

@@ -78,11 +78,14 @@ class Presence:
         self._closed.fire()
 
     def closed_at(self) -> float:
-        """Is `broken_at`, but also counts closed connections that their threads have not read yet."""
+        """Is `broken_at`, but also counts closed connections that their threads have not read yet.
+
+        These are not backdated, so that after a pause the threads can still read a node's explanation.
+        """
         latest = -math.inf
         for slot in self._slots:
             connection = stream.connection if (stream := slot.stream) else None
-            at = min(connection.ended_at() if connection else math.inf, slot.broken_at)
+            at = min(connection.seen_closed_at() if connection else math.inf, slot.broken_at)
             if (latest := max(latest, at)) == math.inf:
                 break
         return latest
@@ -198,7 +201,7 @@ class Presence:
                 return error
             finally:
                 if connection.sent and not explained:  # before the node can see the close
-                    self._break(slot, request, min(connection.ended_at(), now()))
+                    self._break(slot, request, connection.ended_at())
 
     def _describe(self, slot: Slot, request: Request) -> api.Presence | None:
         """Returns None if the other stream has broken while this attempt was connecting."""
