@@ -86,7 +86,7 @@ func discovery(t *testing.T, start starter) {
 		}
 		return nil
 	})
-	const ttl = 10 * time.Second // the SDK's default
+	const ttl = 10 * time.Second      // the SDK's default
 	if gone := took(); gone > ttl/4 { // it has release_on_disconnect
 		t.Errorf("the killed service was gone after %v, with a TTL of %v", gone, ttl)
 	}
