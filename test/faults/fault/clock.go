@@ -126,6 +126,20 @@ func (s *Scene) hand(n *rig.Node) (*hand, error) {
 	return nil, fmt.Errorf("%s: %w", n.Name(), err)
 }
 
+// correctClock undoes the jumps of a node's clock.
+func (s *Scene) correctClock(n *rig.Node) error {
+	offset := s.Taken.clocks.offset(hand{life: n.Exited()})
+	if offset == 0 {
+		return nil
+	}
+	h, err := s.hand(n)
+	if h == nil {
+		return err
+	}
+	s.Taken.clocks.add(*h, -offset)
+	return h.move(-offset)
+}
+
 // dying is how long the end of a process may take to be seen.
 const dying = 2 * time.Second
 

@@ -34,6 +34,10 @@ func soleVoter(ctx context.Context, s *Scene) error {
 	if err != nil {
 		return err
 	}
+	// The cluster time follows the only voter, so T7 requires that its clock is correct.
+	if err := s.correctClock(voter); err != nil {
+		return fmt.Errorf("correcting the clock of %s: %w", voter.Name(), err)
+	}
 	learners := s.others(voter)
 	s.begin(names(learners)+" follow "+voter.Name(), false)
 	for _, n := range learners {
