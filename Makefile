@@ -109,7 +109,7 @@ manifest: ## Render deploy/kubernetes.yaml from the Helm chart; needs micromamba
 run: ## Start a single node that keeps its data in ./default.conclave
 	go run ./cmd/conclave server
 
-# Test tiers (docs/testing.md). The package lists are complements of each other, so a new
+# Test tiers (docs/contributing/testing.md). The package lists are complements of each other, so a new
 # package is in a tier without an entry here. TestEveryTestRuns in internal/lint checks that.
 # TESTED is computed once, on first use.
 LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
@@ -244,7 +244,7 @@ faults: build ## Inject every fault into real processes, and replay the regressi
 		--spec "$$(ls test/faults/specs/*.yaml test/faults/specs/regress/*.yaml | paste -sd,)" \
 		--at-least-operations 125000 --at-least-injections 60
 
-sim: ## Simulate clusters under faults, with fixed seeds (docs/simulation.md)
+sim: ## Simulate clusters under faults, with fixed seeds (docs/contributing/simulation.md)
 	go run ./test/faults sim --out $(FAULTS_OUT) --duration 30s $(ARGS)
 
 sim-short:
@@ -285,7 +285,7 @@ lint-windows: ## Vet the SDK and the CLI for Windows
 	GOOS=windows go vet ./sdk/... ./cmd/conclave/...
 
 check-generated: generate console ## Check that the generated code and pages are committed
-	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md docs/regressions.md console/dist); \
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md docs/contributing/regressions.md console/dist); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
 
 check-breaking: $(BUF) ## Check that the protos are compatible with every release

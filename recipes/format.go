@@ -1,7 +1,7 @@
 package recipes
 
 // The command formats that changed what a rule does with an existing command.
-// docs/disk-format.md lists the changes.
+// docs/contributing/disk-format.md lists the changes.
 const (
 	format7  = 7
 	format8  = 8

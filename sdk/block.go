@@ -12,7 +12,7 @@ import (
 )
 
 // This file is the one place in which the SDK runs the application's code under a grant
-// (docs/client-protocol.md, "Application code").
+// (docs/contributing/client-protocol.md, "Application code").
 
 // block is application code that runs under one grant.
 type block struct {

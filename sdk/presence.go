@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 )
 
-// The files presence*.go implement "Presence streams" of docs/client-protocol.md, and cite its rules by number.
+// The files presence*.go implement "Presence streams" of docs/contributing/client-protocol.md, and cite its rules by number.
 
 // presences is what the presence streams of a client's sessions share.
 type presences struct {

@@ -15,7 +15,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// The tests named TestRegression… are those of docs/regressions.md.
+// The tests named TestRegression… are those of docs/contributing/regressions.md.
 
 func deleteKey(key, end string) *logv1.Command {
 	return &logv1.Command{NamespaceId: 1, Body: &logv1.Command_DeleteRange{DeleteRange: &logv1.DeleteRange{

@@ -16,7 +16,7 @@
 //
 // # The wire
 //
-// All integers are big-endian; checksums are CRC-32C. docs/peer-protocol.md describes
+// All integers are big-endian; checksums are CRC-32C. docs/contributing/peer-protocol.md describes
 // the same protocol.
 //
 //	magic   "CNCLVR1\n", sent once by the dialing node

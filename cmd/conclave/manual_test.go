@@ -103,7 +103,7 @@ func TestWrongUses(t *testing.T) {
 
 func TestManualNamesOnlyExistingCommands(t *testing.T) {
 	root := newRootCommand(cli.New(nil, nil, nil, nil))
-	for _, pattern := range []string{"README.md", "SECURITY.md", "CHANGELOG.md", "clients/*/README.md", "docs/*.md", "docs/*/*.md"} {
+	for _, pattern := range []string{"README.md", "SECURITY.md", "CHANGELOG.md", "clients/*/README.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md"} {
 		pages, err := filepath.Glob(filepath.Join(manual.Root(t), pattern))
 		if err != nil || len(pages) == 0 {
 			t.Fatalf("no page matches %s (%v)", pattern, err)

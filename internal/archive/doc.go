@@ -12,7 +12,7 @@
 //	sum      optional: the SHA-256 of everything before it
 //
 // A block is its length as u32, its bytes, and their CRC-32C as u32. Integers are
-// big-endian. docs/disk-format.md describes the same bytes for readers without Go.
+// big-endian. docs/contributing/disk-format.md describes the same bytes for readers without Go.
 //
 // It is not a database file: it does not depend on a replica's tables, so it can be
 // restored into any later version. Of other things than keys it has what was set for

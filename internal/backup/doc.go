@@ -7,6 +7,6 @@
 //	states   of the shards in the header, each a stream of package statemachine/snapshot
 //	sum      SHA-256 of everything before it
 //
-// Each state has its own checksums and ends by itself. docs/disk-format.md describes the same
+// Each state has its own checksums and ends by itself. docs/contributing/disk-format.md describes the same
 // bytes.
 package backup

@@ -4,7 +4,7 @@
 // Every key is [namespace u32][table u8][columns…], all integers big-endian so
 // that byte order is number order. Namespace 0 is the shard itself. A name
 // column ends with a zero byte (names hold none), a KV key column inside a
-// longer key is escaped. docs/disk-format.md lists every table.
+// longer key is escaped. docs/contributing/disk-format.md lists every table.
 package keys
 
 import (

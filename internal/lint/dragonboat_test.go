@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-const workaroundsPage = "docs/dragonboat.md"
+const workaroundsPage = "docs/contributing/dragonboat.md"
 
 var (
 	// ofPackage captures a package and its tests in a row of that page: "`cluster` TestOne, TestTwo".

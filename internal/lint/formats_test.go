@@ -21,7 +21,7 @@ var (
 // the page, with what follows the table's number.
 func TestTablesAreDocumented(t *testing.T) {
 	r := checkout(t)
-	page := mustRead(t, r, "docs/disk-format.md")
+	page := mustRead(t, r, "docs/contributing/disk-format.md")
 	golden := mustRead(t, r, "internal/keys/testdata/keys_v1.txt")
 	tables := tableNumber.FindAllStringSubmatch(mustRead(t, r, "internal/keys/keys.go"), -1)
 	if len(tables) == 0 {
@@ -31,7 +31,7 @@ func TestTablesAreDocumented(t *testing.T) {
 		number, _ := strconv.ParseUint(m[2], 16, 8)
 		where := [...]string{"cold", "hot", "derived"}[keys.Where(keys.Table(number))]
 		if row := fmt.Sprintf("| %s | `%s` | %s |", m[1], m[2], where); !strings.Contains(page, row) {
-			t.Errorf("docs/disk-format.md has no row that begins with %q", row)
+			t.Errorf("docs/contributing/disk-format.md has no row that begins with %q", row)
 		}
 		if !strings.Contains(golden, "\n"+m[1]+" ") && !strings.HasPrefix(golden, m[1]+" ") {
 			t.Errorf("internal/keys/testdata/keys_v1.txt has no key of %s", m[1])
@@ -48,7 +48,7 @@ func TestTablesAreDocumented(t *testing.T) {
 		for _, m := range declared {
 			number, _ := strconv.Atoi(m[1])
 			if !strings.Contains(table, fmt.Sprintf("| `%02X` |", number)) {
-				t.Errorf("docs/disk-format.md does not have kind %d of %s", number, file)
+				t.Errorf("docs/contributing/disk-format.md does not have kind %d of %s", number, file)
 			}
 		}
 	}

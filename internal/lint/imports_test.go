@@ -257,7 +257,7 @@ var protoBans = []ban{
 	{
 		in:  []string{"proto/conclave/storage/v1"},
 		not: []string{"conclave/v1/...", "conclave/peer/..."},
-		why: "stored records outlive the API; they share the log's messages, which are as append-only as they are (docs/decisions/0006)",
+		why: "stored records outlive the API; they share the log's messages, which are as append-only as they are (docs/contributing/decisions/0006)",
 	},
 }
 

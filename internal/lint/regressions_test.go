@@ -11,15 +11,15 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/regressions.md instead of checking it")
+var update = flag.Bool("update", false, "write docs/contributing/regressions.md instead of checking it")
 
 // regression captures the name of a regression test, and the number of any issue of etcd in it.
 var regression = regexp.MustCompile(`(?m)^func (TestRegression(?:Etcd(\d+))?[A-Z]\w+)\(`)
 
-// TestReference checks that docs/regressions.md lists the current regression tests. `make generate` runs it
+// TestReference checks that docs/contributing/regressions.md lists the current regression tests. `make generate` runs it
 // with -update.
 func TestReference(t *testing.T) {
-	const page = "docs/regressions.md"
+	const page = "docs/contributing/regressions.md"
 	r := checkout(t)
 	var rows []string
 	for _, name := range r.files {
@@ -31,7 +31,7 @@ func TestReference(t *testing.T) {
 			if m[2] != "" {
 				issue = fmt.Sprintf("[#%s](https://github.com/etcd-io/etcd/issues/%[1]s)", m[2])
 			}
-			rows = append(rows, fmt.Sprintf("| [%s](../%s) | %s |\n", m[1], name, issue))
+			rows = append(rows, fmt.Sprintf("| [%s](../../%s) | %s |\n", m[1], name, issue))
 		}
 	}
 	slices.Sort(rows)

@@ -33,13 +33,12 @@ func TestNoMachinePaths(t *testing.T) {
 	}
 }
 
-// TestPageLength: a user's page stays short. Generated references and specifications have no limit.
+// TestPageLength: a user's page stays short. Generated references and contributors' pages have no limit.
 func TestPageLength(t *testing.T) {
 	const maxWords = 2500
-	specifications := map[string]bool{"docs/client-protocol.md": true, "docs/disk-format.md": true}
 	r := checkout(t)
 	for _, name := range r.files {
-		if !strings.HasPrefix(name, "docs/") || path.Ext(name) != ".md" || specifications[name] {
+		if !strings.HasPrefix(name, "docs/") || path.Ext(name) != ".md" || strings.HasPrefix(name, "docs/contributing/") {
 			continue
 		}
 		text, err := r.read(name)

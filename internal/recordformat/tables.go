@@ -27,7 +27,7 @@ var plain = layout{since: base}
 
 func holds(message proto.Message) layout { return layout{since: base, message: message} }
 
-// tables has every stored table. docs/disk-format.md names the kinds.
+// tables has every stored table. docs/contributing/disk-format.md names the kinds.
 var tables = map[keys.Table]layout{
 	keys.Meta: {kinds: map[byte]layout{
 		keys.MetaShard: plain, keys.MetaNamespace: plain, 0x10: plain, 0x11: plain, 0x18: plain,

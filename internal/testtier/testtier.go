@@ -1,4 +1,4 @@
-// Package testtier keeps slow tests out of `make test`. See docs/testing.md.
+// Package testtier keeps slow tests out of `make test`. See docs/contributing/testing.md.
 package testtier
 
 import (

@@ -6,7 +6,7 @@
 //	length uvarint, conclave.log.v1.Command    the sentinel, if the header has a format
 //	length uvarint, conclave.log.v1.Command    once per command
 //
-// An entry has no checksum: the Raft log has its own. docs/disk-format.md describes the
+// An entry has no checksum: the Raft log has its own. docs/contributing/disk-format.md describes the
 // same format.
 package entry
 

@@ -20,5 +20,5 @@
 // stay in Revisions, because a watch may begin there. The versions that ended at or before
 // C may be removed in steps (compact.go); until then, readers skip them.
 //
-// docs/disk-format.md describes the records byte by byte.
+// docs/contributing/disk-format.md describes the records byte by byte.
 package mvcc

@@ -9,7 +9,7 @@
 //	trailer  block of record count u64, xxhash64 of all record blocks u64
 //
 // A block is its length as u32, its bytes, and their CRC-32C as u32. Integers are
-// big-endian. docs/disk-format.md describes the same format.
+// big-endian. docs/contributing/disk-format.md describes the same format.
 package snapshot
 
 import (

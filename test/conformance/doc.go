@@ -1,2 +1,2 @@
-// Package conformance tests client libraries against docs/client-protocol.md. See README.md.
+// Package conformance tests client libraries against docs/contributing/client-protocol.md. See README.md.
 package conformance

@@ -13,7 +13,7 @@ import (
 	"github.com/conclavehq/conclave/test/conformance/proxy"
 )
 
-// The cases "Presence/…" are about release_on_disconnect. Their comments number the rules as docs/client-protocol.md does.
+// The cases "Presence/…" are about release_on_disconnect. Their comments number the rules as docs/contributing/client-protocol.md does.
 
 const (
 	// shortGrace is for cases that wait until it has passed.

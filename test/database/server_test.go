@@ -76,7 +76,7 @@ func mysqlCommands(dir, port string) (initialize, serve []string) {
 func unavailable(t testing.TB, err error) {
 	t.Helper()
 	if os.Getenv("CI") == "" {
-		t.Skipf("see make test-database in docs/testing.md: %v", err)
+		t.Skipf("see make test-database in docs/contributing/testing.md: %v", err)
 	}
 	t.Fatal(err)
 }

@@ -1,9 +1,9 @@
 // Command faults runs a cluster of real processes under faults, and judges what its
-// clients saw. docs/fault-testing.md describes it.
+// clients saw. docs/contributing/fault-testing.md describes it.
 //
 //	go run ./test/faults run --fault F01 --seed 42     one run
 //	go run ./test/faults run --fault all --each        one run for each fault
-//	go run ./test/faults sim --seeds 20                simulated runs (docs/simulation.md)
+//	go run ./test/faults sim --seeds 20                simulated runs (docs/contributing/simulation.md)
 //	go run ./test/faults check runs/F01-42             judge old runs again
 //	go run ./test/faults replay runs/F01-42            the same schedule once more
 //	go run ./test/faults grid runs/*                   all of them in a table

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// raftMagic opens a Raft connection (docs/peer-protocol.md).
+// raftMagic opens a Raft connection (docs/contributing/peer-protocol.md).
 const raftMagic = "CNCLVR1\n"
 
 // hello is a handshake with a body, sealed as it has to be.

@@ -1,4 +1,4 @@
-// Package sim does the runs of the fault harness in a deterministic simulation. docs/simulation.md
+// Package sim does the runs of the fault harness in a deterministic simulation. docs/contributing/simulation.md
 // describes it.
 //
 // Each run is one process of the command simulator, which contains the nodes, the clients and the harness.

@@ -25,7 +25,7 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-// These tests check the assumptions that docs/dragonboat.md lists.
+// These tests check the assumptions that docs/contributing/dragonboat.md lists.
 
 func TestDragonboatSendsCommitsBeforeSaving(t *testing.T) {
 	e := startBareEngine(t, self)

@@ -91,7 +91,7 @@ func hunts(w *strings.Builder, all []*Hunt) {
 	if len(all) == 0 {
 		return
 	}
-	w.WriteString("\n## Simulated runs\n\nEach seed draws its own nodes, workloads and faults ([simulation](../../docs/simulation.md)).\n\n" +
+	w.WriteString("\n## Simulated runs\n\nEach seed draws its own nodes, workloads and faults ([simulation](../../docs/contributing/simulation.md)).\n\n" +
 		"| commit | first seed | runs | failed | replayed exactly | simulated hours | wall-clock hours | injections | moves | operations checked |\n" +
 		"|---|" + strings.Repeat("---:|", 9) + "\n")
 	for _, h := range all {

@@ -12,7 +12,7 @@ import (
 
 const preface = `# Scorecard
 
-Results of the [fault harness](../../docs/fault-testing.md). Each row names the commit that ran; those of
+Results of the [fault harness](../../docs/contributing/fault-testing.md). Each row names the commit that ran; those of
 older code are in the git history. ` + "`go run ./test/faults grid --record`" + ` writes this page and
 [scorecard.yaml](scorecard.yaml), which has the exact numbers.
 

@@ -19,7 +19,7 @@ import (
 // blockingCalls are the methods whose wait outlives the call.
 var blockingCalls = []string{"AcquireMutex", "AcquireLocks", "Campaign", "ClaimJobs"}
 
-// rareErrors is a transport that often fails unary calls in the ways that docs/client-protocol.md permits.
+// rareErrors is a transport that often fails unary calls in the ways that docs/contributing/client-protocol.md permits.
 // It stops when the crew's disruptions end.
 type rareErrors struct {
 	next *http.Transport

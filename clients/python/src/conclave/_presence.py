@@ -1,8 +1,8 @@
 """The two presence streams of a session with `release_on_disconnect`.
 
-The rules are those of docs/client-protocol.md, "Presence streams". Each request has a thread, which
-records a break as soon as it sees one. A further thread does no I/O: it starts the attempts, and signals
-the expiry on time.
+The rules are those of docs/contributing/client-protocol.md, "Presence streams". Each request has a thread,
+which records a break as soon as it sees one. A further thread does no I/O: it starts the attempts, and
+signals the expiry on time.
 """
 
 import math

@@ -1,7 +1,7 @@
 """The supervision of application code that runs under a lock, a term or a claim.
 
-Every form of block has a Running, which applies the rules of docs/client-protocol.md, "Application code":
-it keeps a closed session from being revoked, and reports code that outlasts its grant.
+Every form of block has a Running, which applies the rules of docs/contributing/client-protocol.md,
+"Application code": it keeps a closed session from being revoked, and reports code that outlasts its grant.
 """
 
 import math

@@ -1,4 +1,4 @@
-// The rules in the comments are those of "Presence streams" in docs/client-protocol.md.
+// The rules in the comments are those of "Presence streams" in docs/contributing/client-protocol.md.
 
 import { randomBytes, randomInt } from "node:crypto";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";

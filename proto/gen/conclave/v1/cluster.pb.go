@@ -158,7 +158,7 @@ func (x *BackupNamespaceRequest) GetFileVersion() uint32 {
 	return 0
 }
 
-// BackupResponse has the next bytes of a backup. The format is in docs/disk-format.md.
+// BackupResponse has the next bytes of a backup. The format is in docs/contributing/disk-format.md.
 type BackupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`

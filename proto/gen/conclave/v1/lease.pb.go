@@ -850,7 +850,7 @@ type WatchLeaseRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	LeaseId   int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	// Makes this stream one of the session's two presence streams; see docs/client-protocol.md.
+	// Makes this stream one of the session's two presence streams; see docs/contributing/client-protocol.md.
 	Presence      *Presence `protobuf:"bytes,3,opt,name=presence,proto3" json:"presence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -2,7 +2,7 @@
 // people do: flipped bits, missing tails, blocks of zeros, torn writes, a directory
 // that is gone, and one that is an old copy.
 //
-// Files finds files by what they hold (docs/disk-format.md). What is damaged and
+// Files finds files by what they hold (docs/contributing/disk-format.md). What is damaged and
 // where is drawn from the caller's random source, so a seed repeats it. Each Wound
 // says what was done. Changes are synced, so that they are not undone by a power
 // loss.
