@@ -9,10 +9,10 @@ import (
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 )
 
-// AuthInfo says whether users are enabled, and who the client is.
+// AuthInfo reports whether authentication is enabled, and which user the client is.
 type AuthInfo struct {
 	Enabled bool
-	// User is the client's user, empty if it is none, and Roles are its roles.
+	// User is the client's user, or empty for an anonymous client. Roles are that user's roles.
 	User  string
 	Roles []string
 }
@@ -21,7 +21,7 @@ type AuthInfo struct {
 type UserInfo struct {
 	Name  string
 	Roles []string
-	// HasPassword is false for a user who comes by client certificate only.
+	// HasPassword is false for a user that cannot log in with a password.
 	HasPassword bool
 	// EtcdNamespace is the namespace that the user gets through etcd's API. It is empty for the
 	// node's --etcd-namespace, and "@ID" if the namespace was deleted.
@@ -34,22 +34,22 @@ type RoleInfo struct {
 	Permissions []Permission
 }
 
-// Permission lets the users of a role do something with some things.
+// Permission grants the users of a role access to a set of resources.
 type Permission struct {
-	// Namespace is where it counts; empty: everywhere.
+	// Namespace is the namespace to which it applies. An empty string means all namespaces.
 	Namespace string
-	// Thing is "key", "mutex", "election", "queue", "service", "lease" or "cluster";
-	// empty: everything.
+	// Thing is the resource type, such as "key", "mutex", "queue" or "cluster". An empty string means all
+	// types.
 	Thing string
-	// Name is the one name that it is for, Prefix what the names begin with, and From and
-	// To a range without To. Without any of them, it is for all names.
+	// Name selects one name, Prefix all names with that prefix, and From and To the range [From, To). If
+	// all are empty, the permission applies to every name.
 	Name, Prefix string
 	From, To     []byte
 	// Rights are "read", "write" and "admin", which includes the others.
 	Rights []string
 }
 
-// Auth returns whether users are enabled, and who the client is.
+// Auth reports whether authentication is enabled, and which user the client is.
 func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
 	res, err := read(ctx, c, procedures.GetAuth, &conclavev1.GetAuthRequest{})
 	if err == nil && res.GetEnabled() && res.GetUser() == "" && c.user != nil {
@@ -71,21 +71,21 @@ func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
 	return AuthInfo{Enabled: res.GetEnabled(), User: res.GetUser(), Roles: res.GetRoles()}, nil
 }
 
-// EnableAuth refuses from then on what no permission allows. There must be a user "root",
-// who may do everything.
+// EnableAuth enables authentication, after which the cluster rejects any request that no permission
+// allows. The user "root", which has all permissions, must exist.
 func (c *Client) EnableAuth(ctx context.Context) error {
 	_, err := call(ctx, c, repeats, procedures.EnableAuth, &conclavev1.EnableAuthRequest{})
 	return withOp(err, "enable authentication")
 }
 
-// DisableAuth permits everything to everybody again. Users and roles stay. It fails while a user
-// has an etcd namespace.
+// DisableAuth disables authentication, which gives every client full access. Users and roles are kept.
+// It fails while a user has an etcd namespace.
 func (c *Client) DisableAuth(ctx context.Context) error {
 	_, err := call(ctx, c, repeats, procedures.DisableAuth, &conclavev1.DisableAuthRequest{})
 	return withOp(err, "disable authentication")
 }
 
-// AddUser adds a user. Without a password, the user comes by client certificate.
+// AddUser adds a user. A user without a password can authenticate with a client certificate.
 func (c *Client) AddUser(ctx context.Context, name, password string, roles ...string) error {
 	_, err := call(ctx, c, repeats, procedures.AddUser, &conclavev1.AddUserRequest{Name: name, Password: password, Roles: roles})
 	return withOp(err, "add user %q", name)
@@ -97,13 +97,13 @@ func (c *Client) DeleteUser(ctx context.Context, name string) error {
 	return withOp(err, "delete user %q", name)
 }
 
-// ChangePassword changes a user's password and ends the user's logins.
+// ChangePassword changes a user's password and revokes the user's login tokens.
 func (c *Client) ChangePassword(ctx context.Context, name, password string) error {
 	_, err := call(ctx, c, repeats, procedures.ChangePassword, &conclavev1.ChangePasswordRequest{Name: name, Password: password})
 	return withOp(err, "change the password of %q", name)
 }
 
-// RevokeTokens ends a user's logins. Whoever knows the password can log in again.
+// RevokeTokens revokes a user's login tokens. The password remains valid for new logins.
 func (c *Client) RevokeTokens(ctx context.Context, name string) error {
 	_, err := call(ctx, c, repeats, procedures.RevokeTokens, &conclavev1.RevokeTokensRequest{Name: name})
 	return withOp(err, "revoke the tokens of %q", name)
@@ -120,13 +120,13 @@ func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
 	}), nil
 }
 
-// GrantRole gives a role to a user.
+// GrantRole grants a role to a user.
 func (c *Client) GrantRole(ctx context.Context, user, role string) error {
 	_, err := call(ctx, c, repeats, procedures.GrantRole, &conclavev1.GrantRoleRequest{User: user, Role: role})
 	return withOp(err, "grant role %q to %q", role, user)
 }
 
-// RevokeRole takes a role from a user.
+// RevokeRole revokes a role from a user.
 func (c *Client) RevokeRole(ctx context.Context, user, role string) error {
 	_, err := call(ctx, c, repeats, procedures.RevokeRole, &conclavev1.RevokeRoleRequest{User: user, Role: role})
 	return withOp(err, "revoke role %q from %q", role, user)
@@ -138,7 +138,7 @@ func (c *Client) AddRole(ctx context.Context, name string) error {
 	return withOp(err, "add role %q", name)
 }
 
-// DeleteRole deletes a role and takes it from all users.
+// DeleteRole deletes a role and revokes it from all users.
 func (c *Client) DeleteRole(ctx context.Context, name string) error {
 	_, err := call(ctx, c, repeats, procedures.DeleteRole, &conclavev1.DeleteRoleRequest{Name: name})
 	return withOp(err, "delete role %q", name)
@@ -155,15 +155,14 @@ func (c *Client) Roles(ctx context.Context) ([]RoleInfo, error) {
 	}), nil
 }
 
-// GrantPermission adds a permission to a role, or changes the rights of the one for the same
-// names. It adds the role if there is none.
+// GrantPermission adds a permission to a role, or replaces the Rights of an existing permission for
+// the same resources. It creates the role if necessary.
 func (c *Client) GrantPermission(ctx context.Context, role string, p Permission) error {
 	_, err := call(ctx, c, repeats, procedures.GrantPermission, &conclavev1.GrantPermissionRequest{Role: role, Permission: p.message()})
 	return withOp(err, "grant a permission to role %q", role)
 }
 
-// RevokePermission takes the permission for exactly these names from a role, whatever its
-// rights.
+// RevokePermission removes a role's permission for exactly these resources. It ignores Rights.
 func (c *Client) RevokePermission(ctx context.Context, role string, p Permission) error {
 	_, err := call(ctx, c, repeats, procedures.RevokePermission, &conclavev1.RevokePermissionRequest{Role: role, Permission: p.message()})
 	return withOp(err, "revoke a permission from role %q", role)

@@ -9,19 +9,19 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// Backup writes the state of the whole cluster: keys with their history, leases, locks,
-// elections, queues, services, users and roles. Each shard is as it was at one moment after the
-// call began. After an error, what was written is incomplete; it is not tried again. progress is
-// called with how much was written and about how much follows, unless it is nil. The node counts the
-// backup as a success once it is sent; see ReadBackup for one that counts only when it is stored.
+// Backup writes the state of the whole cluster: keys with their history, leases, locks, elections,
+// queues, services, users and roles. Each shard is a consistent snapshot from after the call began.
+// After an error, the output is incomplete, and Backup does not retry. If progress is not nil, it
+// receives the number of bytes written and an estimate of those remaining. The node counts the backup
+// as a success once it is sent; see ReadBackup for one that counts only when it is stored.
 func (c *Client) Backup(ctx context.Context, out io.Writer, progress func(done, remaining int64)) error {
 	_, err := backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{FileVersion: backupFileVersion}, out, progress)
 	return withOp(err, "back up the cluster")
 }
 
-// BackupNamespace writes everything that the client's namespace has, as it was at one moment
-// after the call began. The history of keys begins at revision from, or with all there is if that
-// is 0. Otherwise it is like Backup.
+// BackupNamespace writes a consistent snapshot of the client's namespace from after the call began.
+// The key history starts at revision from, or at the oldest retained revision if from is 0. Errors and
+// progress are as for Backup.
 func (c *Client) BackupNamespace(ctx context.Context, out io.Writer, from Revision, progress func(done, remaining int64)) error {
 	req := &conclavev1.BackupNamespaceRequest{Namespace: c.namespaceAddress(), FromRevision: int64(from), FileVersion: backupFileVersion}
 	_, err := backup(ctx, c, (*services).BackupNamespace, req, out, progress)
@@ -86,11 +86,11 @@ func endedByCaller(ctx context.Context) bool {
 // restoreBytes is how much of a backup is sent in one message.
 const restoreBytes = 256 << 10
 
-// RestoreNamespace restores what BackupNamespace wrote into the client's namespace, which must
-// not be in use; if there is none, it is created. Others see it when it is complete. Its revision,
-// which is returned, is at least bump above that of the backup, and above all that the namespace
-// had before. Whoever held something when the backup was made does not hold it any more. It is not
-// tried again after an error, but can be called again.
+// RestoreNamespace restores the output of BackupNamespace into the client's namespace, which must not
+// be in use and is created if necessary. The data becomes visible when the restore is complete. It
+// returns the new revision, which is at least bump above the backup's and above all earlier revisions
+// of the namespace. Grants from the time of the backup are no longer valid. It does not retry, but is
+// safe to call again after an error.
 func (c *Client) RestoreNamespace(ctx context.Context, in io.Reader, bump int64) (Revision, error) {
 	at, ctx, stop := c.endpoints.attach(ctx)
 	defer stop()

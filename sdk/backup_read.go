@@ -23,9 +23,9 @@ type BackupOptions struct {
 	// Rescue reads the namespace from its most complete reachable replica, without a quorum. The backup
 	// may then lack acknowledged writes, and contain unacknowledged ones.
 	Rescue bool
-	// Stall is how long the node may send nothing; 0 is no limit.
+	// Stall is the timeout for a node that sends no data. 0 means no timeout.
 	Stall time.Duration
-	// Progress, if set, is called with how much was read and about how much follows.
+	// Progress, if set, receives the number of bytes read and an estimate of those remaining.
 	Progress func(done, remaining int64)
 }
 

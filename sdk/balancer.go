@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/usable"
 )
 
-// ErrNoInstance means that no instance of a service serves.
+// ErrNoInstance means that a service has no usable instance.
 var ErrNoInstance = errors.New("conclave: no instance of the service is serving")
 
 // avoidFor is how long an unreachable instance is used only if there is no other one.
@@ -21,8 +21,8 @@ const avoidFor = 5 * time.Second
 // maxDraws is how many random instances are tried before all of them are examined.
 const maxDraws = 16
 
-// Balancer spreads calls over the instances of a service that serve, by their weights. It
-// follows them until the client is closed. Set its fields before the first call.
+// Balancer distributes calls over the serving instances of a service, by weight. It watches the
+// service until the client is closed. Set its fields before the first call.
 type Balancer struct {
 	// ConnectTimeout limits the first attempt to connect to an instance. If no instance
 	// connects in time, the limit doubles, at most four times. The default is 1 s.
@@ -43,7 +43,7 @@ type Balancer struct {
 	conns     map[*instanceConn]struct{}
 }
 
-// Balancer returns a balancer for a service. Keep it: each one follows the service.
+// Balancer returns a load balancer for a service. Reuse it, because each one opens a watch.
 func (c *Client) Balancer(service string) *Balancer {
 	return &Balancer{
 		client: c, service: service, known: make(chan struct{}),
@@ -51,8 +51,8 @@ func (c *Client) Balancer(service string) *Balancer {
 	}
 }
 
-// Pick returns an instance that serves or, failing that, one with a warning, but none with one of
-// the given IDs. It fails with ErrNoInstance if there is none.
+// Pick returns a serving instance or, failing that, one with a warning. It skips the given IDs, and
+// fails with ErrNoInstance if no instance remains.
 func (b *Balancer) Pick(ctx context.Context, except ...string) (Instance, error) {
 	if err := b.ready(ctx); err != nil {
 		return Instance{}, err

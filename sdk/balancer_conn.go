@@ -13,7 +13,7 @@ import (
 
 const defaultDrainTimeout = 30 * time.Second
 
-// DialContext connects to an instance, whatever the address says, and to the next one if it does
+// DialContext connects to an instance, ignoring the address argument, and to the next one if it does
 // not connect within ConnectTimeout. It has the form that http.Transport.DialContext and gRPC need.
 //
 // The caller's pool may keep the connection after its instance has stopped serving. Plain HTTP/1

@@ -9,8 +9,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// Barrier lets parties begin something together, and end it together. Each session is one
-// party.
+// Barrier synchronizes the start and the end of a phase across processes. Each session is one party.
 type Barrier struct {
 	session *Session
 	name    string
@@ -18,17 +17,17 @@ type Barrier struct {
 	onLoss  OnLoss
 }
 
-// OnLoss is what becomes of a round when one of its parties is lost: its session ends, or it
-// gives up.
+// OnLoss is the policy for a round that loses a party, because the party's session ends or it gives
+// up.
 type OnLoss int32
 
 const (
-	// WaitOnLoss has the others wait until somebody takes its place: anybody, or in a round
-	// that has begun, a session with the same identity.
+	// WaitOnLoss makes the other parties wait for a replacement. Any session can be the replacement before
+	// the round has begun; afterwards it must have the same identity.
 	WaitOnLoss = OnLoss(conclavev1.OnLoss_ON_LOSS_UNSPECIFIED)
-	// BreakOnLoss ends the round for all.
+	// BreakOnLoss ends the round for all parties.
 	BreakOnLoss = OnLoss(conclavev1.OnLoss_ON_LOSS_BREAK)
-	// ShrinkOnLoss has the others go on without it.
+	// ShrinkOnLoss lets the remaining parties continue.
 	ShrinkOnLoss = OnLoss(conclavev1.OnLoss_ON_LOSS_SHRINK)
 )
 
@@ -39,9 +38,9 @@ type BarrierOption interface {
 
 func (l OnLoss) applyBarrier(b *Barrier) { b.onLoss = l }
 
-// Barrier returns the barrier with that name for rounds of so many parties, up to 1,000; it
-// sends nothing. All parties ask for the same number. Options are WaitOnLoss, which is the
-// default, BreakOnLoss and ShrinkOnLoss.
+// Barrier returns a handle for the named barrier, without contacting the cluster. All participants
+// must pass the same number of parties, at most 1,000. Options are WaitOnLoss, which is the default,
+// BreakOnLoss and ShrinkOnLoss.
 func (s *Session) Barrier(name string, parties int, opts ...BarrierOption) *Barrier {
 	b := &Barrier{session: s, name: name, parties: parties}
 	for _, opt := range opts {
@@ -57,8 +56,8 @@ type Round struct {
 	number  Token
 }
 
-// Enter waits until all parties have entered. Who comes later belongs to the next round. If
-// ctx ends, the party is lost. ErrWaitCanceled means that the round was broken.
+// Enter waits until all parties have entered. A later arrival joins the next round. If ctx ends, the
+// party is lost. ErrWaitCanceled means that the round was broken.
 func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 	s := b.session
 	req := &conclavev1.EnterBarrierRequest{
@@ -112,8 +111,8 @@ func (b *Barrier) Do(ctx context.Context, fn func(ctx context.Context, r *Round)
 // Number returns the number of the round, which is greater than those before it.
 func (r *Round) Number() Token { return r.number }
 
-// Leave waits until all others have left the round, too. If ctx ends, this party has left all
-// the same.
+// Leave leaves the round and waits until all other parties have left. If ctx ends, this party still
+// counts as having left.
 func (r *Round) Leave(ctx context.Context) error {
 	b, err := r.barrier, r.lost()
 	r.once.Do(func() {
@@ -164,7 +163,7 @@ func (r *Round) ended(ctx context.Context) error {
 // LeaveNow leaves the round without waiting for the others.
 func (r *Round) LeaveNow(ctx context.Context) error { return r.quit(ctx, false) }
 
-// GiveUp leaves the round without having done what it is for: this party is lost.
+// GiveUp abandons the round. The party counts as lost, so the barrier's OnLoss policy applies.
 func (r *Round) GiveUp(ctx context.Context) error { return r.quit(ctx, true) }
 
 func (r *Round) quit(ctx context.Context, lost bool) error {

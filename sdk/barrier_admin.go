@@ -11,7 +11,7 @@ import (
 // BarrierInfo describes a barrier.
 type BarrierInfo struct {
 	Name string
-	// Rounds are those that somebody is in, the oldest first.
+	// Rounds are the rounds that have parties, oldest first.
 	Rounds []RoundInfo
 }
 
@@ -22,34 +22,33 @@ type RoundInfo struct {
 	OnLoss  OnLoss
 	// Begun reports whether all parties have entered.
 	Begun bool
-	// Inside counts who waits for the round to begin, or has not left it; Leaving who has
-	// left, and waits for the others.
+	// Inside counts the parties that have entered and not left. Leaving counts those that have left and
+	// are waiting for the others.
 	Inside, Leaving int
 	// Missing has the identities of lost parties that the others wait for.
 	Missing []string
-	// Who has the parties; Barriers leaves them out.
+	// Who lists the parties. Client.Barriers omits them.
 	Who []Party
 }
 
-// Party is somebody in a round.
+// Party is a participant in a round.
 type Party struct {
 	Lease LeaseID
 	Card  Card
-	// Leaving: it has left, and waits for the others.
+	// Leaving reports whether the party has left and is waiting for the others.
 	Leaving bool
 }
 
-// BarrierAdmin is a barrier as anybody can see it and administrators change it. To enter it, use
-// Session.Barrier.
+// BarrierAdmin inspects and administers a barrier. To enter it, use Session.Barrier.
 type BarrierAdmin struct {
 	client *Client
 	name   string
 }
 
-// Barrier returns the barrier with that name; it sends nothing.
+// Barrier returns a handle for the named barrier, without contacting the cluster.
 func (c *Client) Barrier(name string) *BarrierAdmin { return &BarrierAdmin{client: c, name: name} }
 
-// Info returns the barrier with its first hundred parties.
+// Info returns the barrier with its first 100 parties.
 func (a *BarrierAdmin) Info(ctx context.Context) (*BarrierInfo, error) {
 	b, err := a.client.getBarrier(ctx, a.name, 0)
 	if err != nil {
@@ -63,15 +62,15 @@ func (c *Client) getBarrier(ctx context.Context, name string, parties int32) (*c
 	return res.GetBarrier(), err
 }
 
-// Barriers iterates over the barriers that somebody is at and whose names start with prefix,
-// by name. It reads page by page.
+// Barriers iterates over the barriers that have parties and whose names start with prefix, in order of
+// name. It fetches one page at a time.
 func (c *Client) Barriers(ctx context.Context, prefix string) iter.Seq2[*BarrierInfo, error] {
 	return pages(ctx, c, procedures.ListBarriers, func(last *conclavev1.Barrier) *conclavev1.ListBarriersRequest {
 		return &conclavev1.ListBarriersRequest{Namespace: c.namespaceAddress(), Prefix: prefix, After: last.GetName(), Limit: pageSize}
 	}, (*conclavev1.ListBarriersResponse).GetBarriers, barrierFrom, "list barriers")
 }
 
-// Break ends all rounds of the barrier, and returns how many parties were in them. They are told
+// Break ends all rounds of the barrier, and returns how many parties were in them. The parties receive
 // the reason and the actor.
 func (a *BarrierAdmin) Break(ctx context.Context, reason, actor string) (int, error) {
 	req := &conclavev1.BreakBarrierRequest{Namespace: a.client.namespaceAddress(), Name: a.name, Reason: reason, Actor: actor}

@@ -2,12 +2,14 @@ package conclave
 
 import "errors"
 
-// Errors that say whether the function of Do or Lead ran. They come with the error that says what happened.
+// These errors report whether the function passed to Do or Lead ran. The returned error also matches
+// the underlying cause.
 var (
 	// ErrNotStarted means that the function was not called, so a retry cannot repeat its effects.
 	ErrNotStarted error = &sentinel{text: "the function was not called"}
-	// ErrLostAfterBlock means that the function returned nil, but its grant had been lost by then. Its effects
-	// have happened, possibly beside those of the next holder, so do not simply retry. It comes with ErrLost.
+	// ErrLostAfterBlock means that the function returned nil, but its grant had been lost by then. Its
+	// effects have happened, possibly concurrently with those of the next holder, so do not simply retry.
+	// The error also matches ErrLost.
 	ErrLostAfterBlock error = &sentinel{text: "the grant was lost, and the function ran to its end"}
 )
 

@@ -59,16 +59,16 @@ type Client struct {
 	tasks  sync.WaitGroup
 }
 
-// Dial returns a client for the cluster at the endpoints, URLs such as
-// http://127.0.0.1:7400 or, for a node on this machine, unix:///run/conclave.sock. It
-// does not connect yet, unless WaitForAnswer is set, so it fails only if an endpoint or
-// option is invalid (ErrInvalid). ctx bounds Dial, not the client.
+// Dial returns a client for the cluster at the endpoints, URLs such as http://127.0.0.1:7400 or, for a
+// node on this machine, unix:///run/conclave.sock. It does not connect yet, unless WaitForAnswer is
+// set, so it fails only if an endpoint or option is invalid (ErrInvalid). ctx applies only to this
+// call.
 //
 // With FromEnv, endpoints may be nil.
 //
-// List all endpoints: the client uses one for as long as it answers, and then
-// switches to the next. In a cluster with placement, it also calls the leader of its
-// namespace directly; see WithFixedEndpoints.
+// List all endpoints: the client uses one for as long as it responds, and then switches to the next.
+// In a cluster with placement, it also calls the leader of its namespace directly; see
+// WithFixedEndpoints.
 func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ type PlacedShard struct {
 	Shard uint64
 	// State is "creating" or "active".
 	State string
-	// Namespaces has those in which the caller has a permission.
+	// Namespaces lists the shard's namespaces in which the caller has a permission.
 	Namespaces []string
 	// Reserved reports whether the shard belongs to one namespace.
 	Reserved bool
@@ -84,9 +84,9 @@ func (c *Client) Placement(ctx context.Context) (*Placement, error) {
 type PlacementChange struct {
 	// Replicas is 3, 5 or 7. It is required the first time.
 	Replicas int32
-	// RepairAfter is 5 s to 24 h. It is 5 min at first.
+	// RepairAfter is 5 s to 24 h. The default is 5 min.
 	RepairAfter time.Duration
-	// Balance is true at first.
+	// Balance is true by default.
 	Balance *bool
 	// DryRun returns the effect and changes nothing.
 	DryRun bool

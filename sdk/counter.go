@@ -9,21 +9,23 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// Errors of counters. Value is where the counter is.
+// These are the errors of counters. Error.Value is the counter's current value.
 var (
-	// ErrOutOfBounds means that a counter would pass a bound, or give IDs twice.
+	// ErrOutOfBounds means that a counter would exceed a bound, or allocate an ID twice.
 	ErrOutOfBounds = newSentinel("the counter would go out of bounds", "OUT_OF_BOUNDS")
-	// ErrValueChanged means that a counter has another value than expected.
+	// ErrValueChanged means that a counter does not have the expected value.
 	ErrValueChanged = newSentinel("the counter has a different value", "VALUE_CHANGED")
 )
 
-// Counter counts, exactly once for each call, and gives out IDs.
+// Counter is an atomic counter that can also allocate unique IDs. Each call is applied at most once,
+// even if the SDK retries it.
 type Counter struct {
 	client *Client
 	name   string
 }
 
-// Counter returns the counter with that name; it sends nothing. A counter begins at 0.
+// Counter returns a handle for the named counter, without contacting the cluster. A counter begins at
+// 0.
 func (c *Client) Counter(name string) *Counter { return &Counter{client: c, name: name} }
 
 // AddOption configures Add. Options: Clamped, NotAbove and NotBelow.
@@ -35,7 +37,7 @@ type addOptionFunc func(*conclavev1.AddCounterRequest)
 
 func (f addOptionFunc) applyAdd(req *conclavev1.AddCounterRequest) { f(req) }
 
-// NotBelow makes Add fail with ErrOutOfBounds if the counter would sink below n.
+// NotBelow makes Add fail with ErrOutOfBounds if the counter would fall below n.
 func NotBelow(n int64) AddOption {
 	return addOptionFunc(func(req *conclavev1.AddCounterRequest) { req.Min = &n })
 }
@@ -45,7 +47,7 @@ func NotAbove(n int64) AddOption {
 	return addOptionFunc(func(req *conclavev1.AddCounterRequest) { req.Max = &n })
 }
 
-// Clamped makes Add go as far as NotBelow and NotAbove allow, instead of failing.
+// Clamped makes Add clamp the result to NotBelow and NotAbove instead of failing.
 func Clamped() AddOption {
 	return addOptionFunc(func(req *conclavev1.AddCounterRequest) { req.Clamp = true })
 }
@@ -74,13 +76,13 @@ func IfValueIs(n int64) SetOption {
 	return setOptionFunc(func(req *conclavev1.SetCounterRequest) { req.IfValue = &n })
 }
 
-// GivenElsewhere says that IDs up to the value were given out by something else, and perhaps
-// more since. The next ones are 1,000,000 above.
+// GivenElsewhere declares that another system has allocated IDs up to the value, and possibly more
+// since. As a safety margin, the next IDs start 1,000,000 higher.
 func GivenElsewhere() SetOption {
 	return setOptionFunc(func(req *conclavev1.SetCounterRequest) { req.Given = true })
 }
 
-// Set sets the counter, but never below an ID that was given, and returns its new value.
+// Set sets the counter and returns its new value. It cannot go below an allocated ID.
 func (c *Counter) Set(ctx context.Context, value int64, opts ...SetOption) (int64, error) {
 	req := &conclavev1.SetCounterRequest{Namespace: c.client.namespaceAddress(), Name: c.name, Value: value}
 	for _, opt := range opts {
@@ -93,7 +95,7 @@ func (c *Counter) Set(ctx context.Context, value int64, opts ...SetOption) (int6
 // IDs is a block of numbers, from First to Last.
 type IDs struct{ First, Last int64 }
 
-// Take takes the next n numbers, which nobody gets again. The first ever is 1.
+// Take allocates the next n IDs, which are never reused. A new counter starts with ID 1.
 func (c *Counter) Take(ctx context.Context, n int64) (IDs, error) {
 	req := &conclavev1.TakeIdsRequest{Namespace: c.client.namespaceAddress(), Name: c.name, Count: n}
 	if n < 1 {
@@ -126,9 +128,9 @@ func (s *Session) WaitForCounter(ctx context.Context, name string, n int64) (int
 type CounterInfo struct {
 	Name  string
 	Value int64
-	// Given is the greatest ID that was given, 0 if none was.
+	// Given is the highest allocated ID, or 0 if there is none.
 	Given int64
-	// Waiters are who waits for it, those with the smallest values first.
+	// Waiters lists the waiters in ascending order of their target values.
 	Waiters []CounterWaiter
 }
 
@@ -139,7 +141,7 @@ type CounterWaiter struct {
 	Card    Card
 }
 
-// Info returns the counter with its first hundred waiters.
+// Info returns the counter with its first 100 waiters.
 func (c *Counter) Info(ctx context.Context) (*CounterInfo, error) {
 	res, err := read(ctx, c.client, procedures.GetCounter, &conclavev1.GetCounterRequest{Namespace: c.client.namespaceAddress(), Name: c.name})
 	if err != nil {
@@ -148,8 +150,8 @@ func (c *Counter) Info(ctx context.Context) (*CounterInfo, error) {
 	return counterFrom(res.GetCounter()), nil
 }
 
-// Counters iterates over the counters that are not 0 or have given IDs and whose names start
-// with prefix, by name. It reads page by page.
+// Counters iterates over the counters that are not 0 or have allocated IDs and whose names start with
+// prefix, in order of name. It fetches one page at a time.
 func (c *Client) Counters(ctx context.Context, prefix string) iter.Seq2[*CounterInfo, error] {
 	return pages(ctx, c, procedures.ListCounters, func(last *conclavev1.Counter) *conclavev1.ListCountersRequest {
 		return &conclavev1.ListCountersRequest{Namespace: c.namespaceAddress(), Prefix: prefix, After: last.GetName(), Limit: pageSize}

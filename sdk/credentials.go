@@ -47,7 +47,7 @@ type login struct {
 	err  error // set before done is closed
 }
 
-// WithUser makes the client's calls those of a user. The client logs in when it has to, and
+// WithUser authenticates the client with a user name and password. The client logs in on demand, and
 // again when its token expires. A client with a certificate needs no user.
 func WithUser(name, password string) Option {
 	return optionFunc(func(cfg *config) {

@@ -1,5 +1,5 @@
 // Package conclave is the Go client of Conclave, a coordination service: locks,
-// elections, queues, a service registry and versioned keys. The service decides
+// elections, queues, a service registry and versioned keys. The service applies
 // each change in one commit.
 //
 //	c, err := conclave.Dial(ctx, []string{"http://127.0.0.1:7400"})
@@ -11,21 +11,16 @@
 //
 // # Guarantees
 //
-//	a Put, Delete or Txn that returns   is on the disks of a majority
-//	nil                                 of the nodes
-//	a retried mutation                  takes effect once, because retries
-//	                                    carry the same request ID
-//	a read                              is linearizable, unless Serializable
-//	                                    is set
-//	the context of a Hold, Term or Job  is done before another session can get
-//	                                    the grant, even if no packet arrives,
-//	                                    unless an administrator intervenes
-//	a token                             is greater than every earlier token;
-//	                                    Guard makes the service check it
-//	a place in line                     survives reconnects and node failures,
-//	                                    and ends with its session
-//	a Watch                             is ordered and without gaps, or ends
-//	                                    with ErrCompacted
+//   - A Put, Delete or Txn that returns nil is on disk on a quorum of the replicas.
+//   - The SDK's retries are idempotent, because they carry the same request ID.
+//   - A read is linearizable, unless Serializable is set.
+//   - When a session expires, the context of a Hold, Term or Job is done before another
+//     session can get the grant, even if no packet arrives. docs/promises.md lists the
+//     events that do not wait for the holder, such as a break by an administrator.
+//   - Fencing tokens increase with each grant, and a Guard makes the server check one.
+//   - A position in a wait queue survives reconnects and node failures, and ends with
+//     its session.
+//   - A Watch is ordered and has no gaps, or ends with an error such as ErrCompacted.
 //
 // # Sessions
 //
@@ -63,18 +58,18 @@
 // renewal, and within one TTL if it reaches no node. A stream usually reports the
 // break much sooner. Until then, only a Guard or the token protects a write.
 //
-// # Things with names
+// # Resources
 //
-// A Client has a method for each kind of thing with a name: Barrier, Counter, Election, Gate,
-// Group, Mutex, Queue, Rate, Schedule and Service. They send nothing; what they return can be looked
-// at, most with Info, and changed by administrators. What belongs to a session is in the methods of
-// the same kinds that Session has.
+// A Client has a method for each resource type: Barrier, Counter, Election, Gate, Group, Mutex,
+// Queue, Rate, Schedule and Service. Each returns a handle without contacting the cluster. The
+// handles have the operations that need no session, such as Info. To lock, campaign, claim or
+// register, use the methods of Session.
 //
 // # Errors
 //
-// Every refusal by the service is an *Error and matches one of this package's
-// Err variables with errors.Is. Failures that a retry may cure (a node that
-// stops, a missing majority) are retried until the caller's context is done, so
+// Every rejection by the service is an *Error and matches one of this package's
+// Err variables with errors.Is. Transient failures (a node that
+// stops, quorum loss) are retried until the caller's context is done, so
 // give calls a context with a deadline. The error then matches both the context's
 // error and the last failure; if a mutation may have taken effect, it matches
 // ErrOutcomeUnknown.

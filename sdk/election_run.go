@@ -27,8 +27,9 @@ func (graceOption) runOption()       {}
 // outage, and opens the sessions for that. The context passed to fn is ctx, also canceled when the term ends;
 // fn must return then.
 //
-// If fn returns or panics while it still leads, Run resigns and does the same. When ctx ends, Run waits for fn,
-// resigns and returns nil. It also ends with an error that a retry cannot cure, such as ErrPermissionDenied.
+// If fn returns or panics while it still leads, Run resigns and does the same. When ctx ends, Run
+// waits for fn, resigns and returns nil. It also ends with a non-retryable error, such as
+// ErrPermissionDenied.
 func (e *Election) Run(ctx context.Context, value string, fn func(ctx context.Context, t *Term) error, opts ...RunOption) error {
 	var (
 		session   []SessionOption

@@ -24,11 +24,11 @@ type Error struct {
 	Holder *Card
 	// RetryAfter is how long to wait before trying again; 0 if unknown.
 	RetryAfter time.Duration
-	// Value is where a counter is, if the reason involves one.
+	// Value is the counter's current value, if the reason involves a counter.
 	Value int64
 	// Leader is the name of the leading node, if the service gave it.
 	Leader string
-	// Actor is the administrator who broke or handed over what was lost.
+	// Actor is the administrator who broke or handed over the lost grant.
 	Actor string
 	// User is the authenticated user who did so; empty without authentication.
 	User string
@@ -69,8 +69,8 @@ func (e *Error) Error() string {
 	return text
 }
 
-// Circle returns the sessions of a deadlock: each holds what the one before waits
-// for. The first is the caller's.
+// Circle returns the wait-for cycle of a deadlock, starting with the caller's session. Each session
+// holds a mutex that the previous one waits for.
 func (e *Error) Circle() []Blocked {
 	if e.circle == nil {
 		return nil

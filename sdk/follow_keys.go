@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// Follow yields all keys with a prefix as puts, and then each change, without end. After all
-// keys there is an EventProgress. Unlike Watch, it starts over by itself when its revision was
-// compacted, and then yields what has changed meanwhile, deletions included. So a program that
-// applies each event to a map always has the current keys. In a recreated or restored cluster, it
-// yields all keys again, and revisions may decrease. It ends with the error of ctx.
+// Follow yields all keys with a prefix as puts, and then each change. An EventProgress marks the end
+// of the initial keys. Unlike Watch, it resynchronizes when its revision was compacted, and then
+// yields what has changed meanwhile, deletions included. So a program that applies each event to a map
+// always has the current keys. In a recreated or restored cluster, it yields all keys again, and
+// revisions may decrease. It ends with the error of ctx.
 func (c *Client) Follow(ctx context.Context, prefix string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		f := following{client: c, prefix: prefix, known: make(map[string]Revision), yield: yield}

@@ -2,20 +2,20 @@ package conclave
 
 import "context"
 
-// Gate is where programs wait until it is open. It is the counter with its name, closed at 0 and
-// open from 1 on, and so each gate is closed at first. To wait at it, use Session.WaitForGate.
+// Gate blocks its waiters until it is opened. It is stored as the counter with the same name: 0 is
+// closed and 1 or more is open, so a new gate is closed. To wait for it, use Session.WaitForGate.
 type Gate struct{ counter *Counter }
 
-// Gate returns the gate with that name; it sends nothing.
+// Gate returns a handle for the named gate, without contacting the cluster.
 func (c *Client) Gate(name string) *Gate { return &Gate{c.Counter(name)} }
 
-// Open lets everybody go on who waits at the gate or comes to it.
+// Open opens the gate and releases all waiters.
 func (g *Gate) Open(ctx context.Context) error {
 	_, err := g.counter.Set(ctx, 1)
 	return err
 }
 
-// Close has those wait who come to the gate.
+// Close closes the gate, so that later calls of Session.WaitForGate block.
 func (g *Gate) Close(ctx context.Context) error {
 	_, err := g.counter.Set(ctx, 0)
 	return err

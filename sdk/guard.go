@@ -33,8 +33,8 @@ func ClaimGuard(queue string, id JobID, receipt Token) Guard {
 	}}}
 }
 
-// PartitionGuard requires that a partition of a group belongs to the member who got it with the
-// token; see Partition.Guard.
+// PartitionGuard requires that a partition of a group is still assigned with the token; see
+// Partition.Guard.
 func PartitionGuard(group string, partition int, token Token) Guard {
 	return Guard{&conclavev1.Guard{Hold: &conclavev1.Guard_Partition{
 		Partition: &conclavev1.PartitionGuard{Name: group, Partition: uint32(narrow(partition)), Token: int64(token)},

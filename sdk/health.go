@@ -76,10 +76,10 @@ const (
 
 var errCheckTimeout = errors.New("the check has not returned within its timeout")
 
-// KeepChecked runs a check at an interval while the instance is registered, and sets its
-// status: InstanceServing after a success, InstanceDown after two failures in a row or one timeout. That
-// also corrects a status that somebody else set, except InstanceDraining. Register the
-// instance as InstanceStarting, so that it gets no traffic before the first success.
+// KeepChecked runs a check at an interval while the instance is registered, and sets its status:
+// InstanceServing after a success, InstanceDown after two failures in a row or one timeout. That also
+// corrects a status that another client set, except InstanceDraining. Register the instance as
+// InstanceStarting, so that it gets no traffic before the first success.
 //
 // A check fails if it panics. The interval is also its timeout; it is not called again until
 // it has returned. An interval of 0 or less means 5 s.

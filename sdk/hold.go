@@ -32,22 +32,20 @@ func (m *Mutex) held(t tenure) *Hold {
 // mutex, unless an administrator broke the hold: then within one renewal
 // interval if the service is reachable, and within the TTL in any case.
 //
-// A program that locks another mutex with this context says that it keeps this
-// one meanwhile, so a deadlock is found; see ErrDeadlock.
+// Locking another mutex with this context declares that this one stays held during the wait, which
+// enables deadlock detection; see ErrDeadlock.
 func (h *Hold) Context() context.Context { return h.ctx }
 
 // Name returns the name of the mutex.
 func (h *Hold) Name() string { return h.mutex.name }
 
-// Token returns the fencing token of this hold. It is greater than those of all
-// earlier holds, but for those who share the mutex since the same commit. An
-// external resource must record it before the holder's first read, and check it
-// with every write.
+// Token returns the fencing token of this hold. It is greater than those of all earlier holds, except
+// that shared holds granted in one commit have the same token. An external resource must record it
+// before the holder's first read, and check it with every write.
 func (h *Hold) Token() Token { return h.session.grants.keyOf(h.grant).token }
 
-// Slot returns the number of a hold that shares the mutex, which no other one has
-// at the same time. It is the lowest that was free; 0 for a hold that does not
-// share.
+// Slot returns the slot number of a shared hold, which is unique among the current holds. A hold gets
+// the lowest free number. Slot returns 0 for an exclusive hold.
 func (h *Hold) Slot() int { return int(h.session.grants.keyOf(h.grant).slot) }
 
 // Ref names the hold, e.g. for another process.
@@ -60,10 +58,10 @@ func (h *Hold) Ref() HoldRef {
 // held with this token.
 func (h *Hold) Guard() Guard { return h.Ref().Guard() }
 
-// Unlock cancels the hold's context and passes the mutex to the next in line. If
-// the hold was lost, Unlock releases nothing and returns the loss. Unlocking
-// twice does nothing. If ctx ends before the service has answered, Unlock
-// continues in the background. If the service rejects it, the session is lost.
+// Unlock cancels the hold's context and passes the mutex to the next waiter. If the hold was lost,
+// Unlock releases nothing and returns the loss. Unlocking twice does nothing. If ctx ends before the
+// server has responded, Unlock continues in the background. If the service rejects it, the session is
+// lost.
 func (h *Hold) Unlock(ctx context.Context) error {
 	return withOp(h.finish(ctx, h.release(h.Ref())), "unlock mutex %q", h.mutex.name)
 }
@@ -89,17 +87,17 @@ func (h *Hold) release(ref HoldRef) func(context.Context, *requestID) error {
 	}
 }
 
-// Upgrade waits until nobody else shares the mutex, and makes this its only hold,
-// with a new token: a reader becomes the writer. Only a mutex with Upgradable waits;
-// another one gets ErrDeadlock at once if others share the mutex, since two that
-// waited for each other would never end. If Upgrade fails, the hold still shares.
+// Upgrade converts a shared hold to an exclusive one with a new token. If the mutex was locked with
+// Upgradable, it waits for the other holders to release it. Otherwise it fails with ErrDeadlock if
+// there are other holders, because two upgrades could wait for each other forever. If Upgrade fails,
+// the hold remains shared.
 func (h *Hold) Upgrade(ctx context.Context) error {
 	return withOp(h.change(ctx, true), "upgrade mutex %q", h.mutex.name)
 }
 
-// Downgrade lets others share the mutex. The token stays. A downgrade cannot be
-// undone, so if it fails with ErrOutcomeUnknown, the hold is lost: its context is
-// done, and it is released in the background, in Do after the function has returned. Other errors leave it unchanged.
+// Downgrade converts an exclusive hold to a shared one with the same token. A downgrade cannot be
+// undone, so if it fails with ErrOutcomeUnknown, the hold is lost: its context is done, and it is
+// released in the background, in Do after the function has returned. Other errors leave it unchanged.
 func (h *Hold) Downgrade(ctx context.Context) error {
 	return withOp(h.change(ctx, false), "downgrade mutex %q", h.mutex.name)
 }

@@ -17,7 +17,7 @@ type ResourceRef struct {
 	Name string
 }
 
-// Sentence is text for people, with parts that the program formats.
+// Sentence is human-readable text, with typed parts that the caller formats.
 type Sentence struct {
 	// Depth is its indentation in an explanation.
 	Depth int

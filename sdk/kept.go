@@ -31,9 +31,9 @@ func keeping(ctx context.Context, k *kept) context.Context {
 	return context.WithValue(ctx, keptKey{}, k)
 }
 
-// Keeping returns a copy of ctx for a program that runs while another one holds a
-// mutex, e.g. the one that started it, and releases it only afterwards. A wait with
-// this context fails with ErrDeadlock if it could never end because of that hold.
+// Keeping returns a copy of ctx that declares a hold of another process, such as a parent, which is
+// released only after this process finishes. A wait with this context fails with ErrDeadlock if that
+// hold closes a wait-for cycle.
 func (s *Session) Keeping(ctx context.Context, hold HoldRef) context.Context {
 	return keeping(ctx, &kept{
 		client: s.client,
@@ -42,8 +42,8 @@ func (s *Session) Keeping(ctx context.Context, hold HoldRef) context.Context {
 	})
 }
 
-// Apart returns a copy of ctx without the holds that it came with. Use it for what is
-// begun while a mutex is held, but not waited for before it is released.
+// Apart returns a copy of ctx that declares no holds to deadlock detection. Use it for background work
+// that starts under a mutex, if the holder does not wait for that work before unlocking.
 func Apart(ctx context.Context) context.Context {
 	return context.WithValue(ctx, keptKey{}, (*kept)(nil))
 }

@@ -13,24 +13,23 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// Shared makes the mutex a read-write lock: sessions that lock it with Shared
-// hold it together, and one that locks it without holds it alone. All wait in one
-// line, so neither readers nor writers starve. A session can share a mutex many
-// times.
+// Shared locks the mutex for reading: shared holds can coexist, while a lock without this option is
+// exclusive. Readers and writers use one FIFO queue, so neither starves. A session can have several
+// shared holds of a mutex.
 func Shared() MutexOption {
 	return mutexOptionFunc(func(m *Mutex) { m.units = 1 })
 }
 
-// Upgradable is Shared for a reader that may become the writer; see Hold.Upgrade.
-// One session at a time shares a mutex like that.
+// Upgradable is Shared for a reader that may become the writer; see Hold.Upgrade. A mutex has at most
+// one upgradable hold at a time.
 func Upgradable() MutexOption {
 	return mutexOptionFunc(func(m *Mutex) { m.units, m.upgradable = 1, true })
 }
 
-// Semaphore returns a mutex that is shared by at most slots sessions at a time.
-// Each Hold has a Slot from 0 to slots-1, e.g. the number of a GPU. Programs with
-// different slots can use the same name: each waits until there is room for it.
-// MutexAdmin.SetLimit limits them all. If slots is below 1, locking fails with ErrInvalid.
+// Semaphore returns a mutex that is shared by at most slots sessions at a time. Each Hold has a Slot
+// from 0 to slots-1, e.g. the number of a GPU. Callers can pass different limits for the same name,
+// and each waits until its request fits. MutexAdmin.SetLimit limits them all. If slots is below 1,
+// locking fails with ErrInvalid.
 func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex {
 	m := s.Mutex(name, opts...)
 	m.units, m.room = max(m.units, 1), int64(slots)
@@ -40,9 +39,8 @@ func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex 
 	return m
 }
 
-// Take makes the mutex of a semaphore take n of its slots at once, or none. The
-// Slot of the Hold is a single one all the same. A large request is not starved by
-// small ones. If n is below 1, locking fails with ErrInvalid.
+// Take acquires n units of a semaphore atomically. The Hold still has a single Slot. A large request
+// is not starved by small ones. If n is below 1, locking fails with ErrInvalid.
 func Take(n int) MutexOption {
 	return mutexOptionFunc(func(m *Mutex) {
 		if m.units = int64(n); n < 1 {
@@ -57,14 +55,13 @@ type Locks struct {
 	mutexes []*Mutex
 }
 
-// All returns up to 16 mutexes of this session that are locked in one commit, all
-// or none. While they wait, they hold none of them, so the order in which programs
-// name them does not matter. The wait ends at the shortest WithWait of the mutexes.
+// All combines up to 16 mutexes of this session, so that they are locked atomically. None is held
+// during the wait, so their order does not matter. The shortest WithWait of the mutexes applies.
 func (s *Session) All(mutexes ...*Mutex) *Locks {
 	return &Locks{session: s, mutexes: mutexes}
 }
 
-// Lock waits in line for all mutexes. See Mutex.Lock.
+// Lock blocks until it holds all the mutexes. See Mutex.Lock.
 func (l *Locks) Lock(ctx context.Context) (Holds, error) {
 	return l.lock(ctx, true)
 }
@@ -77,7 +74,7 @@ func (l *Locks) lock(ctx context.Context, wait bool) (Holds, error) {
 	return holds, withOp(err, "lock %s", l)
 }
 
-// TryLock locks the mutexes if all have room. Otherwise it fails with ErrHeld.
+// TryLock locks the mutexes if all are available. Otherwise it fails with ErrHeld.
 func (l *Locks) TryLock(ctx context.Context) (Holds, error) {
 	return l.lock(ctx, false)
 }
@@ -105,7 +102,7 @@ func (l *Locks) String() string {
 	return "mutex " + strings.Join(names, ", ")
 }
 
-// Holds are those of Locks, in the order of its mutexes.
+// Holds has one Hold for each mutex of a Locks, in the same order.
 type Holds []*Hold
 
 // Context is done when one of the holds ends. See Hold.Context.

@@ -96,8 +96,8 @@ func WithLogger(logger *slog.Logger) Option {
 	return optionFunc(func(cfg *config) { cfg.logger = logger })
 }
 
-// WaitForAnswer has Dial wait until an endpoint answers, or until its context ends. Then
-// it fails with the reason, e.g. a wrong address or password.
+// WaitForAnswer makes Dial block until an endpoint responds. If the context ends first, Dial returns
+// the cause, such as a wrong address or password.
 func WaitForAnswer() Option { return optionFunc(func(cfg *config) { cfg.answer = true }) }
 
 // WithDialTimeout limits how long connecting to an endpoint, and opening a shared
@@ -156,8 +156,8 @@ func WithFixedEndpoints() Option {
 	return optionFunc(func(cfg *config) { cfg.fixed = true })
 }
 
-// WithoutPipeline makes every call a separate request. By default a client does
-// so only where it finds that streams do not get through.
+// WithoutPipeline makes every call a separate request. By default a client does so only if it detects
+// that streams are blocked, for example by a proxy.
 func WithoutPipeline() Option {
 	return optionFunc(func(cfg *config) { cfg.unary = true })
 }

@@ -12,11 +12,10 @@ type GraceOption interface {
 	MutexOption
 }
 
-// FinishWithin lets handlers, and the functions of Lead and Mutex.Do, go on for up to d after
-// the context given to Work, Lead or Do has ended: a program that is asked to stop finishes what
-// it does, and takes nothing new. A loss still ends them at once. A function that works until it
-// is asked to stop looks at the context given to Lead or Do for that. Default: 20 s for Work, and
-// nothing for the others.
+// FinishWithin sets a grace period for shutdown. Handlers, and the functions of Lead and Mutex.Do, can
+// continue for up to d after the context given to Work, Lead or Do has ended. No new work starts, and
+// a loss still cancels them immediately. A function that loops until shutdown should check the context
+// given to Lead or Do. The default is 20 s for Work, and 0 for the others.
 func FinishWithin(d time.Duration) GraceOption { return graceOption(d) }
 
 type graceOption time.Duration

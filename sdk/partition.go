@@ -14,13 +14,12 @@ import (
 // part of it. Most comes within moments, and each change starts the work anew.
 const sharePatience = time.Second
 
-// Errors of partitions.
+// These are the errors of partitions.
 var (
-	// ErrPartitionsDiffer means that the members of the group divide another number of
-	// partitions, which Value has.
+	// ErrPartitionsDiffer means that the group has a different number of partitions, which is in
+	// Error.Value.
 	ErrPartitionsDiffer = newSentinel("the group has a different number of partitions", "PARTITIONS_DIFFER")
-	// ErrPartitionsChanged is the cause of the context in Group.Do when the member has other
-	// partitions now.
+	// ErrPartitionsChanged is the cause of the context in Group.Do when the member is rebalanced.
 	ErrPartitionsChanged = newSentinel("the partitions have changed", reasonPartitionsChanged)
 )
 
@@ -43,8 +42,8 @@ type groupWeight int
 
 func (w groupWeight) applyGroup(g *Group) { g.weight = int(w) }
 
-// Partitions returns the group with that name, which divides partitions among its members: of is
-// how many, up to 4096, and the same for all members. It sends nothing.
+// Partitions returns a handle for the named partition group, without contacting the cluster. The
+// argument of is the number of partitions: at most 4096, and the same for all members.
 func (s *Session) Partitions(name string, of int, opts ...GroupOption) *Group {
 	g := &Group{session: s, name: name, of: of, weight: 1}
 	for _, opt := range opts {
@@ -53,14 +52,14 @@ func (s *Session) Partitions(name string, of int, opts ...GroupOption) *Group {
 	return g
 }
 
-// Do joins the group and runs fn with the session's partitions. When they change, the context of
-// fn ends. Once fn has returned, Do ignores its error and calls it again with the new ones. Nobody
-// else gets a partition before that. While the session has none, fn does not run.
+// Do joins the group and runs fn with the session's partitions. When they change, the context of fn
+// ends. Once fn has returned, Do ignores its error and calls it again with the new ones. No partition
+// is reassigned before that. While the session has none, fn does not run.
 //
 // If fn returns before a change, Do leaves the group and returns its error. It also ends with ctx,
-// with the session, and if an administrator takes the session out of the group; the *Error of
-// a loss matches ErrLost. An error matches ErrNotStarted if fn has never run. A failure to leave is
-// logged, and retried.
+// with the session, and if an administrator removes the session from the group; the *Error of a loss
+// matches ErrLost. An error matches ErrNotStarted if fn has never run. A failure to leave is logged,
+// and retried.
 func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partitions) error) (err error) {
 	ran := false
 	defer func() {

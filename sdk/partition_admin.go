@@ -15,16 +15,16 @@ import (
 type Partition struct {
 	// Number counts from 0.
 	Number int
-	// Token is greater than those of all who had the partition before.
+	// Token is the fencing token, which is greater than those of the partition's earlier owners.
 	Token Token
 
 	group string
 }
 
-// Guard returns a guard for writes: the partition still belongs to who has it with this token.
+// Guard makes a write fail with ErrGuardFailed unless the partition is still assigned with this token.
 func (p Partition) Guard() Guard { return PartitionGuard(p.group, p.Number, p.Token) }
 
-// Partitions are those of a member of a group, in their order.
+// Partitions lists the partitions of a group member, in ascending order.
 type Partitions []Partition
 
 // String returns the numbers, e.g. "0-15,40".
@@ -60,24 +60,23 @@ type GroupMember struct {
 	Weight int
 	// Quota is how many partitions it should have.
 	Quota int
-	// Partitions are those that it keeps, Surplus those that it has been asked to let go of.
+	// Partitions are the partitions that it keeps, and Surplus those that it must release.
 	Partitions, Surplus Partitions
-	// Asked is when it was asked to let go of Surplus, zero if it has none.
+	// Asked is when it was asked to release Surplus, or zero if there is none.
 	Asked time.Time
 	Card  Card
 }
 
-// GroupAdmin is a group as anybody can see it and administrators change it. To join it, use
-// Session.Partitions.
+// GroupAdmin inspects and administers a partition group. To join it, use Session.Partitions.
 type GroupAdmin struct {
 	client *Client
 	name   string
 }
 
-// Group returns the group with that name; it sends nothing.
+// Group returns a handle for the named group, without contacting the cluster.
 func (c *Client) Group(name string) *GroupAdmin { return &GroupAdmin{client: c, name: name} }
 
-// Info returns the group and who has which of its partitions.
+// Info returns the group with its members and their assignments.
 func (g *GroupAdmin) Info(ctx context.Context) (*GroupInfo, error) {
 	res, err := read(ctx, g.client, procedures.GetGroup, &conclavev1.GetGroupRequest{Namespace: g.client.namespaceAddress(), Name: g.name})
 	if err != nil {
@@ -86,16 +85,16 @@ func (g *GroupAdmin) Info(ctx context.Context) (*GroupInfo, error) {
 	return groupFrom(res.GetGroup()), nil
 }
 
-// Groups iterates over the groups that have members and whose names start with prefix, by name. It
-// reads page by page.
+// Groups iterates over the groups that have members and whose names start with prefix, in order of
+// name. It fetches one page at a time.
 func (c *Client) Groups(ctx context.Context, prefix string) iter.Seq2[*GroupInfo, error] {
 	return pages(ctx, c, procedures.ListGroups, func(last *conclavev1.Group) *conclavev1.ListGroupsRequest {
 		return &conclavev1.ListGroupsRequest{Namespace: c.namespaceAddress(), Prefix: prefix, After: last.GetName(), Limit: pageSize}
 	}, (*conclavev1.ListGroupsResponse).GetGroups, groupFrom, "list groups")
 }
 
-// Break takes a session out of the group. Others get its partitions at once, so guard what it
-// writes. Reason and actor are part of the cause of its context.
+// Break removes a session from the group. Its partitions are reassigned immediately, so only a guard
+// stops its late writes. Reason and actor are part of the cause of its context.
 func (g *GroupAdmin) Break(ctx context.Context, member LeaseID, reason, actor string) error {
 	req := &conclavev1.BreakMembershipRequest{
 		Namespace: g.client.namespaceAddress(), Name: g.name, LeaseId: int64(member), Reason: reason, Actor: actor,

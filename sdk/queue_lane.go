@@ -15,7 +15,8 @@ type Lane struct {
 	Paused         bool
 }
 
-// Lanes iterates over the lanes that are paused or have a ready or claimed job, by name. It reads page by page.
+// Lanes iterates over the lanes that are paused or have a ready or claimed job, in order of name. It
+// fetches one page at a time.
 func (q *Queue) Lanes(ctx context.Context) iter.Seq2[Lane, error] {
 	return pages(ctx, q.client, procedures.ListLanes, func(last *conclavev1.Lane) *conclavev1.ListLanesRequest {
 		return &conclavev1.ListLanesRequest{Namespace: q.client.namespaceAddress(), Queue: q.name, After: last.GetLane(), Limit: pageSize}

@@ -61,7 +61,7 @@ func ExpectJob() JobWaitOption { return expectJob{} }
 const jobWait = 5 * time.Second
 
 // Wait blocks until a job has ended or ctx is done, and continues across failovers. A job that did not
-// succeed is no error, so check the outcome. It requires the queue's read permission.
+// succeed is not an error, so check the outcome. It requires the queue's read permission.
 func (q *Queue) Wait(ctx context.Context, id JobID) (*JobEnd, error) {
 	end, err := q.await(ctx, &conclavev1.WaitJobRequest{JobId: uint64(id), Wait: durationpb.New(jobWait)})
 	return end, withOp(err, "wait for job %d of %q", id, q.name)

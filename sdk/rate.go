@@ -15,8 +15,8 @@ import (
 // trying again. Nothing was taken.
 var ErrLimited = newSentinel("the rate limit is reached", "RATE_LIMITED")
 
-// Rate limits how often something is done, by all programs that use its name. It is a
-// bucket of tokens that fills at a steady rate; who takes a token may go on.
+// Rate is a rate limiter shared by all clients that use its name. It is a token bucket that refills at
+// a constant rate.
 type Rate struct {
 	client *Client
 	name   string
@@ -40,8 +40,7 @@ func Per(period time.Duration, n int) RateOption {
 	return rateOptionFunc(func(r *conclavev1.Rate) { r.Tokens, r.Period = int64(n), durationpb.New(period) })
 }
 
-// Burst is how many tokens can be taken at once when none was taken for a while. Default:
-// those of one period.
+// Burst sets the capacity of the bucket. The default is the number of tokens in one period.
 func Burst(n int) RateOption {
 	return rateOptionFunc(func(r *conclavev1.Rate) { r.Burst = int64(n) })
 }
@@ -57,8 +56,8 @@ func rateOf(opts []RateOption) *conclavev1.Rate {
 	return rate
 }
 
-// Rate returns the rate limit with that name; it sends nothing. If Set has set a rate for
-// the name, that counts instead of the options, which can then be left out.
+// Rate returns a handle for the named rate limit, without contacting the cluster. An override from
+// Rate.Set takes precedence over the options, which can then be omitted.
 func (c *Client) Rate(name string, opts ...RateOption) *Rate {
 	return &Rate{client: c, name: name, rate: rateOf(opts)}
 }
@@ -69,9 +68,9 @@ func (r *Rate) Take(ctx context.Context) error {
 	return err
 }
 
-// Reservation is what Reserve has taken.
+// Reservation is the result of Reserve.
 type Reservation struct {
-	// Wait is how long the caller has to wait before it goes on.
+	// Wait is how long the caller must wait before it proceeds.
 	Wait time.Duration
 	// Left is how many tokens are left.
 	Left int64
@@ -79,9 +78,8 @@ type Reservation struct {
 	ID string
 }
 
-// Reserve takes n tokens at once, if the caller does not have to wait for longer than
-// within. It returns at once; the caller waits by itself, or calls Cancel. If n is 0, it sends
-// nothing.
+// Reserve reserves n tokens if they become available within the given time. It does not wait for them:
+// the caller must sleep for Reservation.Wait, or call Cancel. If n is 0, it sends no request.
 func (r *Rate) Reserve(ctx context.Context, n int, within time.Duration) (Reservation, error) {
 	if n == 0 {
 		return Reservation{}, nil // to the service, 0 means 1
@@ -110,20 +108,20 @@ func (r *Rate) Cancel(ctx context.Context, taken Reservation) error {
 // RateInfo describes a rate limit.
 type RateInfo struct {
 	Name string
-	// Tokens come in each Period, up to Burst. They are 0 if nobody has set a rate and no
-	// token is missing.
+	// Tokens are added in each Period, up to Burst. All three are 0 if the bucket is full and has no
+	// override.
 	Tokens int64
 	Period time.Duration
 	Burst  int64
-	// Set reports whether Rate.Set has set the rate.
+	// Set reports whether the rate is an override from Rate.Set.
 	Set bool
-	// Left is how many tokens there are, and FullIn how long until none is missing.
+	// Left is the number of available tokens, and FullIn is the time until the bucket is full.
 	Left   int64
 	FullIn time.Duration
 }
 
-// Set sets the rate for all callers. It stays until it is set again; without options, the rates
-// of the callers count again.
+// Set overrides the rate for all callers. Without options, it removes the override, so that the
+// callers' own rates apply again.
 func (r *Rate) Set(ctx context.Context, opts ...RateOption) error {
 	req := &conclavev1.SetRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name, Rate: rateOf(opts)}
 	_, err := mutate(ctx, r.client, procedures.SetRate, req, &req.RequestId)
@@ -148,13 +146,13 @@ type ratesOptionFunc func(*conclavev1.ListRatesRequest)
 
 func (f ratesOptionFunc) applyRates(req *conclavev1.ListRatesRequest) { f(req) }
 
-// OnlySet leaves out the rate limits whose rate nobody has set.
+// OnlySet omits the rate limits that have no override.
 func OnlySet() RatesOption {
 	return ratesOptionFunc(func(req *conclavev1.ListRatesRequest) { req.Set = true })
 }
 
-// Rates iterates over the rate limits whose names start with prefix and that have a rate
-// set or tokens missing, by name. It reads page by page.
+// Rates iterates over the rate limits whose names start with prefix and that have an override or are
+// not full, in order of name. It fetches one page at a time.
 func (c *Client) Rates(ctx context.Context, prefix string, opts ...RatesOption) iter.Seq2[*RateInfo, error] {
 	return pages(ctx, c, procedures.ListRates, func(last *conclavev1.RateState) *conclavev1.ListRatesRequest {
 		req := &conclavev1.ListRatesRequest{Namespace: c.namespaceAddress(), Prefix: prefix, After: last.GetName(), Limit: pageSize}

@@ -16,10 +16,9 @@ const (
 	refundTimeout = 2 * time.Second
 )
 
-// Wait takes a token and returns when the caller may go on, first come, first served. If
-// that would be after the deadline of ctx, it fails with ErrLimited at once and takes
-// nothing. If ctx is canceled, Wait returns the token, which takes up to 2 s if the cluster does
-// not respond.
+// Wait takes a token and blocks until it is available, in FIFO order. If that would be after the
+// deadline of ctx, it fails with ErrLimited at once and takes nothing. If ctx is canceled, Wait
+// returns the token, which takes up to 2 s if the cluster does not respond.
 func (r *Rate) Wait(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return withOp(interrupted(ctx, nil, false), "take from %q", r.name)

@@ -53,10 +53,9 @@ const (
 	reasonHandlersAbandoned Reason = "HANDLERS_ABANDONED"
 )
 
-// Errors of requests, namespaces and members.
+// These are the errors of requests, namespaces and members.
 var (
-	// ErrInvalid is returned for a request that breaks a rule, which the message
-	// names.
+	// ErrInvalid is returned for an invalid request. The message explains why.
 	ErrInvalid = newSentinel("invalid request", reasonInvalid, "DUPLICATE_KEY")
 	// ErrTooLarge is returned for a request that exceeds a limit, which the
 	// message names.
@@ -78,10 +77,10 @@ var (
 	ErrMemberNotFound = newSentinel("no such member", "MEMBER_NOT_FOUND")
 )
 
-// Errors of users and their rights.
+// These are the errors of authentication and authorization.
 var (
-	// ErrUnauthenticated means that users are enabled, and the client is none: it has no
-	// WithUser and no certificate with a user's name, or the password is wrong.
+	// ErrUnauthenticated means that authentication is enabled, and the client's credentials are missing or
+	// invalid.
 	ErrUnauthenticated = newSentinel("not authenticated", reasonUnauthenticated)
 	// ErrPermissionDenied means that no role of the client's user permits this, or that the
 	// session is that of another user.
@@ -94,7 +93,7 @@ var (
 	ErrRoleExists   = newSentinel("the role already exists", "ROLE_EXISTS")
 )
 
-// Errors of keys, transactions and leases.
+// These are the errors of keys, transactions and leases.
 var (
 	// ErrKeyNotFound is returned if no such key exists at Revision.
 	ErrKeyNotFound = newSentinel("no such key", reasonKeyNotFound)
@@ -113,15 +112,15 @@ var (
 	ErrLeaseExists = newSentinel("the lease already exists", "LEASE_EXISTS")
 )
 
-// Errors of mutexes and elections.
+// These are the errors of mutexes and elections.
 var (
-	// ErrHeld means that another session has the mutex or election: Holder says
-	// who, RetryAfter how long at most unless renewed.
+	// ErrHeld means that another session holds the mutex or leads the election. Holder identifies it, and
+	// RetryAfter is the time until it expires unless it is renewed.
 	ErrHeld = newSentinel("held by another session", "HELD", "LOCK_DELAY")
 	// ErrAlreadyHeld means that the caller's session has the mutex or election;
 	// Token is its token.
 	ErrAlreadyHeld = newSentinel("already held by this session", "ALREADY_HELD")
-	// ErrAlreadyWaiting means that the caller's session is already in that line.
+	// ErrAlreadyWaiting means that the caller's session is already in that wait queue.
 	ErrAlreadyWaiting = newSentinel("this session is already waiting for it", "ALREADY_WAITING")
 	// ErrStaleToken means that the token or term is not the current one.
 	ErrStaleToken = newSentinel("the fencing token is stale", reasonStaleToken)
@@ -130,26 +129,25 @@ var (
 	// ErrWaitTimeout means that the wait reached the limit set by WithWait.
 	// It also matches ErrDeadlock, which programs handle alike: release, and try again.
 	ErrWaitTimeout = newSentinel("the wait timed out", reasonWaitTimeout, reasonDeadlock)
-	// ErrDeadlock means that the wait could never end, because those it would wait for
-	// wait for the caller; Circle has them all. It is found if a mutex is locked with
-	// the context of Do, or of a Hold, that the program keeps meanwhile.
+	// ErrDeadlock means that the wait would close a wait-for cycle, which Error.Circle returns. Detection
+	// requires that nested mutexes are locked with the context of the enclosing Do or Hold.
 	ErrDeadlock = newSentinel("waiting would deadlock", reasonDeadlock)
-	// ErrWaitCanceled means that the place in line was given up.
+	// ErrWaitCanceled means that the wait was canceled.
 	ErrWaitCanceled = newSentinel("the wait was canceled", reasonWaitCanceled)
-	// ErrNoLeader means that nobody leads the election.
+	// ErrNoLeader means that the election has no leader.
 	ErrNoLeader = newSentinel("the election has no leader", reasonNoLeader)
 	// ErrCandidateNotFound means that no candidate has the identity.
 	ErrCandidateNotFound = newSentinel("no such candidate", "CANDIDATE_NOT_FOUND")
 )
 
-// Why holds, terms, claims and sessions end. context.Cause returns these errors
-// for their contexts.
+// These errors explain why a hold, term, claim or session ended. context.Cause returns them for its
+// context.
 var (
 	// ErrLost matches every loss: the caller no longer has what it held.
 	ErrLost = newSentinel("lost", reasonLost, reasonBroken, reasonSessionExpired, reasonSessionLost,
 		reasonStaleToken, reasonNotHeld, reasonStaleReceipt)
-	// ErrBroken means that an administrator ended the hold, term or claim;
-	// Message says why, Actor who.
+	// ErrBroken means that an administrator ended the hold, term or claim; Message has the reason, and
+	// Actor names the administrator.
 	ErrBroken = newSentinel("broken by an administrator", reasonBroken)
 	// ErrSessionLost matches every end of a session that its owner did not cause.
 	ErrSessionLost = newSentinel("the session is lost", reasonSessionLost, reasonSessionExpired)
@@ -162,7 +160,7 @@ var (
 	ErrReleased = newSentinel("released", reasonReleased)
 )
 
-// Errors of queues and the registry.
+// These are the errors of queues and the registry.
 var (
 	// ErrQueueNotFound means that the queue has never had a job, or was deleted.
 	ErrQueueNotFound = newSentinel("no such queue", "QUEUE_NOT_FOUND")
@@ -185,12 +183,11 @@ var (
 	ErrInstanceExists = newSentinel("the instance already exists", "INSTANCE_EXISTS")
 )
 
-// ErrNoSpace is returned when a node's disk is too full for a request that would
-// grow the state or delete much at once, or when a node is at its memory limit and
-// the request would add jobs, locks, sessions or leased keys. The message says which.
-// Deleted data takes room until it is compacted, so delete in parts and compact after
-// each. The request had no effect. Calls are not retried, because making room may take
-// an operator; RetryAfter is how long to wait before trying again.
+// ErrNoSpace is returned when a node's disk is too full for a request that would grow the state or
+// delete much at once, or when a node is at its memory limit and the request would add jobs, locks,
+// sessions or leased keys. The message says which. Deleted data uses space until it is compacted, so
+// delete in parts and compact after each. The request had no effect. Calls are not retried, because
+// freeing space may require an operator; RetryAfter is how long to wait before trying again.
 var ErrNoSpace = newSentinel("a node is low on disk space", reasonNoSpace)
 
 // ErrQuotaExceeded is returned for a request that would grow a namespace that is over its size
@@ -201,10 +198,10 @@ var ErrQuotaExceeded = newSentinel("the namespace is over its size quota", reaso
 // Cluster and connection errors. Calls that can be repeated safely retry all but
 // ErrClosed until their context is done.
 var (
-	// ErrUnavailable means that no endpoint answered.
+	// ErrUnavailable means that no endpoint responded.
 	ErrUnavailable = newSentinel("no endpoint responded", reasonUnavailable, reasonShuttingDown)
-	// ErrNotUpgraded means that a node is too old for the request. A client goes on
-	// looking for one that is not, until its context is done.
+	// ErrNotUpgraded means that a node is too old for the request. The client tries other nodes until its
+	// context is done.
 	ErrNotUpgraded = newSentinel("a node does not support the request", reasonNotUpgraded, reasonUnimplemented)
 	// ErrNoQuorum means that a majority of the nodes is unavailable.
 	ErrNoQuorum = newSentinel("no quorum", reasonNoQuorum)

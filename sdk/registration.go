@@ -59,10 +59,9 @@ func (r *Registration) observe(now Instance) {
 	r.instance = now
 }
 
-// Context is done when the instance is deregistered, by anybody, or the session
-// ends; context.Cause returns the reason. The first call opens a stream to watch
-// for that, and for changes by others. Without read permission for the service,
-// it checks once per renewal interval instead.
+// Context is done when the instance is deregistered, by any client, or the session ends; context.Cause
+// returns the reason. The first call opens a stream to watch for that, and for changes by others.
+// Without read permission for the service, it checks once per renewal interval instead.
 func (r *Registration) Context() context.Context {
 	r.watching.Do(func() {
 		if !r.session.start(r.watch) {

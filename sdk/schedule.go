@@ -11,40 +11,38 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// Schedule adds a job to a queue at each time of a cron expression: one job for
-// each time, whichever node leads, without a program that has to run for it. The
-// job has the headers "schedule", the name, and "due-ms", the time it is for in
-// Unix milliseconds.
+// Schedule enqueues one job for each occurrence of a cron expression. The cluster does this itself,
+// also across failovers, so no client has to run. The job's header "schedule" has the schedule's name,
+// and "due-ms" has the scheduled time in Unix milliseconds.
 type Schedule struct {
 	// Cron is minute, hour, day of month, month and day of week, such as
 	// "0 3 * * *"; or @hourly, @daily, @every 90s and the like. As in crontab(5),
 	// either day field is enough unless one of them starts with "*".
 	Cron string
-	// TimeZone is a name such as "Europe/Berlin"; UTC if empty. An hour that the
-	// clocks show twice counts once, and in one that they skip, the job comes
-	// right after it.
+	// TimeZone is a name such as "Europe/Berlin", or empty for UTC. When daylight saving time repeats a
+	// fixed time, the job runs once. When it skips one, the job runs right after the gap.
 	TimeZone string
 	// Queue and Body are those of the job, and Options are its options, but
 	// neither WithDelay nor WithDedup.
 	Queue   string
 	Body    []byte
 	Options []EnqueueOption
-	// Missed says what to do about times at which no majority of the nodes was up.
+	// Missed is the policy for occurrences that passed while the cluster had no quorum.
 	Missed Missed
-	// NoOverlap skips a time while an earlier job is unfinished. With MissedAll, the
-	// jobs of missed times run one after another.
+	// NoOverlap skips an occurrence while an earlier job is unfinished. With MissedAll, the jobs of missed
+	// occurrences run one after another.
 	NoOverlap bool
 }
 
-// Missed is what happens with the times of a schedule that had no job.
+// Missed is a schedule's policy for missed occurrences.
 type Missed int
 
 const (
-	// MissedOnce makes one job for all of them.
+	// MissedOnce enqueues one job for all missed occurrences.
 	MissedOnce Missed = iota
-	// MissedAll makes one job for each of the last 100.
+	// MissedAll enqueues one job for each of the last 100 missed occurrences.
 	MissedAll
-	// MissedNone makes none, if they are more than a minute ago.
+	// MissedNone skips occurrences that are more than a minute old.
 	MissedNone
 )
 
@@ -58,15 +56,15 @@ type ScheduleInfo struct {
 	Missed    Missed
 	NoOverlap bool
 	Paused    bool
-	// Next are the next times, up to ten.
+	// Next lists up to ten upcoming occurrences.
 	Next []time.Time
-	// Problem says why there is no job, if something is wrong.
+	// Problem explains why the schedule cannot enqueue jobs. It is normally empty.
 	Problem string
-	// LastJob is the last job, and Last the time it was for.
+	// LastJob is the most recent job, and Last is its scheduled time.
 	LastJob JobID
 	Last    time.Time
-	// Jobs is how many jobs it has made. Skipped is how many times had none
-	// because the last job was unfinished.
+	// Jobs counts the enqueued jobs. Skipped counts the occurrences that were skipped because an earlier
+	// job was unfinished.
 	Jobs, Skipped int64
 	// MissedTimes is the number of missed times that got no job of their own, and
 	// LastMissed is the last of them.
@@ -113,7 +111,7 @@ type ScheduleAdmin struct {
 	name   string
 }
 
-// Schedule returns the schedule with that name; it sends nothing.
+// Schedule returns a handle for the named schedule, without contacting the cluster.
 func (c *Client) Schedule(name string) *ScheduleAdmin { return &ScheduleAdmin{client: c, name: name} }
 
 // ScheduleOption configures Create. Option: Replace.
@@ -125,9 +123,9 @@ type scheduleOptionFunc func(*conclavev1.CreateScheduleRequest)
 
 func (f scheduleOptionFunc) applySchedule(req *conclavev1.CreateScheduleRequest) { f(req) }
 
-// Replace replaces the schedule if there is one with the name, so that a program can
-// set its schedules whenever it starts: a job that is due is made if the times are the same, and a
-// paused schedule stays paused. Otherwise Create fails with ErrScheduleExists.
+// Replace makes Create replace an existing schedule instead of failing with ErrScheduleExists, so that
+// an application can declare its schedules at every start. A due job is still enqueued if the times
+// are unchanged, and a paused schedule stays paused.
 func Replace() ScheduleOption {
 	return scheduleOptionFunc(func(req *conclavev1.CreateScheduleRequest) { req.Replace = true })
 }
@@ -145,7 +143,7 @@ func (a *ScheduleAdmin) Create(ctx context.Context, s Schedule, opts ...Schedule
 	return each(res.GetNext(), (*timestamppb.Timestamp).AsTime), withOp(err, "create schedule %q", a.name)
 }
 
-// Delete deletes the schedule. The jobs that it made stay.
+// Delete deletes the schedule, but not the jobs that it has enqueued.
 func (a *ScheduleAdmin) Delete(ctx context.Context) error {
 	req := &conclavev1.DeleteScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name}
 	_, err := mutate(ctx, a.client, procedures.DeleteSchedule, req, &req.RequestId)
@@ -159,16 +157,16 @@ func (a *ScheduleAdmin) Pause(ctx context.Context) error {
 	return withOp(err, "pause schedule %q", a.name)
 }
 
-// Resume lets the schedule go on with its next time. Times that passed during
-// the pause get no job. Resuming a running schedule keeps its next time.
+// Resume resumes the schedule at its next occurrence. Occurrences during the pause get no job.
+// Resuming a running schedule does not change its next occurrence.
 func (a *ScheduleAdmin) Resume(ctx context.Context) error {
 	req := &conclavev1.PauseScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name, Resume: true}
 	_, err := mutate(ctx, a.client, procedures.PauseSchedule, req, &req.RequestId)
 	return withOp(err, "resume schedule %q", a.name)
 }
 
-// Run makes a job of the schedule now. Its next time stays. With NoOverlap, Run
-// fails with ErrWrongState while an earlier job is unfinished.
+// Run enqueues the schedule's job now, without changing the next occurrence. With NoOverlap, Run fails
+// with ErrWrongState while an earlier job is unfinished.
 func (a *ScheduleAdmin) Run(ctx context.Context) (JobID, error) {
 	req := &conclavev1.RunScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name}
 	res, err := mutate(ctx, a.client, procedures.RunSchedule, req, &req.RequestId)
@@ -184,8 +182,8 @@ func (a *ScheduleAdmin) Info(ctx context.Context) (*ScheduleInfo, error) {
 	return scheduleFrom(res.GetSchedule()), nil
 }
 
-// Schedules iterates over the schedules whose names start with prefix, by name. It reads
-// page by page.
+// Schedules iterates over the schedules whose names start with prefix, in order of name. It fetches
+// one page at a time.
 func (c *Client) Schedules(ctx context.Context, prefix string) iter.Seq2[*ScheduleInfo, error] {
 	return pages(ctx, c, procedures.ListSchedules, func(last *conclavev1.Schedule) *conclavev1.ListSchedulesRequest {
 		return &conclavev1.ListSchedulesRequest{Namespace: c.namespaceAddress(), Prefix: prefix, After: last.GetName(), Limit: pageSize}

@@ -7,16 +7,16 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-// WithSession runs fn with a session, and closes it when fn returns. If the session was lost by
-// then, fn runs again with a new one, and so for the life of the process: fn registers, stands for
-// election and works, and all of that begins anew. The context passed to fn is ctx, also canceled
-// when the session ends.
+// WithSession runs fn with a session, and closes it when fn returns. If the session was lost by then,
+// fn runs again with a new one. Use it for the main loop of a process, which must register, campaign
+// or claim jobs again after a loss. The context passed to fn is ctx, also canceled when the session
+// ends.
 //
-// That includes what fn had completed, even a Mutex.Do that returned nil. Use NewSession for work
-// that must not be repeated.
+// A new run repeats work that fn had completed, even a Mutex.Do that returned nil. Use NewSession for
+// work that must not be repeated.
 //
-// WithSession returns what fn returned otherwise, or the error of ctx. While no session can be
-// opened, because the service does not answer, it tries again.
+// WithSession returns the result of fn, or the error of ctx. While the cluster is unavailable, it
+// keeps trying to open a session.
 func (c *Client) WithSession(ctx context.Context, fn func(ctx context.Context, s *Session) error, opts ...SessionOption) error {
 	var failures backoff
 	for {

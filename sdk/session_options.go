@@ -55,11 +55,10 @@ func WithTTL(ttl time.Duration) SessionOption {
 	return sessionOptionFunc(func(cfg *sessionConfig) { cfg.ttl = ttl })
 }
 
-// WithGrace gives a program time to stop what it does under the session before
-// others can hold what it held: if no renewal is acknowledged, the contexts end d,
-// but at most a quarter of the TTL, before the service's deadline. A longer grace
-// leaves less time to survive a failover. Default: a tenth of the TTL, at most 1 s.
-// For clock drift, they end earlier by another 1 % of the part of the TTL above 90 s.
+// WithGrace gives the application time to stop before the session's grants pass to others: if no
+// renewal is acknowledged, the contexts end d, but at most a quarter of the TTL, before the service's
+// deadline. A longer grace leaves less time to survive a failover. Default: a tenth of the TTL, at
+// most 1 s. For clock drift, they end earlier by another 1 % of the part of the TTL above 90 s.
 func WithGrace(d time.Duration) SessionOption {
 	return sessionOptionFunc(func(cfg *sessionConfig) { cfg.grace = d })
 }
@@ -70,7 +69,7 @@ func WithIdentity(identity string) SessionOption {
 	return sessionOptionFunc(func(cfg *sessionConfig) { cfg.card.Identity = identity })
 }
 
-// WithLabels adds further information for people. Default: none.
+// WithLabels adds labels to the session's owner metadata. By default there are none.
 func WithLabels(labels map[string]string) SessionOption {
 	return sessionOptionFunc(func(cfg *sessionConfig) { cfg.card.Labels = labels })
 }

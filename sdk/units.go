@@ -36,7 +36,7 @@ func (id LeaseID) String() string { return strconv.FormatInt(int64(id), 10) }
 // String returns the number in decimal.
 func (id JobID) String() string { return strconv.FormatUint(uint64(id), 10) }
 
-// Card tells people who owns a session, a hold, a place in line or a claim.
+// Card is the owner metadata of a session, a hold, a waiter or a claim.
 type Card struct {
 	// Identity names the owner, e.g. "worker-7".
 	Identity string

@@ -8,10 +8,10 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-// Update changes a key, whoever else writes it: it reads the value, calls change, and writes
-// what that returns, until nobody came between. So change may run several times, and must not
-// do anything else. A missing key has the value "". The key keeps its lease. It returns the
-// value that was written, or the error of change.
+// Update performs an atomic read-modify-write of a key. It reads the value, calls change, and writes
+// the result with a compare-and-swap, which it retries after a conflict. change may therefore run
+// several times, and must have no side effects. A missing key has the value "". The key keeps its
+// lease. Update returns the written value, or the error of change.
 func (c *Client) Update(ctx context.Context, key string, change func(old string) (string, error)) (string, error) {
 	var written string
 	_, err := c.UpdateAll(ctx, []string{key}, func(values map[string]string) (err error) {
@@ -22,8 +22,8 @@ func (c *Client) Update(ctx context.Context, key string, change func(old string)
 	return written, err
 }
 
-// UpdateAll does so for up to 64 keys in one commit. The map has the keys that exist, and gets
-// those that shall exist: change sets, adds and deletes entries of the given keys.
+// UpdateAll is Update for up to 64 keys in one commit. change receives a map of the given keys that
+// exist, and sets, adds or deletes entries to describe their new state.
 func (c *Client) UpdateAll(ctx context.Context, keys []string, change func(values map[string]string) error) (Revision, error) {
 	const most = 64 // each is compared and written
 	if len(keys) == 0 || len(keys) > most {

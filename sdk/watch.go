@@ -21,7 +21,7 @@ const (
 	EventPut EventType = iota + 1
 	// EventDelete is the deletion of a key, including by the end of its lease.
 	EventDelete
-	// EventProgress only reports how far the watch has come; see WithProgress.
+	// EventProgress only reports the revision that the watch has reached; see WithProgress.
 	EventProgress
 )
 

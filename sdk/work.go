@@ -19,13 +19,13 @@ var errHandlerExited = errors.New("the handler's goroutine exited")
 // errStopping is why a context ends that FinishWithin had made outlast another.
 var errStopping = &Error{Reason: reasonReleased, Message: "the worker is stopping, and its grace period is over"}
 
-// Handler does a job. Its error says what becomes of the job:
+// Handler processes a job. Its result determines the job's outcome:
 //
 //   - nil: it is done.
 //   - Later: it runs again after a while, and the attempt does not count.
-//   - Bury: it is dead, and waits for somebody to look at it.
+//   - Bury: it moves to the dead-letter state.
 //   - any other error, and a panic: it failed, with the error as reason. It is tried
-//     again after its back-off, until its attempts are used up. The job keeps the stack
+//     again after its backoff, until its attempts are used up. The job keeps the stack
 //     trace of a panic, or of an error that prints one with %+v.
 //
 // A handler may also finish the job itself, e.g. in a transaction with Job.OpAck. Its context
@@ -41,8 +41,8 @@ type WorkOption interface {
 
 type workConfig struct{ grace time.Duration }
 
-// Later returns an error with which a Handler has its job run again after d, without counting
-// the attempt. d is adjusted as by RetryIn. The history of the job shows err, which may be nil.
+// Later returns an error that a Handler returns to retry its job after d, without counting the
+// attempt. d is adjusted as by RetryIn. The history of the job shows err, which may be nil.
 func Later(d time.Duration, err error) error { return &verdict{err: err, later: d} }
 
 // Bury returns an error with which a Handler marks its job as dead, with err as the reason.
