@@ -34,13 +34,13 @@ SOAKTIME ?= 45m
 FAULTS_OUT ?= runs
 
 MODULE  := github.com/conclavehq/conclave
-MODULES := . benchmarks deploy examples/gocron examples/outbox test/compat test/compat/gozero/program test/database tools
+MODULES := . benchmarks deploy examples/gocron examples/outbox test/compat test/compat/gozero/program test/compat/importing test/clients/database tools
 
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
 VITE := console/node_modules/.bin/vite
 TSC  := clients/typescript/node_modules/.bin/tsc
-ORMS := test/database/orms/node_modules/.prisma
+ORMS := test/clients/database/orms/node_modules/.prisma
 
 CONTENDERS := benchmarks/contenders/node_modules/bullmq
 
@@ -58,7 +58,7 @@ KUBERNETES   = CONCLAVE_TEST_KUBERNETES=$$($(CURDIR)/.ci/kubernetes)
 DEPLOY_TOOLS = CONCLAVE_TEST_DEPLOY_TOOLS=$$($(CURDIR)/.ci/deploy-tools)
 
 # The Python programs outside clients/python.
-SCRIPTS := benchmarks/contenders/contender.py examples/shop/web/app.py test/database/driver.py test/database/orms
+SCRIPTS := benchmarks/contenders/contender.py examples/shop/web/app.py test/clients/database/driver.py test/clients/database/orms
 
 # Own code, without what is generated or installed.
 GOFILES = $$(find . -name '*.go' -not -path './proto/gen/*' -not -path '*/node_modules/*')
@@ -115,19 +115,19 @@ run: ## Start a single node that keeps its data in ./default.conclave
 LIST    = $(patsubst $(MODULE)/%,./%,$(shell go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 TESTED  = $(eval TESTED := $(LIST))$(TESTED)
 PRODUCT = $(filter-out ./test/% ./internal/lint,$(TESTED))
-HARNESS = $(filter ./test/faults% ./test/fuzz ./test/soak,$(TESTED))
-SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./internal/lint ./test/released ./test/holds ./test/sim% ./test/process ./test/scale ./test/hostile ./test/console ./test/conformance ./test/shop,$(TESTED))
+HARNESS = $(filter ./test/faults% ./test/fuzz ./test/e2e/soak,$(TESTED))
+SYSTEM  = $(filter-out $(PRODUCT) $(HARNESS) ./internal/lint ./test/released ./test/released/holds ./test/sim% ./test/e2e/process ./test/e2e/scale ./test/e2e/hostile ./test/e2e/console ./test/clients/conformance ./test/e2e/shop,$(TESTED))
 
 # `make test` has only the core, because compiling and linking a package's tests takes longer than running them.
 # go test reports packages in the order of its arguments, so the quickest come first.
-FAST = $(filter-out ./internal/boltfile ./internal/etcdsource ./internal/migrate,$(filter ./internal/%,$(PRODUCT))) \
+FAST = $(filter-out ./internal/etcd/boltfile,$(filter ./internal/%,$(PRODUCT))) \
        ./recipes/... ./statemachine/... ./cluster ./rpc/etcd ./sdk ./sdk/servertest
 
 # Tests of product packages that have wall-clock bounds, and those that download Debian's etcd.
 TIMED  := TestOverload|TestChildEndsWithinItsGrace|TestChildHasItsTime
 DEBIAN := TestSameAsEtcd|TestEtcdctl
 
-# The system tests that build an old release, as most tests of test/holds do.
+# The system tests that build an old release, as most tests of test/released/holds do.
 RELEASED := TestUpgradeAlerts|TestUpgradeAddRemoveAndReplace|TestMixedWithTheLastRelease|TestStreamThatCannotOpenFails|TestReleasedClientStreamsOnTheEtcdPort
 
 # The tests of the clients that run for every commit.
@@ -173,46 +173,46 @@ test-system: build
 
 test-released: build
 	$(TEST) ./test/released
-	$(TEST) ./test/holds
-	$(TEST) -p=2 -run='^($(RELEASED))$$' ./test/monitoring ./test/rights ./test/runbooks
+	$(TEST) ./test/released/holds
+	$(TEST) -p=2 -run='^($(RELEASED))$$' ./test/e2e/monitoring ./test/e2e/rights ./test/docs/runbooks
 
 test-process: build
-	$(TEST) ./test/process
+	$(TEST) ./test/e2e/process
 
 # TestWatchProgressRequest needs a node that has published a write when it acknowledges it, as only a leader does.
 test-remote: build ## Run the tests of the APIs and permissions through a node that does not use its replicas directly
 	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 -skip='^($(TIMED)|$(DEBIAN)|TestWatchProgressRequest)$$' \
-		./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk/servertest ./test/rights
+		./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk/servertest ./test/e2e/rights
 	cd test/compat && CONCLAVE_TEST_REMOTE=1 $(TEST) -run='^TestConclave$$' ./differential -args -seeds 1-6
 
 test-scale: build
-	$(TEST) ./test/scale
+	$(TEST) ./test/e2e/scale
 
 test-hostile: build
-	$(TEST) ./test/hostile
+	$(TEST) ./test/e2e/hostile
 
 test-console: build $(VITE) ## Test the web console in a browser; needs Node.js and chromium
-	$(TEST) ./test/console
+	$(TEST) ./test/e2e/console
 
 test-clients: build $(BUF) $(TSC) ## Test the Python and TypeScript clients, and all clients' conformance; needs Node.js and micromamba
 	$(COMPILE_PYTHON)
 	$(PYTHON) CONCLAVE_TEST_BINARY=$(BINARY) clients/python/check
 	cd clients/typescript && npm run --silent generate && CONCLAVE_TEST_BINARY=$(BINARY) npm --silent test
-	$(PYTHON) $(NEWEST_PYTHON) $(TEST) -run='^($(CLIENTS))$$' ./test/conformance
+	$(PYTHON) $(NEWEST_PYTHON) $(TEST) -run='^($(CLIENTS))$$' ./test/clients/conformance
 
 test-clients-full: build $(TSC) ## Test the clients on an open cluster, together under faults, and their mutants
 	$(COMPILE_PYTHON)
 	cd clients/typescript && npm run --silent generate
-	$(PYTHON) $(NEWEST_PYTHON) $(KUBERNETES) $(TEST) -timeout=45m -skip='^($(CLIENTS))$$' ./test/conformance
+	$(PYTHON) $(NEWEST_PYTHON) $(KUBERNETES) $(TEST) -timeout=45m -skip='^($(CLIENTS))$$' ./test/clients/conformance
 
 # These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
 test-database: build $(TSC) $(ORMS) ## Test the SQL fence, the outbox and tracing; needs Node.js, micromamba, and Debian's PostgreSQL, MariaDB and Python drivers
 	cd clients/typescript && npm run --silent generate
-	cd test/database && $(PYTHON) $(TEST) -parallel=8 -skip='^($(DATABASE))$$' ./...
+	cd test/clients/database && $(PYTHON) $(TEST) -parallel=8 -skip='^($(DATABASE))$$' ./...
 
 test-database-full: build $(TSC) $(ORMS) ## Test all other drivers, that weaker methods than the fence lose updates, and the outbox under faults
 	cd clients/typescript && npm run --silent generate
-	cd test/database && $(PYTHON) CONCLAVE_TEST_MYSQL=$$($(CURDIR)/.ci/mysql) $(TEST) -parallel=3 -run='^($(DATABASE))$$' ./...
+	cd test/clients/database && $(PYTHON) CONCLAVE_TEST_MYSQL=$$($(CURDIR)/.ci/mysql) $(TEST) -parallel=3 -run='^($(DATABASE))$$' ./...
 
 test-harness: build ## Test the fault harness, the fuzz runner, the soak and the benchmarks; needs root
 	$(TEST) -p=2 $(HARNESS)
@@ -227,10 +227,10 @@ test-chart: build ## Run the Helm chart and docs/kubernetes.md on a real control
 	cd test/compat && $(KUBERNETES) $(DEPLOY_TOOLS) $(TEST) -timeout=25m -parallel=3 -run='^($(CHART))$$' ./kubernetes
 
 test-shop: build $(TSC) ## Run examples/shop under load and failures, on the cluster of docs/production.md; needs root
-	$(PYTHON) $(TEST) -timeout=10m ./test/shop
+	$(PYTHON) $(TEST) -timeout=10m ./test/e2e/shop
 
 soak: build ## Run a mixed load in the production profile for SOAKTIME (45m), and check for leaks
-	$(TEST) -timeout=0 -v ./test/soak -duration=$(SOAKTIME)
+	$(TEST) -timeout=0 -v ./test/e2e/soak -duration=$(SOAKTIME)
 
 fuzz: ## Run each fuzz target for FUZZTIME (10m)
 	go run ./test/fuzz -time $(FUZZTIME) $(ARGS)
@@ -238,6 +238,7 @@ fuzz: ## Run each fuzz target for FUZZTIME (10m)
 compat: build ## Run etcd's tools and clients, and Kubernetes, against Conclave, and etcd beside it
 	$(TEST) -run='^($(DEBIAN))$$' ./rpc/etcdv2
 	cd test/compat && $(KUBERNETES) $(TEST) -p=2 -skip='^($(CHART))$$' ./...
+	cd test/compat/importing && $(TEST) ./...
 
 faults: build ## Inject every fault into real processes, and replay the regression seeds; needs root
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
@@ -274,11 +275,11 @@ lint: $(BUF) $(VITE) $(TSC) ## Check format, protos, go vet, staticcheck, TypeSc
 	cd examples/shop/worker && ../../../$(dir $(TSC))biome lint --error-on-warnings worker.ts
 	cd benchmarks/contenders && ../../$(dir $(TSC))biome lint --error-on-warnings contender.js worker.js
 	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml $(SCRIPTS)
-	$(PYTHON) ruff format --no-cache --config clients/python/pyproject.toml --check test/database examples/shop
+	$(PYTHON) ruff format --no-cache --config clients/python/pyproject.toml --check test/clients/database examples/shop
 	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null $(SCRIPTS)
 	vet=$$(go -C tools tool -n $(MODULE)/tools/vet) && for module in $(MODULES); do (cd "$$module" && GOGC=200 "$$vet" ./...); done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
-	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/database examples/gocron examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
+	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/clients/database examples/gocron examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
 	$(TEST) ./internal/lint
 
 lint-windows: ## Vet the SDK and the CLI for Windows
@@ -295,7 +296,7 @@ generate: $(BUF) ## Generate the Go code from proto/conclave, and the references
 	$(BUF) generate --template proto/buf.gen.yaml
 	$(BUF) generate --template proto/buf.gen.query.yaml
 	go run ./internal/generate
-	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave ./test/monitoring ./internal/lint -run='^Test(Error|Alert)?Reference$$' -update
+	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave ./test/e2e/monitoring ./internal/lint -run='^Test(Error|Alert)?Reference$$' -update
 
 # CI cannot reach the databases of these tools.
 vuln: ## Look for known vulnerabilities in the dependencies; run it before a release
@@ -311,11 +312,11 @@ bench: $(BUF) $(TSC) $(CONTENDERS) ## Measure against etcd and other peers; take
 	coredns=$$(.ci/conda coredns coredns) && PATH="$$coredns:$$PATH" go -C benchmarks run . $(ARGS)
 
 bench-database: build ## Measure the SQL fence on PostgreSQL, and the outbox beside River; takes a few minutes
-	CONCLAVE_TEST_BINARY=$(BINARY) go -C test/database test -vet=off -run='^$$' -bench=. -benchtime=1x
+	CONCLAVE_TEST_BINARY=$(BINARY) go -C test/clients/database test -vet=off -run='^$$' -bench=. -benchtime=1x
 	go -C benchmarks run . -conclave $(BINARY) -workloads 'river-outbox-*' $(ARGS)
 
 clean: ## Remove what was built; data directories stay
-	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules test/database/orms/node_modules
+	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules test/clients/database/orms/node_modules
 
 ci: ## Run what CI runs; needs root on Debian
 	.ci/run
@@ -337,9 +338,9 @@ $(TSC): clients/typescript/package-lock.json
 	touch $@
 
 # Generating needs no schema engine, and naming one keeps Prisma from downloading it.
-$(ORMS): test/database/orms/package-lock.json test/database/orms/schema.prisma
-	npm ci --prefix test/database/orms --ignore-scripts --no-audit --no-fund
-	cd test/database/orms && CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/false node_modules/.bin/prisma generate --no-hints
+$(ORMS): test/clients/database/orms/package-lock.json test/clients/database/orms/schema.prisma
+	npm ci --prefix test/clients/database/orms --ignore-scripts --no-audit --no-fund
+	cd test/clients/database/orms && CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/false node_modules/.bin/prisma generate --no-hints
 	touch $@
 
 $(CONTENDERS): benchmarks/contenders/package-lock.json

@@ -12,7 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
+	"github.com/conclavehq/conclave/internal/snapshot"
 )
 
 // listed returns the namespaces of a backup.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/conclavehq/conclave/embed"
 	"github.com/conclavehq/conclave/internal/authority"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 func post(t *testing.T, url, body string) string {

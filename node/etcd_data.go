@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 )
 
 // Converter prepares a data directory from the etcd data in it; see package cmd/conclave/internal/conversion.

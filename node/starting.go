@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 )
 
 // founding reports whether a start will convert etcd's data or wait for other founders, which can

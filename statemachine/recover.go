@@ -8,8 +8,8 @@ import (
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
+	"github.com/conclavehq/conclave/internal/snapshot"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
 

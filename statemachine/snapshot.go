@@ -10,10 +10,10 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/snapshot"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
 

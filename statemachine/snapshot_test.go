@@ -15,10 +15,10 @@ import (
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
+	"github.com/conclavehq/conclave/internal/snapshot"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
 )
 
 // filled returns a replica with most kinds of records.

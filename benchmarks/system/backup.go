@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // peakEvery is how often the memory of a command is looked at.

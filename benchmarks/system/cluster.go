@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // readyWithin bounds how long a cluster may take until all nodes serve.

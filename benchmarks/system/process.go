@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // stopWithin is how long a server may take to end before it is killed.

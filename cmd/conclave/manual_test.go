@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/test/manual"
+	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
 var (

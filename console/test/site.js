@@ -1,4 +1,4 @@
-// What the browser tests share. The Go tests in test/console start the nodes and describe them.
+// What the browser tests share. The Go tests in test/e2e/console start the nodes and describe them.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The tests in test/console check what the console shows of the demo.
+// The tests in test/e2e/console check what the console shows of the demo.
 func TestPrintsTheConsolesURL(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // Promises R2 and T5, as a user meets them: everybody's increments count once,

@@ -12,9 +12,9 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/snapshot"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
 )
 
 const magic = "CNCLBAK\n"
@@ -162,7 +162,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 // Header returns the header.
 func (r *Reader) Header() Header { return r.header }
 
-// Next returns the state of the next shard, a stream of package statemachine/snapshot, after
+// Next returns the state of the next shard, a stream of package internal/snapshot, after
 // the last one io.EOF. It skips what was not read of the state before.
 func (r *Reader) Next() (shard uint64, in io.Reader, err error) {
 	if r.state != nil {

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/snapshot"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
 )
 
 // plainFormat is ShardRecord.format without a permission floor.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/keys"
 	"github.com/conclavehq/conclave/internal/recordformat"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
+	"github.com/conclavehq/conclave/internal/snapshot"
 )
 
 // Needs is what a cluster must offer to restore a namespace.

@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"github.com/conclavehq/conclave/internal/keys"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
+	"github.com/conclavehq/conclave/internal/snapshot"
 )
 
 // firstRevision is the revision of a namespace without a NamespaceRecord.

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/snapshot"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
 )
 
 // Redact writes the state of the system shard that save produces, without the key that signs tokens: its

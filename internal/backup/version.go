@@ -5,8 +5,8 @@ import (
 	"errors"
 	"io"
 
+	"github.com/conclavehq/conclave/internal/snapshot"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
 )
 
 // Version is the newest version of the file. It has the layout of version 1, but its reader must check

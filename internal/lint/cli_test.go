@@ -21,12 +21,14 @@ var cliGroups = map[string][]string{
 	"barrier":  {"counter"}, // a gate is a counter
 	"queue":    {"jobfile"},
 	"server":   {"conversion", "profiles"},
-	"snapshot": {"conversion", "etcddata"},
+	"snapshot": {"conversion", "etcddata", "etcdsource", "migrate"},
 	"why":      {"barrier", "mutex", "queue", "rate"}, // it prints their resources as they do
 }
 
 // cliHelpers lists the packages that know nothing about the command line, and what each may import.
-var cliHelpers = map[string][]string{"conversion": {"etcddata"}, "etcddata": nil, "jobfile": nil, "profiles": nil}
+var cliHelpers = map[string][]string{
+	"conversion": {"etcddata"}, "etcddata": nil, "etcdsource": {"migrate"}, "jobfile": nil, "migrate": nil, "profiles": nil,
+}
 
 // cliImports returns the CLI packages that a package may import.
 func cliImports(name string) (allowed []string, known bool) {

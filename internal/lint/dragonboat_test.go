@@ -11,7 +11,7 @@ const workaroundsPage = "docs/contributing/dragonboat.md"
 
 var (
 	// ofPackage captures a package and its tests in a row of that page: "`cluster` TestOne, TestTwo".
-	ofPackage = regexp.MustCompile("`([a-z/]+)` (Test[^`;|]*)")
+	ofPackage = regexp.MustCompile("`([a-z0-9/]+)` (Test[^`;|]*)")
 	tests     = regexp.MustCompile(`(?m)^func (Test[A-Z]\w+)\(`)
 )
 

@@ -63,6 +63,11 @@ var everywhere = []string{".", "benchmarks/...", "cluster/...", "cmd/...", "conc
 
 var bans = []ban{
 	{
+		in:  []string{"internal/..."},
+		not: own(slices.DeleteFunc(slices.Clone(everywhere), func(dir string) bool { return dir == "internal/..." })...),
+		why: "internal is the lowest layer; move the package below the internal folder of its user",
+	},
+	{
 		in:  []string{"internal/keys/..."},
 		not: all(dragonboat, pebble, connect, grpc, own("...")),
 		why: "keys are spelled here for everybody else, so this package stands on nothing but the standard library",
@@ -127,7 +132,7 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"benchmarks/...", "cmd/conclave/internal/outbox", "examples/outbox", "test/database/..."},
+		except: []string{"benchmarks/...", "cmd/conclave/internal/outbox", "examples/outbox", "test/clients/database/..."},
 		not:    []string{"github.com/jackc/...", "github.com/lib/pq/...", "github.com/go-sql-driver/..."},
 		why:    "applications choose their database driver; the SQL fence and the outbox use only database/sql",
 	},
@@ -161,26 +166,26 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"statemachine/...", "cluster/logfile", "internal/boltfile"},
+		except: []string{"statemachine/...", "cluster/logfile", "internal/etcd/boltfile"},
 		not:    pebble,
-		why:    "only the state machine owns stored state (cluster/logfile stores nothing: it is about the files that Dragonboat writes; internal/boltfile sorts in a store that it removes)",
+		why:    "only the state machine owns stored state (cluster/logfile stores nothing: it is about the files that Dragonboat writes; internal/etcd/boltfile sorts in a store that it removes)",
 	},
 	{
 		in: everywhere,
 		except: []string{"rpc/...", "sdk/...", "cluster/...", "console/...", "node/...", "embed/...", "conclavetest/...",
-			"cmd/...", "examples/...", "benchmarks/...", "internal/wire", "test/faults/workload", "test/conformance/proxy"},
+			"cmd/...", "examples/...", "benchmarks/...", "internal/wire", "test/faults/workload", "test/clients/conformance/proxy"},
 		not: connect,
-		why: "Connect stays at the edges, so that the next version of it is a change of the edges (internal/wire has what they share, test/faults/workload is a client that must not repeat calls, as the SDK does, and test/conformance/proxy responds as a node)",
+		why: "Connect stays at the edges, so that the next version of it is a change of the edges (internal/wire has what they share, test/faults/workload is a client that must not repeat calls, as the SDK does, and test/clients/conformance/proxy responds as a node)",
 	},
 	{
 		in:     everywhere,
-		except: []string{"rpc/etcd/...", "node/...", "internal/etcdsource/...", "internal/boltfile", "cmd/conclave/internal/etcddata", "internal/etcdauth", "node/internal/discovery", "sdk/grpcresolver", "benchmarks/...", "test/faults/..."},
+		except: []string{"rpc/etcd/...", "node/...", "cmd/conclave/internal/etcdsource/...", "internal/etcd/boltfile", "cmd/conclave/internal/etcddata", "internal/etcd/etcdauth", "node/internal/discovery", "sdk/grpcresolver", "benchmarks/...", "test/faults/..."},
 		not:    grpc,
 		why:    "grpc-go and etcd's messages are there for the etcd surface, for the gRPC resolver, and for the packages that read and write the data of an etcd",
 	},
 	{
 		in:     everywhere,
-		except: []string{"conclavetest/...", "benchmarks/...", "test/compat/...", "test/faults/...", "test/launch", "test/profile"},
+		except: []string{"conclavetest/...", "benchmarks/...", "test/compat/...", "test/faults/...", "test/rig/launch", "test/rig/profile"},
 		not:    testOnly,
 		why:    "test libraries stay out of the binary",
 	},

@@ -12,7 +12,7 @@ import (
 
 // etcd #14685: a member that crashed while it was defragmented came back without what
 // had been written meanwhile. Called again and again while many write, it costs no write;
-// test/process kills a node meanwhile.
+// test/e2e/process kills a node meanwhile.
 func TestRegressionEtcd14685DefragmentUnderLoad(t *testing.T) {
 	s := newSite(t)
 	const clients, writes = 4, 50

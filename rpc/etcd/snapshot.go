@@ -16,8 +16,8 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/archive"
-	"github.com/conclavehq/conclave/internal/boltfile"
-	"github.com/conclavehq/conclave/internal/etcdauth"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
+	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/inventory"

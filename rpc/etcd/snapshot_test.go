@@ -22,7 +22,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/archive"
-	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 	"github.com/conclavehq/conclave/internal/testtier"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )

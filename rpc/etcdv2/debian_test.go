@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // debian is etcd 3.4 as Debian has it, the last one with the v2 API.

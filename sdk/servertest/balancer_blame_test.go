@@ -14,7 +14,7 @@ import (
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // serveFour registers four instances of the service "web". They respond with their IDs after the handler.

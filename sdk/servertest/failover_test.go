@@ -10,7 +10,7 @@ import (
 	"github.com/conclavehq/conclave/embed"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/internal/hooks"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // startCluster runs nodes in this process until the test ends.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/embed"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // endpoints are those of a node that all tests of this package

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// test/database tests the statements, against real databases.
+// test/clients/database tests the statements, against real databases.
 
 // fakeDatabase accepts statements without results.
 type fakeDatabase struct {

@@ -1,38 +1,41 @@
-// Package snapshot encodes a shard's whole state as a stream of checksummed
-// blocks.
-//
-//	magic    "CNCLSNP\n"
-//	version  u8 = 1
-//	header   block of conclave.storage.v1.SnapshotHeader
-//	blocks   of records: key length uvarint, key, value length uvarint, value
-//	end      u32 = 0
-//	trailer  block of record count u64, xxhash64 of all record blocks u64
-//
-// A block is its length as u32, its bytes, and their CRC-32C as u32. Integers are
-// big-endian. docs/contributing/disk-format.md describes the same format.
+// Package snapshot exports the encoding of a shard's state, which snapshots and backups share.
+// Releases have these names; the server itself uses internal/snapshot.
 package snapshot
 
 import (
-	"errors"
-	"hash/crc32"
+	"io"
+
+	"github.com/conclavehq/conclave/internal/snapshot"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
 // Version is the format version that this program writes.
-const Version = 1
+const Version = snapshot.Version
 
-// BlockBytes is the size up to which a block is filled. A larger record gets its own
-// block.
-const BlockBytes = 256 << 10
-
-// maxBlockBytes is the largest length of a block that a reader accepts.
-const maxBlockBytes = 256 << 20
-
-const magic = "CNCLSNP\n"
+// BlockBytes is the size up to which a block is filled.
+const BlockBytes = snapshot.BlockBytes
 
 // ErrDamaged means that a snapshot is not as a Writer wrote it.
-var ErrDamaged = errors.New("damaged snapshot")
+var ErrDamaged = snapshot.ErrDamaged
 
 // ErrVersion means that this program does not know a snapshot's format.
-var ErrVersion = errors.New("unknown snapshot format")
+var ErrVersion = snapshot.ErrVersion
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+// Reader reads a snapshot.
+type Reader = snapshot.Reader
+
+// Writer writes a snapshot.
+type Writer = snapshot.Writer
+
+// NewReader reads the beginning of a snapshot.
+func NewReader(in io.Reader) (*Reader, error) { return snapshot.NewReader(in) }
+
+// NewWriter writes the beginning of a snapshot.
+func NewWriter(out io.Writer, header *storagev1.SnapshotHeader) (*Writer, error) {
+	return snapshot.NewWriter(out, header)
+}
+
+// Stoppable returns a writer that fails with the error stopped once the channel stop is closed.
+func Stoppable(out io.Writer, stop <-chan struct{}, stopped error) io.Writer {
+	return snapshot.Stoppable(out, stop, stopped)
+}

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // lastUnstatedRelease is the last release whose backups do not state their command format.

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // client calls the JSON API of one node. Unlike the SDK, it sends the same bytes to every

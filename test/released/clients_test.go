@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // The CLI of each release creates and reads records on a node of this version.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // firstRelease has no authentication, cluster backups, shared locks, counters, barriers,

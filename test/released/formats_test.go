@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/statemachine/entry"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // formats has the newest command format of each release.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // Founders of different versions form a cluster if the older ones are running by then.

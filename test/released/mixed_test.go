@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/statemachine/entry"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // Old and new nodes apply the same log to the same state, whichever version leads and whichever

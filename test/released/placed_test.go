@@ -3,7 +3,7 @@ package released
 import (
 	"testing"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // The data of each release moves to a node that never ran it. That release's CLI then finds the same

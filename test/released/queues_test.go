@@ -8,7 +8,7 @@ import (
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // Promises Q16, Q18 and Q20.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // CLI commands whose output survives a backup of keys, of a namespace, of a cluster, and an upgrade.

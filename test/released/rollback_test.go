@@ -12,8 +12,8 @@ import (
 	"github.com/conclavehq/conclave/internal/version"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/statemachine/entry"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // rollbackReleases has the releases that a cluster can return to, with the versions that they print.

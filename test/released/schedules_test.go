@@ -12,7 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/embed"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // bothDaysRelease requires both day fields of a cron expression to match.

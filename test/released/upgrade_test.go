@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // write puts keys until stop is closed, each until a node has taken it, and returns how many.

@@ -1,4 +1,4 @@
-"""The conformance suite's driver for conclave.Client. See test/conformance/README.md."""
+"""The conformance suite's driver for conclave.Client. See test/clients/conformance/README.md."""
 
 import contextvars
 import os

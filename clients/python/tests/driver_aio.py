@@ -1,4 +1,4 @@
-"""The conformance suite's driver for conclave.aio.Client. See test/conformance/README.md.
+"""The conformance suite's driver for conclave.aio.Client. See test/clients/conformance/README.md.
 
 It reports the loss of a lock, term or job only when the client cancels the code that relies on it.
 """

@@ -1,4 +1,4 @@
-// The application code of the conformance suite's blocks; see "Blocks" in test/conformance/README.md.
+// The application code of the conformance suite's blocks; see "Blocks" in test/clients/conformance/README.md.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { Conclave } from "../src/index.js";

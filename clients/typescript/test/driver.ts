@@ -1,4 +1,4 @@
-// The driver of the conformance suite; see test/conformance/README.md in the repository's root.
+// The driver of the conformance suite; see test/clients/conformance/README.md in the repository's root.
 
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { readFileSync, writeSync } from "node:fs";

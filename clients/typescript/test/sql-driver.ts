@@ -1,4 +1,4 @@
-// The TypeScript worker of the database tests; see test/database/doc.go in the repository's root.
+// The TypeScript worker of the database tests; see test/clients/database/doc.go in the repository's root.
 
 import { writeSync } from "node:fs";
 import { createInterface } from "node:readline";

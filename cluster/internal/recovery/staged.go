@@ -14,9 +14,9 @@ import (
 	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/snapshot"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/statemachine/snapshot"
 )
 
 // partBytes is the size at which Records ends a part. A log entry can hold one more record.

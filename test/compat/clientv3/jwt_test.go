@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // With etcd's flags, a login returns a JWT, and who has the key can make one: etcd's client

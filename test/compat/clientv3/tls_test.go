@@ -13,7 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // With certificates as kubeadm makes them, one CA for all, etcd's client and etcdctl work

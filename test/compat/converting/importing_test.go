@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/manual"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/manual"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 const importPage = "from-etcd-import.md"

@@ -19,8 +19,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/manual"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // The tutorials grow and shrink a cluster with etcdctl: the new node is started with the lines

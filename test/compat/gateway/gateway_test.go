@@ -8,7 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/compat/transcript"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // The same requests have the same bodies and codes for answers.

@@ -11,9 +11,9 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdsource"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/embed"
-	"github.com/conclavehq/conclave/internal/etcdsource"
-	"github.com/conclavehq/conclave/internal/migrate"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

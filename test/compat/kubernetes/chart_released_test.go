@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/version"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/manual"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
 // chartRelease is 0.4.0, the first release with a chart. Its appVersion is chartVersion.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/version"
-	"github.com/conclavehq/conclave/test/manual"
+	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
 func helmEnv(t *testing.T) []string {

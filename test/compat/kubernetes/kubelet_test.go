@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // This file stands in for the scheduler and the kubelets.

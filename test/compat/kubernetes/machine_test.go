@@ -19,8 +19,8 @@ import (
 
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/manual"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
 // patience bounds the start of an API server on a busy machine.

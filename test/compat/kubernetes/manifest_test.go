@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/version"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // A new kubeadm cluster on Conclave runs the manifest of 0.3.0, then deploy/kubernetes.yaml, and then

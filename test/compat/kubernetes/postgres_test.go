@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // servePostgres starts Debian's PostgreSQL with TLS, a password and the outbox's tables. It provides the

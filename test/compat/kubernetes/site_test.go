@@ -21,8 +21,8 @@ import (
 
 	"github.com/conclavehq/conclave/internal/version"
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/manual"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
 // previousRelease is the commit of 0.3.0.

@@ -15,8 +15,8 @@ import (
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // The module with the API server's storage layer, and its checksum.

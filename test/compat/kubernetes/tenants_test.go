@@ -22,8 +22,8 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // tenants is a cluster of six nodes in the production profile, with placement.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // testdata/Jetcd.java has the checks.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/test/compat/rig"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 func must(t *testing.T, err error) {

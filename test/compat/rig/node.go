@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // Node is one server process that can be killed and started again on the same

@@ -1,6 +1,6 @@
 package rig
 
-import "github.com/conclavehq/conclave/test/launch"
+import "github.com/conclavehq/conclave/test/rig/launch"
 
 // Program is a command that is built for the tests.
 type Program = launch.Program

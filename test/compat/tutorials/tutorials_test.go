@@ -10,7 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/compat/transcript"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // nodes is how many addresses a tutorial may use: $CLIENT1 and $PEER1 for the first

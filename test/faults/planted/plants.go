@@ -292,22 +292,22 @@ var All = []Plant{
 	{
 		Name: "mutant_76", Bug: "closing a client turns a canceled wait into a hold",
 		Fault: "F01", Workloads: "Shutdowns", Checker: "grant: a zero token; a panic",
-		Package: "./test/holds", Test: "TestEmptyResponseGrantsNothing",
+		Package: "./test/released/holds", Test: "TestEmptyResponseGrantsNothing",
 	},
 	{
 		Name: "mutant_77", Bug: "a disconnected waiter believes in a grant that was broken",
 		Fault: "F01", Workloads: "Breaks", Checker: "grant: held for a TTL after the break",
-		Package: "./test/holds", Test: "TestRetryDoesNotReviveABrokenGrant",
+		Package: "./test/released/holds", Test: "TestRetryDoesNotReviveABrokenGrant",
 	},
 	{
 		Name: "mutant_78", Bug: "a holder with a write-only role misses a break",
 		Fault: "F01", Permissions: true, Workloads: "Breaks", Checker: "grant: held for a TTL after the break",
-		Package: "./test/holds", Test: "TestRenewalReportsABreak",
+		Package: "./test/released/holds", Test: "TestRenewalReportsABreak",
 	},
 	{
 		Name: "mutant_79", Bug: "native streams never open on the etcd port",
 		Fault: "F01", Permissions: true, Workloads: "Breaks, Watches", Checker: "grant: held for a TTL after the break; no progress",
-		Package: "./test/rights", Test: "TestNativeAPIOnEveryPort",
+		Package: "./test/e2e/rights", Test: "TestNativeAPIOnEveryPort",
 	},
 	{
 		Name: "mutant_80", Bug: "a dropped batch is proposed again behind later ones",
@@ -347,12 +347,12 @@ var All = []Plant{
 	{
 		Name: "mutant_87", Bug: "a grant that is withheld after a revocation stays held",
 		Fault: "F11", Permissions: true, Workloads: "Workers", Checker: "a waiter is not served",
-		Package: "./test/rights", Test: "TestDeniedWaitHoldsNothing",
+		Package: "./test/e2e/rights", Test: "TestDeniedWaitHoldsNothing",
 	},
 	{
 		Name: "mutant_88", Bug: "a failed downgrade takes effect",
 		Fault: "F11", Workloads: "Workers", Checker: "grant: two holders",
-		Package: "./test/conformance", Test: "TestProduction",
+		Package: "./test/clients/conformance", Test: "TestProduction",
 	},
 	{
 		Name: "mutant_89", Bug: "a learner applies what its sole voter has not stored",
@@ -417,7 +417,7 @@ var All = []Plant{
 	{
 		Name: "mutant_101", Bug: "one closed presence stream disconnects a session",
 		Fault: "F01", Workloads: "Workers", Checker: "two holders; an early end of a session",
-		Package: "./test/holds", Test: "TestSessionEndsWithItsSecondStream",
+		Package: "./test/released/holds", Test: "TestSessionEndsWithItsSecondStream",
 	},
 	{
 		Name: "mutant_102", Bug: "the server waits for half of the grace period",

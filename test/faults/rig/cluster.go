@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // Ports that each node has on its address.

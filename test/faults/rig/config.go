@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/conclavehq/conclave/test/faults/rig/link"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // Config of a Cluster.

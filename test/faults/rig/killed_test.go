@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // harnessDir is the variable that makes the test binary a harness to be killed.

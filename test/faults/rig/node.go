@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/conclavehq/conclave/test/launch"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // patience bounds what a node of a loaded machine may take to start or to end.

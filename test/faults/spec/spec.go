@@ -11,7 +11,7 @@ import (
 
 	"github.com/conclavehq/conclave/test/faults/fault"
 	"github.com/conclavehq/conclave/test/faults/history"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // Spec is a run, as its YAML file says it. Zero fields have the defaults below.

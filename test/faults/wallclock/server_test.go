@@ -10,7 +10,7 @@ import (
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // The wall clock of a node jumps by hours while it serves. A lease that nobody

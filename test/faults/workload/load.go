@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/test/faults/history"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // Config says what to load, and how.

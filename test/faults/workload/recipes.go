@@ -5,7 +5,7 @@ import (
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // recipe presents one kind of hold in the same way as all others.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/conclavehq/conclave/test/faults/history"
-	"github.com/conclavehq/conclave/test/profile"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 var (

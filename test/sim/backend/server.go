@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/restart"
 	"github.com/conclavehq/conclave/node"
@@ -45,7 +46,7 @@ func serve(ctx context.Context, args, env []string, stderr io.Writer) error {
 		return err
 	}
 	standardLog = new(node.StandardLog(logger))
-	return restart.AfterDamage(ctx, logger, func() error { return runNode(ctx, node.Options{Settings: settings, Log: logger}) })
+	return restart.AfterDamage[*cluster.DamageError](ctx, logger, func() error { return runNode(ctx, node.Options{Settings: settings, Log: logger}) })
 }
 
 func runNode(ctx context.Context, opts node.Options) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/founders"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/etcddata"
-	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 )
 
 // restoredSource describes a snapshot, without the members.

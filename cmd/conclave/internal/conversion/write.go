@@ -10,8 +10,8 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/archive"
-	"github.com/conclavehq/conclave/internal/boltfile"
-	"github.com/conclavehq/conclave/internal/etcdauth"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
+	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

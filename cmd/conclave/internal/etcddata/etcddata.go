@@ -16,7 +16,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 )
 
 // Options configure how a directory is read.

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/internal/boltfile"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 )
 
 func TestMain(m *testing.M) {

@@ -72,7 +72,7 @@ func addRun(cmd *cobra.Command, defaults config.Server) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return withExitCode(&settings, restart.AfterDamage(cmd.Context(), logger, func() error {
+		return withExitCode(&settings, restart.AfterDamage[*cluster.DamageError](cmd.Context(), logger, func() error {
 			return run(cmd.Context(), node.Options{Settings: settings, Debug: profiles.Handler(), Convert: conversion.Directory, Log: logger}, nil)
 		}))
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testtier"
-	"github.com/conclavehq/conclave/test/launch"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // systemd is notified of readiness, liveness and shutdown.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/etcdauth"
+	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/conclavehq/conclave/internal/etcdauth"
-	"github.com/conclavehq/conclave/internal/etcdsource"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdsource"
+	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/internal/migrate"
 )
 
 const snapshotRestoreHelp = `Restore a snapshot into an unused namespace of a running cluster, creating the namespace

@@ -15,8 +15,8 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
 	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/internal/boltfile"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 	"github.com/conclavehq/conclave/node"
 )
 

@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	"github.com/conclavehq/conclave/internal/archive"
-	"github.com/conclavehq/conclave/internal/boltfile"
-	"github.com/conclavehq/conclave/internal/etcdauth"
-	"github.com/conclavehq/conclave/internal/migrate"
+	"github.com/conclavehq/conclave/internal/etcd/boltfile"
+	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	"github.com/conclavehq/conclave/internal/version"
 	conclave "github.com/conclavehq/conclave/sdk"
 )

@@ -18,11 +18,11 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/internal/backup"
+	states "github.com/conclavehq/conclave/internal/snapshot"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
-	states "github.com/conclavehq/conclave/statemachine/snapshot"
 )
 
 func must(t *testing.T, err error) {

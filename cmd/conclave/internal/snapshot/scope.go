@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/etcdauth"
+	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

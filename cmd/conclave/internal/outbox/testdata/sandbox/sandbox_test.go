@@ -1,4 +1,4 @@
-// Package sandbox is an application's test. test/database, which does not link the server, runs it with a database.
+// Package sandbox is an application's test. test/clients/database, which does not link the server, runs it with a database.
 package sandbox
 
 import (

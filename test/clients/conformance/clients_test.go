@@ -1,0 +1,163 @@
+package conformance
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/conclavehq/conclave/test/rig/launch"
+)
+
+const goDriver launch.Program = "github.com/conclavehq/conclave/test/clients/conformance/godriver"
+
+// client is a library with its driver.
+type client struct {
+	name string
+	// dir has the source. build and run are commands in it; the Go client and the CLI have neither.
+	dir        string
+	build, run []string
+	// extra has the cases of optionalCases that apply to it.
+	extra []string
+	// partitions is set if it has partition groups. With unreachable, some forms of code get no signal:
+	// a decorated function has no hold to check, and a task that enters a block may not be the one that runs it.
+	partitions, unreachable bool
+
+	built sync.Once
+	err   error
+}
+
+// inBackground are the cases for clients that retry a registration. A Go program does that itself.
+var inBackground = []string{"RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections"}
+
+var clients = []*client{
+	{name: "go", dir: "../../../sdk", extra: []string{"UnknownDowngrade", "Presence/Killed/partitions"}, partitions: true},
+	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: append([]string{"Fork", "Presence/Fork", "Presence/ForkedChildOutlives"}, inBackground...), unreachable: true},
+	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: inBackground, unreachable: true},
+	{
+		name: "typescript", dir: "../../../clients/typescript", extra: inBackground,
+		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},
+	},
+}
+
+// command returns a new process of a driver.
+type command func() *exec.Cmd
+
+func commandIn(dir string, words ...string) command {
+	return func() *exec.Cmd {
+		cmd := exec.Command(words[0], words[1:]...)
+		cmd.Dir = dir
+		return cmd
+	}
+}
+
+func run(cmd *exec.Cmd) error {
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%q: %w\n%s", cmd.Args, err, out)
+	}
+	return nil
+}
+
+// driver builds the client's driver. Outside CI, it skips the test if a tool is missing.
+func (c *client) driver(t *testing.T) command {
+	t.Helper()
+	if c == wrapper {
+		return wrapperDriver(t, launch.Conclave.Path(t))
+	}
+	if c.run == nil {
+		return commandIn(".", goDriver.Path(t))
+	}
+	_, err := exec.LookPath(c.run[0])
+	if err == nil && c.build != nil {
+		_, err = os.Stat(filepath.Join(c.dir, "node_modules"))
+	}
+	if err != nil && os.Getenv("CI") == "" {
+		t.Skipf("run make test-clients: %v", err)
+	}
+	if c.build != nil {
+		c.built.Do(func() { c.err = run(commandIn(c.dir, c.build...)()) })
+	}
+	must(t, c.err)
+	return commandIn(c.dir, c.run...)
+}
+
+// mutant is a client without one rule.
+type mutant struct {
+	// Rule names what is removed, and Case the case that must fail.
+	Rule, Case string
+	// Each text in Find occurs once in File, and becomes the one in Replace.
+	File          string
+	Find, Replace []string
+}
+
+// mutated builds the driver of a mutant.
+func (c *client) mutated(t *testing.T, m mutant) command {
+	t.Helper()
+	c.driver(t)
+	original, err := filepath.Abs(c.dir)
+	must(t, err)
+	source, err := os.ReadFile(filepath.Join(original, m.File))
+	must(t, err)
+	text, dir := string(source), t.TempDir()
+	for i, find := range m.Find {
+		if n := strings.Count(text, find); n != 1 {
+			t.Fatalf("%s has %q %d times; update the mutant", m.File, find, n)
+		}
+		text = strings.Replace(text, find, m.Replace[i], 1)
+	}
+	if c.run == nil {
+		file, overlay, binary := filepath.Join(dir, "mutant.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "driver")
+		replace, err := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(original, m.File): file}})
+		must(t, errors.Join(err, os.WriteFile(file, []byte(text), 0o600), os.WriteFile(overlay, replace, 0o600)))
+		build := func(program launch.Program) {
+			must(t, run(launch.Go(".", "build", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, string(program))))
+		}
+		if c == wrapper {
+			build(launch.Conclave)
+			return wrapperDriver(t, binary)
+		}
+		build(goDriver)
+		return commandIn(".", binary)
+	}
+	must(t, copySource(original, dir))
+	must(t, os.WriteFile(filepath.Join(dir, m.File), []byte(text), 0o600))
+	if c.build != nil {
+		must(t, run(commandIn(dir, c.build...)()))
+	}
+	return commandIn(dir, c.run...)
+}
+
+// copySource copies a directory without its caches, and links its node_modules.
+func copySource(from, to string) error {
+	return fs.WalkDir(os.DirFS(from), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch target := filepath.Join(to, name); {
+		case err != nil || name == ".":
+			return err
+		case entry.IsDir() && entry.Name() == "node_modules":
+			if err := os.Symlink(filepath.Join(from, name), target); err != nil {
+				return err
+			}
+			return fs.SkipDir
+		case entry.IsDir() && strings.HasPrefix(entry.Name(), "."):
+			return fs.SkipDir
+		case entry.IsDir():
+			return os.Mkdir(target, 0o700)
+		default:
+			data, err := os.ReadFile(filepath.Join(from, name))
+			return errors.Join(err, os.WriteFile(target, data, 0o600))
+		}
+	})
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,71 @@
+package conformance
+
+import (
+	"crypto/tls"
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/internal/oidc/oidctest"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
+)
+
+// cluster is three nodes, and how to reach them.
+type cluster struct {
+	urls []string
+	// options are root's, and env has the credentials of a driver.
+	options        []conclave.Option
+	env            []string
+	server, client *tls.Config
+	// issuer signs ID tokens for idSubject, whose user has the role of a driver.
+	issuer *oidctest.Issuer
+}
+
+func openCluster(t *testing.T) *cluster {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	c, peerURLs := &cluster{urls: launch.URLs(3)}, launch.URLs(3)
+	var peers []string
+	for i, url := range peerURLs {
+		peers = append(peers, fmt.Sprintf("n%d=%s", i, url))
+	}
+	var nodes []*launch.Process
+	for i, url := range c.urls {
+		p, err := launch.Start(exec.Command(launch.Conclave.Path(t), "server", "--name", fmt.Sprint("n", i), "--data-dir", t.TempDir(),
+			"--listen-client-urls", url, "--listen-etcd-urls", "", "--listen-peer-urls", peerURLs[i], "--initial-cluster", strings.Join(peers, ",")))
+		must(t, err)
+		t.Cleanup(p.Kill)
+		nodes = append(nodes, p)
+	}
+	for _, p := range nodes {
+		must(t, p.WaitReady())
+	}
+	return c
+}
+
+// productionCluster gives drivers the smallest role for what they do, and endpoints on both ports.
+func productionCluster(t *testing.T) (*cluster, *profile.Cluster) {
+	issuer := oidctest.Start(t)
+	p := profile.ForTest(t, profile.Config{Flags: []string{"--auth-issuers", issuer.Setting()}})
+	user, err := p.User(t.Context(), profile.ReadKeys, profile.WriteKeys, profile.Lock, profile.ReadMutexes, profile.Campaign,
+		profile.ReadElections, profile.Work, profile.Count, profile.Register, profile.ReadServices, profile.JoinPartitions, profile.ReadPartitions)
+	must(t, err)
+	must(t, p.Root.AddUser(t.Context(), "test:"+idSubject, "", user.Name))
+	c := &cluster{issuer: issuer, urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), env: p.Env(user), client: p.TLS()}
+	c.urls[0] = p.Nodes[0].URL(profile.EtcdPort)
+	c.server, err = p.ProxyTLS()
+	must(t, err)
+	return c, p
+}
+
+func (c *cluster) dial(t *testing.T, namespace string) *conclave.Client {
+	t.Helper()
+	root, err := conclave.Dial(t.Context(), c.urls, append([]conclave.Option{conclave.WithNamespace(namespace)}, c.options...)...)
+	must(t, err)
+	t.Cleanup(func() { _ = root.Close() }) // its sessions end with the cluster
+	return root
+}

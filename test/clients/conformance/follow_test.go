@@ -1,0 +1,58 @@
+package conformance
+
+import (
+	"time"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
+)
+
+// followCases are about producers that follow a job, and about steps that enqueue the next one.
+var followCases = map[string]func(*rig){
+	// Promise Q21: the job ends while the producer is cut off, and another one takes its deduplication ID.
+	"WaitKeepsItsJob": func(r *rig) {
+		queue := r.root.Queue("q")
+		id, err := queue.Enqueue(r.brief(), nil, conclave.WithDedup("d"))
+		r.must(err)
+		waiter := r.start("follow", fields{"name": "q", "key": "d"})
+		r.until("a request that waits", func() bool { return len(r.Calls("WaitJob")) >= 2 })
+		sent := len(r.Calls("WaitJob"))
+		r.elapse(300 * time.Millisecond)
+		r.require(len(r.Calls("WaitJob")) <= sent+1, "the client polls")
+		r.Freeze()
+		jobs, err := r.rival().Worker("q").TryClaim(r.brief(), 1)
+		r.must(err)
+		r.must(jobs[0].Ack(r.brief()))
+		r.enqueue(conclave.WithDedup("d"))
+		r.Reset()
+		end := waiter.ok()
+		r.require(end.Job == int64(id) && end.Outcome == "done", "job %d is %q, want job %d to be done", end.Job, end.Outcome, id)
+	},
+	"JobWaitLeavesASilentNode": func(r *rig) {
+		id := r.enqueue(conclave.WithDedup("d"))
+		waiter := r.start("follow", fields{"name": "q", "key": "d"})
+		r.until("a request that waits", func() bool { return len(r.Calls("WaitJob")) >= 2 })
+		calls := r.Calls("WaitJob")
+		r.Freeze(calls[len(calls)-1].Node)
+		jobs, err := r.rival().Worker("q").TryClaim(r.brief(), 1)
+		r.must(err)
+		r.must(jobs[0].Ack(r.brief()))
+		end := waiter.ok()
+		r.require(end.Outcome == "done", "job %d is %q, want it to be done", id, end.Outcome)
+	},
+	"AckInATransaction": func(r *rig) {
+		id, worker := r.enqueue(), r.work(1)
+		worker.event("job")
+		r.Once("Txn", func(c *proxy.Call) {
+			c.Fetch()
+			c.Abort()
+		})
+		r.do("step", fields{"of": worker, "job": id, "name": "q"})
+		r.do("finish", fields{"of": worker, "job": id, "value": "a failure after the commit"})
+		worker.event("job")
+		stats, err := r.root.Queue("q").Stats(r.brief())
+		r.must(err)
+		r.require(stats.Enqueued == 2 && stats.Acked == 1, "%d jobs were enqueued and %d acked", stats.Enqueued, stats.Acked)
+		r.require(len(r.Calls("AckJob"))+len(r.Calls("NackJob")) == 0, "the client reported a second outcome")
+	},
+}

@@ -1,0 +1,168 @@
+package conformance
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/test/rig/launch"
+)
+
+// clientsReleases has the releases with Python and TypeScript clients, 0.3.0 and 0.4.0. The values are a name
+// in each language that the release lacks.
+var clientsReleases = map[string]struct{ python, typeScript string }{
+	"c0d23033": {"conclave.Hold.namespace", `"namespace"`},
+	"0a7823b5": {"exit_on_loss", `"exitOnLoss"`},
+}
+
+// releasedSource returns a copy of what the release's packages are built from. It uses the checkout's
+// node_modules.
+func releasedSource(t *testing.T, commit string) string {
+	source, root := launch.Source(t, commit), t.TempDir()
+	for _, dir := range []string{"clients", "proto"} {
+		must(t, os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join(source, dir))))
+	}
+	const modules = "clients/typescript/node_modules"
+	must(t, os.Symlink(absolute(t, filepath.Join(checkout, modules)), filepath.Join(root, modules)))
+	return root
+}
+
+// The release's examples run against the current server with the released packages and with the
+// current ones, which have all of the released public names.
+func TestReleasedClients(t *testing.T) {
+	for commit := range clientsReleases {
+		t.Run(commit, func(t *testing.T) { testReleasedClients(t, commit) })
+	}
+}
+
+func testReleasedClients(t *testing.T, commit string) {
+	release := releasedSource(t, commit)
+	c, _ := productionCluster(t)
+	for name, language := range map[string]struct {
+		install           func(t *testing.T, source, examples string) installation
+		incompatibilities func(t *testing.T, old, current installation) string
+		// added is a name that the release lacks.
+		added string
+	}{
+		"python":     {installWheel, pythonIncompatibilities, clientsReleases[commit].python},
+		"typescript": {installNPM, typeScriptIncompatibilities, clientsReleases[commit].typeScript},
+	} {
+		t.Run(name, func(t *testing.T) {
+			old, current := language.install(t, release, release), language.install(t, checkout, release)
+			t.Run("released package", func(t *testing.T) { runExamples(t, c, old) })
+			t.Run("current package", func(t *testing.T) { runExamples(t, c, current) })
+			t.Run("flow control and limits", func(t *testing.T) {
+				like := clients[slices.IndexFunc(clients, func(c *client) bool { return c.name == name })]
+				released := &client{dir: filepath.Join(release, "clients", name), build: like.build, run: like.run}
+				for _, name := range []string{"WorkerObeysFlowControl", "NewWorkerOverQuota", "FailureOverQuota"} {
+					r := newRig(t, c, newNamespace(t, c), released, released.driver(t))
+					if failure := r.play(cases[name]); failure != "" {
+						t.Errorf("%s: %s\n%s", name, failure, r.report())
+					}
+				}
+			})
+			t.Run("public names", func(t *testing.T) {
+				if found := language.incompatibilities(t, old, current); found != "" {
+					t.Errorf("programs for release %s would break:\n%s", commit, found)
+				}
+				if found := language.incompatibilities(t, current, old); !strings.Contains(found, language.added) {
+					t.Errorf("the check misses that the release lacks %s:\n%s", language.added, found)
+				}
+			})
+		})
+	}
+}
+
+func pythonIncompatibilities(t *testing.T, old, current installation) string {
+	out, err := exec.Command("python3", "-B", "testdata/compatible.py", filepath.Join(old.dir, "site"), filepath.Join(current.dir, "site")).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return string(out)
+}
+
+var (
+	// hidden matches the members that make a class incompatible with any other declaration of it.
+	hidden = regexp.MustCompile(`(?m)^ +(#private|private |protected ).*$`)
+	// provided matches the types of values that a program gets from the package and may pass back: holds
+	// and sessions in options, and reasons, which are an open set.
+	provided    = regexp.MustCompile(`(\?: (?:readonly )?)(Hold|Session)\b|(: )(Reason)\b`)
+	exportList  = regexp.MustCompile(`export (type )?\{([^}]*)\} from "\./(.*)\.js"`)
+	declaration = `(?m)^export (?:declare )?(?:abstract )?(class|interface|type|function|const) %s\b(<)?`
+)
+
+// copyDeclarations copies the declarations of an installed package, without the hidden members. The
+// provided types become those of the sibling directory "current".
+func copyDeclarations(t *testing.T, from installation, to string) {
+	dist := os.DirFS(filepath.Join(from.dir, "node_modules/@conclavehq/client/dist"))
+	must(t, fs.WalkDir(dist, ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, ".d.ts") {
+			return err
+		}
+		text, err := fs.ReadFile(dist, name)
+		must(t, err)
+		must(t, os.MkdirAll(filepath.Dir(filepath.Join(to, name)), 0o700))
+		current := strings.Repeat("../", strings.Count(name, "/")+1) + "current/index.js"
+		text = provided.ReplaceAll(text, []byte(`${1}${3}import("`+current+`").${2}${4}`))
+		return os.WriteFile(filepath.Join(to, name), hidden.ReplaceAll(text, nil), 0o600)
+	}))
+}
+
+// typeScriptAssertions returns a program that compiles if ./current can replace the declarations in dir.
+func typeScriptAssertions(t *testing.T, dir string) string {
+	read := func(module string) string {
+		text, err := os.ReadFile(filepath.Join(dir, module+".d.ts"))
+		must(t, err)
+		return string(text)
+	}
+	var program strings.Builder
+	program.WriteString(`import type * as Old from "./old/index.js";
+import type * as Current from "./current/index.js";
+declare function assignable<To, From extends To>(): void;
+`)
+	for _, list := range exportList.FindAllStringSubmatch(read("index"), -1) {
+		for name := range strings.SplitSeq(list[2], ",") {
+			name, typeOnly := strings.CutPrefix(strings.TrimSpace(name), "type ")
+			if name == "" {
+				continue
+			}
+			found := regexp.MustCompile(fmt.Sprintf(declaration, name)).FindStringSubmatch(read(list[3]))
+			if found == nil {
+				t.Fatalf("%s.d.ts does not declare %s", list[3], name)
+			}
+			if !typeOnly && list[1] == "" {
+				fmt.Fprintf(&program, "assignable<typeof Old.%s, typeof Current.%[1]s>();\n", name)
+			}
+			if found[1] == "function" || found[1] == "const" {
+				continue
+			}
+			if found[2] != "" {
+				name += "<any>"
+			}
+			fmt.Fprintf(&program, "assignable<keyof Current.%s, keyof Old.%[1]s>();\n", name)
+			if found[1] == "type" || strings.Contains(name, "Options") { // applications make these
+				fmt.Fprintf(&program, "assignable<Current.%s, Old.%[1]s>();\n", name)
+			} else {
+				fmt.Fprintf(&program, "assignable<Old.%s, Current.%[1]s>();\n", name)
+			}
+		}
+	}
+	return program.String()
+}
+
+func typeScriptIncompatibilities(t *testing.T, old, current installation) string {
+	dir := filepath.Join(current.dir, "compatible") // its parent has the package's dependencies
+	copyDeclarations(t, old, filepath.Join(dir, "old"))
+	copyDeclarations(t, current, filepath.Join(dir, "current"))
+	must(t, os.WriteFile(filepath.Join(dir, "check.ts"), []byte(typeScriptAssertions(t, filepath.Join(dir, "old"))), 0o600))
+	if err := compile(t, dir, "--noEmit", "--skipLibCheck", "check.ts"); err != nil {
+		return err.Error()
+	}
+	return ""
+}

@@ -1,0 +1,110 @@
+// The transactions of Drizzle and Prisma keep their meaning, and a use without a fence fails.
+// Each test has a new sandbox, and all use the same lock name in one database.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { after, test } from "node:test";
+import { SqlFence, SqlOutbox, StaleFenceError } from "../../../../clients/typescript/build/database/src/index.js";
+import { TestServer } from "../../../../clients/typescript/build/database/src/testing.js";
+
+const style = process.argv[2];
+const { orm } = await import(`./${style}.js`);
+const [dialect] = process.env.DATABASE_URL.split(":");
+const [fence, outbox] = [new SqlFence(orm.db, dialect), new SqlOutbox(dialect)];
+const server = await TestServer.start();
+after(() => Promise.all([server.close(), orm.close()]));
+
+const pay = async (tx) => orm.write(tx, (await orm.read(tx)) + 10);
+const fenced = (hold, callback) => fence.transaction(hold, callback, orm.options);
+
+function scenario(name, balance, body) {
+  test(name, async (t) => {
+    const sandbox = await server.sandbox();
+    t.after(() => sandbox.close());
+    await orm.write(orm.db, 0);
+    await body(await sandbox.client.lock("account/1", { ttlMs: 120_000 }), sandbox);
+    assert.equal(await orm.read(orm.db), balance);
+  });
+}
+
+scenario("two steps", 10, async (hold) => {
+  const checked = () => orm.transaction((tx) => fence.check(tx, hold).then(() => pay(tx)));
+  await assert.rejects(checked, /call `advance`/);
+  await fence.advance(hold);
+  await checked();
+});
+
+scenario("several holds, and deleted rows", 10, async (hold, sandbox) => {
+  const other = await sandbox.client.lock("account/2", { ttlMs: 120_000 });
+  await fenced([hold, other], pay);
+  await orm.execute(orm.db, "DELETE FROM conclave_fence");
+  const lose = () => Promise.all([once(other.signal, "abort"), sandbox.breakLock(other.name)]);
+  await assert.rejects(
+    fenced([hold, other], (tx) => pay(tx).then(lose)),
+    StaleFenceError,
+  );
+});
+
+scenario("rejected uses", 0, async (hold) => {
+  await assert.rejects(outbox.add(orm.db, "receipts", 1), /not a transaction/);
+  await assert.rejects(fence.check(orm.db, hold), /not a transaction/);
+  await assert.rejects(fenced([], pay), /1 to 64/);
+  await assert.rejects(
+    fenced(hold, (tx) => new SqlFence(tx, dialect)),
+    /pass the database/,
+  );
+  await assert.rejects(
+    fenced(hold, (tx) => pay(tx).then(() => orm.execute(tx, "ROLLBACK"))),
+    /inside its/,
+  );
+  const [late] = await fenced(hold, (tx) => [tx]);
+  await assert.rejects(pay(late), /has ended|closed/);
+});
+
+if (style === "drizzle") {
+  const { account, connect } = await import("./drizzle.js");
+  scenario("a late prepared statement, and a single connection", 0, async (hold) => {
+    const late = await fenced(hold, (tx) => tx.update(account).set({ balance: 1 }).prepare());
+    await assert.rejects(async () => late.execute(), /has ended/);
+    const single = await connect();
+    await assert.rejects(new SqlFence(single, dialect).transaction(hold, pay), /needs a pool/);
+    single.$client.release();
+  });
+
+  scenario("savepoints, and db instead of tx", 10, (hold) =>
+    fenced(hold, async (tx) => {
+      await assert.rejects(pay(orm.db), /`db` is not fenced/);
+      await assert.rejects(orm.transaction(pay), /`db` is not fenced/);
+      await assert.rejects(
+        tx.transaction((inner) => pay(inner).then(() => inner.rollback())),
+        /Rollback/,
+      );
+      await tx.transaction(pay);
+      await Promise.all([1, 2, 3].map((n) => outbox.add(tx, "receipts", n)));
+    }),
+  );
+}
+
+scenario("the limits are those of the server", 0, (hold, sandbox) =>
+  fenced(hold, async (tx) => {
+    const [queue, day] = [sandbox.client.queue("receipts"), 86_400_000];
+    for (const [name, valid, invalid] of [
+      ...["group", "lane", "dedupId"].map((name) => [name, "é".repeat(128), "é".repeat(129)]),
+      ...["delayMs", "retainMs", "jobTimeoutMs"].map((name) => [name, 366 * day, 366 * day + 1]),
+      ["group", "a b", "a\nb"],
+      ["jobTimeoutMs", 100, 99],
+      ["priority", -1000, 1001],
+      ["maxAttempts", 2 ** 20, 2 ** 20 + 1],
+      ["backoff", { initialMs: day }, { initialMs: day + 1 }],
+      ["backoff", { maxMs: day }, { maxMs: day + 1 }],
+      ["headers", { k: "v".repeat(4095) }, { k: "v".repeat(4096) }],
+      ["headers", { k: "\n\t" }, { k: "\r" }],
+      ["headers", { ...Array(64).fill("") }, { ...Array(65).fill("") }],
+    ]) {
+      await queue.enqueue(1, { [name]: valid });
+      await outbox.add(tx, "receipts", 1, { [name]: valid });
+      await assert.rejects(queue.enqueue(1, { [name]: invalid }));
+      await assert.rejects(outbox.add(tx, "receipts", 1, { [name]: invalid }), new RegExp(name));
+    }
+  }),
+);

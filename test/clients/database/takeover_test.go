@@ -1,0 +1,69 @@
+package database
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/sessions"
+	"github.com/conclavehq/conclave/sdk/sqlfence"
+	"github.com/conclavehq/conclave/test/rig/profile"
+)
+
+// shortIdle is an idle timeout that a test waits for.
+const shortIdle = 3 * time.Second
+
+// A running statement is not idle, so only the successor can end it. Each client succeeds another one.
+func TestBusyHolder(t *testing.T) {
+	for _, drivers := range [][]driver{mainDrivers[:3], mainDrivers[3:], mysqlDrivers[:3]} {
+		for i, d := range drivers {
+			t.Run(d.String()+" "+d.server.name, func(t *testing.T) {
+				t.Parallel()
+				s := &scene{T: t, cluster: sharedCluster(t), db: newSchema(t, d.server), name: unique()}
+				former := startWorker(t, s.cluster, drivers[(i+1)%len(drivers)])
+				for _, r := range []request{former.opening(s.db), lock(s.name, longTTL), begin, add} {
+					former.do(t, r)
+				}
+				former.send(t, statement(pick(d.server, "SELECT pg_sleep(600)", "SELECT SLEEP(600)")))
+				s.breakLock()
+				s.w = startWorker(t, s.cluster, d)
+				s.reopen(func(r *request) { r.Idle = shortIdle.Milliseconds() })
+				s.do(statement(pick(d.server, "SET statement_timeout = '3s'", "SET innodb_lock_wait_timeout = 77")))
+				s.lock()
+				s.do(begin, add, commit, unlock)
+				s.wantCounter(1)
+				if got := s.do(statement(pick(d.server, "SHOW lock_timeout", "SELECT @@innodb_lock_wait_timeout"))); got != pick(d.server, "0", "77") {
+					t.Errorf("the connection has kept the lock timeout %s", got)
+				}
+
+				// A lower token ends no transaction.
+				must(t, s.advanceTo(1<<52))
+				later := s.checked()
+				s.lock()
+				s.try(begin).fails(t, "origin")
+				must(t, later.Commit())
+			})
+		}
+	}
+}
+
+// The servers of conclavetest all have the origin "default", and each begins with low tokens.
+func TestRowOfAnEarlierTest(t *testing.T) {
+	t.Parallel()
+	cluster, err := profile.Start(profile.Config{Binary: conclaveBinary(t)})
+	must(t, err)
+	defer func() { must(t, cluster.Close()) }()
+	id, _, err := cluster.Root.Members(t.Context())
+	must(t, err)
+	sessions.MarkTemporary(id)
+	session, err := cluster.Root.NewSession(t.Context())
+	must(t, err)
+	for _, server := range servers {
+		s := &scene{T: t, db: newSchema(t, server), name: fmt.Sprint("lock/", server.name)}
+		must(t, s.advanceTo(1<<52))
+		hold, err := session.Mutex(s.name).Lock(t.Context())
+		must(t, err)
+		must(t, sqlfence.New(s.db.DB, sqlfence.Dialect(server.dialect)).Advance(t.Context(), hold))
+		s.wantRow(s.id(), "default", int64(hold.Token()))
+	}
+}

@@ -1,0 +1,73 @@
+package runbooks
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/manual"
+	"github.com/conclavehq/conclave/test/rig/site"
+)
+
+// deployment is the cluster of docs/production.md.
+type deployment struct {
+	*site.Site
+	t *testing.T
+}
+
+// deploy starts the cluster. settings are further lines for the configuration in the page's script.
+func deploy(t *testing.T, settings ...string) *deployment {
+	s := &deployment{site.New(t, launch.Conclave.Path(t)), t}
+	start, _ := s.Configure()
+	for _, line := range settings {
+		s.editSettings("/^auth-required/a " + line)
+	}
+	s.Workstation.Run(start)
+	return s
+}
+
+// deployRelease starts it with the last release, which has no auth-required.
+func deployRelease(t *testing.T) *deployment {
+	releases := launch.Releases()
+	s := &deployment{site.New(t, launch.Release(t, releases[len(releases)-1])), t}
+	start, _ := s.Configure()
+	s.editSettings("/^auth-required/d")
+	s.Workstation.Run(start + "conclave user add root --no-password; conclave auth enable")
+	return s
+}
+
+func (s *deployment) editSettings(sed string) {
+	s.Workstation.Run("sed -i '" + sed + "' node.sh; for n in n1 n2 n3; do bash node.sh $n new; done")
+}
+
+// everywhere executes commands on the three members. Those for n1 get the name of each.
+func (s *deployment) everywhere(commands string) {
+	s.t.Helper()
+	for _, h := range s.Nodes {
+		h.Run(strings.ReplaceAll(commands, "--name n1", "--name "+h.Name))
+	}
+}
+
+func TestFromNothingToARestoredBackup(t *testing.T) {
+	s := &deployment{site.New(t, launch.Conclave.Path(t)), t}
+	s.Deploy()
+	s.wantClosed()
+	s.Workstation.Run("cp " + manual.Root(t) + "/deploy/monitoring/alerts.yaml .")
+	s.Follow("Set up alerts", 2)
+	renewal := manual.Blocks(t, "maintenance.md", "Renew the certificates", 3)
+	for i, step := range renewal {
+		s.Workstation.Run(step)
+		if out, err := s.Workstation.Try(renewal[(i+2)%3]); err == nil {
+			t.Fatalf("after step %d, a step was accepted out of order:\n%s", i+1, out)
+		}
+	}
+
+	// A truncated backup stops no node.
+	s.Workstation.Run("mv latest.age whole.age; head -c -9 whole.age >latest.age")
+	if out, err := s.Workstation.Try(s.Blocks("Restore the backup", 2)[0]); err == nil {
+		t.Fatalf("a truncated backup was restored:\n%s", out)
+	}
+	s.Workstation.Run("mv whole.age latest.age; conclave endpoint health; conclave -n app queue purge mail")
+	s.Follow("Restore the backup", 2)
+	s.wantClosed()
+}

@@ -1,0 +1,274 @@
+package monitoring
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/oidc/oidctest"
+	"github.com/conclavehq/conclave/internal/pause"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/statemachine/store"
+	"github.com/conclavehq/conclave/test/faults/wallclock"
+	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
+)
+
+func TestAlertsAreTested(t *testing.T) {
+	shipped := submatches(`alert: (\w+)`, readFile(t, alertsFile))
+	tested := submatches(`p\.fires\("(\w+)"`, readFile(t, "alerts_cluster_test.go")+readFile(t, "alerts_recipes_test.go"))
+	if !slices.Equal(slices.Sorted(slices.Values(tested)), slices.Sorted(slices.Values(shipped))) {
+		t.Errorf("the tests fire the alerts %v, want %v", tested, shipped)
+	}
+}
+
+// Leaders move, a quorum is lost, and a forced recovery leaves two clusters.
+func TestOutageAlerts(t *testing.T) {
+	t.Parallel()
+	c, ctx := profile.ForTest(t, profile.Config{}), t.Context()
+	p := startPrometheus(t, c)
+	for i := range 9 {
+		must(t, c.Root.MoveLeader(ctx, c.Nodes[i%len(c.Nodes)].Name, 0))
+	}
+	p.fires("ConclaveFrequentElections")
+
+	// A schedule cannot catch up while a job from before its change is unfinished.
+	result(c.Root.Schedule("often").Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "a"}))(t)
+	serial := c.Root.Schedule("serial")
+	result(serial.Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "b", NoOverlap: true}))(t)
+	if _, err := serial.Run(ctx); err != nil && !errors.Is(err, conclave.ErrWrongState) { // it may have run by itself
+		t.Fatal(err)
+	}
+	result(serial.Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "b", NoOverlap: true, Missed: conclave.MissedAll}, conclave.Replace()))(t)
+	old, survivor := c.Nodes[:2], c.Nodes[2]
+	for _, n := range old {
+		n.Kill()
+	}
+	p.fires("ConclaveNodeDown")
+	p.fires("ConclaveNoLeader")
+
+	survivor.Flags = []string{"--force-new-cluster"}
+	must(t, survivor.Restart())
+	p.fires("ConclaveScheduleMissed", `name="often"`)
+	p.fires("ConclaveScheduleFailing", `name="serial"`)
+	for _, n := range old {
+		must(t, n.Start())
+	}
+	p.fires("ConclaveSplitBrain")
+	p.fires("ConclavePeerConflict")
+}
+
+// A node of three fails, and no other can take its replicas.
+func TestPlacementAlerts(t *testing.T) {
+	t.Parallel()
+	c := profile.ForTest(t, profile.Config{})
+	result(c.Root.SetPlacement(t.Context(), conclave.PlacementChange{Replicas: 3, RepairAfter: 5 * time.Second}))(t)
+	p := startPrometheus(t, c)
+	p.wantNoAlerts()
+	c.Nodes[2].Kill()
+	p.fires("ConclaveShardUnderReplicated", `shard="2"`)
+	p.fires("ConclaveShardMoveStuck", `shard="2"`)
+	wantWarnings(t, c, "do not respond: n3", "shard 2, 4 is blocked: node n3 does not respond")
+}
+
+// Four nodes are in three zones, and the one without replicas has no room for any.
+func TestCapacityAlerts(t *testing.T) {
+	t.Parallel()
+	c, ctx := profile.ForTest(t, profile.Config{Size: 4, NodeFlags: func(i int) []string { return []string{"--zone", "abcc"[i : i+1]} }}), t.Context()
+	result(c.Root.SetPlacement(ctx, conclave.PlacementChange{Replicas: 3, Balance: new(false)}))(t)
+	p := startPrometheus(t, c)
+	must(t, c.Root.DrainMember(ctx, "n1"))
+	p.fires("ConclaveNodeDrained", `member="n1"`)
+	p.fires("ConclaveZoneToleranceLost", `shard="2"`)
+	wantWarnings(t, c, "drained members: n1", `if zone "c" fails, these shards lose their quorum: 2, 4`)
+
+	c.Nodes[0].Flags = append(c.Nodes[0].Flags, "--quota-backend-bytes=1048576")
+	must(t, c.Nodes[0].Restart())
+	for i := range 3 {
+		result(c.Root.Put(ctx, fmt.Sprint(i), noise(900<<10)))(t)
+	}
+	p.await(`timestamp(up) > ` + fmt.Sprint(time.Now().Unix()+4)) // nodes report sizes that are up to 3 s old
+	must(t, c.Root.UndrainMember(ctx, "n1"))
+	p.fires("ConclaveNoRepairCapacity", `member="n2"`)
+	wantWarnings(t, c, "too little quota (--quota-backend-bytes) to absorb the loss")
+	if err := c.Root.MoveShard(ctx, 2, "n3", "n1"); !errors.Is(err, conclave.ErrWrongState) || !strings.Contains(err.Error(), "too little quota") {
+		t.Errorf("a move to a node without room: %v", err)
+	}
+
+	result(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 19)), MaxWrites: new(int64(1))}))(t)
+	p.fires("ConclaveNamespaceNearQuota", `ns="default"`)
+	p.fires("ConclaveNamespaceOverQuota", `ns="default"`)
+	wantWarnings(t, c, "over their size quota: default")
+	result(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(0))}))(t)
+	p.await("absent(conclave_namespace_max_bytes)")
+	for range 3 {
+		result(c.Root.Put(ctx, "k", "v"))(t)
+	}
+	wantWarnings(t, c, "over their write quota: default")
+	p.fires("ConclaveNamespaceThrottled", `ns="default"`)
+}
+
+// noise returns text that hardly compresses.
+func noise(size int) string {
+	var text strings.Builder
+	for text.Len() < size {
+		text.WriteString(rand.Text())
+	}
+	return text.String()
+}
+
+// wantWarnings waits until `conclave status` would print some warnings.
+func wantWarnings(t *testing.T, c *profile.Cluster, parts ...string) {
+	t.Helper()
+	for began := time.Now(); ; pause.For(t.Context(), 200*time.Millisecond) {
+		got := strings.Join(result(c.Root.ClusterView(t.Context()))(t).Warnings, "\n")
+		if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(got, part) }) {
+			return
+		}
+		if time.Since(began) > launch.Patience {
+			t.Fatalf("the warnings lack one of %q:\n%s", parts, got)
+		}
+	}
+}
+
+// One node of the last release is upgraded.
+func TestUpgradeAlerts(t *testing.T) {
+	t.Parallel()
+	releases := launch.Releases()
+	c := profile.ForTest(t, profile.Config{Binary: launch.Release(t, releases[len(releases)-1])})
+	c.Nodes[0].Binary = launch.Conclave.Path(t)
+	must(t, c.Nodes[0].Restart())
+	p := startPrometheus(t, c)
+	p.fires("ConclaveMixedVersions")
+
+	// Promise T7 holds for that node, although its peers may report no clocks.
+	if err := wallclock.Supported(); err != nil {
+		t.Skip(err)
+	}
+	must(t, result(wallclock.Attach(c.Nodes[0].PID()))(t).Jump(2*time.Hour))
+	p.fires("ConclaveClockOffset")
+	p.await("abs(conclave_clock_offset_seconds - 7200) < 2")
+}
+
+// An issuer has no keys, certificates near their end, a replica is damaged, and memory, connections and disk space run out.
+func TestNodeAlerts(t *testing.T) {
+	t.Parallel()
+	issuer := oidctest.Start(t)
+	unknown := "--auth-issuers=" + issuer.Setting() + ",jwks-url=" + issuer.URL + "/missing"
+	c := profile.ForTest(t, profile.Config{Flags: []string{"--memory-limit=128MiB", "--corrupt-check-time=2s", unknown}})
+	p := startPrometheus(t, c)
+	p.fires("ConclaveIssuerKeysStale", `issuer="test"`)
+	shortenCertificates(t, c, c.Nodes[0])
+	p.fires("ConclaveCertificateExpires", `port="clients"`)
+	p.fires("ConclaveCAExpires", `port="peers"`)
+	wantWarnings(t, c, "a certificate of n1 expires", "a CA certificate of n1")
+
+	// One restart gives the last node few descriptors, a damaged replica and a large reserve on its disk.
+	n := c.Nodes[2]
+	free := scrape(t, c, n).value("conclave_disk_free_bytes")
+	must(t, n.Stop())
+	damage(t, n)
+	history := filepath.Join(n.Dir, "damaged")
+	for i := range 3 { // earlier rebuilds prevent another
+		must(t, os.MkdirAll(filepath.Join(history, fmt.Sprint("2-", time.Now().UnixMilli()-int64(i)*1000)), 0o700))
+	}
+	script := filepath.Join(t.TempDir(), "conclave")
+	must(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\nulimit -n 300 && exec %q \"$@\"\n", n.Binary), 0o700))
+	n.Binary, n.Flags = script, []string{fmt.Sprintf("--min-free-space=%.0f", free*0.7)}
+	must(t, n.Restart())
+	p.fires("ConclaveDiskSpaceLow")
+	p.fires("ConclaveReplicasDiffer")
+	p.fires("ConclaveReplicaDamaged")
+	p.fires("ConclaveReplicaRebuilt")
+	wantWarnings(t, c, "rebuilt damaged data in the last 24 hours: n3")
+	must(t, os.RemoveAll(history))
+
+	fillMemory(t, c)
+	p.fires("ConclaveMemoryLow")
+	p.fires("ConclaveNoMemory")
+
+	exhaustConnections(t, c, n)
+	p.fires("ConclaveConnectionsRejected")
+
+	c.Nodes[1].Flags = []string{"--quota-backend-bytes=1048576"}
+	must(t, c.Nodes[1].Restart())
+	p.fires("ConclaveNoSpace", `member="n2"`)
+	p.fires("ConclaveNearQuota")
+}
+
+// exhaustConnections opens connections until a node rejects one, and then closes them, so that the
+// scraper can reconnect. Each makes a request, because the node closes a silent one after a few seconds.
+func exhaustConnections(t *testing.T, c *profile.Cluster, n *profile.Node) {
+	for range 300 {
+		conn := result(tls.Dial("tcp", strings.TrimPrefix(n.URL(profile.ClientPort), "https://"), c.TLS()))(t)
+		defer conn.Close()
+		must(t, conn.SetDeadline(time.Now().Add(launch.Patience)))
+		result(io.WriteString(conn, "GET /version HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"))(t)
+		if status := result(bufio.NewReader(conn).ReadString('\n'))(t); strings.Contains(status, "503") {
+			return
+		}
+	}
+	t.Fatalf("%s has rejected no connection", n.Name)
+}
+
+// shortenCertificates replaces the CA's certificate, and that of a node, by ones that expire in a week.
+func shortenCertificates(t *testing.T, c *profile.Cluster, n *profile.Node) {
+	caFile, _, _ := c.ClientFiles()
+	file := func(name string) string { return filepath.Join(filepath.Dir(caFile), name+".pem") }
+	ca := result(authority.Load(caFile, file("ca-key")))(t)
+	for name, signer := range map[string]authority.Pair{"ca": {}, n.Name: ca} {
+		pair := result(authority.Load(file(name), file(name+"-key")))(t)
+		pair.Cert.NotAfter = time.Now().Add(7 * 24 * time.Hour)
+		cert, _, err := result(signer.Sign(pair.Cert, pair.Key))(t).PEM()
+		must(t, err)
+		must(t, os.WriteFile(file("new"), cert, 0o644))
+		must(t, os.Rename(file("new"), file(name)))
+	}
+}
+
+// damage adds a record to a data shard of a stopped node.
+func damage(t *testing.T, n *profile.Node) {
+	options := result(filepath.Glob(filepath.Join(n.Dir, "sm", "2-*", "*", "OPTIONS-*")))(t)
+	if len(options) == 0 {
+		t.Fatalf("%s has no store of shard 2", n.Dir)
+	}
+	db := result(store.Open(filepath.Dir(options[0]), store.Options{}))(t)
+	batch := db.NewBatch()
+	batch.Set(keys.Name(keys.Prefix(1, keys.Counter), "stray"), []byte{})
+	must(t, errors.Join(batch.Commit(), db.Close()))
+}
+
+// fillMemory grants leases with large labels until the cluster rejects one.
+func fillMemory(t *testing.T, c *profile.Cluster) {
+	labels := conclave.WithLabels(map[string]string{"filler": strings.Repeat("x", 4000)})
+	ctx, cancel := context.WithTimeout(t.Context(), launch.Patience)
+	defer cancel()
+	granting, ctx := errgroup.WithContext(ctx)
+	for range 32 {
+		granting.Go(func() error {
+			for range 1000 {
+				if _, err := c.Root.GrantLease(ctx, conclave.WithTTL(time.Hour), labels); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	if err := granting.Wait(); !errors.Is(err, conclave.ErrNoSpace) {
+		t.Fatalf("the leases ended with %v", err)
+	}
+}

@@ -1,0 +1,37 @@
+rule_files: [../../../../deploy/monitoring/alerts.yaml]
+evaluation_interval: 1h
+tests:
+  - interval: 1h
+    input_series:
+      # No backup, and a restart every hour.
+      - {series: 'conclave_shard_has_leader{job="conclave-never", shard="1"}', values: '1+0x50'}
+      - {series: 'process_start_time_seconds{job="conclave-never"}', values: '0+3600x50'}
+      # Only namespace backups.
+      - {series: 'conclave_shard_has_leader{job="conclave-partial", shard="1"}', values: '1+0x50'}
+      - {series: 'process_start_time_seconds{job="conclave-partial"}', values: '0+0x50'}
+      - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-partial", scope="namespace"}', values: '0+3600x50'}
+      # A backup at 20h, confirmed to a node that is then replaced.
+      - {series: 'conclave_shard_has_leader{job="conclave-replaced", shard="1"}', values: '1+0x50'}
+      - {series: 'process_start_time_seconds{job="conclave-replaced"}', values: '0+0x21 79200+0x28'}
+      - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-replaced", scope="cluster"}', values: '_x20 72000 stale'}
+      # Regular backups.
+      - {series: 'conclave_shard_has_leader{job="conclave-hourly", shard="1"}', values: '1+0x50'}
+      - {series: 'process_start_time_seconds{job="conclave-hourly"}', values: '0+0x50'}
+      - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-hourly", scope="cluster"}', values: '0+3600x50'}
+      # An application that is not a cluster.
+      - {series: 'process_start_time_seconds{job="conclave-worker"}', values: '0+0x50'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ConclaveBackupOverdue", alertstate="firing"})
+        eval_time: 25h
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="ConclaveBackupOverdue", alertstate="firing"})
+        eval_time: 29h
+        exp_samples:
+          - {labels: '{job="conclave-never"}', value: 1}
+          - {labels: '{job="conclave-partial"}', value: 1}
+      - expr: count by (job) (ALERTS{alertname="ConclaveBackupOverdue", alertstate="firing"})
+        eval_time: 49h
+        exp_samples:
+          - {labels: '{job="conclave-never"}', value: 1}
+          - {labels: '{job="conclave-partial"}', value: 1}
+          - {labels: '{job="conclave-replaced"}', value: 1}
