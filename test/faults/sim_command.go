@@ -37,6 +37,7 @@ type hunt struct {
 	duration, limit     time.Duration
 
 	began time.Time
+	cover coverage
 
 	mu   sync.Mutex // protects done, and orders the output
 	done report.Hunt
@@ -58,6 +59,7 @@ func simCommand() *cobra.Command {
 	cmd.Flags().IntVar(&h.jobs, "jobs", runtime.NumCPU(), "number of concurrent runs")
 	cmd.Flags().DurationVar(&h.duration, "duration", time.Minute, "simulated time under faults in each run")
 	cmd.Flags().DurationVar(&h.limit, "limit", 24*time.Hour, "real time after which no more runs start")
+	h.cover.flag(cmd)
 	cmd.AddCommand(simReplayCommand(), simMutantsCommand())
 	return cmd
 }
@@ -71,7 +73,7 @@ func (h *hunt) all(ctx context.Context) (err error) {
 	}
 	if h.commit = report.UnknownCommit; h.binary == "" {
 		h.commit = commit()
-		if h.binary, err = sim.Build(ctx, filepath.Join(h.out, programs), nil); err != nil {
+		if h.binary, err = h.cover.build(ctx, filepath.Join(h.out, programs)); err != nil {
 			return err
 		}
 	}
@@ -93,6 +95,7 @@ func (h *hunt) all(ctx context.Context) (err error) {
 	}
 	runs.Wait()
 	fmt.Println("in all:", &h.done)
+	h.cover.print()
 	if ctx.Err() == nil && len(h.done.Failed) > 0 {
 		return errFound
 	}
@@ -121,6 +124,9 @@ func (h *hunt) one(ctx context.Context, seed uint64) error {
 	defer h.mu.Unlock()
 	if h.done.Add(result); repeats {
 		h.done.Repeated++
+	}
+	if err := h.cover.add(ctx, dir, &h.done); err != nil {
+		return err
 	}
 	h.done.Wall = time.Since(h.began).Round(time.Second)
 	if err := spec.Write(filepath.Join(h.out, fmt.Sprintf("%s%d-%s.yaml", huntPrefix, h.first, h.began.UTC().Format(nameTime))), h.done); err != nil {

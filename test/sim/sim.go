@@ -26,6 +26,8 @@ import (
 )
 
 const (
+	module           = "github.com/conclavehq/conclave/"
+	simulatorPackage = module + "test/sim/simulator"
 	// LogFile has the harness's log of a run, and any stacks.
 	LogFile = "log"
 	// binaryFile is the simulator in the directory of a run.
@@ -44,7 +46,7 @@ var ErrDiverged = errors.New("the replay has diverged")
 // `go build -overlay`, and may be nil.
 func Build(ctx context.Context, dir string, patched map[string]string) (string, error) {
 	binary := filepath.Join(dir, binaryFile)
-	return binary, overlay.Go(ctx, patched, "build", "-o", binary, "github.com/conclavehq/conclave/test/sim/simulator")
+	return binary, overlay.Go(ctx, patched, "build", "-o", binary, simulatorPackage)
 }
 
 // Options configures a run.
@@ -138,7 +140,7 @@ func execute(ctx context.Context, s spec.Spec, opt Options) (*os.ProcessState, e
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cmd := exec.CommandContext(limited, "./"+binaryFile, string(text), fmt.Sprintf("%020d", opt.StopAt))
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = opt.Out, []string{"TZ=UTC"}, log, log
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = opt.Out, []string{"TZ=UTC", "GOCOVERDIR=."}, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // prints the stacks
 	cmd.WaitDelay = 10 * time.Second

@@ -28,6 +28,8 @@ type Hunt struct {
 	Operations int64          `yaml:"operations"`
 	// Waits has the maxima of Result.Waits in the runs that passed.
 	Waits map[string]time.Duration `yaml:"waits,flow"`
+	// Coverage has the percentage of statements that the runs reached, by tree and as "total", if it was measured.
+	Coverage map[string]float64 `yaml:"coverage,flow,omitempty"`
 }
 
 // Add counts a run.

@@ -41,6 +41,7 @@ func main() {
 		check(err)
 		result.Trace = w.Trace()
 		check(result.Write(run.ResultFile))
+		os.Exit(0) // unlike a return, it writes the counters of a build for coverage
 		return 0
 	})
 }
