@@ -274,6 +274,10 @@
 //
 // Permissions: a Txn for each write after a revocation, and a Complaint if the user saw it.
 //
+// Scenarios check their own results, and add a Complaint for a violation.
+//
+//	TrialEnded  Key (the scenario), Value (its namespace). Unknown: it ended early, for the Reason
+//
 // Of the harness itself (Workload 0):
 //
 //	FaultBegun, FaultEnded   Key (fault), Value (target), Node

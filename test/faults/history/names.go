@@ -1,6 +1,9 @@
 package history
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // workloadNames are those of specs and of the scorecard.
 var workloadNames = [...]string{
@@ -9,6 +12,7 @@ var workloadNames = [...]string{
 	Counters: "counters", Registry: "registry", Namespaces: "namespaces", Compactions: "compactions",
 	Rates: "rates", Locks: "locks", Numbers: "numbers", Schedules: "schedules", Meetings: "meetings",
 	Partitions: "partitions", Breaks: "breaks", Shutdowns: "shutdowns", Workers: "workers", Permissions: "permissions",
+	RecipeScenarios: "recipe-scenarios",
 }
 
 // String is the workload's name.
@@ -18,6 +22,9 @@ func (w Workload) String() string {
 	}
 	return "?"
 }
+
+// Scripted reports whether the workload consists of scenarios.
+func (w Workload) Scripted() bool { return strings.HasSuffix(w.String(), "-scenarios") }
 
 // WorkloadNamed finds a workload by its name.
 func WorkloadNamed(name string) (Workload, bool) {
@@ -34,10 +41,10 @@ var outcomeNames = [...]string{OK: "ok", Refused: "refused", Unknown: "unknown"}
 // String is the outcome's name.
 func (o Outcome) String() string { return outcomeNames[min(int(o), len(outcomeNames)-1)] }
 
-// Available returns the workloads that a run can have. Workers needs a simulation, and Permissions needs
-// authentication.
+// Available returns the workloads that a run can have. Workers and scenarios need a simulation, and
+// Permissions needs authentication.
 func Available(simulated, authenticated bool) []Workload {
 	return slices.DeleteFunc(slices.Clone(Workloads), func(w Workload) bool {
-		return w == Workers && !simulated || w == Permissions && !authenticated
+		return (w == Workers || w.Scripted()) && !simulated || w == Permissions && !authenticated
 	})
 }

@@ -30,6 +30,7 @@ const (
 	Shutdowns
 	Workers
 	Permissions
+	RecipeScenarios
 )
 
 // Parties is how many a round of a barrier has in [Meetings].
@@ -41,7 +42,7 @@ const PartitionsOf = 16
 // Workloads are all of them, in the order of the scorecard.
 var Workloads = []Workload{Registers, Lists, Watches, Leases, Mutexes, Guarded,
 	Elections, Queues, Counters, Registry, Namespaces, Compactions, Rates, Locks, Numbers, Schedules, Meetings, Partitions,
-	Breaks, Shutdowns, Workers, Permissions}
+	Breaks, Shutdowns, Workers, Permissions, RecipeScenarios}
 
 // Kind says what happened; doc.go lists the fields that each has.
 type Kind uint8
@@ -127,6 +128,7 @@ const (
 	SessionTaken
 	SessionOrphaned
 	ConnectionsCut
+	TrialEnded
 )
 
 // The disruptions of workers that checkers have to know.

@@ -38,7 +38,8 @@ func Draw(seed uint64, duration time.Duration) Spec {
 	if s.Nodes > Replicas {
 		s.Moves = r.IntN(2)
 	}
-	workloads := some(r, history.Available(false, s.Profile == Production), 2+r.IntN(3))
+	others := slices.DeleteFunc(history.Available(true, s.Profile == Production), func(w history.Workload) bool { return w == history.Workers })
+	workloads := some(r, others, 2+r.IntN(3))
 	if r.IntN(2) == 0 {
 		workloads = append(workloads[r.IntN(2):], history.Workers)
 	}

@@ -169,7 +169,7 @@ func (s Spec) Only() ([]history.Workload, error) {
 			return nil, fmt.Errorf("there is no workload %q", name)
 		}
 		if !slices.Contains(available, w) {
-			return nil, fmt.Errorf("the workload %q cannot run here: workers needs --sim, and permissions the production profile", name)
+			return nil, fmt.Errorf("the workload %q cannot run here: workers and scenarios need --sim, and permissions the production profile", name)
 		}
 		only = append(only, w)
 	}

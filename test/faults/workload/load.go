@@ -109,6 +109,7 @@ func Start(ctx context.Context, cfg Config) (*Load, error) {
 			}
 		}
 	}
+	l.startScenarios()
 	return l, nil
 }
 

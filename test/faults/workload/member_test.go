@@ -135,7 +135,7 @@ func TestRequireProgress(t *testing.T) {
 func TestEveryWorkloadHasAGoalAndARole(t *testing.T) {
 	for _, w := range history.Workloads {
 		l := &Load{cfg: Config{Only: []history.Workload{w}}}
-		if len(l.milestones()) == 0 && w != history.Workers || users[w].Name == "" {
+		if len(l.milestones()) == 0 && w != history.Workers || users[w].Name == "" && !w.Scripted() {
 			t.Errorf("%v needs an entry in goals and in users", w)
 		}
 	}

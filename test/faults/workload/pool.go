@@ -96,7 +96,7 @@ func cheap(cfg *tls.Config) *tls.Config {
 func (p *pool) open() (err error) {
 	for _, w := range history.Workloads {
 		p.raw[w] = p.newTransport()
-		if p.cfg.Profile == nil {
+		if p.cfg.Profile == nil || w.Scripted() {
 			continue
 		}
 		// A single attempt cannot log in and retry, so it uses a certificate.

@@ -56,6 +56,9 @@ type milestone struct {
 
 // who names the clients that must reach the milestone.
 func (m milestone) who() string {
+	if m.kind == history.TrialEnded {
+		return "the scenario " + m.recipe
+	}
 	if m.recipe != "" {
 		return "the recipe " + m.recipe
 	}
@@ -84,6 +87,9 @@ func (l *Load) milestones() (all []milestone) {
 		all = append(all,
 			milestone{workload: history.Breaks, kind: history.GrantHeld, recipe: r.name},
 			milestone{workload: history.Breaks, kind: history.GrantBroken, recipe: r.name})
+	}
+	for _, s := range l.scenarios() {
+		all = append(all, s.milestone())
 	}
 	return slices.DeleteFunc(all, func(m milestone) bool {
 		return !l.runs(m.workload) || len(l.cfg.EtcdEndpoints) == 0 && (m.etcdPort || m.via == history.Etcd)
@@ -149,6 +155,9 @@ func (h *recorder) Add(r history.Record) {
 	h.mu.Lock()
 	if r.Outcome == history.OK {
 		h.reached[milestone{workload: r.Workload, kind: r.Kind, via: r.Via, etcdPort: r.EtcdPort, stream: r.Watcher > 0}] = r.Return
+		if r.Kind == history.TrialEnded {
+			h.reached[milestone{workload: r.Workload, kind: r.Kind, recipe: r.Key}] = r.Return
+		}
 		if r.Grant != nil {
 			h.reached[milestone{workload: r.Workload, kind: r.Kind, recipe: r.Grant.Recipe}] = r.Return
 		}
