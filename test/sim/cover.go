@@ -45,7 +45,8 @@ func (c Coverage) Add(ctx context.Context, dir string) error {
 	if found, err := filepath.Glob(filepath.Join(dir, "covmeta.*")); err != nil || len(found) == 0 {
 		return fmt.Errorf("%s has no coverage data: use --cover without --binary", dir)
 	}
-	cmd := exec.CommandContext(ctx, "go", "tool", "covdata", "textfmt", "-i", dir, "-o", filepath.Join(dir, "cover.out"))
+	cmd := exec.CommandContext(ctx, "go", "tool", "covdata", "textfmt", "-i", ".", "-o", "cover.out")
+	cmd.Dir = dir // -i would split its name at commas
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go tool covdata: %w: %s", err, bytes.TrimSpace(out))
 	}
