@@ -88,8 +88,8 @@ type ResourceCount struct {
 
 // Finding is something that needs an operator's attention.
 type Finding struct {
-	// Kind is dead_jobs, no_worker, stuck_lock, wait_cycle, no_leader, no_instance, schedule_failing,
-	// schedule_missed, size_quota or write_quota. The last two have no resource.
+	// Kind is dead_jobs, no_worker, stuck_lock, wait_cycle, no_leader, no_instance, schedule_failing, schedule_missed,
+	// stalled_queue, paused_queue, relay_stopped, relay_behind or rejected_rows; or, without a resource, size_quota or write_quota.
 	Kind string
 	// Critical reports that work has failed or cannot continue, rather than being delayed.
 	Critical        bool

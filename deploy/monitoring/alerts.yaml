@@ -62,7 +62,7 @@ groups:
         annotations:
           summary: "The members run {{ $value }} different versions."
           description: "Finish the upgrade, or roll it back."
-          manual: docs/operations.md#upgrading-and-rolling-back
+          manual: docs/upgrading.md
       - alert: ConclaveNamespaceNearQuota
         expr: max by (job, ns) (conclave_namespace_used_bytes / conclave_namespace_max_bytes) > 0.8
         for: 5m

@@ -59,7 +59,7 @@ func TestUpgradeAddRemoveAndReplace(t *testing.T) {
 		h.Install(launch.Conclave.Path(t))
 	}
 	s.everywhere(manual.Blocks(t, "operations.md", "Stopping and rolling restarts", 1)[0])
-	n1.Run(manual.Blocks(t, "operations.md", "Upgrading and rolling back", 1)[0])
+	n1.Run(manual.Blocks(t, "upgrading.md", "Upgrading and rolling back", 1)[0])
 	n1.Run("conclave upgrade status | grep 'a rollback is not possible'")
 
 	members := manual.Blocks(t, "operations.md", "Adding and removing nodes", 3)

@@ -69,7 +69,7 @@ func (s *shop) upgrade(program string) {
 		node.Run(manual.Blocks(s.t, "operations.md", "Stopping and rolling restarts", 1)[0])
 		s.serves("the upgrade of " + node.Name)
 	}
-	out := s.Nodes[0].Run(manual.Blocks(s.t, "operations.md", "Upgrading and rolling back", 1)[0])
+	out := s.Nodes[0].Run(manual.Blocks(s.t, "upgrading.md", "Upgrading and rolling back", 1)[0])
 	if !strings.Contains(out, "99.0.0") {
 		s.t.Fatalf("the nodes were not upgraded:\n%s", out)
 	}
