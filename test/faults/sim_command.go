@@ -26,6 +26,9 @@ func simulates(args []string) bool {
 // huntPrefix begins the name of the file with a hunt's totals.
 const huntPrefix = "hunt-"
 
+// drawnDuration is the time under faults of a drawn run, in hunts and for mutants alike.
+const drawnDuration = 30 * time.Second
+
 // nameTime is the layout of the time in a file name.
 const nameTime = "0102T150405"
 
@@ -57,7 +60,7 @@ func simCommand() *cobra.Command {
 	cmd.Flags().Uint64Var(&h.seeds, "seeds", 20, "number of consecutive seeds")
 	cmd.Flags().Uint64Var(&h.twice, "twice-every", 20, "run one in this many seeds twice, and compare the traces")
 	cmd.Flags().IntVar(&h.jobs, "jobs", runtime.NumCPU(), "number of concurrent runs")
-	cmd.Flags().DurationVar(&h.duration, "duration", time.Minute, "simulated time under faults in each run")
+	cmd.Flags().DurationVar(&h.duration, "duration", drawnDuration, "simulated time under faults in each run")
 	cmd.Flags().DurationVar(&h.limit, "limit", 24*time.Hour, "real time after which no more runs start")
 	h.cover.flag(cmd)
 	cmd.AddCommand(simReplayCommand(), simMutantsCommand())

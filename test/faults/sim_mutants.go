@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/conclavehq/conclave/test/faults/planted"
 	"github.com/conclavehq/conclave/test/faults/report"
@@ -18,56 +22,76 @@ import (
 
 // mutantHunt detects mutants in simulation.
 type mutantHunt struct {
-	out   string
-	limit time.Duration
-	// control is a simulator without a mutant, and passed has the commands of its runs.
+	out, commit string
+	first       uint64
+	jobs        int
+	limit       time.Duration
+	directed    bool
+	// control is a simulator without a mutant.
 	control string
-	passed  map[string]bool
+	// controls has a func() error for each spec, which runs it once without a mutant.
+	controls sync.Map
 }
 
 func simMutantsCommand() *cobra.Command {
-	m := mutantHunt{passed: make(map[string]bool)}
+	var m mutantHunt
 	cmd := &cobra.Command{
 		Use:   "mutants [NAME...]",
-		Short: "Measure the CPU time that simulation needs to detect each mutant",
+		Short: "Measure the CPU time that drawn runs need to detect each mutant",
 		RunE:  func(cmd *cobra.Command, names []string) error { return m.all(cmd.Context(), names) },
 	}
-	cmd.Flags().DurationVar(&m.limit, "limit", 5*time.Minute, "CPU time for each mutant")
+	cmd.Flags().DurationVar(&m.limit, "limit", report.MutantLimit, "CPU time for each mutant")
 	cmd.Flags().StringVar(&m.out, "out", "runs", "directory for the results")
+	cmd.Flags().Uint64Var(&m.first, "seed", 1, "the first seed of each mutant")
+	cmd.Flags().IntVar(&m.jobs, "jobs", runtime.NumCPU(), "number of concurrent mutants")
+	cmd.Flags().BoolVar(&m.directed, "directed", false, "run only the workloads and the fault that a mutant concerns, and write no result")
 	return cmd
 }
 
-func (m *mutantHunt) all(ctx context.Context, names []string) (missed error) {
+func (m *mutantHunt) all(ctx context.Context, names []string) error {
+	if m.jobs < 1 || m.first < 1 || m.limit <= 0 {
+		return errors.New("--jobs, --seed and --limit must be positive")
+	}
 	plants, err := chosen(names)
 	if err != nil {
 		return err
 	}
+	m.commit = commit()
 	if m.control, err = sim.Build(ctx, filepath.Join(m.out, programs), nil); err != nil {
 		return err
 	}
+	var missed atomic.Bool
+	searches, ctx := errgroup.WithContext(ctx)
+	searches.SetLimit(m.jobs)
 	for _, plant := range plants {
-		found := searchFor(plant)
-		found.Simulated = true
-		if err := mutantSpec(plant, 1).Check(); err != nil && len(names) == 0 {
+		if err := directedSpec(plant, m.first).Check(); err != nil && m.directed && len(names) == 0 {
 			fmt.Printf("skipped    %s: %v\n", plant.Name, err)
 			continue
 		}
-		if err := m.detect(ctx, plant, found); err != nil {
-			return fmt.Errorf("%s: %w", plant.Name, err)
-		}
-		if fmt.Println(found); found.Took == 0 {
-			missed = errFound
-		}
-		if err := found.Write(filepath.Join(m.out, plant.Name+".yaml")); err != nil {
-			return err
-		}
+		searches.Go(func() error {
+			found := &report.Search{Plant: plant.Name, Bug: plant.Bug, Control: plant.Control, Simulated: true, Commit: m.commit}
+			if err := m.detect(ctx, plant, found); err != nil {
+				return fmt.Errorf("%s: %w", plant.Name, err)
+			}
+			if fmt.Println(found); found.Took == 0 {
+				missed.Store(true)
+			}
+			if m.directed {
+				return nil
+			}
+			return found.Write(filepath.Join(m.out, plant.Name+".yaml"))
+		})
 	}
-	return missed
+	if err := searches.Wait(); err != nil || !missed.Load() {
+		return err
+	}
+	return errFound
 }
 
-// mutantSpec returns a run of the workloads that a mutant concerns, under its fault.
-func mutantSpec(plant planted.Plant, seed uint64) spec.Spec {
+// directedSpec returns a run of the workloads that a mutant concerns, under its fault.
+func directedSpec(plant planted.Plant, seed uint64) spec.Spec {
 	s := spec.Draw(seed, 20*time.Second)
+	s.Sim.Idle, s.Sim.AfterIdle = 0, nil
 	s.Fault, s.Profile, s.Delay, s.Nodes, s.Moves = plant.Fault, spec.Open, plant.Delay, 3, 0
 	if s.Workloads, s.Rate = spec.Names(searchFor(plant).Workloads()), []float64{1, 0.1, 0.3}[seed%3]; s.Workloads == nil {
 		s.Rate /= 10
@@ -97,22 +121,26 @@ func (m *mutantHunt) detect(ctx context.Context, plant planted.Plant, found *rep
 	if err != nil {
 		return err
 	}
-	for seed, used := uint64(1), time.Duration(0); used < m.limit && found.Took == 0; seed++ {
-		s := mutantSpec(plant, seed)
-		result, err := sim.Run(ctx, s, sim.Options{Binary: binary, Out: filepath.Join(dir, fmt.Sprint(seed))})
-		if err != nil {
+	for seed, used := m.first, time.Duration(0); used < m.limit && found.Took == 0; seed++ {
+		s, out := spec.Draw(seed, drawnDuration), filepath.Join(dir, fmt.Sprint(seed))
+		if m.directed {
+			s = directedSpec(plant, seed)
+		}
+		result, err := sim.Run(ctx, s, sim.Options{Binary: binary, Out: out})
+		if err = errors.Join(err, os.RemoveAll(out)); err != nil {
 			return err
 		}
 		if used, found.Runs = used+result.CPU, found.Runs+1; !result.Wrong() {
 			continue
 		}
-		if err := m.checkControl(ctx, s); errors.Is(err, errFound) {
+		control, _ := m.controls.LoadOrStore(s.Command(), sync.OnceValue(func() error { return m.checkControl(ctx, s) }))
+		if err := control.(func() error)(); errors.Is(err, errFound) {
 			found.Broken++
 			continue
 		} else if err != nil {
 			return err
 		}
-		found.Took, found.Seed = used.Truncate(time.Second)+time.Second, seed
+		found.Took, found.Seed, found.Fault = used.Truncate(time.Second)+time.Second, seed, s.Fault
 		found.Found(result, dir)
 	}
 	return nil
@@ -120,9 +148,6 @@ func (m *mutantHunt) detect(ctx context.Context, plant planted.Plant, found *rep
 
 // checkControl returns errFound, and keeps the run, if a spec fails without a mutant.
 func (m *mutantHunt) checkControl(ctx context.Context, s spec.Spec) error {
-	if m.passed[s.Command()] {
-		return nil
-	}
 	dir, err := os.MkdirTemp(m.out, "control-")
 	if err != nil {
 		return err
@@ -135,6 +160,5 @@ func (m *mutantHunt) checkControl(ctx context.Context, s spec.Spec) error {
 		tell(result, dir)
 		return errFound
 	}
-	m.passed[s.Command()] = true
 	return os.RemoveAll(dir)
 }

@@ -76,7 +76,7 @@ func open(records []history.Record, opt Options) *book {
 			if r.Key != clockFault {
 				b.delayed = cmp.Or(b.delayed, r.Call)
 			}
-		case history.FaultEnded, history.ReplicaHash, history.LeaderGone, history.Healthy, history.Complaint:
+		case history.FaultEnded, history.ReplicaHash, history.LeaderGone, history.Healthy, history.Complaint, history.Serving:
 		default:
 			s := at(r.Namespace)
 			s.add(i, r)

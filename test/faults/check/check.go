@@ -1,6 +1,7 @@
 package check
 
 import (
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/test/faults/history"
@@ -84,34 +85,47 @@ func (r Report) OK() bool {
 type checker struct {
 	name  string
 	check func(*book, *tally)
+	// proves has the IDs of the guarantees whose violation it reports.
+	proves string
 }
 
 var checkers = []checker{
-	{"linear", checkLinear},
-	{"registers", checkRegisters},
-	{"locks", checkLocks},
-	{"cycles", checkCycles},
-	{"watch", checkWatches},
-	{"token", checkTokens},
-	{"lease", checkLeases},
-	{"election", checkElections},
-	{"queue", checkQueues},
-	{"counter", checkCounters},
-	{"registry", checkRegistry},
-	{"rate", checkRates},
-	{"holds", checkHolds},
-	{"number", checkNumbers},
-	{"schedule", checkSchedules},
-	{"meeting", checkMeetings},
-	{"partition", checkPartitions},
-	{"grant", checkGrants},
-	{"disconnect", checkDisconnects},
-	{"incarnations", checkIncarnations},
-	{"namespaces", checkNamespaces},
-	{"compactions", checkCompactions},
-	{"refusals", checkRefusals},
-	{"hashes", checkHashes},
-	{"complaint", checkComplaints},
+	{"linear", checkLinear, "D1 D2 D3 D5 K1 K2 K3 K4 K9 Q11 T2"},
+	{"registers", checkRegisters, "D1 D2 K1 K2"},
+	{"locks", checkLocks, "M1 M3 E1 E2 Q2"},
+	{"cycles", checkCycles, "D1 K1"},
+	{"watch", checkWatches, "D4 K7"},
+	{"token", checkTokens, "R2 R3 T5 K6 M1 M3 M11 E1 E2"},
+	{"lease", checkLeases, "T3 L1 L2 L4 L6"},
+	{"election", checkElections, "E1 E6 E9"},
+	{"queue", checkQueues, "Q1 Q2 Q4 Q10"},
+	{"queue-limits", checkQueueLimits, "Q16 Q19 T5"},
+	{"timer", checkTimers, "T3 M5 M9 M18 Q1 Q7 Q10 Q16 Q20"},
+	{"counter", checkCounters, "D5"},
+	{"registry", checkRegistry, "G1 G3"},
+	{"rate", checkRates, "B1 B2"},
+	{"holds", checkHolds, "M14 M15 M16 M17 M20 M21"},
+	{"number", checkNumbers, "C1 C2 C3 C4 C5"},
+	{"schedule", checkSchedules, "P1 P4 T7"},
+	{"meeting", checkMeetings, "W1 W2"},
+	{"partition", checkPartitions, "V1 V2 V5 V7"},
+	{"grant", checkGrants, "R3 R7 T5"},
+	{"disconnect", checkDisconnects, "L11"},
+	{"incarnations", checkIncarnations, "R2"},
+	{"namespaces", checkNamespaces, "D3"},
+	{"compactions", checkCompactions, "K8"},
+	{"refusals", checkRefusals, ""},
+	{"hashes", checkHashes, "S1 T1"},
+	{"complaint", checkComplaints, ""},
+}
+
+// Proves returns the IDs of the guarantees that each checker proves.
+func Proves() map[string][]string {
+	all := make(map[string][]string)
+	for _, c := range checkers {
+		all[c.name] = strings.Fields(c.proves)
+	}
+	return all
 }
 
 // Run judges the records of one run, in the order in which they were recorded; of none,

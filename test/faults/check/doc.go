@@ -14,6 +14,8 @@
 //	token      tokens grow, and two holders never overlap
 //	election   one leader per term, observers never go back
 //	queue      no acknowledged job is lost or done twice, nor two of a group at a time
+//	queue-limits no more jobs run or start than a queue allows
+//	timer      delays, backoffs and lock-delays end neither early nor late
 //	counter    blind increments happen once
 //	registry   instances are seen while they live, and not for long after
 //	rate       nobody takes more than the rate and the burst allow
@@ -30,6 +32,8 @@
 //	refusals   reasons are those that a call can be refused with
 //	hashes     replicas are equal at equal indexes
 //	complaint  what the harness itself saw and must not be
+//
+// [Proves] names the guarantees of each.
 //
 // # Three verdicts
 //

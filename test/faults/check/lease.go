@@ -17,8 +17,8 @@ import (
 // fits.
 //
 // The silence that counts is every time longer than Options.Outage, or Options.Fault
-// while one is at work, without an acknowledged write of anybody, whatever its cause: in a run with so few clients
-// that they fall silent by themselves, lateness is measured less sharply. A lease
+// while one is at work, without an acknowledged write. In a simulation, only real outages count,
+// because a probe records when the cluster was serving. A lease
 // with a renewal or revocation of unknown outcome may live longer or shorter for
 // that reason from then on: only the bounds that do not depend on it are checked,
 // and how many sightings were not held against the upper one is noted.

@@ -19,7 +19,7 @@ import (
 // after its call (or that of its last extension) if it is not acknowledged, given
 // back or lost before; as with holds, who is told of a loss may be late by
 // Options.Polling. Neither do two claims of one group, whose jobs may keep their order
-// or not. It proves nothing about the order of jobs.
+// or not. No job is claimed before its delay has passed. The scenario "queue" checks the order of jobs.
 func checkQueues(b *book, t *tally) {
 	jobs := make(map[jobName]*job)
 	var order []*job
@@ -61,7 +61,11 @@ func checkQueues(b *book, t *tally) {
 			if !known {
 				continue
 			}
-			if group := groupOf(&b.records[from]); group != "" {
+			enqueued := &b.records[from]
+			if delay, err := time.ParseDuration(optionOf(enqueued, "delay")); err == nil && r.Return-enqueued.Call < delay-drift(delay) {
+				t.violation([]int{c, from}, "Q10: job %d with a delay of %v was claimed within %v", r.Job, delay, r.Return-enqueued.Call)
+			}
+			if group := optionOf(enqueued, "group"); group != "" {
 				name := [3]string{r.Namespace, r.Key, group}
 				groups[name] = append(groups[name], groupClaim{j, c})
 			}
@@ -78,11 +82,11 @@ type groupClaim struct {
 	at  int
 }
 
-// groupOf returns the group that a job was enqueued with.
-func groupOf(enqueued *history.Record) string {
+// optionOf returns the value of an option that a job was enqueued with, or "".
+func optionOf(enqueued *history.Record, name string) string {
 	for _, option := range enqueued.Values {
-		if group, ok := strings.CutPrefix(option, "group="); ok {
-			return group
+		if value, ok := strings.CutPrefix(option, name+"="); ok {
+			return value
 		}
 	}
 	return ""

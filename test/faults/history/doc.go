@@ -272,6 +272,16 @@
 //	ConnectionsCut   Value: an event of R7 at Call. It is NodeEnds, or WhilePaused with a pause
 //	                 that ended at Return
 //
+// The queue of Queues that has limits:
+//
+//	JobRan         Job, Token, Value (its lane): a handler's claim was current from Call to Return
+//	ClaimsCounted  Token (the claims so far), Value (the unique reason of a pause, if any)
+//
+// Timers: Key describes the timer, Value names its queue or mutex, and TTL is its length.
+//
+//	TimerFired    it started at or after Call, and had fired at Return
+//	TimerPending  it had started at Call, and had not fired at Return
+//
 // Permissions: a Txn for each write after a revocation, and a Complaint if the user saw it.
 //
 // Scenarios check their own results, and add a Complaint for a violation.
@@ -287,6 +297,7 @@
 //	ClockMoved     Node, whose wall clock is about to jump; TTL: how far it is ahead then, at least 0;
 //	               Token: the number of nodes
 //	AutoCompaction TTL: nodes compact history that is older
+//	Serving        the log clock of "default" ran from Call to Return
 //	Healthy        all nodes answer again
 //	Complaint      Key (fault), Reason: what the harness itself saw and must not be
 package history

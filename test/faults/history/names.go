@@ -10,7 +10,8 @@ var workloadNames = [...]string{
 	Harness: "harness", Registers: "registers", Lists: "lists", Watches: "watches", Leases: "leases",
 	Mutexes: "mutexes", Guarded: "guarded", Elections: "elections", Queues: "queues",
 	Counters: "counters", Registry: "registry", Namespaces: "namespaces", Compactions: "compactions",
-	Rates: "rates", Locks: "locks", Numbers: "numbers", Schedules: "schedules", Meetings: "meetings",
+	Timers: "timers",
+	Rates:  "rates", Locks: "locks", Numbers: "numbers", Schedules: "schedules", Meetings: "meetings",
 	Partitions: "partitions", Breaks: "breaks", Shutdowns: "shutdowns", Workers: "workers", Permissions: "permissions",
 	RecipeScenarios: "recipe-scenarios",
 }
@@ -41,10 +42,10 @@ var outcomeNames = [...]string{OK: "ok", Refused: "refused", Unknown: "unknown"}
 // String is the outcome's name.
 func (o Outcome) String() string { return outcomeNames[min(int(o), len(outcomeNames)-1)] }
 
-// Available returns the workloads that a run can have. Workers and scenarios need a simulation, and
+// Available returns the workloads that a run can have. Workers, Timers and scenarios need a simulation, and
 // Permissions needs authentication.
 func Available(simulated, authenticated bool) []Workload {
 	return slices.DeleteFunc(slices.Clone(Workloads), func(w Workload) bool {
-		return (w == Workers || w.Scripted()) && !simulated || w == Permissions && !authenticated
+		return (w == Workers || w == Timers || w.Scripted()) && !simulated || w == Permissions && !authenticated
 	})
 }

@@ -30,6 +30,7 @@ const (
 	Shutdowns
 	Workers
 	Permissions
+	Timers
 	RecipeScenarios
 )
 
@@ -39,10 +40,13 @@ const Parties = 3
 // PartitionsOf is how many partitions a group divides in [Partitions].
 const PartitionsOf = 16
 
+// The limits of one queue of [Queues]. MaxRate is in claims per second.
+const MaxRunning, MaxRunningPerLane, MaxRate, MaxBurst = 4, 2, 8, 5
+
 // Workloads are all of them, in the order of the scorecard.
 var Workloads = []Workload{Registers, Lists, Watches, Leases, Mutexes, Guarded,
 	Elections, Queues, Counters, Registry, Namespaces, Compactions, Rates, Locks, Numbers, Schedules, Meetings, Partitions,
-	Breaks, Shutdowns, Workers, Permissions, RecipeScenarios}
+	Breaks, Shutdowns, Workers, Permissions, Timers, RecipeScenarios}
 
 // Kind says what happened; doc.go lists the fields that each has.
 type Kind uint8
@@ -128,6 +132,11 @@ const (
 	SessionTaken
 	SessionOrphaned
 	ConnectionsCut
+	Serving
+	TimerFired
+	TimerPending
+	JobRan
+	ClaimsCounted
 	TrialEnded
 )
 

@@ -440,6 +440,41 @@ var All = []Plant{
 		Package: "./sdk/servertest", Test: "TestDisconnectEndsAllGrants",
 	},
 	{
+		Name: "mutant_106", Bug: "a denied write is proposed",
+		Fault: "F01", Workloads: "Permissions", Checker: "denial", Permissions: true,
+		Package: "./test/e2e/rights", Test: "TestNative",
+	},
+	{
+		Name: "mutant_107", Bug: "expiry is three seconds late",
+		Fault: "F01", Workloads: "Leases, Timers", Checker: "lease; timer",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_108", Bug: "the delay of a job is ignored",
+		Fault: "F01", Workloads: "Queues, Timers", Checker: "queue; timer",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_109", Bug: "a lock-delay is half as long",
+		Fault: "F01", Workloads: "Timers", Checker: "timer",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_110", Bug: "negative priorities count as 0",
+		Fault: "F01", Workloads: "Queues", Checker: "the order of claims",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_111", Bug: "a watch without an event resumes from the present",
+		Fault: "F02", Workloads: "Watches", Checker: "a missed event",
+		Package: "./sdk", Test: "TestWatchResumes",
+	},
+	{
+		Name: "mutant_112", Bug: "the backoff does not double",
+		Fault: "F01", Workloads: "Timers", Checker: "timer",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
 		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,

@@ -1,7 +1,9 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -16,12 +18,14 @@ type Hunt struct {
 	FirstSeed uint64        `yaml:"first_seed"`
 	Duration  time.Duration `yaml:"duration"` // of the faults in each run
 	Runs      int           `yaml:"runs"`
-	Failed    []uint64      `yaml:"failed,flow,omitempty"` // seeds
+	Failed    []Failure     `yaml:"failed,omitempty"`
 	// Repeated is the number of runs that were replayed with an equal trace.
 	Repeated  int           `yaml:"repeated"`
 	Simulated time.Duration `yaml:"simulated"`
-	CPU       time.Duration `yaml:"cpu"`
-	Wall      time.Duration `yaml:"wall"`
+	// Idle is the part of Simulated that was spent in idle phases.
+	Idle time.Duration `yaml:"idle,omitempty"`
+	CPU  time.Duration `yaml:"cpu"`
+	Wall time.Duration `yaml:"wall"`
 	// ByFault counts the injections. The disruptions of client processes are not among them.
 	ByFault    map[string]int `yaml:"by_fault,flow"`
 	Moves      int            `yaml:"moves"`
@@ -32,17 +36,39 @@ type Hunt struct {
 	Coverage map[string]float64 `yaml:"coverage,flow,omitempty"`
 }
 
+// Failure is a run that did not pass.
+type Failure struct {
+	Seed uint64 `yaml:"seed"`
+	// Finding is the first thing that was wrong.
+	Finding string `yaml:"finding"`
+	// Cause and Fix, which is a commit, are added by hand.
+	Cause string `yaml:"cause,omitempty"`
+	Fix   string `yaml:"fix,omitempty"`
+}
+
+func failureOf(r *Result) Failure {
+	var findings []string
+	for _, c := range r.Cells {
+		findings = append(findings, c.Proof...)
+	}
+	findings = slices.Concat(r.Failures, findings, r.Idle, []string{string(r.Verdict)})
+	return Failure{Seed: r.Spec.Seed, Finding: fmt.Sprintf("%.200s", strings.Join(strings.Fields(findings[0]), " "))}
+}
+
 // Add counts a run.
 func (h *Hunt) Add(r *Result) {
 	if h.Runs++; h.ByFault == nil {
 		h.ByFault, h.Waits = make(map[string]int), make(map[string]time.Duration)
 	}
 	h.Simulated, h.CPU, h.Moves, h.Operations = h.Simulated+r.Took, h.CPU+r.CPU, h.Moves+r.Moves, h.Operations+r.Operations()
+	if s := r.Spec.Sim; s != nil && r.Took > s.Idle {
+		h.Idle += s.Idle
+	}
 	for id, n := range r.ByFault {
 		h.ByFault[id] += n
 	}
 	if r.Verdict != Passed {
-		h.Failed = append(h.Failed, r.Spec.Seed)
+		h.Failed = append(h.Failed, failureOf(r))
 		return
 	}
 	for name, took := range r.Waits {
@@ -94,10 +120,39 @@ func hunts(w *strings.Builder, all []*Hunt) {
 		return
 	}
 	w.WriteString("\n## Simulated runs\n\nEach seed draws its own nodes, workloads and faults ([simulation](../../docs/contributing/simulation.md)).\n\n" +
-		"| commit | first seed | runs | failed | replayed exactly | simulated hours | wall-clock hours | injections | moves | operations checked |\n" +
-		"|---|" + strings.Repeat("---:|", 9) + "\n")
+		"| commit | first seed | runs | failed | replayed exactly | simulated hours under load | idle | wall-clock hours | injections | moves | operations checked |\n" +
+		"|---|" + strings.Repeat("---:|", 10) + "\n")
 	for _, h := range all {
-		_, _ = fmt.Fprintf(w, "| %s | %d | %d | %d | %d | %.1f | %.1f | %s | %s | %s |\n", h.Commit, h.FirstSeed, h.Runs, len(h.Failed), h.Repeated,
-			h.Simulated.Hours(), h.Wall.Hours(), thousands(int64(sum(h.ByFault))), thousands(int64(h.Moves)), thousands(h.Operations))
+		_, _ = fmt.Fprintf(w, "| %s | %d | %d | %d | %d | %.1f | %.1f | %.2f | %s | %s | %s |\n", h.Commit, h.FirstSeed, h.Runs, len(h.Failed), h.Repeated,
+			(h.Simulated - h.Idle).Hours(), h.Idle.Hours(), h.Wall.Hours(), thousands(int64(sum(h.ByFault))), thousands(int64(h.Moves)), thousands(h.Operations))
+	}
+	failures(w, all)
+	coverage(w, all)
+}
+
+// failures lists the runs that did not pass.
+func failures(w *strings.Builder, all []*Hunt) {
+	heading := "\n### Failed runs\n\n| commit | seed | cause | fixed in |\n|---|---:|---|---|\n"
+	for _, h := range all {
+		for _, f := range h.Failed {
+			cause := cmp.Or(f.Cause, "Unknown: `"+strings.NewReplacer("|", `\|`, "`", "'").Replace(f.Finding)+"`")
+			_, _ = fmt.Fprintf(w, "%s| %s | %d | %s | %s |\n", heading, h.Commit, f.Seed, cause, cmp.Or(f.Fix, "**not fixed**"))
+			heading = ""
+		}
+	}
+}
+
+// coverage reports the latest hunt that has measured it.
+func coverage(w *strings.Builder, all []*Hunt) {
+	for _, h := range slices.Backward(all) {
+		if len(h.Coverage) == 0 {
+			continue
+		}
+		_, _ = fmt.Fprintf(w, "\n### Coverage\n\nThe %d runs from seed %d at %s reached these shares of the statements, including subpackages.\n\n"+
+			"| code | reached |\n|---|---:|\n", h.Runs, h.FirstSeed, h.Commit)
+		for _, tree := range slices.Sorted(maps.Keys(h.Coverage)) {
+			_, _ = fmt.Fprintf(w, "| %s | %.1f%% |\n", tree, h.Coverage[tree])
+		}
+		return
 	}
 }

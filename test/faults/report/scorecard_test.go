@@ -171,7 +171,8 @@ func TestSimulatedRunsAreCountedApart(t *testing.T) {
 	if err := card.Join(&Card{Hunts: []*Hunt{h}}); err != nil {
 		t.Fatal(err)
 	}
-	if text := page(t, card); card.Hours != 0 || !strings.Contains(text, "| abc | 7 | 2 | 1 | 0 | 2.0 | 0.0 | 1,200 |") {
+	if text := page(t, card); card.Hours != 0 || !strings.Contains(text, "| abc | 7 | 2 | 1 | 0 | 2.0 | 0.0 | 0.00 | 1,200 |") ||
+		!strings.Contains(text, "| Unknown: `violated` | **not fixed** |") {
 		t.Error(text)
 	}
 	if card.Join(&Card{Hunts: []*Hunt{{Commit: "abc", FirstSeed: 8, Runs: 1}}}) == nil {

@@ -22,7 +22,7 @@ type Search struct {
 	Bug     string `yaml:"name"`
 	Fault   string `yaml:"fault"`
 	Control bool   `yaml:"control,omitempty"`
-	// Simulated says that the runs were. Took is then their CPU time.
+	// Simulated says that the runs were unmodified draws. Took is then their CPU time.
 	Simulated bool `yaml:"simulated,omitempty"`
 	// Commit is of the source that ran; "" = not known.
 	Commit string `yaml:"commit,omitempty"`
@@ -103,7 +103,7 @@ func (s *Search) where() string {
 // String tells it in a line.
 func (s *Search) String() string {
 	if s.Took == 0 {
-		return fmt.Sprintf("NOT FOUND  %s  %s, in %d runs of %s, of which %d were broken", s.Plant, s.Bug, s.Runs, s.Fault, s.Broken)
+		return fmt.Sprintf("NOT FOUND  %s  %s, in %d runs, of which %d were broken", s.Plant, s.Bug, s.Runs, s.Broken)
 	}
 	return fmt.Sprintf("found      %s  %s: after %v under %s (seed %d) in %s: %s", s.Plant, s.Bug, s.Took, s.Fault, s.Seed, s.where(), s.Proof)
 }
@@ -120,12 +120,15 @@ func ReadSearch(path string) (*Search, error) {
 	var s Search
 	err = yaml.Unmarshal(text, &s)
 	for _, plant := range planted.All {
-		if plant.Name == s.Plant {
+		if plant.Name == s.Plant && !s.Simulated {
 			s.Expected = cmp.Or(s.Expected, plant.Workloads)
 		}
 	}
 	return &s, err
 }
+
+// MutantLimit is the CPU time within which drawn runs must find a mutant for it to count.
+const MutantLimit = 10 * time.Minute
 
 // searches writes the table of planted bugs.
 func searches(w *strings.Builder, all []*Search) {
@@ -133,8 +136,7 @@ func searches(w *strings.Builder, all []*Search) {
 		return
 	}
 	var took []time.Duration
-	found, elsewhere, bugs := 0, 0, 0
-	rows := ""
+	bugs, rows := 0, ""
 	for _, s := range all {
 		verdict := "**not found**"
 		switch {
@@ -144,28 +146,18 @@ func searches(w *strings.Builder, all []*Search) {
 			verdict += fmt.Sprintf("; %d of %d runs were broken", s.Broken, s.Runs)
 		}
 		if !s.Control {
-			bugs++
-			if s.Took > 0 {
-				found++
-				if s.Elsewhere() {
-					elsewhere++
-				}
+			if bugs++; s.Simulated && s.Took > 0 && s.Took <= MutantLimit {
 				took = append(took, s.Took)
 			}
 		}
-		kind := "real"
-		if s.Simulated {
-			kind = "simulated"
+		if !s.Simulated {
+			verdict += " in real runs of " + s.Fault
 		}
-		rows += fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s |\n", s.Commit, s.Plant, s.Bug, kind, s.Fault, verdict, s.where())
+		rows += fmt.Sprintf("| %s | %s | %s | %d | %s | %s |\n", s.Commit, s.Plant, s.Bug, s.Runs, verdict, s.where())
 	}
 	slices.Sort(took)
-	median := time.Duration(0)
-	if len(took) > 0 {
-		median = took[len(took)/2]
-	}
-	_, _ = fmt.Fprintf(w, "\n## Mutants\n\nEach mutant runs under its fault until a checker detects it. In simulation, only the workloads that it\n"+
-		"concerns run, and the time is CPU time. %d of %d were found, %d of them in other workloads than expected. The median time was %v.\n\n"+
-		"| commit | name | bug | run | fault | found after | by |\n|---|---|---|---|---|---:|---|\n%s",
-		found, bugs, elsewhere, median, rows)
+	_, _ = fmt.Fprintf(w, "\n## Mutants\n\nEach mutant gets the same draws as a hunt, which do not depend on the mutant. The time is the simulator's CPU time.\n"+
+		"**They found %d of %d within %.0f minutes each.** The median time of those was %v.\n\n"+
+		"| commit | name | bug | runs | found after | by |\n|---|---|---|---:|---:|---|\n%s",
+		len(took), bugs, MutantLimit.Minutes(), append(took, 0)[len(took)/2], rows)
 }

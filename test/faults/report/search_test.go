@@ -17,15 +17,16 @@ import (
 
 func TestSearches(t *testing.T) {
 	text := page(t, Sum(nil, []*Search{
-		{Plant: "mutant_01", Bug: "one", Fault: "F01", Expected: "Queues", Took: 3 * time.Minute, Seed: 2, By: []string{"queues", "lists"}, Proof: "linear: lost"},
-		{Plant: "mutant_02", Bug: "two", Fault: "F02", Runs: 5},
-		{Plant: "mutant_03", Bug: "three", Fault: "F02", Runs: 5, Broken: 4},
+		{Plant: "mutant_01", Bug: "one", Simulated: true, Fault: "F01", Expected: "Queues", Took: 3 * time.Minute, Seed: 2, By: []string{"queues", "lists"}, Proof: "linear: lost"},
+		{Plant: "mutant_02", Bug: "two", Simulated: true, Fault: "F02", Runs: 5},
+		{Plant: "mutant_03", Bug: "three", Simulated: true, Fault: "F02", Runs: 5, Broken: 4},
 		{Plant: "mutant_04", Bug: "four", Fault: "F03", Expected: "Leases, Mutexes", Took: 5 * time.Minute, By: []string{"queues", "watches"}},
-		{Plant: "mutant_nosync", Bug: "control", Fault: "F15", Control: true, Took: time.Minute},
+		{Plant: "mutant_05", Bug: "too late", Simulated: true, Took: MutantLimit + time.Second},
+		{Plant: "mutant_nosync", Bug: "control", Simulated: true, Fault: "F15", Control: true, Took: time.Minute},
 	}))
 	for _, want := range []string{
-		"2 of 4 were found, 1 of them in other workloads than expected. The median time was 5m0s",
-		"| F02 | **not found** |", "| F02 | **not found**; 4 of 5 runs were broken |", "| 3m0s | queues, lists |",
+		"found 1 of 5 within 10 minutes each.** The median time of those was 3m0s", "5m0s in real runs of F03",
+		"| 5 | **not found** |", "| 5 | **not found**; 4 of 5 runs were broken |", "| 3m0s | queues, lists |",
 		"| queues, watches (**elsewhere**; expected: Leases, Mutexes) |",
 	} {
 		if !strings.Contains(text, want) {

@@ -10,19 +10,19 @@ import (
 	"github.com/conclavehq/conclave/test/faults/spec"
 )
 
-// harm does the injections, until the time of the run is over.
-func (r *run) harm(ctx context.Context) error {
+// harm does the next injections of the schedule for the time d.
+func (r *run) harm(ctx context.Context, d time.Duration) error {
 	stopMoves := r.startMoves(ctx)
 	defer stopMoves()
 	stopChecks := r.startStatusChecks(ctx)
 	defer stopChecks()
-	until := time.Now().Add(r.spec.Duration)
+	until := time.Now().Add(d)
 	if len(r.opt.Schedule) == 0 {
-		return sleep(ctx, r.spec.Duration)
+		return sleep(ctx, d)
 	}
-	taken := fault.NewTaken((r.spec.Nodes - 1) / 2)
 	checked := time.Now()
-	for i, injection := range r.opt.Schedule {
+	for i := len(r.turns); i < len(r.opt.Schedule); i++ {
+		injection := r.opt.Schedule[i]
 		if time.Now().Add(injection.After).After(until) {
 			break
 		}
@@ -36,7 +36,7 @@ func (r *run) harm(ctx context.Context) error {
 		if err := sleep(ctx, injection.After); err != nil {
 			return err
 		}
-		if err := r.inject(ctx, i, injection, taken); err != nil {
+		if err := r.inject(ctx, i, injection); err != nil {
 			return fmt.Errorf("injection %d: %w", i, err)
 		}
 	}
@@ -46,13 +46,13 @@ func (r *run) harm(ctx context.Context) error {
 	return sleep(ctx, time.Until(until))
 }
 
-func (r *run) inject(ctx context.Context, i int, injection spec.Injection, taken *fault.Taken) error {
+func (r *run) inject(ctx context.Context, i int, injection spec.Injection) error {
 	f, ok := fault.Find(injection.Fault)
 	if !ok {
 		return fmt.Errorf("there is no fault %q", injection.Fault)
 	}
 	scene := &fault.Scene{
-		ID: f.ID, Cluster: r.cluster, Client: r.client, History: r.history, Taken: taken,
+		ID: f.ID, Cluster: r.cluster, Client: r.client, History: r.history, Taken: r.taken,
 		Rand: rand.New(rand.NewPCG(injection.Seed, uint64(i))), Hold: injection.Hold,
 		Binary: r.opt.Binary, Previous: r.opt.Previous, Dir: r.opt.Work,
 	}

@@ -10,6 +10,7 @@ package run
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -103,7 +104,7 @@ func Perform(ctx context.Context, s spec.Spec, opt Options) (*report.Result, err
 		return nil, err
 	}
 	r := &run{
-		spec: s, opt: opt, faults: faults, began: time.Now(),
+		spec: s, opt: opt, faults: faults, began: time.Now(), taken: fault.NewTaken((s.Nodes - 1) / 2),
 		done: map[string]int{}, vain: map[string]int{}, waits: map[string]time.Duration{},
 	}
 	failed := r.all(ctx)
@@ -141,7 +142,9 @@ type run struct {
 	cluster *rig.Cluster
 	client  *conclave.Client
 	history *history.Writer
+	clients workload.Config
 	load    *workload.Load
+	taken   *fault.Taken
 	done    map[string]int           // injections by fault
 	vain    map[string]int           // turns without harm by fault
 	waits   map[string]time.Duration // the longest, by phase
@@ -164,10 +167,49 @@ func (r *run) all(ctx context.Context) (failed error) {
 	if err := r.start(ctx); err != nil {
 		return err
 	}
-	if err := r.harm(ctx); err != nil {
+	workloads, err := r.spec.Only()
+	if err != nil {
+		return err
+	}
+	if r.spec.Sim != nil && r.spec.Sim.Idle > 0 {
+		return r.aroundIdle(ctx, workloads)
+	}
+	return r.exercise(ctx, workloads, r.spec.Duration)
+}
+
+// exercise runs workloads under faults for a time, and lets them finish.
+func (r *run) exercise(ctx context.Context, workloads []history.Workload, d time.Duration) (err error) {
+	cfg := r.clients
+	cfg.Only, cfg.Previous = workloads, r.load
+	if r.load, err = workload.Start(ctx, cfg); err != nil {
+		return err
+	}
+	if err := sleep(ctx, warmUp); err != nil {
+		return err
+	}
+	if err := r.harm(ctx, d); err != nil {
 		return err
 	}
 	return r.settle(ctx)
+}
+
+// aroundIdle divides the workloads and the faults between two phases, with Sim.Idle between them.
+func (r *run) aroundIdle(ctx context.Context, workloads []history.Workload) (err error) {
+	var before, after []history.Workload
+	for _, w := range workloads {
+		if slices.Contains(r.spec.Sim.AfterIdle, w.String()) {
+			after = append(after, w)
+		} else {
+			before = append(before, w)
+		}
+	}
+	if err := r.exercise(ctx, before, r.spec.Duration/2); err != nil {
+		return err
+	}
+	if r.load, err = workload.Idle(ctx, r.load, r.spec.Sim.Idle); err != nil {
+		return rig.Unwell{Err: fmt.Errorf("after the idle phase: %w", err)}
+	}
+	return r.exercise(ctx, after, r.spec.Duration/2)
 }
 
 func (r *run) start(ctx context.Context) (err error) {
@@ -199,18 +241,11 @@ func (r *run) start(ctx context.Context) (err error) {
 	if err := r.place(ctx); err != nil {
 		return err
 	}
-	only, err := r.spec.Only()
-	if err != nil {
-		return err
-	}
-	r.load, err = workload.Start(ctx, workload.Config{
+	r.clients = workload.Config{
 		Endpoints: r.cluster.Endpoints(), EtcdEndpoints: r.cluster.EtcdEndpoints(), Profile: cfg.Profile, History: r.history,
-		Seed: r.spec.Seed, Only: only, Rate: r.spec.Rate, Machines: r.opt.Machines,
-	})
-	if err != nil {
-		return err
+		Seed: r.spec.Seed, Rate: r.spec.Rate, Machines: r.opt.Machines,
 	}
-	return sleep(ctx, warmUp)
+	return nil
 }
 
 // rig is what the faults need of the cluster.

@@ -107,7 +107,7 @@ func (s Spec) Check() error {
 	if s.Profile != Production && s.Profile != Open {
 		return fmt.Errorf("there is no profile %q; use %s or %s", s.Profile, Production, Open)
 	}
-	if err := s.Sim.check(s.Duration); err != nil {
+	if err := s.Sim.check(s.Duration, s.Workloads); err != nil {
 		return err
 	}
 	_, err := s.Only()
@@ -169,7 +169,7 @@ func (s Spec) Only() ([]history.Workload, error) {
 			return nil, fmt.Errorf("there is no workload %q", name)
 		}
 		if !slices.Contains(available, w) {
-			return nil, fmt.Errorf("the workload %q cannot run here: workers and scenarios need --sim, and permissions the production profile", name)
+			return nil, fmt.Errorf("the workload %q cannot run here: workers, timers and scenarios need --sim, and permissions the production profile", name)
 		}
 		only = append(only, w)
 	}

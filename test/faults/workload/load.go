@@ -37,6 +37,10 @@ type Config struct {
 	Machines Machines
 	// Dial replaces how clients connect, e.g. from within a network namespace.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Previous is a finished load of the same run, or nil. It must not have had any of these workloads.
+	Previous *Load
+
+	idle bool // no workload runs
 }
 
 // finish is what is left to do for a workload when its clients have ended and all
@@ -100,7 +104,18 @@ func Start(ctx context.Context, cfg Config) (*Load, error) {
 		l.Close()
 		return nil, err
 	}
-	l.watchers.Go(func() { l.throttle.measure(l.life) })
+	if cfg.Machines == nil { // simulated timers are never late
+		l.watchers.Go(func() { l.throttle.measure(l.life) })
+	} else if l.runs(history.Leases) || l.runs(history.Registry) || l.runs(history.Timers) {
+		l.watchers.Go(func() { l.probeServing(probeEvery) })
+	}
+	if p := cfg.Previous; p != nil {
+		l.numbers.Store(p.numbers.Load())
+		l.streams.Store(p.streams.Load())
+		l.values.Store(p.values.Load())
+		l.head.Store(p.head.Load())
+		l.compacted.Store(p.compacted.Load())
+	}
 	l.log = l.truth("default", 1, &l.deletes)
 	for _, w := range history.Workloads {
 		if start := starts[w]; start != nil && l.runs(w) {
@@ -115,6 +130,9 @@ func Start(ctx context.Context, cfg Config) (*Load, error) {
 
 // runs reports whether a workload was asked for.
 func (l *Load) runs(w history.Workload) bool {
+	if l.cfg.idle {
+		return false
+	}
 	if len(l.cfg.Only) == 0 {
 		return slices.Contains(history.Available(l.cfg.Machines != nil, l.cfg.Profile != nil), w)
 	}

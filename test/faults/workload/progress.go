@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -42,6 +43,7 @@ var goals = []struct {
 	{workload: history.Partitions, kind: history.GuardedWrite},
 	{workload: history.Breaks, kind: history.GrantBroken},
 	{workload: history.Shutdowns, kind: history.ClientClosed},
+	{workload: history.Timers, kind: history.TimerFired},
 	{workload: history.Permissions, kind: history.Txn},
 }
 
@@ -108,6 +110,9 @@ func (l *Load) RequireProgress(ctx context.Context, timeout time.Duration) error
 		if !pause.For(ctx, 20*time.Millisecond) {
 			return ctx.Err()
 		}
+		if l.history.complained.Load() && !l.Stalled() {
+			return nil // the run has failed already
+		}
 		missing = slices.DeleteFunc(missing, func(m milestone) bool { return l.history.last(m) > began })
 		var awaited uint64
 		for _, m := range missing {
@@ -140,7 +145,8 @@ func (c *client) yield() time.Duration {
 // recorder writes the history and remembers when each milestone was last reached.
 type recorder struct {
 	*history.Writer
-	write func(history.Record) // Writer.Add; tests stall it
+	write      func(history.Record) // Writer.Add; tests stall it
+	complained atomic.Bool
 
 	mu      sync.Mutex
 	reached map[milestone]time.Duration
@@ -152,6 +158,9 @@ func newRecorder(w *history.Writer) *recorder {
 
 // Add appends a record.
 func (h *recorder) Add(r history.Record) {
+	if r.Kind == history.Complaint {
+		h.complained.Store(true)
+	}
 	h.mu.Lock()
 	if r.Outcome == history.OK {
 		h.reached[milestone{workload: r.Workload, kind: r.Kind, via: r.Via, etcdPort: r.EtcdPort, stream: r.Watcher > 0}] = r.Return

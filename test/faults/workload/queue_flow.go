@@ -13,18 +13,14 @@ import (
 
 const (
 	limitedName    = "queue/limited"
-	limitedRunning = 4
-	limitedPerLane = 2
-	limitedRate    = 8 // claims per second, which is less than the workers can do
-	limitedBurst   = 5
 	limitedTimeout = time.Second
+	hangs          = time.Hour // how long the jobs with a time limit take
 	limitedBacklog = 30
 	// Together the workers have more handlers than may run.
 	limitedWorkers, limitedHandlers = 3, 3
 )
 
-// limitedQueue runs Work on a queue with lanes, all limits, pauses and handlers that hang. Each read of the
-// queue is linearizable, so its operator checks the limits on the responses, and complains.
+// limitedQueue runs Work on a queue with lanes, all limits, pauses and handlers that hang, for checkQueueLimits.
 func limitedQueue(l *Load) finish {
 	c, err := l.dial(history.Queues, history.SDK, everyNode, "default", l.rng(history.Queues, -2))
 	if err == nil {
@@ -33,8 +29,8 @@ func limitedQueue(l *Load) finish {
 	if err != nil {
 		return func(context.Context) error { return err }
 	}
-	c.pace = newPace(5 * l.cfg.Rate)
-	o := &queueOperator{client: c, queue: c.sdk.Queue(limitedName), began: l.history.Now()}
+	c.pace = newPace(max(5*l.cfg.Rate, 1.5)) // jobs must contend for slots at any rate
+	o := &queueOperator{client: c, queue: c.sdk.Queue(limitedName)}
 	l.clients.Go(func() {
 		for c.next() {
 			o.turn()
@@ -54,26 +50,43 @@ func limitedQueue(l *Load) finish {
 // workLimited runs the jobs, each of which says in its body how long it takes or that it fails.
 func workLimited(m *member) {
 	defer m.leave()
-	handle := func(ctx context.Context, job *conclave.Job) error {
-		takes, err := time.ParseDuration(string(job.Body))
-		if err == nil && !pause.For(ctx, takes) {
-			return context.Cause(ctx)
-		}
-		return err
-	}
+	template := m.begin(history.JobRan)
+	handle := func(ctx context.Context, job *conclave.Job) error { return m.load.runJob(ctx, job, template) }
 	for m.next() {
 		if m.join() {
-			worker := m.session.Worker(limitedName, conclave.WithClaimFor(m.between(limitedTimeout/2, 2*limitedTimeout)))
+			worker := m.session.Worker(limitedName, conclave.WithClaimFor(m.between(limitedTimeout/3, 2*limitedTimeout)))
 			m.count(worker.Work(m.load.stopping, limitedHandlers, handle, conclave.FinishWithin(0)))
 		}
 	}
+}
+
+// runJob handles a job, and records until when its claim was certainly current.
+func (l *Load) runJob(ctx context.Context, job *conclave.Job, r history.Record) error {
+	r.Key, r.Value, r.Job, r.Token, r.Call = limitedName, job.Lane, uint64(job.ID), int64(job.Receipt), l.history.Now()
+	takes, err := time.ParseDuration(string(job.Body))
+	if err != nil {
+		return err
+	}
+	current, every := ctx.Err, 20*time.Millisecond
+	if takes == hangs { // the context may be late at a time limit (R7), so only the server knows
+		current, every = func() error { return job.Progress(ctx, "hanging") }, limitedTimeout/3
+	}
+	for now := r.Call; r.Return < r.Call+takes && err == nil; now = l.history.Now() {
+		if err = current(); err == nil {
+			r.Return = now
+			pause.For(ctx, every)
+		}
+	}
+	if r.Return > 0 {
+		l.history.Add(r)
+	}
+	return err
 }
 
 // queueOperator feeds, pauses and checks the limited queue.
 type queueOperator struct {
 	*client
 	queue *conclave.Queue
-	began time.Duration
 	last  *conclave.QueueStats // nil until the policy is set
 }
 
@@ -82,7 +95,7 @@ func (o *queueOperator) turn() {
 		switch {
 		case o.last == nil:
 			return o.setPolicy(ctx)
-		case o.chance(40):
+		case o.chance(20):
 			return o.queue.Pause(ctx, o.load.value(), o.between(limitedTimeout/2, 3*limitedTimeout))
 		case o.last.Pause.Paused && o.chance(8):
 			return o.queue.Resume(ctx)
@@ -97,8 +110,8 @@ func (o *queueOperator) turn() {
 }
 
 func (o *queueOperator) setPolicy(ctx context.Context) error {
-	err := o.queue.Set(ctx, conclave.MaxRunning(limitedRunning), conclave.MaxRunningPerLane(limitedPerLane),
-		conclave.MaxRate(conclave.PerSecond(limitedRate), conclave.Burst(limitedBurst)), conclave.JobTimeout(limitedTimeout))
+	err := o.queue.Set(ctx, conclave.MaxRunning(history.MaxRunning), conclave.MaxRunningPerLane(history.MaxRunningPerLane),
+		conclave.MaxRate(conclave.PerSecond(history.MaxRate), conclave.Burst(history.MaxBurst)))
 	if err == nil {
 		o.last = &conclave.QueueStats{}
 	}
@@ -107,11 +120,17 @@ func (o *queueOperator) setPolicy(ctx context.Context) error {
 
 // enqueue adds a burst of jobs to one lane.
 func (o *queueOperator) enqueue(ctx context.Context) error {
-	txn, lane := o.sdk.Txn(), []string{"", "a", "a", "a", "b"}[o.rand.IntN(5)]
+	txn, lane := o.sdk.Txn(), []string{"", "a", "a", "b", "c"}[o.rand.IntN(5)]
 	for range 6 {
-		body := []string{"fails", "1h", "300ms", "150ms", "0s"}[min(o.rand.IntN(20), 4)]
-		txn.Then(conclave.OpEnqueue(limitedName, []byte(body), conclave.WithLane(lane), conclave.WithMaxAttempts(2),
-			conclave.WithBackoff(20*time.Millisecond, 200*time.Millisecond)))
+		opts := []conclave.EnqueueOption{conclave.WithLane(lane), conclave.WithMaxAttempts(2), conclave.WithBackoff(20*time.Millisecond, 200*time.Millisecond)}
+		body := "0s" // the rate limits such jobs, and the slots limit the others
+		if o.load.history.Now()/(8*time.Second)%2 == 0 {
+			body = []string{"fails", hangs.String(), "2s", "800ms", "300ms", "150ms"}[o.rand.IntN(6)]
+		}
+		if body == hangs.String() {
+			opts = append(opts, conclave.WithJobTimeout(limitedTimeout))
+		}
+		txn.Then(conclave.OpEnqueue(limitedName, []byte(body), opts...))
 	}
 	_, err := txn.Commit(ctx)
 	return err
@@ -121,41 +140,37 @@ func (o *queueOperator) enqueue(ctx context.Context) error {
 func claimsOf(s *conclave.QueueStats) int64 { return s.Claimed + s.Acked + s.Nacked + s.Expired }
 
 func (o *queueOperator) check(ctx context.Context) error {
+	r := o.begin(history.ClaimsCounted)
 	s, err := o.queue.Stats(ctx)
 	if err != nil {
 		return err
 	}
-	if s.Claimed > limitedRunning {
-		o.complain("%d jobs are claimed at a limit of %d", s.Claimed, limitedRunning)
+	r.Key, r.Token = limitedName, claimsOf(s)
+	if s.Pause.Paused {
+		r.Value = s.Pause.Reason
 	}
-	if s.Pause.Paused && s.Pause.Reason == o.last.Pause.Reason && claimsOf(s) > claimsOf(o.last) {
-		o.complain("%d jobs were claimed during a pause", claimsOf(s)-claimsOf(o.last))
-	}
-	const drift = 1.02
-	if passed := o.load.history.Now() - o.began; float64(claimsOf(s)) > limitedBurst+limitedRate*passed.Seconds()*drift {
-		o.complain("%d jobs were claimed in %v at a rate of %d per second", claimsOf(s), passed, limitedRate)
-	}
+	o.read(&r, nil)
 	if o.last = s; o.chance(2) {
-		return o.checkLanes(ctx, limitedPerLane)
+		return nil
 	}
 	for job, err := range o.queue.Peek(ctx, conclave.JobClaimed) {
 		if err != nil {
 			return err
 		}
-		if job.TimeoutIn > limitedTimeout || job.DueIn > job.TimeoutIn {
+		if job.TimeoutIn > limitedTimeout || job.Timeout > 0 && job.DueIn > job.TimeoutIn {
 			o.complain("job %d is claimed for %v, and reaches its time limit of %v in %v", job.ID, job.DueIn, limitedTimeout, job.TimeoutIn)
 		}
 	}
 	return nil
 }
 
-func (o *queueOperator) checkLanes(ctx context.Context, most int64) error {
+func (o *queueOperator) checkIdleLanes(ctx context.Context) error {
 	for lane, err := range o.queue.Lanes(ctx) {
 		if err != nil {
 			return err
 		}
-		if lane.Name != "" && lane.Claimed > most {
-			o.complain("lane %q counts %d claimed jobs, not at most %d", lane.Name, lane.Claimed, most)
+		if lane.Claimed > 0 {
+			o.complain("lane %q counts %d claimed jobs in an empty queue", lane.Name, lane.Claimed)
 		}
 	}
 	return nil
@@ -175,9 +190,9 @@ func (o *queueOperator) drain(ctx context.Context) error {
 		for pause.For(ctx, 50*time.Millisecond) {
 			s, err := o.queue.Stats(ctx)
 			if err != nil || s.Ready+s.Delayed+s.Claimed == 0 {
-				return errors.Join(err, o.checkLanes(ctx, 0))
+				return errors.Join(err, o.checkIdleLanes(ctx))
 			}
-			jobs, err := session.Worker(limitedName).TryClaim(ctx, limitedRunning)
+			jobs, err := session.Worker(limitedName).TryClaim(ctx, history.MaxRunning)
 			for _, job := range jobs {
 				err = errors.Join(err, job.Ack(ctx))
 			}

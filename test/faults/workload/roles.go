@@ -52,6 +52,7 @@ var users = map[history.Workload]profile.User{
 	history.Partitions:  profile.UserFor(profile.JoinPartitions, profile.ReadPartitions, profile.ReadKeys, profile.WriteKeys),
 	history.Breaks:      administrator,
 	history.Shutdowns:   administrator,
+	history.Timers:      profile.UserFor(profile.AdminQueues, profile.AdminMutexes, profile.ReadKeys, profile.WriteKeys),
 	history.Workers:     clusterAdministrator,
 	history.Permissions: clusterAdministrator,
 }

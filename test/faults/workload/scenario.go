@@ -25,6 +25,8 @@ type Scenario struct {
 	Workload history.Workload
 	// Proves has the IDs of the guarantees that it checks. A trial must check all of them, and no other.
 	Proves []string
+	// Random says that a trial draws its steps, and may check only some of Proves.
+	Random bool
 	// Every is the mean pause between two trials at low rates; defaultEvery if it is 0.
 	Every time.Duration
 	// Authenticated restricts it to the production profile.
@@ -35,6 +37,7 @@ type Scenario struct {
 
 // Scenarios are all scenarios. They run only in a simulation.
 var Scenarios = slices.Concat(
+	queueScenarios, lockScenarios, denialScenarios,
 	counterScenarios,
 )
 
@@ -51,7 +54,7 @@ var errStuck = errors.New("the trial is stuck")
 // scenarios returns those that the load runs.
 func (l *Load) scenarios() []Scenario {
 	return slices.DeleteFunc(slices.Clone(Scenarios), func(s Scenario) bool {
-		return !l.runs(s.Workload) || s.Authenticated && l.cfg.Profile == nil
+		return !l.runs(s.Workload) || l.cfg.Machines == nil && !s.Workload.Scripted() || s.Authenticated && l.cfg.Profile == nil
 	})
 }
 
@@ -80,6 +83,9 @@ func (s Scenario) try(c *client) {
 	t := &trial{client: c, name: fmt.Sprintf("%s-%d", s.Name, c.load.unique())}
 	t.ctx, t.abandon = context.WithCancelCause(c.load.life)
 	checked := []string{manual}
+	if s.Random {
+		checked = append(checked, s.Proves...)
+	}
 	t.Passed = func(id string) {
 		checked = append(checked, id)
 		t.linger()

@@ -30,6 +30,8 @@ type single struct {
 	elections conclavev1connect.ElectionServiceClient
 	registry  conclavev1connect.RegistryServiceClient
 	counters  conclavev1connect.CounterServiceClient
+	mutexes   conclavev1connect.MutexServiceClient
+	cluster   conclavev1connect.ClusterServiceClient
 }
 
 // singles are one for each client port, followed by one for each etcd port.
@@ -45,6 +47,8 @@ func (p *pool) singles(w history.Workload) []single {
 			elections: conclavev1connect.NewElectionServiceClient(caller, url),
 			registry:  conclavev1connect.NewRegistryServiceClient(caller, url),
 			counters:  conclavev1connect.NewCounterServiceClient(caller, url),
+			mutexes:   conclavev1connect.NewMutexServiceClient(caller, url),
+			cluster:   conclavev1connect.NewClusterServiceClient(caller, url),
 		}
 	}
 	return all

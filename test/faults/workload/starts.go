@@ -25,6 +25,7 @@ var starts = map[history.Workload]func(l *Load) finish{
 	history.Partitions:  partitions,
 	history.Breaks:      breaks,
 	history.Shutdowns:   shutdowns,
+	history.Timers:      timers,
 	history.Workers:     workers,
 	history.Permissions: permissions,
 }

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -20,14 +21,15 @@ import (
 // that it is whole: when a later one or progress was told. What was told in part
 // when the stream ended is left out, as if it had not arrived.
 type stream struct {
-	ctx     context.Context
-	client  *client
-	watcher int32
-	last    atomic.Int64    // everything up to here was recorded
-	pending *history.Record // events of the newest revision
-	opening *history.Record // not recorded yet: it is still to be told when the watch begins
-	forgot  int64           // when it ended because of a compaction: the first revision that was not
-	deletes *deletions      // told what is deleted; nil for most
+	ctx       context.Context
+	client    *client
+	watcher   int32
+	last      atomic.Int64    // everything up to here was recorded
+	confirmed atomic.Int64    // when the server confirmed a watch that reports no progress; 0 is unknown
+	pending   *history.Record // events of the newest revision
+	opening   *history.Record // not recorded yet: it is still to be told when the watch begins
+	forgot    int64           // when it ended because of a compaction: the first revision that was not
+	deletes   *deletions      // told what is deleted; nil for most
 }
 
 // stream makes the watcher of a client that lives as long as ctx.
@@ -100,6 +102,8 @@ func (s *stream) add(kind history.Kind, r history.Record) {
 	r.Watcher, r.Return, r.EtcdPort = s.watcher, now, c.etcdPort
 	if kind != history.WatchOpened {
 		r.Call = now
+	} else if confirmed := s.confirmed.Load(); confirmed != 0 {
+		r.Return = time.Duration(confirmed)
 	}
 	c.load.history.Add(r)
 }

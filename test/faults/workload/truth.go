@@ -35,6 +35,10 @@ func (l *Load) truth(namespace string, from int64, deletes *deletions) *truth {
 	}
 	t := &truth{stream: c.stream(l.life), client: c, ended: make(chan struct{})}
 	t.last.Store(from - 1)
+	if p := l.cfg.Previous; p != nil && namespace == "default" {
+		t.watcher = p.log.watcher
+		t.last.Store(p.log.last.Load())
+	}
 	t.deletes = deletes
 	l.truths.mu.Lock()
 	l.truths.all = append(l.truths.all, t)
@@ -49,11 +53,14 @@ func (l *Load) truth(namespace string, from int64, deletes *deletions) *truth {
 
 // run follows the namespace over all ends of its watch.
 func (t *truth) run() {
-	wait := newPace(10)
+	wait, progress := newPace(10), 100*time.Millisecond
+	if t.client.load.cfg.idle {
+		progress = 5 * time.Second
+	}
 	for wait.wait(t.ctx, 0) {
 		t.opened(history.Record{From: t.last.Load() + 1, Previous: true, Truth: true})
 		err := t.follow(t.client.sdk.Watch(t.ctx, "", conclave.WithPrefix(), conclave.WithPrevious(),
-			conclave.FromRevision(conclave.Revision(t.last.Load()+1)), conclave.WithProgress(100*time.Millisecond)))
+			conclave.FromRevision(conclave.Revision(t.last.Load()+1)), conclave.WithProgress(progress)))
 		t.closed(err)
 		if errors.Is(err, conclave.ErrNamespaceNotFound) || errors.Is(err, conclave.ErrClosed) {
 			return

@@ -75,6 +75,9 @@ func (s *slot) hold(w *watching) {
 	s.open.Store(w)
 	defer s.open.Store(nil)
 	length := 100*time.Millisecond + time.Duration(s.rand.ExpFloat64()*float64(2*time.Second))
+	if w.r.From == 0 && w.every == 0 {
+		length += 8 * time.Second // only a later event shows that it has missed one while it reconnected
+	}
 	end := time.AfterFunc(length, func() {
 		if s.load.stopping.Err() == nil {
 			w.cancel()

@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"context"
+
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
 )
@@ -24,5 +26,14 @@ func (w *watching) followSDK() error {
 	if w.every > 0 {
 		opts = append(opts, conclave.WithProgress(w.every))
 	}
-	return w.follow(w.client.sdk.Watch(w.ctx, w.r.Key, opts...))
+	if w.r.From > 0 || w.every > 0 {
+		return w.follow(w.client.sdk.Watch(w.ctx, w.r.Key, opts...))
+	}
+	sdk, err := w.client.confirmingClient()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = sdk.Close() }() // it has no sessions
+	confirm := func() { w.confirmed.CompareAndSwap(0, int64(w.client.load.history.Now())) }
+	return w.follow(sdk.Watch(context.WithValue(w.ctx, confirmationKey{}, confirm), w.r.Key, opts...))
 }

@@ -32,8 +32,8 @@ func main() {
 	cfg := world.Config{Seed: s.Seed, StopAt: time.Duration(stopAt), Stopped: func() { check(b.Export()) }}
 	world.Run(cfg, func(w *world.World) int {
 		b = backend.New(w, *s.Sim)
-		time.AfterFunc(s.Duration+overtime, func() {
-			check(fmt.Errorf("the harness hangs; replay the run with --stacks-at %v", s.Duration+overtime/2))
+		time.AfterFunc(s.Duration+s.Sim.Idle+overtime, func() {
+			check(fmt.Errorf("the harness hangs; replay the run with --stacks-at %v", s.Duration+s.Sim.Idle+overtime/2))
 		})
 		result, err := run.Perform(context.Background(), s, run.Options{
 			Backend: b, Machines: b, Out: world.WorkDir, Work: world.WorkDir + "/nodes", Log: os.Stderr,

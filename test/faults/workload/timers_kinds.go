@@ -1,0 +1,221 @@
+package workload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/pause"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/faults/history"
+)
+
+var allTimers = []timer{
+	{name: "Q10: a delay", start: func(t *timing) func() bool {
+		var id conclave.JobID
+		t.during(func() (err error) {
+			id, err = t.queue().Enqueue(t.ctx, nil, conclave.WithDelay(t.length))
+			return err
+		})
+		return t.jobIs(id, conclave.JobDelayed)
+	}},
+	{name: "M9: the lock-delay after an expiry", longest: time.Minute, start: func(t *timing) func() bool {
+		return t.lockDelay((*conclave.Session).Mutex, true)
+	}},
+	{name: "Q10: the delay of a blocked job", start: func(t *timing) func() bool {
+		first := t.claim(conclave.WithGroup("g"))
+		var id conclave.JobID
+		t.during(func() (err error) {
+			id, err = t.queue().Enqueue(t.ctx, nil, conclave.WithGroup("g"), conclave.WithDelay(t.length))
+			return err
+		})
+		pause.For(t.ctx, t.between(0, t.length))
+		t.OK(first.Ack(t.ctx))
+		return t.jobIs(id, conclave.JobDelayed)
+	}},
+	{name: "Q7: a backoff", start: func(t *timing) func() bool {
+		// Either the doubling or the maximum gives the length.
+		retries := t.rand.IntN(3)
+		first, longest := t.length>>retries, 4*t.length
+		if t.chance(3) {
+			first, longest = t.length, t.length
+		}
+		job := t.claim(conclave.WithBackoff(first, longest))
+		for range retries {
+			t.OK(job.Nack(t.ctx, conclave.RetryIn(time.Millisecond)))
+			job = must(t.worker(t.sessions[0]).Claim(t.ctx, 1))[0]
+		}
+		t.during(func() error { return job.Nack(t.ctx) })
+		return t.jobIs(job.ID, conclave.JobDelayed)
+	}},
+	{name: "M9: the lock-delay after a break", longest: time.Minute, start: func(t *timing) func() bool {
+		return t.lockDelay((*conclave.Session).Mutex, false)
+	}},
+	{name: "Q7: the delay of a nack", start: func(t *timing) func() bool {
+		job := t.claim(conclave.WithBackoff(time.Millisecond, time.Millisecond))
+		t.during(func() error { return job.Nack(t.ctx, conclave.RetryIn(t.length)) })
+		return t.jobIs(job.ID, conclave.JobDelayed)
+	}},
+	{name: "Q20: a time limit", start: func(t *timing) func() bool {
+		var opts []conclave.EnqueueOption
+		if t.chance(2) {
+			opts = append(opts, conclave.WithJobTimeout(t.length))
+		} else {
+			t.OK(t.queue().Set(t.ctx, conclave.JobTimeout(t.length)))
+		}
+		job := t.claim(opts...)
+		t.OK(job.Progress(t.ctx, "an extension"))
+		return t.jobIs(job.ID, conclave.JobClaimed)
+	}},
+	{name: "M18: the lock-delay of a slot", longest: time.Minute, start: func(t *timing) func() bool {
+		return t.lockDelay(func(s *conclave.Session, name string, opts ...conclave.MutexOption) *conclave.Mutex {
+			return s.Semaphore(name, 1, opts...)
+		}, t.chance(2))
+	}},
+	{name: "Q7: the backoff after a time limit", start: func(t *timing) func() bool {
+		job := t.claim(conclave.WithJobTimeout(t.length/2), conclave.WithBackoff(t.length/2, t.length))
+		return t.jobIs(job.ID, conclave.JobClaimed, conclave.JobDelayed)
+	}},
+	{name: "Q1: the retention of a done job", start: func(t *timing) func() bool {
+		var opts []conclave.EnqueueOption
+		if t.chance(2) {
+			opts = append(opts, conclave.WithRetain(t.length))
+		} else {
+			t.OK(t.queue().Set(t.ctx, conclave.RetainDone(t.length)))
+		}
+		job := t.claim(opts...)
+		t.during(func() error { return job.Ack(t.ctx) })
+		return t.jobIs(job.ID, conclave.JobDone)
+	}},
+	{name: "M5: the timeout of a wait", longest: 10 * time.Minute, start: func(t *timing) func() bool {
+		must(t.session().Mutex(t.name).Lock(t.ctx))
+		m := t.session().Mutex(t.name, conclave.WithWait(t.length))
+		t.earliest = t.load.history.Now()
+		ended := t.wait(m)
+		t.latest = t.load.history.Now()
+		return func() bool {
+			if must(t.sdk.GetMutex(t.ctx, t.name)).Waiting > 0 {
+				return true
+			}
+			if err := <-ended; !errors.Is(err, conclave.ErrWaitTimeout) {
+				t.OK(err)
+			}
+			return false
+		}
+	}},
+	{name: "Q1: the retention of a dead job", start: func(t *timing) func() bool {
+		t.OK(t.queue().Set(t.ctx, conclave.ExpireDead(t.length)))
+		job := t.claim()
+		t.during(func() error { return job.Bury(t.ctx, "measured") })
+		return t.jobIs(job.ID, conclave.JobDead)
+	}},
+	{name: "Q16: a pause", start: func(t *timing) func() bool {
+		must(t.queue().Enqueue(t.ctx, nil))
+		worker := t.worker(t.session())
+		t.during(func() error { return t.queue().Pause(t.ctx, "measured", t.length) })
+		return func() bool { return len(must(worker.TryClaim(t.ctx, 1))) == 0 }
+	}},
+	{name: "T3: the expiry of a holder", start: func(t *timing) func() bool {
+		// The SDK would renew the lease.
+		at := t.choose(t.load.pool.singles(history.Timers))
+		waiter := t.session()
+		var lease int64
+		t.during(func() (err error) {
+			lease, err = at.grant(t.ctx, t.namespace, 0, t.length)
+			return err
+		})
+		t.OK(toldBy(errOf(at.mutexes.AcquireMutex(t.ctx, &conclavev1.AcquireMutexRequest{Namespace: t.namespace, Name: t.name, LeaseId: lease}))))
+		return t.stillWaits(t.wait(waiter.Mutex(t.name)))
+	}},
+}
+
+func (t *timing) queue() *conclave.Queue { return t.sdk.Queue(t.name) }
+
+// worker returns one whose claims outlast the measurement.
+func (t *timing) worker(s *conclave.Session) *conclave.Worker {
+	return s.Worker(t.name, conclave.WithClaimFor(2*time.Minute))
+}
+
+// claim adds a job and claims it, which starts its time limit.
+func (t *timing) claim(opts ...conclave.EnqueueOption) *conclave.Job {
+	must(t.queue().Enqueue(t.ctx, nil, opts...))
+	worker := t.worker(t.session())
+	var jobs []*conclave.Job
+	t.during(func() (err error) {
+		if jobs, err = worker.TryClaim(t.ctx, 1); err == nil && len(jobs) == 0 {
+			return errAbandoned // the response came after the time limit
+		}
+		return err
+	})
+	return jobs[0]
+}
+
+// jobIs returns a read of whether a job is in one of some states.
+func (t *timing) jobIs(id conclave.JobID, states ...conclave.JobState) func() bool {
+	return func() bool {
+		job, err := t.queue().Get(t.ctx, id)
+		return !errors.Is(err, conclave.ErrJobNotFound) && slices.Contains(states, must(job, err).State)
+	}
+}
+
+// wait requests a mutex in the background, and returns once the request waits.
+func (t *timing) wait(m *conclave.Mutex) <-chan error {
+	ended := make(chan error, 1)
+	t.waiters.Go(func() { ended <- errOf(m.Lock(t.ctx)) })
+	for pause.For(t.ctx, 50*time.Millisecond); must(t.sdk.GetMutex(t.ctx, t.name)).Waiting == 0; pause.For(t.ctx, 50*time.Millisecond) {
+		if len(ended) > 0 {
+			t.OK(cmp.Or(<-ended, errAbandoned))
+		}
+	}
+	return ended
+}
+
+// stillWaits returns a read of whether a wait has not been granted yet.
+func (t *timing) stillWaits(ended <-chan error) func() bool {
+	return func() bool {
+		if must(t.sdk.GetMutex(t.ctx, t.name)).Waiting > 0 {
+			return true
+		}
+		t.OK(<-ended)
+		return false
+	}
+}
+
+// lockDelay lets a hold expire, or breaks it. The next holder either waits already or keeps trying.
+func (t *timing) lockDelay(lock func(*conclave.Session, string, ...conclave.MutexOption) *conclave.Mutex, expires bool) (pending func() bool) {
+	next := lock(t.session(), t.name)
+	ttl := time.Minute
+	if expires {
+		ttl = time.Second
+	}
+	t.earliest = t.load.history.Now()
+	holder := t.session(conclave.WithTTL(ttl))
+	must(lock(holder, t.name, conclave.WithLockDelay(t.length)).Lock(t.ctx))
+	pending = func() bool {
+		_, err := next.TryLock(t.ctx)
+		if !errors.Is(err, conclave.ErrHeld) && details(err).Reason != "LOCK_DELAY" {
+			t.OK(err)
+		}
+		return err != nil
+	}
+	if t.chance(2) {
+		pending = t.stillWaits(t.wait(next))
+	}
+	t.OK(context.Cause(holder.Context())) // the SDK revokes a lost session, which starts no delay
+	if !expires {
+		t.during(func() error { return errOf(t.sdk.BreakMutex(t.ctx, t.name, "measured", "timers")) })
+		return pending
+	}
+	for holder.Detach(); ; pause.For(t.ctx, 100*time.Millisecond) {
+		asked := t.load.history.Now()
+		_, alive, err := t.leaseLeft(t.ctx, int64(holder.ID()))
+		if t.OK(err); !alive {
+			t.latest = t.load.history.Now()
+			return pending
+		}
+		t.earliest = asked
+	}
+}
